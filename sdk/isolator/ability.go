@@ -29,6 +29,9 @@ const (
 	CanMapUsers Ability = "user-namespaces"
 	// CanLimit needs [Updater] and [UsageReader]. The launcher limits and measures its containers without another isolator.
 	CanLimit Ability = "limits"
+	// CanStoreImages needs [ImageStore]. The agent uses that of its built-in runtime for all containers, and other launchers get
+	// Spec.RootFS and Spec.Image.
+	CanStoreImages Ability = "images"
 )
 
 // Abilities that are about fields of requests.
@@ -121,6 +124,20 @@ type NetworkOpener interface {
 type IDMapper interface {
 	// MapsIDs reports whether a folder can have an ID-mapped mount.
 	MapsIDs(ctx context.Context, r MapsIDsRequest) (bool, error)
+}
+
+// ImageStore is a Launcher that pulls and keeps images.
+type ImageStore interface {
+	// OpenImages opens the store, calls opened, and keeps the store open until ctx ends. It calls pulled after each pull that succeeds, one call
+	// at a time. Before and after OpenImages, the other methods return sdk.Unavailable.
+	OpenImages(ctx context.Context, r OpenImagesRequest, opened func(), pulled func(took time.Duration)) error
+	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. If the call is
+	// repeated, the new view replaces the old one. progress gets lines for the task's user, one at a time.
+	PrepareImage(ctx context.Context, r PrepareImageRequest, progress func(line string)) (PreparedImage, error)
+	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
+	ReleaseImages(ctx context.Context, r ReleaseImagesRequest) error
+	// PruneImages removes the images that no container uses.
+	PruneImages(ctx context.Context, r PruneImagesRequest) error
 }
 
 // coreDumped is the bit of a wait status that says so.

@@ -818,3 +818,119 @@ type MapsIDsRequest struct {
 	Path    string
 	FirstID uint32
 }
+
+// OpenImagesRequest says which store to open, and who uses it.
+type OpenImagesRequest struct {
+	// The agent's own name, as in Container.
+	Instance string
+	Settings ImageSettings
+	// The IDs of all of the agent's containers. The store removes the views of others.
+	Containers []string
+	Held       []HeldImage
+}
+
+// ImageSettings are the settings of a store. Fields without a comment are those of the agent's images block.
+type ImageSettings struct {
+	// Where the store is.
+	Folder             string
+	Backend            string
+	Fsync              bool
+	DiskHeadroom       float64
+	Keep               []string
+	Registry           string
+	Mirrors            map[string]string
+	InsecureRegistries []string
+	CertsDir           string
+	AllowedRedirects   []ImageRedirects
+	DownloadAttempts   int
+	AppcPrefix         string
+	DockerConfig       []byte
+	MaxSize            int64
+	MaxFiles           int64
+	// The machine's version of Windows, such as 10.0.20348. It chooses among the images for several builds.
+	WindowsVersion string
+	// The path of mezzo-fetch, how long it may run (0 for no limit), and how long a registry may send nothing.
+	FetchPath    string
+	Timeout      time.Duration
+	StallTimeout time.Duration
+	// The agent's environment as name=value, for proxies and credential helpers.
+	Env [][]byte
+}
+
+// ImageRedirects lists the private hosts to which a registry may redirect.
+type ImageRedirects struct {
+	Registry string
+	Hosts    []string
+}
+
+// HeldImage is an image whose containers were started by an agent that kept the store itself. They count as its users until ReleaseImages.
+type HeldImage struct {
+	Name       string
+	Digest     string
+	Layers     []string
+	Containers []string
+}
+
+// PrepareImageRequest names an image that a container needs.
+type PrepareImageRequest struct {
+	// The container's ID.
+	Container string
+	// Where the container sees the image. For /, that is its root filesystem.
+	Destination string
+	// As the task named it.
+	Name string
+	// Only set for an appc image.
+	Appc *AppcImage
+	// The task's own credentials, in the format of Docker's config.json. An image that was pulled with them is only for tasks that have them.
+	DockerConfig []byte
+	// Ask the registry even if the store has the image.
+	Refresh bool
+	// How many bytes of memory a download or a copy may use. If it's 0, the call fails with sdk.NotFound instead of starting one. The agent
+	// then repeats it when the container has reached the front of the queue for downloads.
+	Memory int64
+}
+
+// AppcImage says which of the appc images with a name is wanted.
+type AppcImage struct {
+	// sha512- and the digest of its archive, or empty.
+	ID     string
+	Labels map[string]string
+}
+
+// PreparedImage is a container's view of an image.
+type PreparedImage struct {
+	// What the container's launcher has to mount.
+	Mount Mount
+	// The digests of its layers, lowest first.
+	Layers []string
+	// For a volume, it only has the name and the digest, and the fields below aren't set.
+	Image Image
+	// Its VOLUME, STOPSIGNAL and HEALTHCHECK.
+	Volumes     []string
+	StopSignal  string
+	HealthCheck *ImageCheck
+	// As in Inspection. They're empty on Windows.
+	Passwd     []byte
+	Group      []byte
+	Unreadable string
+}
+
+// ImageCheck is an image's HEALTHCHECK, with the defaults filled in.
+type ImageCheck struct {
+	Command     []string
+	Interval    time.Duration
+	Timeout     time.Duration
+	StartPeriod time.Duration
+	Retries     uint32
+}
+
+// ReleaseImagesRequest names a container whose processes have ended.
+type ReleaseImagesRequest struct {
+	// The container's ID.
+	Container string
+}
+
+// PruneImagesRequest names images to keep, besides those in the settings.
+type PruneImagesRequest struct {
+	Keep []string
+}

@@ -55,6 +55,7 @@ var needs = map[isolator.Ability][]reflect.Type{
 	isolator.CanOpenNetworks:  {reflect.TypeFor[isolator.NetworkOpener]()},
 	isolator.CanMapUsers:      {reflect.TypeFor[isolator.IDMapper]()},
 	isolator.CanLimit:         {reflect.TypeFor[isolator.Updater](), reflect.TypeFor[isolator.UsageReader]()},
+	isolator.CanStoreImages:   {reflect.TypeFor[isolator.ImageStore]()},
 }
 
 // checkDeclared returns an error if a type lacks an interface that one of its declared abilities needs.

@@ -1433,3 +1433,234 @@ func MapsIDsRequestFromProto(p *v1.MapsIDsRequest) isolator.MapsIDsRequest {
 		FirstID: p.GetFirstId(),
 	}
 }
+
+// OpenImagesRequestToProto encodes a value of the type OpenImagesRequest.
+func OpenImagesRequestToProto(x isolator.OpenImagesRequest) *v1.OpenImagesRequest {
+	return &v1.OpenImagesRequest{
+		Instance:   x.Instance,
+		Settings:   ImageSettingsToProto(x.Settings),
+		Containers: x.Containers,
+		Held:       convert.List(x.Held, HeldImageToProto),
+	}
+}
+
+// OpenImagesRequestFromProto decodes a message. nil is an empty one.
+func OpenImagesRequestFromProto(p *v1.OpenImagesRequest) isolator.OpenImagesRequest {
+	return isolator.OpenImagesRequest{
+		Instance:   p.GetInstance(),
+		Settings:   ImageSettingsFromProto(p.GetSettings()),
+		Containers: p.GetContainers(),
+		Held:       convert.List(p.GetHeld(), HeldImageFromProto),
+	}
+}
+
+// ImageSettingsToProto encodes a value of the type ImageSettings.
+func ImageSettingsToProto(x isolator.ImageSettings) *v1.ImageSettings {
+	return &v1.ImageSettings{
+		Folder:             x.Folder,
+		Backend:            x.Backend,
+		Fsync:              x.Fsync,
+		DiskHeadroom:       x.DiskHeadroom,
+		Keep:               x.Keep,
+		Registry:           x.Registry,
+		Mirrors:            x.Mirrors,
+		InsecureRegistries: x.InsecureRegistries,
+		CertsDir:           x.CertsDir,
+		AllowedRedirects:   convert.List(x.AllowedRedirects, ImageRedirectsToProto),
+		DownloadAttempts:   int32(x.DownloadAttempts),
+		AppcPrefix:         x.AppcPrefix,
+		DockerConfig:       x.DockerConfig,
+		MaxSize:            x.MaxSize,
+		MaxFiles:           x.MaxFiles,
+		WindowsVersion:     x.WindowsVersion,
+		FetchPath:          x.FetchPath,
+		Timeout:            convert.DurationToProto(x.Timeout),
+		StallTimeout:       convert.DurationToProto(x.StallTimeout),
+		Env:                x.Env,
+	}
+}
+
+// ImageSettingsFromProto decodes a message. nil is an empty one.
+func ImageSettingsFromProto(p *v1.ImageSettings) isolator.ImageSettings {
+	return isolator.ImageSettings{
+		Folder:             p.GetFolder(),
+		Backend:            p.GetBackend(),
+		Fsync:              p.GetFsync(),
+		DiskHeadroom:       p.GetDiskHeadroom(),
+		Keep:               p.GetKeep(),
+		Registry:           p.GetRegistry(),
+		Mirrors:            p.GetMirrors(),
+		InsecureRegistries: p.GetInsecureRegistries(),
+		CertsDir:           p.GetCertsDir(),
+		AllowedRedirects:   convert.List(p.GetAllowedRedirects(), ImageRedirectsFromProto),
+		DownloadAttempts:   int(p.GetDownloadAttempts()),
+		AppcPrefix:         p.GetAppcPrefix(),
+		DockerConfig:       p.GetDockerConfig(),
+		MaxSize:            p.GetMaxSize(),
+		MaxFiles:           p.GetMaxFiles(),
+		WindowsVersion:     p.GetWindowsVersion(),
+		FetchPath:          p.GetFetchPath(),
+		Timeout:            convert.DurationFromProto(p.GetTimeout()),
+		StallTimeout:       convert.DurationFromProto(p.GetStallTimeout()),
+		Env:                p.GetEnv(),
+	}
+}
+
+// ImageRedirectsToProto encodes a value of the type ImageRedirects.
+func ImageRedirectsToProto(x isolator.ImageRedirects) *v1.ImageRedirects {
+	return &v1.ImageRedirects{
+		Registry: x.Registry,
+		Hosts:    x.Hosts,
+	}
+}
+
+// ImageRedirectsFromProto decodes a message. nil is an empty one.
+func ImageRedirectsFromProto(p *v1.ImageRedirects) isolator.ImageRedirects {
+	return isolator.ImageRedirects{
+		Registry: p.GetRegistry(),
+		Hosts:    p.GetHosts(),
+	}
+}
+
+// HeldImageToProto encodes a value of the type HeldImage.
+func HeldImageToProto(x isolator.HeldImage) *v1.HeldImage {
+	return &v1.HeldImage{
+		Name:       x.Name,
+		Digest:     x.Digest,
+		Layers:     x.Layers,
+		Containers: x.Containers,
+	}
+}
+
+// HeldImageFromProto decodes a message. nil is an empty one.
+func HeldImageFromProto(p *v1.HeldImage) isolator.HeldImage {
+	return isolator.HeldImage{
+		Name:       p.GetName(),
+		Digest:     p.GetDigest(),
+		Layers:     p.GetLayers(),
+		Containers: p.GetContainers(),
+	}
+}
+
+// PrepareImageRequestToProto encodes a value of the type PrepareImageRequest.
+func PrepareImageRequestToProto(x isolator.PrepareImageRequest) *v1.PrepareImageRequest {
+	return &v1.PrepareImageRequest{
+		Container:    x.Container,
+		Destination:  x.Destination,
+		Name:         x.Name,
+		Appc:         convert.ToOptional(x.Appc, AppcImageToProto),
+		DockerConfig: x.DockerConfig,
+		Refresh:      x.Refresh,
+		Memory:       x.Memory,
+	}
+}
+
+// PrepareImageRequestFromProto decodes a message. nil is an empty one.
+func PrepareImageRequestFromProto(p *v1.PrepareImageRequest) isolator.PrepareImageRequest {
+	return isolator.PrepareImageRequest{
+		Container:    p.GetContainer(),
+		Destination:  p.GetDestination(),
+		Name:         p.GetName(),
+		Appc:         convert.FromOptional(p.GetAppc(), AppcImageFromProto),
+		DockerConfig: p.GetDockerConfig(),
+		Refresh:      p.GetRefresh(),
+		Memory:       p.GetMemory(),
+	}
+}
+
+// AppcImageToProto encodes a value of the type AppcImage.
+func AppcImageToProto(x isolator.AppcImage) *v1.AppcImage {
+	return &v1.AppcImage{
+		Id:     x.ID,
+		Labels: x.Labels,
+	}
+}
+
+// AppcImageFromProto decodes a message. nil is an empty one.
+func AppcImageFromProto(p *v1.AppcImage) isolator.AppcImage {
+	return isolator.AppcImage{
+		ID:     p.GetId(),
+		Labels: p.GetLabels(),
+	}
+}
+
+// PreparedImageToProto encodes a value of the type PreparedImage.
+func PreparedImageToProto(x isolator.PreparedImage) *v1.PreparedImage {
+	return &v1.PreparedImage{
+		Mount:       MountToProto(x.Mount),
+		Layers:      x.Layers,
+		Image:       ImageToProto(x.Image),
+		Volumes:     x.Volumes,
+		StopSignal:  x.StopSignal,
+		HealthCheck: convert.ToOptional(x.HealthCheck, ImageCheckToProto),
+		Passwd:      x.Passwd,
+		Group:       x.Group,
+		Unreadable:  x.Unreadable,
+	}
+}
+
+// PreparedImageFromProto decodes a message. nil is an empty one.
+func PreparedImageFromProto(p *v1.PreparedImage) isolator.PreparedImage {
+	return isolator.PreparedImage{
+		Mount:       MountFromProto(p.GetMount()),
+		Layers:      p.GetLayers(),
+		Image:       ImageFromProto(p.GetImage()),
+		Volumes:     p.GetVolumes(),
+		StopSignal:  p.GetStopSignal(),
+		HealthCheck: convert.FromOptional(p.GetHealthCheck(), ImageCheckFromProto),
+		Passwd:      p.GetPasswd(),
+		Group:       p.GetGroup(),
+		Unreadable:  p.GetUnreadable(),
+	}
+}
+
+// ImageCheckToProto encodes a value of the type ImageCheck.
+func ImageCheckToProto(x isolator.ImageCheck) *v1.ImageCheck {
+	return &v1.ImageCheck{
+		Command:     x.Command,
+		Interval:    convert.DurationToProto(x.Interval),
+		Timeout:     convert.DurationToProto(x.Timeout),
+		StartPeriod: convert.DurationToProto(x.StartPeriod),
+		Retries:     x.Retries,
+	}
+}
+
+// ImageCheckFromProto decodes a message. nil is an empty one.
+func ImageCheckFromProto(p *v1.ImageCheck) isolator.ImageCheck {
+	return isolator.ImageCheck{
+		Command:     p.GetCommand(),
+		Interval:    convert.DurationFromProto(p.GetInterval()),
+		Timeout:     convert.DurationFromProto(p.GetTimeout()),
+		StartPeriod: convert.DurationFromProto(p.GetStartPeriod()),
+		Retries:     p.GetRetries(),
+	}
+}
+
+// ReleaseImagesRequestToProto encodes a value of the type ReleaseImagesRequest.
+func ReleaseImagesRequestToProto(operationID string, x isolator.ReleaseImagesRequest) *v1.ReleaseImagesRequest {
+	return &v1.ReleaseImagesRequest{
+		OperationId: operationID,
+		Container:   x.Container,
+	}
+}
+
+// ReleaseImagesRequestFromProto decodes a message. nil is an empty one.
+func ReleaseImagesRequestFromProto(p *v1.ReleaseImagesRequest) isolator.ReleaseImagesRequest {
+	return isolator.ReleaseImagesRequest{
+		Container: p.GetContainer(),
+	}
+}
+
+// PruneImagesRequestToProto encodes a value of the type PruneImagesRequest.
+func PruneImagesRequestToProto(x isolator.PruneImagesRequest) *v1.PruneImagesRequest {
+	return &v1.PruneImagesRequest{
+		Keep: x.Keep,
+	}
+}
+
+// PruneImagesRequestFromProto decodes a message. nil is an empty one.
+func PruneImagesRequestFromProto(p *v1.PruneImagesRequest) isolator.PruneImagesRequest {
+	return isolator.PruneImagesRequest{
+		Keep: p.GetKeep(),
+	}
+}

@@ -142,6 +142,8 @@ func TestRoundTrips(t *testing.T) {
 	roundTrip(t, requestToProto(isolatorconv.ExecRequestToProto), sure(isolatorconv.ExecRequestFromProto))
 	roundTrip(t, requestToProto(isolatorconv.LaunchRequestToProto), isolatorconv.LaunchRequestFromProto)
 	roundTrip(t, isolatorconv.EnterRequestToProto, sure(isolatorconv.EnterRequestFromProto))
+	roundTrip(t, isolatorconv.OpenImagesRequestToProto, sure(isolatorconv.OpenImagesRequestFromProto))
+	roundTrip(t, isolatorconv.PreparedImageToProto, sure(isolatorconv.PreparedImageFromProto))
 	roundTrip(t, isolatorconv.CheckRequestToProto, sure(isolatorconv.CheckRequestFromProto))
 	roundTrip(t, requestToProto(isolatorconv.ResizeRequestToProto), sure(isolatorconv.ResizeRequestFromProto))
 }

@@ -6253,6 +6253,1019 @@ func (x *MapsIDsResponse) GetMaps() bool {
 	return false
 }
 
+// OpenImagesRequest says which store to open, and who uses it.
+type OpenImagesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The agent's own name, as in `Container`.
+	Instance string         `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	Settings *ImageSettings `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
+	// The IDs of all of the agent's containers. The store removes the views of others.
+	Containers    []string     `protobuf:"bytes,3,rep,name=containers,proto3" json:"containers,omitempty"`
+	Held          []*HeldImage `protobuf:"bytes,4,rep,name=held,proto3" json:"held,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenImagesRequest) Reset() {
+	*x = OpenImagesRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenImagesRequest) ProtoMessage() {}
+
+func (x *OpenImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenImagesRequest.ProtoReflect.Descriptor instead.
+func (*OpenImagesRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *OpenImagesRequest) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *OpenImagesRequest) GetSettings() *ImageSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *OpenImagesRequest) GetContainers() []string {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
+}
+
+func (x *OpenImagesRequest) GetHeld() []*HeldImage {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+// ImageSettings are the settings of a store. Fields without a comment are those of the agent's images block.
+type ImageSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Where the store is.
+	Folder             string            `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
+	Backend            string            `protobuf:"bytes,2,opt,name=backend,proto3" json:"backend,omitempty"`
+	Fsync              bool              `protobuf:"varint,3,opt,name=fsync,proto3" json:"fsync,omitempty"`
+	DiskHeadroom       float64           `protobuf:"fixed64,4,opt,name=disk_headroom,json=diskHeadroom,proto3" json:"disk_headroom,omitempty"`
+	Keep               []string          `protobuf:"bytes,5,rep,name=keep,proto3" json:"keep,omitempty"`
+	Registry           string            `protobuf:"bytes,6,opt,name=registry,proto3" json:"registry,omitempty"`
+	Mirrors            map[string]string `protobuf:"bytes,7,rep,name=mirrors,proto3" json:"mirrors,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	InsecureRegistries []string          `protobuf:"bytes,8,rep,name=insecure_registries,json=insecureRegistries,proto3" json:"insecure_registries,omitempty"`
+	CertsDir           string            `protobuf:"bytes,9,opt,name=certs_dir,json=certsDir,proto3" json:"certs_dir,omitempty"`
+	AllowedRedirects   []*ImageRedirects `protobuf:"bytes,10,rep,name=allowed_redirects,json=allowedRedirects,proto3" json:"allowed_redirects,omitempty"`
+	DownloadAttempts   int32             `protobuf:"varint,11,opt,name=download_attempts,json=downloadAttempts,proto3" json:"download_attempts,omitempty"`
+	AppcPrefix         string            `protobuf:"bytes,12,opt,name=appc_prefix,json=appcPrefix,proto3" json:"appc_prefix,omitempty"`
+	DockerConfig       []byte            `protobuf:"bytes,13,opt,name=docker_config,json=dockerConfig,proto3" json:"docker_config,omitempty"`
+	MaxSize            int64             `protobuf:"varint,14,opt,name=max_size,json=maxSize,proto3" json:"max_size,omitempty"`
+	MaxFiles           int64             `protobuf:"varint,15,opt,name=max_files,json=maxFiles,proto3" json:"max_files,omitempty"`
+	// The machine's version of Windows, such as 10.0.20348. It chooses among the images for several builds.
+	WindowsVersion string `protobuf:"bytes,16,opt,name=windows_version,json=windowsVersion,proto3" json:"windows_version,omitempty"`
+	// The path of mezzo-fetch, how long it may run (0 for no limit), and how long a registry may send nothing.
+	FetchPath    string               `protobuf:"bytes,17,opt,name=fetch_path,json=fetchPath,proto3" json:"fetch_path,omitempty"`
+	Timeout      *durationpb.Duration `protobuf:"bytes,18,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	StallTimeout *durationpb.Duration `protobuf:"bytes,19,opt,name=stall_timeout,json=stallTimeout,proto3" json:"stall_timeout,omitempty"`
+	// The agent's environment as name=value, for proxies and credential helpers.
+	Env           [][]byte `protobuf:"bytes,20,rep,name=env,proto3" json:"env,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageSettings) Reset() {
+	*x = ImageSettings{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageSettings) ProtoMessage() {}
+
+func (x *ImageSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageSettings.ProtoReflect.Descriptor instead.
+func (*ImageSettings) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *ImageSettings) GetFolder() string {
+	if x != nil {
+		return x.Folder
+	}
+	return ""
+}
+
+func (x *ImageSettings) GetBackend() string {
+	if x != nil {
+		return x.Backend
+	}
+	return ""
+}
+
+func (x *ImageSettings) GetFsync() bool {
+	if x != nil {
+		return x.Fsync
+	}
+	return false
+}
+
+func (x *ImageSettings) GetDiskHeadroom() float64 {
+	if x != nil {
+		return x.DiskHeadroom
+	}
+	return 0
+}
+
+func (x *ImageSettings) GetKeep() []string {
+	if x != nil {
+		return x.Keep
+	}
+	return nil
+}
+
+func (x *ImageSettings) GetRegistry() string {
+	if x != nil {
+		return x.Registry
+	}
+	return ""
+}
+
+func (x *ImageSettings) GetMirrors() map[string]string {
+	if x != nil {
+		return x.Mirrors
+	}
+	return nil
+}
+
+func (x *ImageSettings) GetInsecureRegistries() []string {
+	if x != nil {
+		return x.InsecureRegistries
+	}
+	return nil
+}
+
+func (x *ImageSettings) GetCertsDir() string {
+	if x != nil {
+		return x.CertsDir
+	}
+	return ""
+}
+
+func (x *ImageSettings) GetAllowedRedirects() []*ImageRedirects {
+	if x != nil {
+		return x.AllowedRedirects
+	}
+	return nil
+}
+
+func (x *ImageSettings) GetDownloadAttempts() int32 {
+	if x != nil {
+		return x.DownloadAttempts
+	}
+	return 0
+}
+
+func (x *ImageSettings) GetAppcPrefix() string {
+	if x != nil {
+		return x.AppcPrefix
+	}
+	return ""
+}
+
+func (x *ImageSettings) GetDockerConfig() []byte {
+	if x != nil {
+		return x.DockerConfig
+	}
+	return nil
+}
+
+func (x *ImageSettings) GetMaxSize() int64 {
+	if x != nil {
+		return x.MaxSize
+	}
+	return 0
+}
+
+func (x *ImageSettings) GetMaxFiles() int64 {
+	if x != nil {
+		return x.MaxFiles
+	}
+	return 0
+}
+
+func (x *ImageSettings) GetWindowsVersion() string {
+	if x != nil {
+		return x.WindowsVersion
+	}
+	return ""
+}
+
+func (x *ImageSettings) GetFetchPath() string {
+	if x != nil {
+		return x.FetchPath
+	}
+	return ""
+}
+
+func (x *ImageSettings) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ImageSettings) GetStallTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.StallTimeout
+	}
+	return nil
+}
+
+func (x *ImageSettings) GetEnv() [][]byte {
+	if x != nil {
+		return x.Env
+	}
+	return nil
+}
+
+// ImageRedirects lists the private hosts to which a registry may redirect.
+type ImageRedirects struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Registry      string                 `protobuf:"bytes,1,opt,name=registry,proto3" json:"registry,omitempty"`
+	Hosts         []string               `protobuf:"bytes,2,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageRedirects) Reset() {
+	*x = ImageRedirects{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageRedirects) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageRedirects) ProtoMessage() {}
+
+func (x *ImageRedirects) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageRedirects.ProtoReflect.Descriptor instead.
+func (*ImageRedirects) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *ImageRedirects) GetRegistry() string {
+	if x != nil {
+		return x.Registry
+	}
+	return ""
+}
+
+func (x *ImageRedirects) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+// HeldImage is an image whose containers were started by an agent that kept the store itself. They count as its users until ReleaseImages.
+type HeldImage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	Layers        []string               `protobuf:"bytes,3,rep,name=layers,proto3" json:"layers,omitempty"`
+	Containers    []string               `protobuf:"bytes,4,rep,name=containers,proto3" json:"containers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldImage) Reset() {
+	*x = HeldImage{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldImage) ProtoMessage() {}
+
+func (x *HeldImage) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldImage.ProtoReflect.Descriptor instead.
+func (*HeldImage) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *HeldImage) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HeldImage) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *HeldImage) GetLayers() []string {
+	if x != nil {
+		return x.Layers
+	}
+	return nil
+}
+
+func (x *HeldImage) GetContainers() []string {
+	if x != nil {
+		return x.Containers
+	}
+	return nil
+}
+
+// OpenImagesResponse says that the store is open. Each further message is about a pull that has succeeded.
+type OpenImagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long the pull took.
+	Pulled        *durationpb.Duration `protobuf:"bytes,1,opt,name=pulled,proto3" json:"pulled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenImagesResponse) Reset() {
+	*x = OpenImagesResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenImagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenImagesResponse) ProtoMessage() {}
+
+func (x *OpenImagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenImagesResponse.ProtoReflect.Descriptor instead.
+func (*OpenImagesResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *OpenImagesResponse) GetPulled() *durationpb.Duration {
+	if x != nil {
+		return x.Pulled
+	}
+	return nil
+}
+
+// PrepareImageRequest names an image that a container needs.
+type PrepareImageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The container's ID.
+	Container string `protobuf:"bytes,1,opt,name=container,proto3" json:"container,omitempty"`
+	// Where the container sees the image. For /, that is its root filesystem.
+	Destination string `protobuf:"bytes,2,opt,name=destination,proto3" json:"destination,omitempty"`
+	// As the task named it.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// Only set for an appc image.
+	Appc *AppcImage `protobuf:"bytes,4,opt,name=appc,proto3,oneof" json:"appc,omitempty"`
+	// The task's own credentials, in the format of Docker's config.json. An image that was pulled with them is only for tasks that have them.
+	DockerConfig []byte `protobuf:"bytes,5,opt,name=docker_config,json=dockerConfig,proto3" json:"docker_config,omitempty"`
+	// Ask the registry even if the store has the image.
+	Refresh bool `protobuf:"varint,6,opt,name=refresh,proto3" json:"refresh,omitempty"`
+	// How many bytes of memory a download or a copy may use. If it's 0, the call fails with `NOT_FOUND` instead of starting one. The agent
+	// then repeats it when the container has reached the front of the queue for downloads.
+	Memory        int64 `protobuf:"varint,7,opt,name=memory,proto3" json:"memory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareImageRequest) Reset() {
+	*x = PrepareImageRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareImageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareImageRequest) ProtoMessage() {}
+
+func (x *PrepareImageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareImageRequest.ProtoReflect.Descriptor instead.
+func (*PrepareImageRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *PrepareImageRequest) GetContainer() string {
+	if x != nil {
+		return x.Container
+	}
+	return ""
+}
+
+func (x *PrepareImageRequest) GetDestination() string {
+	if x != nil {
+		return x.Destination
+	}
+	return ""
+}
+
+func (x *PrepareImageRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PrepareImageRequest) GetAppc() *AppcImage {
+	if x != nil {
+		return x.Appc
+	}
+	return nil
+}
+
+func (x *PrepareImageRequest) GetDockerConfig() []byte {
+	if x != nil {
+		return x.DockerConfig
+	}
+	return nil
+}
+
+func (x *PrepareImageRequest) GetRefresh() bool {
+	if x != nil {
+		return x.Refresh
+	}
+	return false
+}
+
+func (x *PrepareImageRequest) GetMemory() int64 {
+	if x != nil {
+		return x.Memory
+	}
+	return 0
+}
+
+// AppcImage says which of the appc images with a name is wanted.
+type AppcImage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// sha512- and the digest of its archive, or empty.
+	Id            string            `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Labels        map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppcImage) Reset() {
+	*x = AppcImage{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppcImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppcImage) ProtoMessage() {}
+
+func (x *AppcImage) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppcImage.ProtoReflect.Descriptor instead.
+func (*AppcImage) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *AppcImage) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *AppcImage) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+// PrepareImageResponse has a line about the progress for the task's user, or the result.
+type PrepareImageResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Progress string                 `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
+	// Only in the last message.
+	Image         *PreparedImage `protobuf:"bytes,2,opt,name=image,proto3,oneof" json:"image,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareImageResponse) Reset() {
+	*x = PrepareImageResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareImageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareImageResponse) ProtoMessage() {}
+
+func (x *PrepareImageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareImageResponse.ProtoReflect.Descriptor instead.
+func (*PrepareImageResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *PrepareImageResponse) GetProgress() string {
+	if x != nil {
+		return x.Progress
+	}
+	return ""
+}
+
+func (x *PrepareImageResponse) GetImage() *PreparedImage {
+	if x != nil {
+		return x.Image
+	}
+	return nil
+}
+
+// PreparedImage is a container's view of an image.
+type PreparedImage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the container's launcher has to mount.
+	Mount *Mount `protobuf:"bytes,1,opt,name=mount,proto3" json:"mount,omitempty"`
+	// The digests of its layers, lowest first.
+	Layers []string `protobuf:"bytes,2,rep,name=layers,proto3" json:"layers,omitempty"`
+	// For a volume, it only has the name and the digest, and the fields below aren't set.
+	Image *Image `protobuf:"bytes,3,opt,name=image,proto3" json:"image,omitempty"`
+	// Its VOLUME, STOPSIGNAL and HEALTHCHECK.
+	Volumes     []string    `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	StopSignal  string      `protobuf:"bytes,5,opt,name=stop_signal,json=stopSignal,proto3" json:"stop_signal,omitempty"`
+	HealthCheck *ImageCheck `protobuf:"bytes,6,opt,name=health_check,json=healthCheck,proto3,oneof" json:"health_check,omitempty"`
+	// As in `Inspection`. They're empty on Windows.
+	Passwd        []byte `protobuf:"bytes,7,opt,name=passwd,proto3" json:"passwd,omitempty"`
+	Group         []byte `protobuf:"bytes,8,opt,name=group,proto3" json:"group,omitempty"`
+	Unreadable    string `protobuf:"bytes,9,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreparedImage) Reset() {
+	*x = PreparedImage{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreparedImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreparedImage) ProtoMessage() {}
+
+func (x *PreparedImage) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreparedImage.ProtoReflect.Descriptor instead.
+func (*PreparedImage) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *PreparedImage) GetMount() *Mount {
+	if x != nil {
+		return x.Mount
+	}
+	return nil
+}
+
+func (x *PreparedImage) GetLayers() []string {
+	if x != nil {
+		return x.Layers
+	}
+	return nil
+}
+
+func (x *PreparedImage) GetImage() *Image {
+	if x != nil {
+		return x.Image
+	}
+	return nil
+}
+
+func (x *PreparedImage) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *PreparedImage) GetStopSignal() string {
+	if x != nil {
+		return x.StopSignal
+	}
+	return ""
+}
+
+func (x *PreparedImage) GetHealthCheck() *ImageCheck {
+	if x != nil {
+		return x.HealthCheck
+	}
+	return nil
+}
+
+func (x *PreparedImage) GetPasswd() []byte {
+	if x != nil {
+		return x.Passwd
+	}
+	return nil
+}
+
+func (x *PreparedImage) GetGroup() []byte {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+func (x *PreparedImage) GetUnreadable() string {
+	if x != nil {
+		return x.Unreadable
+	}
+	return ""
+}
+
+// ImageCheck is an image's HEALTHCHECK, with the defaults filled in.
+type ImageCheck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Command       []string               `protobuf:"bytes,1,rep,name=command,proto3" json:"command,omitempty"`
+	Interval      *durationpb.Duration   `protobuf:"bytes,2,opt,name=interval,proto3" json:"interval,omitempty"`
+	Timeout       *durationpb.Duration   `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	StartPeriod   *durationpb.Duration   `protobuf:"bytes,4,opt,name=start_period,json=startPeriod,proto3" json:"start_period,omitempty"`
+	Retries       uint32                 `protobuf:"varint,5,opt,name=retries,proto3" json:"retries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageCheck) Reset() {
+	*x = ImageCheck{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageCheck) ProtoMessage() {}
+
+func (x *ImageCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageCheck.ProtoReflect.Descriptor instead.
+func (*ImageCheck) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *ImageCheck) GetCommand() []string {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *ImageCheck) GetInterval() *durationpb.Duration {
+	if x != nil {
+		return x.Interval
+	}
+	return nil
+}
+
+func (x *ImageCheck) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *ImageCheck) GetStartPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.StartPeriod
+	}
+	return nil
+}
+
+func (x *ImageCheck) GetRetries() uint32 {
+	if x != nil {
+		return x.Retries
+	}
+	return 0
+}
+
+// ReleaseImagesRequest names a container whose processes have ended.
+type ReleaseImagesRequest struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	OperationId string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	// The container's ID.
+	Container     string `protobuf:"bytes,2,opt,name=container,proto3" json:"container,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseImagesRequest) Reset() {
+	*x = ReleaseImagesRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseImagesRequest) ProtoMessage() {}
+
+func (x *ReleaseImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseImagesRequest.ProtoReflect.Descriptor instead.
+func (*ReleaseImagesRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *ReleaseImagesRequest) GetOperationId() string {
+	if x != nil {
+		return x.OperationId
+	}
+	return ""
+}
+
+func (x *ReleaseImagesRequest) GetContainer() string {
+	if x != nil {
+		return x.Container
+	}
+	return ""
+}
+
+// ReleaseImagesResponse means that the container's views are gone.
+type ReleaseImagesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseImagesResponse) Reset() {
+	*x = ReleaseImagesResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseImagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseImagesResponse) ProtoMessage() {}
+
+func (x *ReleaseImagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseImagesResponse.ProtoReflect.Descriptor instead.
+func (*ReleaseImagesResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{96}
+}
+
+// PruneImagesRequest names images to keep, besides those in the settings.
+type PruneImagesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keep          []string               `protobuf:"bytes,1,rep,name=keep,proto3" json:"keep,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PruneImagesRequest) Reset() {
+	*x = PruneImagesRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PruneImagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PruneImagesRequest) ProtoMessage() {}
+
+func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
+func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *PruneImagesRequest) GetKeep() []string {
+	if x != nil {
+		return x.Keep
+	}
+	return nil
+}
+
+// PruneImagesResponse means that the images are gone.
+type PruneImagesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PruneImagesResponse) Reset() {
+	*x = PruneImagesResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PruneImagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PruneImagesResponse) ProtoMessage() {}
+
+func (x *PruneImagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PruneImagesResponse.ProtoReflect.Descriptor instead.
+func (*PruneImagesResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{98}
+}
+
 var File_mezzo_isolator_v1_isolator_proto protoreflect.FileDescriptor
 
 const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
@@ -6821,7 +7834,100 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
 	"\bfirst_id\x18\x02 \x01(\rR\afirstId\"%\n" +
 	"\x0fMapsIDsResponse\x12\x12\n" +
-	"\x04maps\x18\x01 \x01(\bR\x04maps2\x91\x05\n" +
+	"\x04maps\x18\x01 \x01(\bR\x04maps\"\xbf\x01\n" +
+	"\x11OpenImagesRequest\x12\x1a\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance\x12<\n" +
+	"\bsettings\x18\x02 \x01(\v2 .mezzo.isolator.v1.ImageSettingsR\bsettings\x12\x1e\n" +
+	"\n" +
+	"containers\x18\x03 \x03(\tR\n" +
+	"containers\x120\n" +
+	"\x04held\x18\x04 \x03(\v2\x1c.mezzo.isolator.v1.HeldImageR\x04held\"\xc9\x06\n" +
+	"\rImageSettings\x12\x16\n" +
+	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x18\n" +
+	"\abackend\x18\x02 \x01(\tR\abackend\x12\x14\n" +
+	"\x05fsync\x18\x03 \x01(\bR\x05fsync\x12#\n" +
+	"\rdisk_headroom\x18\x04 \x01(\x01R\fdiskHeadroom\x12\x12\n" +
+	"\x04keep\x18\x05 \x03(\tR\x04keep\x12\x1a\n" +
+	"\bregistry\x18\x06 \x01(\tR\bregistry\x12G\n" +
+	"\amirrors\x18\a \x03(\v2-.mezzo.isolator.v1.ImageSettings.MirrorsEntryR\amirrors\x12/\n" +
+	"\x13insecure_registries\x18\b \x03(\tR\x12insecureRegistries\x12\x1b\n" +
+	"\tcerts_dir\x18\t \x01(\tR\bcertsDir\x12N\n" +
+	"\x11allowed_redirects\x18\n" +
+	" \x03(\v2!.mezzo.isolator.v1.ImageRedirectsR\x10allowedRedirects\x12+\n" +
+	"\x11download_attempts\x18\v \x01(\x05R\x10downloadAttempts\x12\x1f\n" +
+	"\vappc_prefix\x18\f \x01(\tR\n" +
+	"appcPrefix\x12#\n" +
+	"\rdocker_config\x18\r \x01(\fR\fdockerConfig\x12\x19\n" +
+	"\bmax_size\x18\x0e \x01(\x03R\amaxSize\x12\x1b\n" +
+	"\tmax_files\x18\x0f \x01(\x03R\bmaxFiles\x12'\n" +
+	"\x0fwindows_version\x18\x10 \x01(\tR\x0ewindowsVersion\x12\x1d\n" +
+	"\n" +
+	"fetch_path\x18\x11 \x01(\tR\tfetchPath\x123\n" +
+	"\atimeout\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12>\n" +
+	"\rstall_timeout\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\fstallTimeout\x12\x10\n" +
+	"\x03env\x18\x14 \x03(\fR\x03env\x1a:\n" +
+	"\fMirrorsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"B\n" +
+	"\x0eImageRedirects\x12\x1a\n" +
+	"\bregistry\x18\x01 \x01(\tR\bregistry\x12\x14\n" +
+	"\x05hosts\x18\x02 \x03(\tR\x05hosts\"o\n" +
+	"\tHeldImage\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x16\n" +
+	"\x06layers\x18\x03 \x03(\tR\x06layers\x12\x1e\n" +
+	"\n" +
+	"containers\x18\x04 \x03(\tR\n" +
+	"containers\"G\n" +
+	"\x12OpenImagesResponse\x121\n" +
+	"\x06pulled\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06pulled\"\x80\x02\n" +
+	"\x13PrepareImageRequest\x12\x1c\n" +
+	"\tcontainer\x18\x01 \x01(\tR\tcontainer\x12 \n" +
+	"\vdestination\x18\x02 \x01(\tR\vdestination\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x125\n" +
+	"\x04appc\x18\x04 \x01(\v2\x1c.mezzo.isolator.v1.AppcImageH\x00R\x04appc\x88\x01\x01\x12#\n" +
+	"\rdocker_config\x18\x05 \x01(\fR\fdockerConfig\x12\x18\n" +
+	"\arefresh\x18\x06 \x01(\bR\arefresh\x12\x16\n" +
+	"\x06memory\x18\a \x01(\x03R\x06memoryB\a\n" +
+	"\x05_appc\"\x98\x01\n" +
+	"\tAppcImage\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12@\n" +
+	"\x06labels\x18\x02 \x03(\v2(.mezzo.isolator.v1.AppcImage.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"y\n" +
+	"\x14PrepareImageResponse\x12\x1a\n" +
+	"\bprogress\x18\x01 \x01(\tR\bprogress\x12;\n" +
+	"\x05image\x18\x02 \x01(\v2 .mezzo.isolator.v1.PreparedImageH\x00R\x05image\x88\x01\x01B\b\n" +
+	"\x06_image\"\xe8\x02\n" +
+	"\rPreparedImage\x12.\n" +
+	"\x05mount\x18\x01 \x01(\v2\x18.mezzo.isolator.v1.MountR\x05mount\x12\x16\n" +
+	"\x06layers\x18\x02 \x03(\tR\x06layers\x12.\n" +
+	"\x05image\x18\x03 \x01(\v2\x18.mezzo.isolator.v1.ImageR\x05image\x12\x18\n" +
+	"\avolumes\x18\x04 \x03(\tR\avolumes\x12\x1f\n" +
+	"\vstop_signal\x18\x05 \x01(\tR\n" +
+	"stopSignal\x12E\n" +
+	"\fhealth_check\x18\x06 \x01(\v2\x1d.mezzo.isolator.v1.ImageCheckH\x00R\vhealthCheck\x88\x01\x01\x12\x16\n" +
+	"\x06passwd\x18\a \x01(\fR\x06passwd\x12\x14\n" +
+	"\x05group\x18\b \x01(\fR\x05group\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\t \x01(\tR\n" +
+	"unreadableB\x0f\n" +
+	"\r_health_check\"\xea\x01\n" +
+	"\n" +
+	"ImageCheck\x12\x18\n" +
+	"\acommand\x18\x01 \x03(\tR\acommand\x125\n" +
+	"\binterval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12<\n" +
+	"\fstart_period\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12\x18\n" +
+	"\aretries\x18\x05 \x01(\rR\aretries\"W\n" +
+	"\x14ReleaseImagesRequest\x12!\n" +
+	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1c\n" +
+	"\tcontainer\x18\x02 \x01(\tR\tcontainer\"\x17\n" +
+	"\x15ReleaseImagesResponse\"(\n" +
+	"\x12PruneImagesRequest\x12\x12\n" +
+	"\x04keep\x18\x01 \x03(\tR\x04keep\"\x15\n" +
+	"\x13PruneImagesResponse2\x91\x05\n" +
 	"\x0fIsolatorService\x12P\n" +
 	"\aRecover\x12!.mezzo.isolator.v1.RecoverRequest\x1a\".mezzo.isolator.v1.RecoverResponse\x12P\n" +
 	"\aPrepare\x12!.mezzo.isolator.v1.PrepareRequest\x1a\".mezzo.isolator.v1.PrepareResponse\x12P\n" +
@@ -6832,7 +7938,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06Status\x12 .mezzo.isolator.v1.StatusRequest\x1a!.mezzo.isolator.v1.StatusResponse\x12P\n" +
 	"\aCleanup\x12!.mezzo.isolator.v1.CleanupRequest\x1a\".mezzo.isolator.v1.CleanupResponse2n\n" +
 	"\x12ContributorService\x12X\n" +
-	"\tResources\x12#.mezzo.isolator.v1.ResourcesRequest\x1a$.mezzo.isolator.v1.ResourcesResponse0\x012\xf2\b\n" +
+	"\tResources\x12#.mezzo.isolator.v1.ResourcesRequest\x1a$.mezzo.isolator.v1.ResourcesResponse0\x012\xf6\v\n" +
 	"\x0fLauncherService\x12M\n" +
 	"\x06Launch\x12 .mezzo.isolator.v1.LaunchRequest\x1a!.mezzo.isolator.v1.LaunchResponse\x12J\n" +
 	"\x05Start\x12\x1f.mezzo.isolator.v1.StartRequest\x1a .mezzo.isolator.v1.StartResponse\x12I\n" +
@@ -6847,7 +7953,12 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x05State\x12\x1f.mezzo.isolator.v1.StateRequest\x1a .mezzo.isolator.v1.StateResponse\x12\\\n" +
 	"\vChangeMount\x12%.mezzo.isolator.v1.ChangeMountRequest\x1a&.mezzo.isolator.v1.ChangeMountResponse\x12\\\n" +
 	"\vOpenNetwork\x12%.mezzo.isolator.v1.OpenNetworkRequest\x1a&.mezzo.isolator.v1.OpenNetworkResponse\x12P\n" +
-	"\aMapsIDs\x12!.mezzo.isolator.v1.MapsIDsRequest\x1a\".mezzo.isolator.v1.MapsIDsResponseBGZEgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1;isolatorv1b\x06proto3"
+	"\aMapsIDs\x12!.mezzo.isolator.v1.MapsIDsRequest\x1a\".mezzo.isolator.v1.MapsIDsResponse\x12[\n" +
+	"\n" +
+	"OpenImages\x12$.mezzo.isolator.v1.OpenImagesRequest\x1a%.mezzo.isolator.v1.OpenImagesResponse0\x01\x12a\n" +
+	"\fPrepareImage\x12&.mezzo.isolator.v1.PrepareImageRequest\x1a'.mezzo.isolator.v1.PrepareImageResponse0\x01\x12b\n" +
+	"\rReleaseImages\x12'.mezzo.isolator.v1.ReleaseImagesRequest\x1a(.mezzo.isolator.v1.ReleaseImagesResponse\x12^\n" +
+	"\vPruneImages\x12%.mezzo.isolator.v1.PruneImagesRequest\x1a&.mezzo.isolator.v1.PruneImagesResponse0\x01BGZEgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1;isolatorv1b\x06proto3"
 
 var (
 	file_mezzo_isolator_v1_isolator_proto_rawDescOnce sync.Once
@@ -6861,7 +7972,7 @@ func file_mezzo_isolator_v1_isolator_proto_rawDescGZIP() []byte {
 	return file_mezzo_isolator_v1_isolator_proto_rawDescData
 }
 
-var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 107)
 var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	(*Container)(nil),             // 0: mezzo.isolator.v1.Container
 	(*Handle)(nil),                // 1: mezzo.isolator.v1.Handle
@@ -6948,32 +8059,48 @@ var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	(*OpenNetworkResponse)(nil),   // 82: mezzo.isolator.v1.OpenNetworkResponse
 	(*MapsIDsRequest)(nil),        // 83: mezzo.isolator.v1.MapsIDsRequest
 	(*MapsIDsResponse)(nil),       // 84: mezzo.isolator.v1.MapsIDsResponse
-	nil,                           // 85: mezzo.isolator.v1.Spec.LabelsEntry
-	nil,                           // 86: mezzo.isolator.v1.Network.LabelsEntry
-	nil,                           // 87: mezzo.isolator.v1.Volume.OptionsEntry
-	nil,                           // 88: mezzo.isolator.v1.Image.LabelsEntry
-	nil,                           // 89: mezzo.isolator.v1.UsageResponse.UsagesEntry
-	nil,                           // 90: mezzo.isolator.v1.StatusResponse.StatusesEntry
-	(*v1.Resources)(nil),          // 91: mezzo.resource.v1.Resources
-	(*v1.Limit)(nil),              // 92: mezzo.resource.v1.Limit
-	(*timestamppb.Timestamp)(nil), // 93: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 94: google.protobuf.Duration
+	(*OpenImagesRequest)(nil),     // 85: mezzo.isolator.v1.OpenImagesRequest
+	(*ImageSettings)(nil),         // 86: mezzo.isolator.v1.ImageSettings
+	(*ImageRedirects)(nil),        // 87: mezzo.isolator.v1.ImageRedirects
+	(*HeldImage)(nil),             // 88: mezzo.isolator.v1.HeldImage
+	(*OpenImagesResponse)(nil),    // 89: mezzo.isolator.v1.OpenImagesResponse
+	(*PrepareImageRequest)(nil),   // 90: mezzo.isolator.v1.PrepareImageRequest
+	(*AppcImage)(nil),             // 91: mezzo.isolator.v1.AppcImage
+	(*PrepareImageResponse)(nil),  // 92: mezzo.isolator.v1.PrepareImageResponse
+	(*PreparedImage)(nil),         // 93: mezzo.isolator.v1.PreparedImage
+	(*ImageCheck)(nil),            // 94: mezzo.isolator.v1.ImageCheck
+	(*ReleaseImagesRequest)(nil),  // 95: mezzo.isolator.v1.ReleaseImagesRequest
+	(*ReleaseImagesResponse)(nil), // 96: mezzo.isolator.v1.ReleaseImagesResponse
+	(*PruneImagesRequest)(nil),    // 97: mezzo.isolator.v1.PruneImagesRequest
+	(*PruneImagesResponse)(nil),   // 98: mezzo.isolator.v1.PruneImagesResponse
+	nil,                           // 99: mezzo.isolator.v1.Spec.LabelsEntry
+	nil,                           // 100: mezzo.isolator.v1.Network.LabelsEntry
+	nil,                           // 101: mezzo.isolator.v1.Volume.OptionsEntry
+	nil,                           // 102: mezzo.isolator.v1.Image.LabelsEntry
+	nil,                           // 103: mezzo.isolator.v1.UsageResponse.UsagesEntry
+	nil,                           // 104: mezzo.isolator.v1.StatusResponse.StatusesEntry
+	nil,                           // 105: mezzo.isolator.v1.ImageSettings.MirrorsEntry
+	nil,                           // 106: mezzo.isolator.v1.AppcImage.LabelsEntry
+	(*v1.Resources)(nil),          // 107: mezzo.resource.v1.Resources
+	(*v1.Limit)(nil),              // 108: mezzo.resource.v1.Limit
+	(*timestamppb.Timestamp)(nil), // 109: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 110: google.protobuf.Duration
 }
 var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	1,   // 0: mezzo.isolator.v1.Container.handle:type_name -> mezzo.isolator.v1.Handle
 	0,   // 1: mezzo.isolator.v1.Spec.container:type_name -> mezzo.isolator.v1.Container
 	9,   // 2: mezzo.isolator.v1.Spec.rootfs:type_name -> mezzo.isolator.v1.Mount
-	91,  // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
-	92,  // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
-	85,  // 5: mezzo.isolator.v1.Spec.labels:type_name -> mezzo.isolator.v1.Spec.LabelsEntry
+	107, // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
+	108, // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
+	99,  // 5: mezzo.isolator.v1.Spec.labels:type_name -> mezzo.isolator.v1.Spec.LabelsEntry
 	3,   // 6: mezzo.isolator.v1.Spec.networks:type_name -> mezzo.isolator.v1.Network
 	5,   // 7: mezzo.isolator.v1.Spec.volumes:type_name -> mezzo.isolator.v1.Volume
 	6,   // 8: mezzo.isolator.v1.Spec.image:type_name -> mezzo.isolator.v1.Image
 	7,   // 9: mezzo.isolator.v1.Spec.terminal:type_name -> mezzo.isolator.v1.Terminal
-	86,  // 10: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
+	100, // 10: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
 	4,   // 11: mezzo.isolator.v1.Network.ports:type_name -> mezzo.isolator.v1.PortMapping
-	87,  // 12: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
-	88,  // 13: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
+	101, // 12: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
+	102, // 13: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
 	1,   // 14: mezzo.isolator.v1.Plan.handle:type_name -> mezzo.isolator.v1.Handle
 	9,   // 15: mezzo.isolator.v1.Plan.mounts:type_name -> mezzo.isolator.v1.Mount
 	10,  // 16: mezzo.isolator.v1.Plan.devices:type_name -> mezzo.isolator.v1.Device
@@ -6991,14 +8118,14 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	8,   // 28: mezzo.isolator.v1.IsolateRequest.plan:type_name -> mezzo.isolator.v1.Plan
 	0,   // 29: mezzo.isolator.v1.WatchRequest.container:type_name -> mezzo.isolator.v1.Container
 	23,  // 30: mezzo.isolator.v1.WatchResponse.limitation:type_name -> mezzo.isolator.v1.Limitation
-	91,  // 31: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
+	107, // 31: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
 	0,   // 32: mezzo.isolator.v1.UpdateRequest.container:type_name -> mezzo.isolator.v1.Container
-	91,  // 33: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
-	92,  // 34: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
+	107, // 33: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
+	108, // 34: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
 	5,   // 35: mezzo.isolator.v1.UpdateRequest.volumes:type_name -> mezzo.isolator.v1.Volume
 	0,   // 36: mezzo.isolator.v1.UsageRequest.containers:type_name -> mezzo.isolator.v1.Container
-	89,  // 37: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
-	93,  // 38: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
+	103, // 37: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
+	109, // 38: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
 	36,  // 39: mezzo.isolator.v1.Usage.gpus:type_name -> mezzo.isolator.v1.GPUUsage
 	32,  // 40: mezzo.isolator.v1.Usage.block_io:type_name -> mezzo.isolator.v1.DeviceIO
 	34,  // 41: mezzo.isolator.v1.Usage.perf:type_name -> mezzo.isolator.v1.PerfSample
@@ -7007,15 +8134,15 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	31,  // 44: mezzo.isolator.v1.Pressure.some:type_name -> mezzo.isolator.v1.Stall
 	31,  // 45: mezzo.isolator.v1.Pressure.full:type_name -> mezzo.isolator.v1.Stall
 	33,  // 46: mezzo.isolator.v1.DeviceIO.counts:type_name -> mezzo.isolator.v1.IOCount
-	93,  // 47: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
+	109, // 47: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
 	35,  // 48: mezzo.isolator.v1.PerfSample.counts:type_name -> mezzo.isolator.v1.PerfCount
 	0,   // 49: mezzo.isolator.v1.StatusRequest.containers:type_name -> mezzo.isolator.v1.Container
-	90,  // 50: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
+	104, // 50: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
 	40,  // 51: mezzo.isolator.v1.Status.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
 	0,   // 52: mezzo.isolator.v1.CleanupRequest.container:type_name -> mezzo.isolator.v1.Container
 	45,  // 53: mezzo.isolator.v1.ResourcesResponse.contribution:type_name -> mezzo.isolator.v1.Contribution
-	91,  // 54: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
-	91,  // 55: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
+	107, // 54: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
+	107, // 55: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
 	2,   // 56: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
 	8,   // 57: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
 	51,  // 58: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
@@ -7048,7 +8175,7 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	0,   // 85: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
 	68,  // 86: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
 	72,  // 87: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	94,  // 88: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
+	110, // 88: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
 	75,  // 89: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
 	56,  // 90: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
 	0,   // 91: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
@@ -7057,59 +8184,83 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	0,   // 94: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
 	0,   // 95: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
 	72,  // 96: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	28,  // 97: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
-	39,  // 98: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
-	15,  // 99: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
-	17,  // 100: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
-	19,  // 101: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
-	21,  // 102: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
-	24,  // 103: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
-	26,  // 104: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
-	37,  // 105: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
-	41,  // 106: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
-	43,  // 107: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
-	46,  // 108: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
-	53,  // 109: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
-	55,  // 110: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
-	58,  // 111: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
-	60,  // 112: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
-	62,  // 113: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
-	64,  // 114: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
-	66,  // 115: mezzo.isolator.v1.LauncherService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
-	69,  // 116: mezzo.isolator.v1.LauncherService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
-	73,  // 117: mezzo.isolator.v1.LauncherService.Check:input_type -> mezzo.isolator.v1.CheckRequest
-	76,  // 118: mezzo.isolator.v1.LauncherService.State:input_type -> mezzo.isolator.v1.StateRequest
-	79,  // 119: mezzo.isolator.v1.LauncherService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
-	81,  // 120: mezzo.isolator.v1.LauncherService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
-	83,  // 121: mezzo.isolator.v1.LauncherService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
-	16,  // 122: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
-	18,  // 123: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
-	20,  // 124: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
-	22,  // 125: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
-	25,  // 126: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
-	27,  // 127: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
-	38,  // 128: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
-	42,  // 129: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
-	44,  // 130: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
-	52,  // 131: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
-	54,  // 132: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
-	57,  // 133: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
-	59,  // 134: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
-	61,  // 135: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
-	63,  // 136: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
-	65,  // 137: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
-	67,  // 138: mezzo.isolator.v1.LauncherService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
-	70,  // 139: mezzo.isolator.v1.LauncherService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
-	74,  // 140: mezzo.isolator.v1.LauncherService.Check:output_type -> mezzo.isolator.v1.CheckResponse
-	77,  // 141: mezzo.isolator.v1.LauncherService.State:output_type -> mezzo.isolator.v1.StateResponse
-	80,  // 142: mezzo.isolator.v1.LauncherService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
-	82,  // 143: mezzo.isolator.v1.LauncherService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
-	84,  // 144: mezzo.isolator.v1.LauncherService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
-	122, // [122:145] is the sub-list for method output_type
-	99,  // [99:122] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	86,  // 97: mezzo.isolator.v1.OpenImagesRequest.settings:type_name -> mezzo.isolator.v1.ImageSettings
+	88,  // 98: mezzo.isolator.v1.OpenImagesRequest.held:type_name -> mezzo.isolator.v1.HeldImage
+	105, // 99: mezzo.isolator.v1.ImageSettings.mirrors:type_name -> mezzo.isolator.v1.ImageSettings.MirrorsEntry
+	87,  // 100: mezzo.isolator.v1.ImageSettings.allowed_redirects:type_name -> mezzo.isolator.v1.ImageRedirects
+	110, // 101: mezzo.isolator.v1.ImageSettings.timeout:type_name -> google.protobuf.Duration
+	110, // 102: mezzo.isolator.v1.ImageSettings.stall_timeout:type_name -> google.protobuf.Duration
+	110, // 103: mezzo.isolator.v1.OpenImagesResponse.pulled:type_name -> google.protobuf.Duration
+	91,  // 104: mezzo.isolator.v1.PrepareImageRequest.appc:type_name -> mezzo.isolator.v1.AppcImage
+	106, // 105: mezzo.isolator.v1.AppcImage.labels:type_name -> mezzo.isolator.v1.AppcImage.LabelsEntry
+	93,  // 106: mezzo.isolator.v1.PrepareImageResponse.image:type_name -> mezzo.isolator.v1.PreparedImage
+	9,   // 107: mezzo.isolator.v1.PreparedImage.mount:type_name -> mezzo.isolator.v1.Mount
+	6,   // 108: mezzo.isolator.v1.PreparedImage.image:type_name -> mezzo.isolator.v1.Image
+	94,  // 109: mezzo.isolator.v1.PreparedImage.health_check:type_name -> mezzo.isolator.v1.ImageCheck
+	110, // 110: mezzo.isolator.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	110, // 111: mezzo.isolator.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	110, // 112: mezzo.isolator.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	28,  // 113: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
+	39,  // 114: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
+	15,  // 115: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
+	17,  // 116: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
+	19,  // 117: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
+	21,  // 118: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
+	24,  // 119: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
+	26,  // 120: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
+	37,  // 121: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
+	41,  // 122: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
+	43,  // 123: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
+	46,  // 124: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
+	53,  // 125: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
+	55,  // 126: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
+	58,  // 127: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
+	60,  // 128: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
+	62,  // 129: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
+	64,  // 130: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
+	66,  // 131: mezzo.isolator.v1.LauncherService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
+	69,  // 132: mezzo.isolator.v1.LauncherService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
+	73,  // 133: mezzo.isolator.v1.LauncherService.Check:input_type -> mezzo.isolator.v1.CheckRequest
+	76,  // 134: mezzo.isolator.v1.LauncherService.State:input_type -> mezzo.isolator.v1.StateRequest
+	79,  // 135: mezzo.isolator.v1.LauncherService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
+	81,  // 136: mezzo.isolator.v1.LauncherService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
+	83,  // 137: mezzo.isolator.v1.LauncherService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
+	85,  // 138: mezzo.isolator.v1.LauncherService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
+	90,  // 139: mezzo.isolator.v1.LauncherService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
+	95,  // 140: mezzo.isolator.v1.LauncherService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
+	97,  // 141: mezzo.isolator.v1.LauncherService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
+	16,  // 142: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
+	18,  // 143: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
+	20,  // 144: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
+	22,  // 145: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
+	25,  // 146: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
+	27,  // 147: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
+	38,  // 148: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
+	42,  // 149: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
+	44,  // 150: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
+	52,  // 151: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
+	54,  // 152: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
+	57,  // 153: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
+	59,  // 154: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
+	61,  // 155: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
+	63,  // 156: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
+	65,  // 157: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
+	67,  // 158: mezzo.isolator.v1.LauncherService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
+	70,  // 159: mezzo.isolator.v1.LauncherService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
+	74,  // 160: mezzo.isolator.v1.LauncherService.Check:output_type -> mezzo.isolator.v1.CheckResponse
+	77,  // 161: mezzo.isolator.v1.LauncherService.State:output_type -> mezzo.isolator.v1.StateResponse
+	80,  // 162: mezzo.isolator.v1.LauncherService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
+	82,  // 163: mezzo.isolator.v1.LauncherService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
+	84,  // 164: mezzo.isolator.v1.LauncherService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
+	89,  // 165: mezzo.isolator.v1.LauncherService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
+	92,  // 166: mezzo.isolator.v1.LauncherService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
+	96,  // 167: mezzo.isolator.v1.LauncherService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
+	98,  // 168: mezzo.isolator.v1.LauncherService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
+	142, // [142:169] is the sub-list for method output_type
+	115, // [115:142] is the sub-list for method input_type
+	115, // [115:115] is the sub-list for extension type_name
+	115, // [115:115] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_isolator_v1_isolator_proto_init() }
@@ -7131,13 +8282,16 @@ func file_mezzo_isolator_v1_isolator_proto_init() {
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[68].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[73].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[78].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[90].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[92].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[93].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_isolator_v1_isolator_proto_rawDesc), len(file_mezzo_isolator_v1_isolator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   91,
+			NumMessages:   107,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

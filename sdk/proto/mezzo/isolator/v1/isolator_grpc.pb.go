@@ -545,20 +545,24 @@ var ContributorService_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	LauncherService_Launch_FullMethodName      = "/mezzo.isolator.v1.LauncherService/Launch"
-	LauncherService_Start_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Start"
-	LauncherService_Wait_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Wait"
-	LauncherService_Signal_FullMethodName      = "/mezzo.isolator.v1.LauncherService/Signal"
-	LauncherService_Exec_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Exec"
-	LauncherService_Input_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Input"
-	LauncherService_Resize_FullMethodName      = "/mezzo.isolator.v1.LauncherService/Resize"
-	LauncherService_Enter_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Enter"
-	LauncherService_Inspect_FullMethodName     = "/mezzo.isolator.v1.LauncherService/Inspect"
-	LauncherService_Check_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Check"
-	LauncherService_State_FullMethodName       = "/mezzo.isolator.v1.LauncherService/State"
-	LauncherService_ChangeMount_FullMethodName = "/mezzo.isolator.v1.LauncherService/ChangeMount"
-	LauncherService_OpenNetwork_FullMethodName = "/mezzo.isolator.v1.LauncherService/OpenNetwork"
-	LauncherService_MapsIDs_FullMethodName     = "/mezzo.isolator.v1.LauncherService/MapsIDs"
+	LauncherService_Launch_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Launch"
+	LauncherService_Start_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Start"
+	LauncherService_Wait_FullMethodName          = "/mezzo.isolator.v1.LauncherService/Wait"
+	LauncherService_Signal_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Signal"
+	LauncherService_Exec_FullMethodName          = "/mezzo.isolator.v1.LauncherService/Exec"
+	LauncherService_Input_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Input"
+	LauncherService_Resize_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Resize"
+	LauncherService_Enter_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Enter"
+	LauncherService_Inspect_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Inspect"
+	LauncherService_Check_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Check"
+	LauncherService_State_FullMethodName         = "/mezzo.isolator.v1.LauncherService/State"
+	LauncherService_ChangeMount_FullMethodName   = "/mezzo.isolator.v1.LauncherService/ChangeMount"
+	LauncherService_OpenNetwork_FullMethodName   = "/mezzo.isolator.v1.LauncherService/OpenNetwork"
+	LauncherService_MapsIDs_FullMethodName       = "/mezzo.isolator.v1.LauncherService/MapsIDs"
+	LauncherService_OpenImages_FullMethodName    = "/mezzo.isolator.v1.LauncherService/OpenImages"
+	LauncherService_PrepareImage_FullMethodName  = "/mezzo.isolator.v1.LauncherService/PrepareImage"
+	LauncherService_ReleaseImages_FullMethodName = "/mezzo.isolator.v1.LauncherService/ReleaseImages"
+	LauncherService_PruneImages_FullMethodName   = "/mezzo.isolator.v1.LauncherService/PruneImages"
 )
 
 // LauncherServiceClient is the client API for LauncherService service.
@@ -620,6 +624,17 @@ type LauncherServiceClient interface {
 	OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error)
 	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
 	MapsIDs(ctx context.Context, in *MapsIDsRequest, opts ...grpc.CallOption) (*MapsIDsResponse, error)
+	// OpenImages opens the store of images (ability images), sends one message, and keeps the store open until the stream ends. The agent
+	// calls it at its start, possibly before Recover, and again whenever the stream has ended. In between, the next three calls fail with
+	// UNAVAILABLE. Only the built-in runtime gets these calls, for the containers of all launchers.
+	OpenImages(ctx context.Context, in *OpenImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OpenImagesResponse], error)
+	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. The call comes
+	// before Prepare. If it's repeated, the new view replaces the old one.
+	PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PrepareImageResponse], error)
+	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
+	ReleaseImages(ctx context.Context, in *ReleaseImagesRequest, opts ...grpc.CallOption) (*ReleaseImagesResponse, error)
+	// PruneImages removes the images that no container uses. Then it sends one message.
+	PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PruneImagesResponse], error)
 }
 
 type launcherServiceClient struct {
@@ -797,6 +812,73 @@ func (c *launcherServiceClient) MapsIDs(ctx context.Context, in *MapsIDsRequest,
 	return out, nil
 }
 
+func (c *launcherServiceClient) OpenImages(ctx context.Context, in *OpenImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OpenImagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[3], LauncherService_OpenImages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[OpenImagesRequest, OpenImagesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_OpenImagesClient = grpc.ServerStreamingClient[OpenImagesResponse]
+
+func (c *launcherServiceClient) PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PrepareImageResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[4], LauncherService_PrepareImage_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PrepareImageRequest, PrepareImageResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_PrepareImageClient = grpc.ServerStreamingClient[PrepareImageResponse]
+
+func (c *launcherServiceClient) ReleaseImages(ctx context.Context, in *ReleaseImagesRequest, opts ...grpc.CallOption) (*ReleaseImagesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReleaseImagesResponse)
+	err := c.cc.Invoke(ctx, LauncherService_ReleaseImages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *launcherServiceClient) PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PruneImagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[5], LauncherService_PruneImages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PruneImagesRequest, PruneImagesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_PruneImagesClient = grpc.ServerStreamingClient[PruneImagesResponse]
+
 // LauncherServiceServer is the server API for LauncherService service.
 // All implementations must embed UnimplementedLauncherServiceServer
 // for forward compatibility.
@@ -856,6 +938,17 @@ type LauncherServiceServer interface {
 	OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error)
 	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
 	MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error)
+	// OpenImages opens the store of images (ability images), sends one message, and keeps the store open until the stream ends. The agent
+	// calls it at its start, possibly before Recover, and again whenever the stream has ended. In between, the next three calls fail with
+	// UNAVAILABLE. Only the built-in runtime gets these calls, for the containers of all launchers.
+	OpenImages(*OpenImagesRequest, grpc.ServerStreamingServer[OpenImagesResponse]) error
+	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. The call comes
+	// before Prepare. If it's repeated, the new view replaces the old one.
+	PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PrepareImageResponse]) error
+	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
+	ReleaseImages(context.Context, *ReleaseImagesRequest) (*ReleaseImagesResponse, error)
+	// PruneImages removes the images that no container uses. Then it sends one message.
+	PruneImages(*PruneImagesRequest, grpc.ServerStreamingServer[PruneImagesResponse]) error
 	mustEmbedUnimplementedLauncherServiceServer()
 }
 
@@ -907,6 +1000,18 @@ func (UnimplementedLauncherServiceServer) OpenNetwork(context.Context, *OpenNetw
 }
 func (UnimplementedLauncherServiceServer) MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method MapsIDs not implemented")
+}
+func (UnimplementedLauncherServiceServer) OpenImages(*OpenImagesRequest, grpc.ServerStreamingServer[OpenImagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method OpenImages not implemented")
+}
+func (UnimplementedLauncherServiceServer) PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PrepareImageResponse]) error {
+	return status.Error(codes.Unimplemented, "method PrepareImage not implemented")
+}
+func (UnimplementedLauncherServiceServer) ReleaseImages(context.Context, *ReleaseImagesRequest) (*ReleaseImagesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseImages not implemented")
+}
+func (UnimplementedLauncherServiceServer) PruneImages(*PruneImagesRequest, grpc.ServerStreamingServer[PruneImagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method PruneImages not implemented")
 }
 func (UnimplementedLauncherServiceServer) mustEmbedUnimplementedLauncherServiceServer() {}
 func (UnimplementedLauncherServiceServer) testEmbeddedByValue()                         {}
@@ -1160,6 +1265,57 @@ func _LauncherService_MapsIDs_Handler(srv interface{}, ctx context.Context, dec 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LauncherService_OpenImages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(OpenImagesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(LauncherServiceServer).OpenImages(m, &grpc.GenericServerStream[OpenImagesRequest, OpenImagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_OpenImagesServer = grpc.ServerStreamingServer[OpenImagesResponse]
+
+func _LauncherService_PrepareImage_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(PrepareImageRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(LauncherServiceServer).PrepareImage(m, &grpc.GenericServerStream[PrepareImageRequest, PrepareImageResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_PrepareImageServer = grpc.ServerStreamingServer[PrepareImageResponse]
+
+func _LauncherService_ReleaseImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseImagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LauncherServiceServer).ReleaseImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LauncherService_ReleaseImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LauncherServiceServer).ReleaseImages(ctx, req.(*ReleaseImagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LauncherService_PruneImages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(PruneImagesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(LauncherServiceServer).PruneImages(m, &grpc.GenericServerStream[PruneImagesRequest, PruneImagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LauncherService_PruneImagesServer = grpc.ServerStreamingServer[PruneImagesResponse]
+
 // LauncherService_ServiceDesc is the grpc.ServiceDesc for LauncherService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1211,6 +1367,10 @@ var LauncherService_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "MapsIDs",
 			Handler:    _LauncherService_MapsIDs_Handler,
 		},
+		{
+			MethodName: "ReleaseImages",
+			Handler:    _LauncherService_ReleaseImages_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -1226,6 +1386,21 @@ var LauncherService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Check",
 			Handler:       _LauncherService_Check_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "OpenImages",
+			Handler:       _LauncherService_OpenImages_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "PrepareImage",
+			Handler:       _LauncherService_PrepareImage_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "PruneImages",
+			Handler:       _LauncherService_PruneImages_Handler,
 			ServerStreams: true,
 		},
 	},
