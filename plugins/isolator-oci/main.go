@@ -15,6 +15,6 @@ const version = "0.1.0"
 
 func main() {
 	oci.Main()
-	serve.Isolator("oci", version, oci.New,
+	serve.Isolator("oci", version, oci.New, serve.Abilities(oci.Abilities()...),
 		serve.Doc("Runs containers with other OCI runtimes, such as runsc, crun and runc. Tasks choose one by label, or it's chosen by image."))
 }

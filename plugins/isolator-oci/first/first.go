@@ -2,19 +2,16 @@
 
 // Package first is the first process of a container that an OCI runtime has started. It runs the command as its child, because
 // the kernel drops many signals for the first process itself, and somebody has to reap orphans. It works as mezzo-init does for
-// other containers.
+// other containers. It also makes terminals, and runs sessions and checks. It has only the command's rights, so that's safe with any runtime.
 //
-// The process talks with its holder through standard input, a socket: it reads a [Command], and writes [Started] and then the
-// command's raw wait status, each on a line. The environment comes this way, too, so it's in no file.
+// The process talks with its holder through standard input, a socket: it reads a [Command] and then any number of [Message], and writes
+// [Started] and then the command's raw wait status, each on a line. The environment comes this way, too, so it's in no file.
 package first
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"slices"
 	"syscall"
@@ -28,21 +25,6 @@ import (
 
 // Argument is the only argument of the first process.
 const Argument = "first"
-
-// Started is what the first process writes when the command runs, and signals reach it.
-const Started = "started"
-
-// Command is what the first process runs.
-type Command struct {
-	Path      string // looked up in the PATH of Env if it has no slash
-	Args, Env []string
-	Groups    []uint32 // the command doesn't run if this process is in any other group
-	Dir       string   // entered with the user's own rights, unless it's empty
-	InImage   bool     // the runtime has entered the working directory as root, so it has to be checked
-
-	// Rlimits are set last, because a runtime would also apply them to its own work as root. The keys are names such as RLIMIT_CORE.
-	Rlimits map[string]syscall.Rlimit
-}
 
 // failedStatus is the exit status if the command can't be executed, as in Mesos.
 const failedStatus = 1
@@ -58,30 +40,29 @@ func Main() {
 		fail(err)
 	}
 	var c Command
-	if err := json.NewDecoder(holder).Decode(&c); err != nil {
+	files, err := holder.Receive(&c, MaxMessage)
+	if err != nil {
 		fail(fmt.Errorf("read the command: %w", err))
 	}
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals)
-	status := syscall.WaitStatus(failedStatus << 8)
+	all := newChildren()
+	if c.Visit != nil {
+		all.visit(*c.Visit, files, c.prepare())
+		os.Exit(0)
+	}
+	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // for a PID namespace that isn't the container's own
 	var out output
 	if err := out.open(); err != nil {
 		fail(fmt.Errorf("prepare the output: %w", err))
 	}
-	pid, err := c.start()
+	command := c.start(all, files)
 	_, _ = fmt.Fprintln(holder, Started) // fails if the holder was killed, and then nobody asks for the status
-	if err == nil {
-		status = run(signals, pid)
-	} else {
-		var number syscall.Errno
-		if !errors.As(err, &number) { // it's in no folder of PATH
-			number = syscall.ENOENT
-		}
-		fmt.Fprintf(os.Stderr, "Failed to execute '%s': %v\n", c.Path, number)
-	}
+	status := c.run(all, command, signals, all.serve(holder))
 	if os.Getpid() == 1 {
 		_ = syscall.Kill(-1, syscall.SIGKILL) // all others in the pid namespace
 	}
+	command.finish()
 	out.finish()
 	_, _ = fmt.Fprintln(holder, uint32(status))
 	if status.Signaled() {
@@ -96,55 +77,63 @@ func fail(err error) {
 }
 
 // takeInput returns the socket, which the command doesn't inherit. Its standard input is empty.
-func takeInput() (*os.File, error) {
+func takeInput() (*Conn, error) {
 	fd, err := syscall.Dup(0)
 	if err != nil {
 		return nil, err
 	}
 	syscall.CloseOnExec(fd)
+	_ = syscall.SetNonblock(fd, true) // so that waiting needs no thread
 	null, err := os.Open(os.DevNull)
 	if err != nil {
 		return nil, err
 	}
 	defer null.Close() //nolint:errcheck // only read
-	return os.NewFile(uintptr(fd), "holder"), syscall.Dup3(int(null.Fd()), 0, 0)
+	return &Conn{Socket: os.NewFile(uintptr(fd), "holder")}, syscall.Dup3(int(null.Fd()), 0, 0)
 }
 
-// start starts the command in a session of its own.
-func (c *Command) start() (pid int, err error) {
-	if err := c.checkGroups(); err != nil {
+// start starts the command. If that's impossible, the reason goes to stderr, and the command ends at once.
+func (c *Command) start(all *children, files []Socket) *child {
+	command := newChild()
+	err := c.prepare()
+	if err == nil && c.Input && len(files) != 1 {
+		err = errNoFiles
+	}
+	if err == nil {
+		err = command.connect(c.Size, append(files, nil)[0], os.Stdout, nil)
+	}
+	switch {
+	case err != nil:
 		fmt.Fprintln(os.Stderr, "isolator-oci:", err)
-		return 0, syscall.EPERM
+		command.refuse(c.Program, err, os.Stderr)
+	case !c.Idle:
+		all.start(command, c.Program, os.Stderr)
+	}
+	return command
+}
+
+// prepare gives this process the working directory and the limits that all commands inherit.
+func (c *Command) prepare() error {
+	if err := c.checkGroups(); err != nil {
+		return err
 	}
 	if c.Dir != "" {
 		if err := os.Chdir(c.Dir); err != nil {
-			fmt.Fprintf(os.Stderr, "isolator-oci: %v; no volume may cover the sandbox, and the task's user must be able to reach it\n", err)
-			return 0, err
+			return fmt.Errorf("%w; no volume may cover the sandbox, and the task's user must be able to reach it", err)
 		}
 	}
 	if c.InImage {
 		if err := checkWorkingDir(); err != nil {
-			fmt.Fprintln(os.Stderr, "isolator-oci: enter the working directory:", err)
-			return 0, syscall.EACCES
+			return fmt.Errorf("enter the working directory: %v: %w", err, syscall.EACCES) //nolint:errorlint // the number is for refuse
 		}
-	}
-	for _, v := range c.Env {
-		if len(v) > 5 && v[:5] == "PATH=" {
-			_ = os.Setenv("PATH", v[5:])
-		}
-	}
-	path, err := exec.LookPath(c.Path)
-	if err != nil {
-		return 0, err
 	}
 	for name, limit := range c.Rlimits {
 		resource, _ := kernel.RlimitNumber(name) // the plugin has checked the name
 		if err := syscall.Setrlimit(resource, &limit); err != nil {
-			fmt.Fprintf(os.Stderr, "isolator-oci: set %s: %v\n", name, err)
-			return 0, err
+			return fmt.Errorf("set %s: %w", name, err)
 		}
 	}
-	return syscall.ForkExec(path, c.Args, &syscall.ProcAttr{Env: c.Env, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setsid: true}})
+	return nil
 }
 
 // checkGroups returns an error if the runtime has added a group. Some versions of runc look up each group's number as a name in the
@@ -153,7 +142,7 @@ func (c *Command) checkGroups() error {
 	groups, err := os.Getgroups()
 	for _, id := range groups {
 		if !slices.Contains(c.Groups, uint32(id)) { //nolint:gosec // an ID
-			return fmt.Errorf("the runtime has added the group %d; remove groups with numeric names from the container's /etc/group", id)
+			return fmt.Errorf("the runtime has added the group %d; remove groups with numeric names from the container's /etc/group: %w", id, syscall.EPERM)
 		}
 	}
 	return err
@@ -169,50 +158,41 @@ func checkWorkingDir() error {
 	return workdir.CheckEntered(root, unix.AT_FDCWD, path)
 }
 
-// run passes signals on to the command's process group, and returns the command's wait status.
-//
-// Plugins aren't told which signal starts a grace period. SIGTERM is taken to, and so is any other that kills the command. The remaining
-// processes then get it too, and run waits for them until the agent kills the container.
-func run(signals <-chan os.Signal, pid int) syscall.WaitStatus {
-	ended := make(chan syscall.WaitStatus)
-	go func() { ended <- reap(pid) }()
-	sent := map[syscall.Signal]*stopping.Stop{}
+// run passes signals on to the command's process group, and returns the command's wait status. If a grace period has begun, the remaining
+// processes get its signal too, and run waits for them until the agent kills the container.
+func (c *Command) run(all *children, command *child, signals <-chan os.Signal, messages <-chan Message) syscall.WaitStatus {
+	var grace *stopping.Stop
+	guessed := map[syscall.Signal]*stopping.Stop{}
 	for {
+		var m Message
 		select {
 		case received := <-signals:
-			s, _ := received.(syscall.Signal)
-			if s != syscall.SIGCHLD && s != syscall.SIGURG && s != syscall.SIGPIPE { // these are meant for this process
-				sent[s] = stopping.New(s)
-				sent[s].SignalGroup(pid)
+			if m.Signal, _ = received.(syscall.Signal); m.Signal == syscall.SIGCHLD || m.Signal == syscall.SIGURG || m.Signal == syscall.SIGPIPE {
+				continue // these are meant for this process
 			}
-		case status := <-ended:
-			if stop := cmp.Or(sent[status.Signal()], sent[syscall.SIGTERM]); stop != nil {
-				stop.Await(remaining, nil)
+		case m = <-messages:
+		case status := <-command.ended:
+			all.killVisits()
+			if stop := cmp.Or(grace, guessed[status.Signal()], guessed[syscall.SIGTERM]); stop != nil {
+				stop.Await(all.remaining, nil)
 			}
 			return status
 		}
-	}
-}
-
-// remaining reaps the children that have ended. It returns the others, and whether there are any.
-func remaining() (orphans []int, left bool) {
-	for {
-		if pid, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil); pid <= 0 {
-			return stopping.Children(os.Getpid()), !errors.Is(err, syscall.ECHILD)
-		}
-	}
-}
-
-// reap waits for all children, including orphans of the container, until the command has ended.
-func reap(command int) syscall.WaitStatus {
-	for {
-		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, 0, nil)
 		switch {
-		case pid == command:
-			return status
-		case err != nil && err != syscall.EINTR: //nolint:errorlint // a plain errno
-			return failedStatus << 8
+		case m.Signal == 0 || command.pid == 0 && !c.Idle:
+			command.resize(m.Size)
+		case c.Idle:
+			return syscall.WaitStatus(m.Signal) //nolint:gosec // a signal's number
+		case m.Grace && grace == nil:
+			if grace = stopping.New(m.Signal); !m.Told {
+				orphans, _ := all.remaining()
+				grace.Signal(command.pid, c.InImage, orphans)
+			}
+		case !m.Grace:
+			stop := stopping.New(m.Signal)
+			if stop.SignalGroup(command.pid); c.GuessGrace {
+				guessed[m.Signal] = stop
+			}
 		}
 	}
 }

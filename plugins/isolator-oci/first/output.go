@@ -4,6 +4,7 @@ package first
 
 import (
 	"errors"
+	"io"
 	"os"
 	"sync"
 	"syscall"
@@ -25,18 +26,31 @@ func (o *output) open() error {
 		if err != nil {
 			return err
 		}
-		o.readers = append(o.readers, from)
-		o.copying.Go(func() {
-			for buffer := make([]byte, 32<<10); ; {
-				n, err := from.Read(buffer)
-				if err != nil {
-					return
-				}
-				_, _ = to.Write(buffer[:n]) // a full disk doesn't stop the command
-			}
-		})
+		o.copy(to, from)
 	}
 	return nil
+}
+
+// copy starts to copy from a pipe or a terminal.
+func (o *output) copy(to io.Writer, from *os.File) {
+	o.readers = append(o.readers, from)
+	o.copying.Go(func() {
+		buffer := make([]byte, 32<<10)
+		for n, err := from.Read(buffer); err == nil; n, err = from.Read(buffer) {
+			_, _ = to.Write(buffer[:n]) // a full disk doesn't stop the command
+		}
+		_ = control(from, func(fd int) error {
+			for left := 1 << 20; left > 0; { // the most that a pipe can hold
+				n, err := syscall.Read(fd, buffer)
+				if n <= 0 {
+					return err
+				}
+				_, _ = to.Write(buffer[:n])
+				left -= n
+			}
+			return nil
+		})
+	})
 }
 
 // divert replaces a descriptor by a pipe. It returns the pipe's other end, and the file that the descriptor had.
@@ -57,12 +71,13 @@ func divert(stream int) (from, to *os.File, _ error) {
 	return os.NewFile(uintptr(pipe), "pipe"), os.NewFile(uintptr(file), "output"), err
 }
 
-// finish copies the rest, after the container's other processes were killed.
+// finish copies what has been written so far. It doesn't wait for more, because a daemon or another container may have been given a pipe.
 func (o *output) finish() {
-	const patience = 5 * time.Second // another container may have been given a pipe
-	_, _ = os.Stdout.Close(), os.Stderr.Close()
 	for _, r := range o.readers {
-		_ = r.SetReadDeadline(time.Now().Add(patience))
+		_ = r.SetReadDeadline(time.Unix(1, 0))
 	}
 	o.copying.Wait()
+	for _, r := range o.readers {
+		Close(r)
+	}
 }

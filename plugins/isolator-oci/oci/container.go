@@ -39,9 +39,27 @@ type Container struct {
 	Root    root
 	Spec    specs.Spec
 
-	socket *os.File // leads to the first process
-	input  *bufio.Reader
-	first  int
+	Checks       []first.Program
+	Capabilities *isolator.Capabilities // as the agent has asked for them
+	Memo         []byte
+	Hold         string
+	Heritage     heritage
+	Parent       string                     // its bundle; empty unless the container is nested
+	Joins        []specs.LinuxNamespaceType // the parent's namespaces that it's in
+	SharedPID    bool                       // its PID namespace isn't its own
+
+	socket     *os.File // leads to the first process
+	conn       first.Conn
+	input      *bufio.Reader
+	first      int
+	started    chan struct{} // closed when the first process has its command
+	stdin      *os.File      // the command's input, or nil
+	theirStdin []first.Socket
+	files      *os.File       // the root filesystem, if the container has its own
+	namespaces []first.Socket // see namespaceFiles
+	inherited  []first.Socket // the parent's
+	held       first.Socket   // see Hold
+	score      string         // the container's oom_score_adj
 }
 
 // Files and folders of a bundle.
@@ -54,33 +72,32 @@ const (
 // HolderCgroups returns the container's cgroups, so that the holder and the runtime count toward its limits.
 func (c *Container) HolderCgroups() []string { return c.Cgroups }
 
+// forUsers are the calls that only root may make.
+const forUsers = callfilter.Projects | callfilter.Subvolumes | callfilter.Delays
+
 // Create puts the root filesystem together and lets the runtime create the container.
-func (c *Container) Create() (int, error) {
+func (c *Container) Create() (pid int, err error) {
 	// The runtime's processes become children of this one, so it learns how they end.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return 0, fmt.Errorf("become a reaper: %w", err)
 	}
-	if err := c.Root.mount(filepath.Join(c.Folder, rootFolder)); err != nil {
-		return 0, err
-	}
-	if err := c.keepFlags(); err != nil {
-		return 0, err
-	}
-	if len(c.Root.Mounts) > 0 {
-		if err := c.addCgroupNamespace(); err != nil {
-			return 0, fmt.Errorf("make a cgroup namespace: %w", err)
+	var parent *call
+	var parentMounts *os.File
+	if c.Parent != "" {
+		if parent, parentMounts, err = c.joinParent(); err != nil {
+			return 0, fmt.Errorf("join the parent: %w", err)
 		}
 	}
-	c.moveEarly()
-	config, err := json.Marshal(c.Spec)
-	if err != nil {
-		return 0, err
+	if c.Hold != "" {
+		if c.held, err = dial(c.Hold); err != nil {
+			return 0, fmt.Errorf("hold the agent's ports: %w", err)
+		}
 	}
-	if err := os.WriteFile(filepath.Join(c.Folder, configFile), config, 0o600); err != nil {
+	if err := c.makeBundle(parentMounts); err != nil {
 		return 0, err
 	}
 	if c.Root.UID != 0 { // the container inherits this; a runtime's profile can't name calls that are newer than the runtime
-		if err := callfilter.Forbid(callfilter.Projects | callfilter.Subvolumes | callfilter.Delays); err != nil {
+		if err := callfilter.Forbid(forUsers); err != nil {
 			return 0, err
 		}
 	}
@@ -88,13 +105,50 @@ func (c *Container) Create() (int, error) {
 		return 0, err
 	}
 	_ = unix.Unmount(uncounted.Networks, unix.MNT_DETACH) // the runtime has joined the container's network by now
+	score, _ := os.ReadFile(scoreFile)                    // without it, restrict says what's wrong
+	c.score = string(score)
 	if err := surviveShortage(); err != nil {
 		return 0, err
 	}
 	if err := c.find(); err != nil {
 		return 0, err
 	}
-	return c.first, c.Runtime.move(c.Cgroups, c.first) // not every runtime calls hooks
+	if err := c.openNamespaces(); err != nil {
+		return 0, err
+	}
+	if first.Close(c.inherited...); parent != nil {
+		c.endWith(parent)
+	}
+	return c.first, errors.Join(c.Runtime.move(c.Cgroups, c.first), c.listen()) // not every runtime calls hooks
+}
+
+// makeBundle mounts the root filesystem and writes the runtime's configuration.
+func (c *Container) makeBundle(parentMounts *os.File) error {
+	at := filepath.Join(c.Folder, rootFolder)
+	err := c.Root.mount(at)
+	if err == nil && slices.Contains(c.Joins, specs.IPCNamespace) {
+		err = c.shareMemory(parentMounts)
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.keepFlags(); err != nil {
+		return err
+	}
+	if len(c.Root.Mounts) > 0 {
+		if err := c.addCgroupNamespace(); err != nil {
+			return fmt.Errorf("make a cgroup namespace: %w", err)
+		}
+		if c.files, err = os.OpenFile(at, unix.O_PATH|unix.O_DIRECTORY, 0); err != nil {
+			return err
+		}
+	}
+	c.moveEarly()
+	config, err := json.Marshal(c.Spec)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(c.Folder, configFile), config, 0o600)
 }
 
 // restrictions are the options of a mount, by their flags in statfs(2).
@@ -148,10 +202,12 @@ func (c *Container) addCgroupNamespace() error {
 	return nil
 }
 
+const scoreFile = "/proc/self/oom_score_adj"
+
 // surviveShortage keeps the kernel from killing the holder when the container runs out of memory. Call it after creating the container,
 // or the container inherits the protection. Setting oomScoreAdj in the bundle doesn't undo that: some versions of crun ignore a 0.
 func surviveShortage() error {
-	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0); !errors.Is(err, os.ErrPermission) { // without CAP_SYS_RESOURCE
+	if err := os.WriteFile(scoreFile, []byte("-1000"), 0); !errors.Is(err, os.ErrPermission) { // without CAP_SYS_RESOURCE
 		return err
 	}
 	return nil
@@ -159,17 +215,19 @@ func surviveShortage() error {
 
 // create calls the runtime. The container gets its standard streams from it.
 func (c *Container) create() error {
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	ours, theirs, err := socketPair()
 	if err != nil {
 		return err
 	}
-	if err := unix.SetNonblock(pair[0], true); err != nil { // otherwise there are no deadlines
-		return err
-	}
-	c.socket = os.NewFile(uintptr(pair[0]), "first process")
-	c.input = bufio.NewReader(c.socket)
-	theirs := os.NewFile(uintptr(pair[1]), "holder")
 	defer theirs.Close() //nolint:errcheck // nothing is written through it here
+	c.socket, c.conn.Socket, c.input, c.started = ours, ours, bufio.NewReader(ours), make(chan struct{})
+	if c.Command.Input {
+		var theirStdin *os.File
+		if c.stdin, theirStdin, err = socketPair(); err != nil {
+			return err
+		}
+		c.theirStdin = []first.Socket{theirStdin}
+	}
 	if err := os.MkdirAll(c.Runtime.state(), 0o700); err != nil {
 		return err
 	}
@@ -237,9 +295,11 @@ func (c *Container) Start() error {
 	if err := c.Runtime.call(context.Background(), "start", c.Runtime.ID); err != nil {
 		return err
 	}
-	if err := json.NewEncoder(c.socket).Encode(c.Command); err != nil {
+	if err := c.conn.Send(c.Command, c.theirStdin...); err != nil {
 		return fmt.Errorf("the container ended before its command started: %w", err)
 	}
+	first.Close(c.theirStdin...)
+	defer close(c.started)
 	// A runtime that doesn't pass the answer on is no reason to wait forever.
 	const patience = 10 * time.Second
 	_ = c.socket.SetReadDeadline(time.Now().Add(patience))
@@ -263,6 +323,9 @@ func (c *Container) Wait() isolator.ExitStatus {
 		if pid, err = syscall.Wait4(-1, &ended, 0, nil); err != nil && !errors.Is(err, syscall.EINTR) {
 			return isolator.ExitStatus{}
 		}
+	}
+	if c.SharedPID {
+		c.sweep()
 	}
 	// The socket has the status if it was the command that ended. Processes of the container can't keep it open.
 	_ = c.socket.SetReadDeadline(time.Now().Add(time.Second))

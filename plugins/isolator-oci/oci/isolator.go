@@ -10,6 +10,7 @@
 package oci
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,8 @@ type Isolator struct {
 	config Config
 	data   string
 	log    *slog.Logger
+
+	sessions sessions
 }
 
 // New returns an isolator. It warns about runtimes that don't work.
@@ -39,21 +42,22 @@ func New(ctx context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	if err := c.check(ctx, host); err != nil {
 		return nil, err
 	}
-	return &Isolator{Keeper: keeper.New(host.DataDir), config: c, data: host.DataDir, log: host.Logger}, nil
+	return &Isolator{Keeper: keeper.New(host.DataDir), config: c, data: host.DataDir, log: host.Logger, sessions: sessions{all: map[sessionID]session{}}}, nil
 }
 
 // runtimeFile has the container's runtime. The configuration may change while the container runs.
 const runtimeFile = "runtime.json"
 
-// Prepare claims the containers that use one of the runtimes.
+// Prepare claims the containers that use one of the runtimes, and those that are nested in them.
 func (i *Isolator) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, error) {
 	name, err := i.config.choose(s)
-	if err != nil || name == "" {
-		return isolator.Plan{}, err
-	}
 	settings := i.config.Runtimes[name]
-	if settings.Root == "" {
-		settings.Root = filepath.Join(i.data, "state")
+	r := runtime{Path: settings.Path, Options: settings.Options, Root: filepath.Join(cmp.Or(settings.Root, filepath.Join(i.data, "state")), s.Container.Instance, name)}
+	if err == nil && s.Container.Parent != "" {
+		r, err = i.nestedRuntime(s.Container, name)
+	}
+	if err != nil || r.Path == "" {
+		return isolator.Plan{}, err
 	}
 	if err := i.Claim(s.Container); err != nil {
 		return isolator.Plan{}, err
@@ -62,10 +66,7 @@ func (i *Isolator) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, e
 	if err != nil {
 		return isolator.Plan{}, err
 	}
-	r := runtime{
-		Path: settings.Path, Options: settings.Options, Root: filepath.Join(settings.Root, s.Container.Instance, name), ID: s.Container.ID,
-		Cgroup: "mezzo-" + s.Container.Instance + "-" + s.Container.ID, Log: filepath.Join(folder, "log"), OwnRoot: true,
-	}
+	r.ID, r.Cgroup, r.Log, r.OwnRoot = s.Container.ID, "mezzo-"+s.Container.Instance+"-"+s.Container.ID, filepath.Join(folder, "log"), true
 	text, err := json.Marshal(r)
 	if err != nil {
 		return isolator.Plan{}, err
@@ -98,11 +99,18 @@ func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 	if err != nil {
 		return 0, err
 	}
+	if _, c.Parent, err = i.parentOf(r.Spec.Container); err != nil {
+		return 0, err
+	}
+	if r.Spec.Container.Parent != "" && c.Parent == "" {
+		return 0, sdk.Errorf(sdk.FailedPrecondition, "the container's parent has ended")
+	}
 	return i.Hold(ctx, r.Spec.Container, c)
 }
 
 // Cleanup removes everything that the container has left, also in the runtime.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
+	i.sessions.forget(func(id sessionID) bool { return id.container == r.Container.ID })
 	runtime, folder, err := i.runtimeOf(r.Container)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) || sdk.CodeOf(err) == sdk.NotFound { // it was never launched

@@ -30,6 +30,10 @@ type root struct {
 	Sandbox string
 	UID     uint32 // the sandbox's user
 	GID     uint32
+	Parent  heritage // empty unless the container is nested
+
+	Folders  []string // those that the image declares with VOLUME
+	ReadOnly bool     // the runtime makes the root filesystem read-only
 
 	// sandbox is the sandbox among the machine's files. It's opened before any volume can cover its path.
 	sandbox *os.File
@@ -60,6 +64,9 @@ func (r *root) mount(at string) error {
 	}
 	if err := mountFirst(at); err != nil {
 		return fmt.Errorf("mount the root filesystem: %w", err)
+	}
+	if err := r.addFolders(at); err != nil {
+		return err
 	}
 	first, err := mountID(program, "")
 	if err == nil {
@@ -345,57 +352,6 @@ func (r *root) pin(m isolator.Mount) error {
 		return err
 	}
 	return attach(source, "/", m.Destination, openTarget)
-}
-
-// open copies the source of a bind mount. Links are only followed within the sandbox, where missing folders are made for its user.
-func (r *root) open(m isolator.Mount) (int, error) {
-	below, inSandbox := strings.CutPrefix(m.Source, r.Sandbox+"/")
-	if !inSandbox {
-		how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
-		source, err := unix.Openat2(unix.AT_FDCWD, m.Source, &how)
-		if err != nil {
-			return -1, err
-		}
-		defer unix.Close(source) //nolint:errcheck // it only names the source
-		return copyTree(source, "", m.Options)
-	}
-	source, err := pathrs.OpenInRoot(r.Sandbox, below)
-	if errors.Is(err, os.ErrNotExist) {
-		source, err = r.makeInSandbox(below)
-	}
-	if err != nil {
-		return -1, err
-	}
-	defer source.Close() //nolint:errcheck // it only names the source
-	return copyTree(int(source.Fd()), "", m.Options)
-}
-
-// makeInSandbox makes the folders of a path that are missing in the sandbox, and gives them to its user.
-func (r *root) makeInSandbox(path string) (*os.File, error) {
-	top, err := os.OpenFile(r.Sandbox, unix.O_PATH|unix.O_DIRECTORY, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer top.Close() //nolint:errcheck // it only names the folder
-	for i := 1; i <= len(path); i++ {
-		if i < len(path) && path[i] != '/' {
-			continue
-		}
-		made, err := pathrs.OpenatInRoot(top, path[:i])
-		if errors.Is(err, os.ErrNotExist) {
-			if made, err = pathrs.MkdirAllHandle(top, path[:i], 0o755); err == nil {
-				err = unix.Fchownat(int(made.Fd()), "", int(r.UID), int(r.GID), unix.AT_EMPTY_PATH)
-			}
-		}
-		if err != nil {
-			return nil, err
-		}
-		if i == len(path) {
-			return made, nil
-		}
-		_ = made.Close() // it only names the folder
-	}
-	return nil, os.ErrInvalid
 }
 
 // attributes are the options of a mount that are attributes of the mount, not of its file system.

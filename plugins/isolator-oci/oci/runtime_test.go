@@ -37,7 +37,8 @@ func TestLongAnswerIsNotKept(t *testing.T) {
 	}
 	defer socket.Close()
 	answer := strings.NewReader(strings.Repeat("x", 1<<20))
-	c := &Container{socket: socket, input: bufio.NewReader(answer)}
+	c := &Container{socket: socket, input: bufio.NewReader(answer), started: make(chan struct{})}
+	c.conn.Socket = socket
 	c.Runtime.Path = "/bin/true"
 	if err := c.Start(); err == nil || answer.Len() == 0 {
 		t.Errorf("Start returned %v, and left %d bytes unread", err, answer.Len())

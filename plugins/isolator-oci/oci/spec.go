@@ -3,6 +3,7 @@
 package oci
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -24,13 +25,16 @@ import (
 // newContainer translates a request of the agent into a container for a runtime.
 func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Container, error) {
 	s, p, limits := request.Spec, request.Plan, request.Confinement
-	if err := checkLength(s); err != nil {
-		return nil, err
-	}
 	c := &Container{
-		Runtime: r, Folder: folder, Sandbox: s.Sandbox, Cgroups: p.CgroupPaths,
-		Command: first.Command{Path: s.Path, Args: s.Args, Env: s.Env, Groups: append([]uint32{limits.GID}, limits.GIDs...), InImage: len(p.RootFS) > 0},
-		Root:    root{Mounts: p.RootFS, Hidden: limits.Hidden, Sandbox: s.Sandbox, UID: limits.UID, GID: limits.GID},
+		Runtime: r, Folder: folder, Sandbox: s.Sandbox, Cgroups: p.CgroupPaths, Capabilities: limits.Capabilities, Memo: request.Memo, Hold: request.Hold,
+		Heritage:  heritage{Sandbox: s.Sandbox, UID: limits.UID, GID: limits.GID, Traces: limits.Traces},
+		SharedPID: limits.PIDNamespace == isolator.MachinePID || limits.PIDNamespace == isolator.ParentPID,
+		Root: root{
+			Mounts: p.RootFS, Hidden: limits.Hidden, Sandbox: s.Sandbox, UID: limits.UID, GID: limits.GID, Folders: limits.ImageFolders, ReadOnly: limits.ReadOnlyRoot,
+		},
+	}
+	if err := c.addCommands(request); err != nil {
+		return nil, err
 	}
 	process, err := processOf(limits, s.Sandbox)
 	if err != nil {
@@ -45,18 +49,27 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 	}
 	c.Spec = specs.Spec{
 		Version: "1.0.2", // nothing here needs a newer one, and runtimes reject those that they don't know
-		Process: process, Root: &specs.Root{Path: filepath.Join(folder, rootFolder)}, Hostname: p.Hostname, Hooks: hooksOf(p.Hooks),
+		Process: process, Root: &specs.Root{Path: filepath.Join(folder, rootFolder), Readonly: limits.ReadOnlyRoot},
+		Hostname: p.Hostname, Hooks: hooksOf(p.Hooks),
 		Linux: &specs.Linux{CgroupsPath: "/" + r.Cgroup, RootfsPropagation: "rslave"},
 	}
 	if c.Spec.Linux.Namespaces, err = namespacesOf(p.Namespaces, limits.SharedIPC); err != nil {
 		return nil, err
+	}
+	if limits.PIDNamespace == isolator.MachinePID {
+		c.dropNamespace(specs.PIDNamespace)
+	}
+	if s.Container.Parent != "" {
+		c.nest(request)
 	}
 	if c.Spec.Linux.Seccomp, err = seccompOf(limits); err != nil {
 		return nil, err
 	}
 	if len(p.RootFS) > 0 {
 		c.addDevices(p.Devices)
-		c.Spec.Linux.MaskedPaths, c.Spec.Linux.ReadonlyPaths = maskedPaths, readonlyPaths
+		if !limits.Privileged {
+			c.Spec.Linux.MaskedPaths, c.Spec.Linux.ReadonlyPaths = maskedPaths, readonlyPaths
+		}
 	} else if limits.UID != 0 {
 		c.Root.Others = covers(s.Sandbox)
 	}
@@ -67,10 +80,22 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 // maxCommand limits a command and its variables. The plugin and the holder copy them several times, outside of the task's cgroups.
 const maxCommand = 256 << 10
 
-func checkLength(s isolator.Spec) error {
+// addCommands adds the container's command and those of its checks.
+func (c *Container) addCommands(r isolator.LaunchRequest) error {
+	s := r.Spec
+	c.Command = first.Command{
+		Program: first.Program(*cmp.Or(r.Command, &isolator.Command{Path: s.Path, Args: s.Args, Env: s.Env})),
+		Input:   s.Input, Size: s.Terminal, Idle: s.Idle, GuessGrace: r.Command == nil, // only agents that know no abilities leave that out
+		Groups: append([]uint32{r.Confinement.GID}, r.Confinement.GIDs...), InImage: len(r.Plan.RootFS) > 0,
+	}
+	for _, check := range r.Checks {
+		c.Checks = append(c.Checks, first.Program(check))
+	}
 	size := 0
-	for _, text := range slices.Concat([]string{s.Path}, s.Args, s.Env) {
-		size += len(text) + 1
+	for _, p := range append([]first.Program{c.Command.Program}, c.Checks...) {
+		for _, text := range slices.Concat([]string{p.Path}, p.Args, p.Env) {
+			size += len(text) + 1
+		}
 	}
 	if size > maxCommand {
 		return sdk.Errorf(sdk.FailedPrecondition, "the command and its variables have %d bytes; with other runtimes, the limit is %d KiB", size, maxCommand>>10)
@@ -97,6 +122,7 @@ func covers(sandbox string) (all []isolator.Mount) {
 var (
 	maskedPaths = []string{
 		"/proc/acpi", "/proc/asound", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/key-users", "/proc/latency_stats", "/proc/locks",
+		"/proc/kmsg", // a runtime's exec reads /etc/passwd as root, and the container can make that a link
 		"/proc/sched_debug", "/proc/scsi", "/proc/timer_list", "/proc/timer_stats", "/sys/firmware", "/sys/devices/virtual/powercap",
 	}
 	readonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
@@ -246,6 +272,9 @@ func systemMounts(own bool, limits isolator.Confinement) []specs.Mount {
 			proc,
 			{Destination: "/dev", Type: "tmpfs", Source: "dev", Options: []string{"nosuid", "noexec", "strictatime", "mode=755", "size=64k"}},
 			{Destination: "/sys", Type: "sysfs", Source: "sysfs", Options: []string{"nosuid", "nodev", "noexec", "ro"}},
+		}
+		if limits.Privileged {
+			mounts[2].Options = proc.Options
 		}
 	}
 	mounts = append(mounts, specs.Mount{

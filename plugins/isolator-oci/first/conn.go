@@ -1,0 +1,121 @@
+//go:build linux
+
+package first
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"sync"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Socket is a Unix stream socket or another open file: an *os.File or a *net.UnixConn.
+type Socket interface {
+	io.ReadWriteCloser
+	syscall.Conn
+}
+
+// Conn carries messages, each with its length and then its JSON. Open files can come with a message. Send is safe for concurrent use.
+type Conn struct {
+	Socket
+	sending sync.Mutex
+}
+
+// mostFiles is how many files can come with a message.
+const mostFiles = 8
+
+// Send sends a message and copies of files.
+func (c *Conn) Send(message any, files ...Socket) error {
+	body, err := json.Marshal(message)
+	if err != nil {
+		return err
+	}
+	frame := append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...) //nolint:gosec // a few megabytes at most
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	sent := 0
+	if len(files) > 0 {
+		if sent, err = c.sendFiles(frame, files); err != nil || sent == len(frame) {
+			return err
+		}
+	}
+	_, err = c.Write(frame[sent:])
+	return err
+}
+
+func (c *Conn) sendFiles(frame []byte, files []Socket) (sent int, err error) {
+	numbers := make([]int, len(files))
+	for i, f := range files {
+		if err := control(f, func(fd int) error { numbers[i] = fd; return nil }); err != nil {
+			return 0, err
+		}
+	}
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	closed := raw.Write(func(fd uintptr) bool {
+		sent, err = unix.SendmsgN(int(fd), frame, unix.UnixRights(numbers...), nil, unix.MSG_NOSIGNAL)
+		return !errors.Is(err, unix.EAGAIN)
+	})
+	return sent, errors.Join(closed, err)
+}
+
+// Receive reads a message of at most limit bytes, and returns its files. Some are missing if this process can't open any more.
+func (c *Conn) Receive(message any, limit uint32) (files []Socket, err error) {
+	var header [4]byte
+	n, files := c.receiveFiles(header[:])
+	if _, err = io.ReadFull(c, header[n:]); err == nil {
+		size := binary.BigEndian.Uint32(header[:])
+		body := make([]byte, min(size, limit)) // a longer one isn't valid then
+		if _, err = io.ReadFull(c, body); err == nil {
+			err = json.Unmarshal(body, message)
+		}
+	}
+	if err != nil {
+		Close(files...)
+		return nil, err
+	}
+	return files, nil
+}
+
+// receiveFiles reads the start of a header. It leaves errors to the next read, so it also works where a runtime has replaced the socket.
+func (c *Conn) receiveFiles(header []byte) (n int, files []Socket) {
+	rights, size := make([]byte, unix.CmsgSpace(4*mostFiles)), 0
+	if raw, err := c.SyscallConn(); err == nil {
+		_ = raw.Read(func(fd uintptr) bool {
+			n, size, _, _, err = unix.Recvmsg(int(fd), header, rights, unix.MSG_CMSG_CLOEXEC)
+			return !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EINTR)
+		})
+	}
+	messages, _ := unix.ParseSocketControlMessage(rights[:size])
+	for i := range messages {
+		numbers, _ := unix.ParseUnixRights(&messages[i])
+		for _, fd := range numbers {
+			files = append(files, os.NewFile(uintptr(fd), "passed file"))
+		}
+	}
+	return max(n, 0), files
+}
+
+// control calls do with a descriptor. Unlike the method Fd, it doesn't make the file block.
+func control(f syscall.Conn, do func(fd int) error) error {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	closed := raw.Control(func(fd uintptr) { err = do(int(fd)) })
+	return errors.Join(closed, err)
+}
+
+// Close closes files in which nothing can be lost.
+func Close(files ...Socket) {
+	for _, f := range files {
+		_ = f.Close()
+	}
+}

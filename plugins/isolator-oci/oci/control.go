@@ -1,0 +1,192 @@
+//go:build linux
+
+package oci
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// controlFile is the socket in a bundle on which the holder answers requests, one for each connection.
+const controlFile = "control"
+
+// request asks a holder for one thing. A newer plugin talks to older holders, so requests and replies only grow.
+type request struct {
+	Input   *isolator.InputRequest `json:",omitempty"`
+	Tell    *first.Message         `json:",omitempty"` // passed on to the first process
+	Visit   *visit                 `json:",omitempty"`
+	Inspect bool                   `json:",omitempty"`
+	Nest    bool                   `json:",omitempty"` // the connection stays open until the container ends
+}
+
+// reply is a holder's answer. The first process answers visits, so this reads a [first.Answer], too.
+type reply struct {
+	first.Answer
+	Inspection *isolator.Inspection `json:",omitempty"`
+	Heritage   *heritage            `json:",omitempty"`
+}
+
+// atShortPath calls use with a path of a socket that fits into a socket address.
+func atShortPath[T any](path string, use func(string) (T, error)) (none T, err error) {
+	folder, err := os.OpenFile(filepath.Dir(path), unix.O_PATH|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return none, err
+	}
+	defer folder.Close() //nolint:errcheck // it only names the folder
+	return use(fmt.Sprintf("/proc/self/fd/%d/%s", folder.Fd(), filepath.Base(path)))
+}
+
+func dial(path string) (*net.UnixConn, error) {
+	connect := func(path string) (*net.UnixConn, error) { return net.DialUnix("unix", nil, &net.UnixAddr{Name: path}) }
+	if len(path) < len(unix.RawSockaddrUnix{}.Path) {
+		return connect(path)
+	}
+	return atShortPath(path, connect)
+}
+
+// errNoControl is for a container whose holder has no socket.
+var errNoControl = sdk.Errorf(sdk.FailedPrecondition, "an older isolator-oci has started the container, and can't do that; restart the task")
+
+// call is a request that a holder has got. The end of its context closes it.
+type call struct {
+	*first.Conn
+	stop func() bool
+}
+
+// send sends a request to the holder of the container that has a folder.
+func send(ctx context.Context, folder string, r request, files ...first.Socket) (*call, error) {
+	socket, err := dial(filepath.Join(folder, controlFile))
+	switch {
+	case errors.Is(err, os.ErrNotExist) && exists(filepath.Join(folder, pidFile)):
+		return nil, errNoControl
+	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+		return nil, errEnded
+	case err != nil:
+		return nil, sdk.Errorf(sdk.Unavailable, "reach the container's holder: %w", err)
+	}
+	c := &call{&first.Conn{Socket: socket}, context.AfterFunc(ctx, func() { _ = socket.Close() })}
+	if err := c.Send(r, files...); err != nil {
+		c.end()
+		return nil, cause(ctx)
+	}
+	return c, nil
+}
+
+var errEnded = sdk.Errorf(sdk.NotFound, "the container isn't running")
+
+// cause returns why a call was cut short.
+func cause(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return errEnded
+}
+
+// answer reads a reply of at most limit bytes.
+func (c *call) answer(ctx context.Context, limit uint32) (r reply, files []first.Socket, err error) {
+	if files, err = c.Receive(&r, limit); err != nil {
+		return r, nil, cause(ctx)
+	}
+	if r.Error != "" {
+		first.Close(files...)
+		return r, nil, sdk.Errorf(sdk.FailedPrecondition, "%s", lastWords(r.Error))
+	}
+	return r, files, nil
+}
+
+func (c *call) end() {
+	c.stop()
+	first.Close(c)
+}
+
+// listen answers requests from now on. The container must exist.
+func (c *Container) listen() error {
+	path := filepath.Join(c.Folder, controlFile)
+	_ = os.Remove(path) // a holder that was killed may have left it
+	listener, err := atShortPath(path, func(path string) (*net.UnixListener, error) { return net.ListenUnix("unix", &net.UnixAddr{Name: path}) })
+	if err != nil {
+		return fmt.Errorf("make the holder's socket: %w", err)
+	}
+	go func() {
+		for {
+			if socket, err := listener.AcceptUnix(); err == nil {
+				go c.serve(&first.Conn{Socket: socket})
+			} else {
+				time.Sleep(100 * time.Millisecond) // it's out of files
+			}
+		}
+	}()
+	return nil
+}
+
+func (c *Container) serve(caller *first.Conn) {
+	defer first.Close(caller)
+	var r request
+	files, err := caller.Receive(&r, first.MaxMessage)
+	if err != nil {
+		return
+	}
+	defer first.Close(files...)
+	var answer reply
+	switch {
+	case r.Input != nil:
+		err = c.write(*r.Input)
+	case r.Tell != nil:
+		<-c.started
+		err = c.conn.Send(r.Tell)
+	case r.Inspect:
+		answer.Inspection = c.inspect()
+	case r.Nest:
+		c.bequeath(caller)
+		return
+	case r.Visit != nil:
+		<-c.started
+		if err = c.visit(*r.Visit, append([]first.Socket{caller.Socket}, files...)); err == nil {
+			return
+		}
+	default:
+		err = errNoControl
+	}
+	if err != nil {
+		answer.Error = err.Error()
+	}
+	_ = caller.Send(answer) // the plugin may be gone
+}
+
+// write writes to the command's input.
+func (c *Container) write(r isolator.InputRequest) error {
+	if c.stdin == nil {
+		return errors.New("the command has no input")
+	}
+	if r.End && c.Command.Size != nil {
+		r.Data, r.End = append(r.Data, first.EndOfFile...), false
+	}
+	if _, err := c.stdin.Write(r.Data); err != nil {
+		return errors.New("the command's input has ended")
+	}
+	if r.End {
+		return c.stdin.Close()
+	}
+	return nil
+}
+
+// socketPair returns the two ends of a connection. Neither blocks a thread.
+func socketPair() (ours, theirs *os.File, err error) {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	return os.NewFile(uintptr(pair[0]), "first process"), os.NewFile(uintptr(pair[1]), "holder"), nil
+}

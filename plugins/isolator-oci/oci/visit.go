@@ -1,0 +1,194 @@
+//go:build linux
+
+package oci
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cyphar/filepath-securejoin/pathrs-lite"
+	"github.com/opencontainers/runtime-spec/specs-go"
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/callfilter"
+	"github.com/mezzo-cluster/mezzo/internal/plainfile"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// visit asks a holder for a session or a check. Its program has only the variables that it adds.
+type visit struct {
+	first.Visit
+	Index    uint32 // of the check
+	Identity *isolator.Identity
+}
+
+// visit starts another command, and gives it the files; see [first.Visit]. The first process does that, unless the command needs other rights.
+func (c *Container) visit(v visit, files []first.Socket) error {
+	if c.Heritage.Traces {
+		return errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")
+	}
+	if v.Check {
+		if int(v.Index) >= len(c.Checks) || c.Checks[v.Index].Path == "" {
+			return errors.New("the container has no such check")
+		}
+		v.Program = c.Checks[v.Index]
+	}
+	env, process := slices.Clone(c.Command.Program.Env), *c.Spec.Process
+	if who := v.Identity; who != nil {
+		if i := slices.Index(env, "HOME="+who.FormerHome); i >= 0 {
+			env[i] = "HOME=" + who.Home
+		}
+		other, err := processOf(isolator.Confinement{UID: who.UID, GID: who.GID, GIDs: who.GIDs, Capabilities: cmp.Or(who.Capabilities, c.Capabilities)}, "")
+		if err != nil {
+			return err
+		}
+		process.User, process.Capabilities, process.NoNewPrivileges = other.User, other.Capabilities, who.NoNewPrivileges
+	}
+	v.Program.Env = withVariables(env, v.Program.Env)
+	if sameRights(&process, c.Spec.Process) {
+		return c.conn.Send(first.Message{Visit: &v.Visit}, files...)
+	}
+	return c.visitAs(process, v, files)
+}
+
+// withVariables returns an environment in which some variables are added or replaced.
+func withVariables(env, added []string) []string {
+	names := map[string]bool{}
+	for _, v := range added {
+		name, _, _ := strings.Cut(v, "=")
+		names[name] = true
+	}
+	return append(slices.DeleteFunc(env, func(v string) bool { name, _, _ := strings.Cut(v, "="); return names[name] }), added...)
+}
+
+// sameRights compares processes as a runtime would read them, so an empty list is the same as none.
+func sameRights(a, b *specs.Process) bool {
+	one, _ := json.Marshal(a) // it has only plain data
+	other, _ := json.Marshal(b)
+	return slices.Equal(one, other)
+}
+
+// visitAs lets the runtime start another first process for a visit.
+func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket) error {
+	if v.Check && !v.Quiet { // it goes as a session, because a runtime would give its own stderr to the user
+		log, err := plainfile.OpenOwn(filepath.Join(c.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
+		if v.Check, v.Quiet = false, err != nil; err == nil {
+			defer first.Close(log)
+			files = append(files, log, log)
+		}
+	}
+	var forbidden callfilter.Calls
+	if c.Root.UID != 0 || process.User.UID != 0 {
+		forbidden = forUsers
+	}
+	if v.Identity.NoUserNamespaces {
+		forbidden |= callfilter.UserNamespaces | callfilter.Counters
+	}
+	// The runtime enters the folder as root. The container could turn its path into a link, but can't change where the first process is.
+	process.Cwd = fmt.Sprintf("/proc/%d/cwd", c.firstInside())
+	ours, theirs, err := socketPair()
+	if err != nil {
+		return err
+	}
+	defer first.Close(ours)
+	err = c.exec(process, theirs, forbidden)
+	first.Close(theirs)
+	command := first.Command{Groups: append([]uint32{process.User.GID}, process.User.AdditionalGids...), Rlimits: c.Command.Rlimits, Visit: &v.Visit}
+	if err == nil {
+		err = (&first.Conn{Socket: ours}).Send(command, files...)
+	}
+	if err != nil {
+		return c.Runtime.failure("exec", err, "")
+	}
+	return nil
+}
+
+// firstInside returns the ID of the first process in its own PID namespace.
+func (c *Container) firstInside() uint64 {
+	if p, err := procfs.NewProc(c.first); err == nil && c.SharedPID {
+		if status, err := p.NewStatus(); err == nil && len(status.NSpids) > 0 {
+			return status.NSpids[len(status.NSpids)-1]
+		}
+	}
+	return 1
+}
+
+// exec calls the runtime. Its exit status may be lost, because Wait reaps all children.
+func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfilter.Calls) error {
+	const patience = 10 * time.Second // the container can replace the /etc/passwd that the runtime reads by a pipe
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	description, err := os.CreateTemp(c.Folder, "process-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(description.Name()) //nolint:errcheck // or Cleanup does
+	if err := errors.Join(json.NewEncoder(description).Encode(process), description.Close()); err != nil {
+		return err
+	}
+	_ = os.Truncate(c.Runtime.Log, 0) // it may be missing
+	cmd := c.Runtime.command(ctx, "exec", "--detach", "--process", description.Name(), c.Runtime.ID)
+	cmd.Path, cmd.Stdin = "/proc/self/exe", stdin
+	cmd.Args = append([]string{"isolator-oci", restrictArgument, c.score, strconv.Itoa(int(forbidden))}, cmd.Args...)
+	done := make(chan error)
+	go func() { done <- cmd.Run() }()
+	for { // the runtime's cgroups have no limits, and exec calls no hook; see moveEarly
+		select {
+		case <-time.After(5 * time.Millisecond):
+			_ = c.Runtime.move(c.Cgroups) // the last call reports what's wrong
+		case err := <-done:
+			if errors.Is(err, unix.ECHILD) {
+				err = nil
+			}
+			return cmp.Or(ctx.Err(), err, c.Runtime.move(c.Cgroups))
+		}
+	}
+}
+
+// inspect reads the container's lists of users and groups. The holder's view of the root filesystem has no /dev, /proc and /sys.
+func (c *Container) inspect() *isolator.Inspection {
+	found := &isolator.Inspection{Memo: c.Memo}
+	if c.files == nil {
+		return found
+	}
+	for i, text := range []*[]byte{&found.Passwd, &found.Group} {
+		var err error
+		if *text, err = readList(c.files, userLists[i]); err != nil && !errors.Is(err, os.ErrNotExist) {
+			found.Unreadable = fmt.Sprintf("read %s: %v", userLists[i], err)
+		}
+	}
+	return found
+}
+
+func readList(root *os.File, path string) ([]byte, error) {
+	const most = 1 << 20
+	found, err := pathrs.OpenatInRoot(root, path)
+	if err != nil {
+		return nil, err
+	}
+	defer found.Close() //nolint:errcheck // it only names the file
+	var fs unix.Statfs_t
+	info, err := found.Stat()
+	//nolint:unconvert // the type depends on the architecture
+	if err != nil || !info.Mode().IsRegular() || info.Size() > most || unix.Fstatfs(int(found.Fd()), &fs) != nil || slices.Contains(kernelFiles, int64(fs.Type)) {
+		return nil, errors.New("it must be a regular file of at most 1 MiB")
+	}
+	f, err := pathrs.Reopen(found, unix.O_RDONLY|unix.O_NONBLOCK)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // only read
+	return io.ReadAll(io.LimitReader(f, most))
+}
