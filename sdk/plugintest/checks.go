@@ -1,5 +1,7 @@
 package plugintest
 
+import "slices"
+
 // startChecks test what every plugin must do first.
 func startChecks() []check {
 	return []check{
@@ -249,7 +251,7 @@ func isolatorChecks() []check {
 				"INVALID_ARGUMENT. An unknown container has no usage, and Cleanup succeeds for it.",
 			read: "docs/reference/wire.md#errors",
 		},
-	}, append(repeatChecks(), launcherChecks()...)...)
+	}, slices.Concat(repeatChecks(), launcherChecks(), abilityChecks())...)
 }
 
 // repeatChecks test calls that the host repeats.

@@ -121,7 +121,7 @@ func (p *launcherPlugin) launch(line string) *launched {
 }
 
 // claimed prepares a container that runs a shell command.
-func (p *launcherPlugin) claimed(line string) *launched {
+func (p *launcherPlugin) claimed(line string, changes ...func(*isolatorv1.Spec)) *launched {
 	b := p.bench
 	shell, err := exec.LookPath("sh")
 	if err != nil {
@@ -135,6 +135,9 @@ func (p *launcherPlugin) claimed(line string) *launched {
 	}
 	s := b.spec(c.Container, c.sandbox)
 	s.Path, s.Args, s.Env = shell, []string{"sh", "-c", line}, []string{"PATH=" + os.Getenv("PATH"), "KIT=kit"}
+	for _, change := range changes {
+		change(s)
+	}
 	ctx, cancel := b.call()
 	defer cancel()
 	prepared, err := p.client.Prepare(ctx, &isolatorv1.PrepareRequest{OperationId: rand.Text(), Spec: s})

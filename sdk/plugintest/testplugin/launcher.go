@@ -78,8 +78,7 @@ func (t *testLauncher) Launch(_ context.Context, r isolator.LaunchRequest) (int,
 			return 0, err
 		}
 		defer out.Close()
-		line := `until [ -e started ]; do sleep 0.01; done; exec "$0" "$@"`
-		cmd = exec.Command("/bin/sh", append([]string{"-c", line}, r.Spec.Args...)...)
+		cmd = exec.Command("/bin/sh", append([]string{"-c", untilStarted}, r.Spec.Args...)...)
 		cmd.Dir, cmd.Stdout = r.Spec.Sandbox, out
 	}
 	if err := cmd.Start(); err != nil {
@@ -88,6 +87,9 @@ func (t *testLauncher) Launch(_ context.Context, r isolator.LaunchRequest) (int,
 	t.commands[r.Spec.Container.ID] = cmd
 	return cmd.Process.Pid, nil
 }
+
+// untilStarted is a shell command that runs its arguments after Start.
+const untilStarted = `until [ -e started ]; do sleep 0.01; done; exec "$0" "$@"`
 
 // waits reports whether the launcher runs the container's command, and doesn't return from Wait before the call is cancelled.
 func (t *testLauncher) waits() bool { return t.mode == "unsignalled" || t.mode == "abandons" }

@@ -178,6 +178,8 @@ func main() {
 		switch mode {
 		case "lenient", "wrongpid", "earlywait", "nonsense", "ghosts", "vanishes", "unsignalled", "abandons":
 			serve.Isolator("test", version, newLauncher(mode))
+		case "pretends", "clings":
+			serve.Isolator("test", version, newPretender(mode), serve.Abilities(pretended...))
 		}
 		serve.Isolator("test", version, newIsolator(mode), serve.Doc("Keeps a file for each container."))
 	case "volume":
