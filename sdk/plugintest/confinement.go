@@ -6,6 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
@@ -35,12 +38,11 @@ func (p *ablePlugin) inImage(c *launched) *launched {
 
 func checkTaskVolumes(p *ablePlugin) {
 	p.needsRoot()
-	c := p.inImage(p.plan(`cat data/file || echo missing; ls data/sub; touch data/x || echo read-only; cat /sub/file; ` +
+	c := p.inImage(p.plan(`cat data/file || echo missing; touch data/x || echo read-only; cat /sub/file; ` +
 		`if [ -e secret ]; then wc -c <secret; stat -c %a secret; fi; exec sleep 1000`))
 	shared, empty, want := p.folderWith("shared\n"), filepath.Join(p.folderWith(""), "empty"), "shared\nread-only\nimage\n"
 	p.must("make a folder", os.Mkdir(empty, 0o700))
 	at := c.request.GetConfinement().GetSandboxAt()
-	c.request.Confinement.HiddenInVolumes = []string{filepath.Join(shared, "sub")}
 	c.request.Volumes = []*isolatorv1.TaskMount{
 		{Mount: &isolatorv1.Mount{Type: "bind", Source: shared, Destination: at + "/data", Options: []string{"rbind", "ro"}}},
 		{Mount: &isolatorv1.Mount{Type: "bind", Source: empty, Destination: "/sub", Options: []string{"rbind"}}, Fill: true},
@@ -52,6 +54,19 @@ func checkTaskVolumes(p *ablePlugin) {
 	}
 	p.prints(p.run(c), want)
 	p.keeps(c, secret)
+	checkHiddenInVolumes(p, shared)
+}
+
+// checkHiddenInVolumes launches a container with a volume whose folder sub is hidden. The launcher may refuse that.
+func checkHiddenInVolumes(p *ablePlugin, shared string) {
+	c := p.plan("ls data/sub; cat data/file")
+	c.request.Confinement.HiddenInVolumes = []string{filepath.Join(shared, "sub")}
+	c.request.Volumes = []*isolatorv1.TaskMount{{Mount: &isolatorv1.Mount{Type: "bind", Source: shared, Destination: c.sandbox + "/data", Options: []string{"rbind"}}}}
+	ctx, cancel := p.bench.call()
+	defer cancel()
+	if _, err := p.launcher.Launch(ctx, c.request); status.Code(err) != codes.FailedPrecondition {
+		p.prints(p.run(c), "shared\n")
+	}
 }
 
 func checkChangeMount(p *ablePlugin) {

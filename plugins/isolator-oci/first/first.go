@@ -53,7 +53,7 @@ func Main() {
 	}
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // for a PID namespace that isn't the container's own
 	var out output
-	if err := out.open(); err != nil {
+	if err := out.open(c.Rotation, c.Sandbox); err != nil {
 		fail(fmt.Errorf("prepare the output: %w", err))
 	}
 	command := c.start(all, files)

@@ -24,6 +24,9 @@ type Command struct {
 	Dir     string             // entered with the user's own rights, unless it's empty
 	InImage bool               // the runtime has entered the working directory as root, so it has to be checked
 
+	Rotation isolator.Rotation
+	Sandbox  string // where the container sees it
+
 	// Rlimits are set last, because a runtime would also apply them to its own work as root. The keys are names such as RLIMIT_CORE.
 	Rlimits map[string]syscall.Rlimit
 

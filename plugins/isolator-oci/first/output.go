@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/rotate"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // output leads the command's output through pipes. If it had the sandbox's files themselves, opening /dev/stdout would erase one.
@@ -20,13 +23,21 @@ type output struct {
 }
 
 // open replaces stdout and stderr by pipes, and starts to copy.
-func (o *output) open() error {
-	for _, stream := range []int{syscall.Stdout, syscall.Stderr} {
-		from, to, err := divert(stream)
-		if err != nil {
+func (o *output) open(limit isolator.Rotation, sandbox string) error {
+	folder := -1 // then full files are emptied
+	if limit.Size > 0 {
+		folder, _ = unix.Open(sandbox, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	}
+	for stream, name := range map[int]string{syscall.Stdout: "stdout", syscall.Stderr: "stderr"} {
+		from, file, err := divert(stream)
+		switch {
+		case err != nil:
 			return err
+		case limit.Size > 0:
+			o.copy(&rotate.Writer{Rotation: rotate.Rotation{Name: name, Size: limit.Size, Files: limit.Files}, Sandbox: folder, File: file}, from)
+		default:
+			o.copy(os.NewFile(uintptr(file), name), from)
 		}
-		o.copy(to, from)
 	}
 	return nil
 }
@@ -54,21 +65,21 @@ func (o *output) copy(to io.Writer, from *os.File) {
 }
 
 // divert replaces a descriptor by a pipe. It returns the pipe's other end, and the file that the descriptor had.
-func divert(stream int) (from, to *os.File, _ error) {
+func divert(stream int) (from *os.File, to int, _ error) {
 	const high = 100 // the command's limit on open files applies to this process, too, so the low numbers must stay free
 	var ends [2]int
 	if err := syscall.Pipe2(ends[:], syscall.O_CLOEXEC); err != nil {
-		return nil, nil, err
+		return nil, 0, err
 	}
 	_ = syscall.Fchmod(ends[1], 0o666)     // for processes that change their user; not every runtime needs it
 	_ = syscall.SetNonblock(ends[0], true) // so that waiting needs no thread
 	pipe, pipeErr := unix.FcntlInt(uintptr(ends[0]), unix.F_DUPFD_CLOEXEC, high)
 	file, fileErr := unix.FcntlInt(uintptr(stream), unix.F_DUPFD_CLOEXEC, high)
 	if err := errors.Join(pipeErr, fileErr); err != nil {
-		return nil, nil, err
+		return nil, 0, err
 	}
 	err := errors.Join(syscall.Dup3(ends[1], stream, 0), syscall.Close(ends[0]), syscall.Close(ends[1]))
-	return os.NewFile(uintptr(pipe), "pipe"), os.NewFile(uintptr(file), "output"), err
+	return os.NewFile(uintptr(pipe), "pipe"), file, err
 }
 
 // finish copies what has been written so far. It doesn't wait for more, because a daemon or another container may have been given a pipe.

@@ -23,7 +23,7 @@ import (
 func Abilities() []isolator.Ability {
 	return []isolator.Ability{
 		isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
-		isolator.CanHold, isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID,
+		isolator.CanMountVolumes, isolator.CanRotate, isolator.CanHold, isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID,
 	}
 }
 

@@ -32,6 +32,10 @@ type root struct {
 	GID     uint32
 	Parent  heritage // empty unless the container is nested
 
+	Secrets    []isolator.TaskMount // the files to make at their sources
+	Empty      []isolator.Mount     // the volumes to fill from the image, if they're empty
+	KeepOwners bool
+
 	Folders  []string // those that the image declares with VOLUME
 	ReadOnly bool     // the runtime makes the root filesystem read-only
 
@@ -65,7 +69,7 @@ func (r *root) mount(at string) error {
 	if err := mountFirst(at); err != nil {
 		return fmt.Errorf("mount the root filesystem: %w", err)
 	}
-	if err := r.addFolders(at); err != nil {
+	if err := r.prepareVolumes(at); err != nil {
 		return err
 	}
 	first, err := mountID(program, "")

@@ -43,7 +43,7 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 	if c.Command.Rlimits, process.Rlimits, err = splitRlimits(p.Rlimits); err != nil {
 		return nil, err
 	}
-	if len(p.RootFS) == 0 && len(p.Mounts) > 0 {
+	if len(p.RootFS) == 0 && len(p.Mounts)+len(request.Volumes) > 0 {
 		// The runtime would enter the folder as root. A link in a volume above it could lead past closed folders of the machine.
 		c.Command.Dir, process.Cwd = process.Cwd, "/"
 	}
@@ -74,7 +74,11 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 		c.Root.Others = covers(s.Sandbox)
 	}
 	c.Spec.Mounts = systemMounts(len(p.RootFS) > 0, limits)
-	return c, c.addMounts(p.Mounts)
+	volumes, err := c.addVolumes(request)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.addMounts(slices.Concat(p.Mounts, volumes))
 }
 
 // maxCommand limits a command and its variables. The plugin and the holder copy them several times, outside of the task's cgroups.
@@ -87,6 +91,7 @@ func (c *Container) addCommands(r isolator.LaunchRequest) error {
 		Program: first.Program(*cmp.Or(r.Command, &isolator.Command{Path: s.Path, Args: s.Args, Env: s.Env})),
 		Input:   s.Input, Size: s.Terminal, Idle: s.Idle, GuessGrace: r.Command == nil, // only agents that know no abilities leave that out
 		Groups: append([]uint32{r.Confinement.GID}, r.Confinement.GIDs...), InImage: len(r.Plan.RootFS) > 0,
+		Rotation: r.Rotation, Sandbox: cmp.Or(r.Confinement.SandboxAt, s.Sandbox),
 	}
 	for _, check := range r.Checks {
 		c.Checks = append(c.Checks, first.Program(check))

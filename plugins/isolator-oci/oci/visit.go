@@ -138,8 +138,10 @@ func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfi
 	if err := errors.Join(json.NewEncoder(description).Encode(process), description.Close()); err != nil {
 		return err
 	}
-	_ = os.Truncate(c.Runtime.Log, 0) // it may be missing
-	cmd := c.Runtime.command(ctx, "exec", "--detach", "--process", description.Name(), c.Runtime.ID)
+	_ = os.Truncate(c.Runtime.Log, 0)  // it may be missing
+	pid := description.Name() + ".pid" // some versions of runsc can't detach without it
+	defer os.Remove(pid)               //nolint:errcheck // as above
+	cmd := c.Runtime.command(ctx, "exec", "--detach", "--pid-file", pid, "--process", description.Name(), c.Runtime.ID)
 	cmd.Path, cmd.Stdin = "/proc/self/exe", stdin
 	cmd.Args = append([]string{"isolator-oci", restrictArgument, c.score, strconv.Itoa(int(forbidden))}, cmd.Args...)
 	done := make(chan error)

@@ -3,16 +3,91 @@
 package oci
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/fill"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
+
+// addVolumes returns the mounts of the task's volumes, and notes what the holder has to do for them.
+func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Mount, err error) {
+	c.Root.KeepOwners = r.Confinement.KeepOwners
+	for i, v := range r.Volumes {
+		m := v.Mount
+		// Only mounts that the kernel has locked could hide a folder for good.
+		if m.Type == "bind" && slices.ContainsFunc(r.Confinement.HiddenInVolumes, func(hidden string) bool {
+			return strings.HasPrefix(hidden, strings.TrimSuffix(m.Source, "/")+"/")
+		}) {
+			return nil, sdk.Errorf(sdk.FailedPrecondition, "mount %s: with other runtimes, no volume can have the agent's own folders in it", m.Source)
+		}
+		if m.Type == isolator.SecretMount {
+			folder, err := filepath.EvalSymlinks(c.Folder)
+			if err != nil {
+				return nil, err
+			}
+			m.Type, m.Source, m.Options = "bind", filepath.Join(folder, fmt.Sprint("secret", i), "file"), []string{"ro", "nosuid", "nodev"}
+			c.Root.Secrets = append(c.Root.Secrets, isolator.TaskMount{Mount: m, Content: v.Content, Mode: cmp.Or(v.Mode, 0o400)})
+		} else if v.Fill && m.Type == "bind" && len(r.Plan.RootFS) > 0 {
+			c.Root.Empty = append(c.Root.Empty, m)
+		}
+		mounts = append(mounts, m)
+	}
+	return mounts, nil
+}
+
+// prepareVolumes does what comes before the mounts. Nothing but the image may be mounted at the root yet.
+func (r *root) prepareVolumes(at string) error {
+	for _, s := range r.Secrets {
+		if err := r.makeSecret(s); err != nil {
+			return fmt.Errorf("make the secret at %s: %w", s.Mount.Destination, err)
+		}
+	}
+	r.Secrets = nil
+	for _, m := range r.Empty {
+		if err := r.fill(at, m); err != nil {
+			return fmt.Errorf("copy the image's %s to its empty volume: %w", m.Destination, err)
+		}
+	}
+	return r.addFolders(at)
+}
+
+// makeSecret writes a secret to a ramfs, which the kernel never writes to a swap partition. Only the holder has that mount.
+func (r *root) makeSecret(s isolator.TaskMount) error {
+	path := s.Mount.Source
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	if err := unix.Mount("secrets", filepath.Dir(path), "ramfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=700"); err != nil {
+		return err
+	}
+	return errors.Join(os.WriteFile(path, s.Content, 0o400), os.Chown(path, int(r.UID), int(r.GID)), unix.Chmod(path, s.Mode&0o777))
+}
+
+func (r *root) fill(at string, m isolator.Mount) error {
+	volume, err := r.open(m)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(volume) //nolint:errcheck // it only names the folder
+	folder := -1
+	if found, err := pathrs.OpenInRoot(at, m.Destination); err == nil {
+		defer found.Close() //nolint:errcheck // as above
+		if path, _ := os.Readlink(descriptorPath(found)); path != at {
+			folder = int(found.Fd())
+		}
+	}
+	return fill.Volume(volume, folder, fill.User{UID: int(r.UID), GID: int(r.GID), IsRoot: r.UID == 0, Trusted: r.KeepOwners})
+}
 
 // addFolders makes the folders that the image declares. As mounts of their own, they stay writable in a read-only root filesystem.
 func (r *root) addFolders(at string) error {

@@ -1,0 +1,246 @@
+//go:build linux
+
+// Package fill copies what an image has in a folder to the empty volume that is mounted there, as Docker does. mezzo-init links it, so it
+// imports little.
+package fill
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// User is the user of a container's command.
+type User struct {
+	UID, GID int  // on the machine
+	IsRoot   bool // in the container
+	Trusted  bool // the image may choose owners
+}
+
+// draft is the folder in a volume that gets the copy first. A launch that is killed halfway leaves a volume that still counts as empty.
+const draft = ".mezzo-draft"
+
+// copied marks a complete draft. If a launch is killed while it moves that into place, the next one moves the rest.
+const copied = draft + "/" + draft
+
+// filler copies files from an image to a volume. Other containers may be changing the volume, but os.Root keeps their links inside it.
+type filler struct {
+	uid, gid int  // of the command's user
+	isRoot   bool // in the container
+	trusted  bool // the image may choose owners
+	buffer   []byte
+	files    int
+}
+
+// Volume gives an empty volume the content, the owner and the mode of the image's folder. Both are descriptors; folder is -1 if the image has none.
+func Volume(volume, folder int, u User) error {
+	f := &filler{uid: u.UID, gid: u.GID, isRoot: u.IsRoot, trusted: u.Trusted}
+	var s unix.Stat_t
+	if err := unix.Fstat(volume, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFDIR || !f.trusted && !f.mayWrite(s.Uid, s.Gid, s.Mode) {
+		return err
+	}
+	to, err := open(volume)
+	if err != nil {
+		return unlessRefused(err)
+	}
+	defer to.Close() //nolint:errcheck // it only names the folder
+	lock, err := lockIfUnfilled(to)
+	if lock == nil {
+		return unlessRefused(err)
+	}
+	defer lock.Close() //nolint:errcheck // only read
+	if isCopied(to) {
+		return unlessRefused(moveUp(to, int(lock.Fd())))
+	}
+	from, _ := open(folder) // nil unless it is one
+	if from == nil {
+		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) { // sticky: made for an unknown user
+			err = to.Chown(".", f.uid, f.gid)
+		}
+		return unlessRefused(err)
+	}
+	defer from.Close() //nolint:errcheck // only read
+	return f.copyAll(from, to, int(lock.Fd()))
+}
+
+func open(folder int) (*os.Root, error) {
+	return os.OpenRoot("/proc/thread-self/fd/" + strconv.Itoa(folder) + "/.")
+}
+
+// unlessRefused drops the errors of a volume that root can't change, as on NFS with root_squash. The task gets it as it is.
+func unlessRefused(err error) error {
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) || errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	return err
+}
+
+// lockIfUnfilled returns a volume's folder, locked against other launches, or nil if it has all its files.
+func lockIfUnfilled(volume *os.Root) (*os.File, error) {
+	folder, err := volume.Open(".")
+	if err != nil {
+		return nil, err
+	}
+	if isEmpty(folder) || isCopied(volume) {
+		for err = unix.EINTR; errors.Is(err, unix.EINTR); { // not every file system has locks
+			err = unix.Flock(int(folder.Fd()), unix.LOCK_EX)
+		}
+		if isEmpty(folder) || isCopied(volume) {
+			return folder, nil
+		}
+	}
+	return nil, folder.Close()
+}
+
+func isCopied(volume *os.Root) bool {
+	_, err := volume.Lstat(copied)
+	return err == nil
+}
+
+func isEmpty(folder *os.File) bool {
+	_, _ = folder.Seek(0, io.SeekStart)
+	names, err := folder.Readdirnames(3)
+	return (err == nil || errors.Is(err, io.EOF)) && !slices.ContainsFunc(names, func(name string) bool { return name != draft && name != "lost+found" })
+}
+
+func (f *filler) mayWrite(uid, gid, mode uint32) bool {
+	return int(uid) == f.uid || int(gid) == f.gid && mode&0o020 != 0 || mode&0o002 != 0
+}
+
+// copyAll copies a folder to a volume. top is a descriptor of the volume.
+func (f *filler) copyAll(from, to *os.Root, top int) error {
+	f.buffer = make([]byte, 32<<10)
+	info, err := from.Stat(".")
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
+		return unlessRefused(err)
+	}
+	defer to.RemoveAll(draft) //nolint:errcheck // a later launch tries again
+	if err := f.copyFolder(from, to, ".", draft); err != nil {
+		return err
+	}
+	if f.trusted {
+		// Docker would leave the volume useless to a user who can't write to the image's folder.
+		if s, ok := info.Sys().(*syscall.Stat_t); ok && !f.isRoot && !f.mayWrite(s.Uid, s.Gid, s.Mode) {
+			s.Uid, s.Gid = uint32(f.uid), uint32(f.gid) //nolint:gosec // IDs
+		}
+		if err := f.copyAttributes(info, to, "."); err != nil {
+			return err
+		}
+	}
+	if err := to.MkdirAll(copied, 0o700); err != nil {
+		return err
+	}
+	return moveUp(to, top)
+}
+
+// moveUp moves the entries of the draft to the top of a volume.
+func moveUp(volume *os.Root, top int) error {
+	fd, err := unix.Openat(top, draft, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	folder := os.NewFile(uintptr(fd), draft) //nolint:gosec // a descriptor
+	defer folder.Close()                     //nolint:errcheck // only read
+	names, err := folder.Readdirnames(0)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if unix.Fstatat(top, name, new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil { // NFS has no RENAME_NOREPLACE
+			continue
+		}
+		if err := unix.Renameat(fd, name, top, name); err != nil {
+			return err
+		}
+	}
+	_, _ = volume.Remove(copied), volume.Remove(draft) // whatever else is in them may be a task's
+	return nil
+}
+
+// copyFolder copies what is in the folder source of from to the folder target of to.
+func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
+	from, err := from.OpenRoot(source)
+	if err != nil {
+		return err
+	}
+	defer from.Close() //nolint:errcheck // only read
+	if to, err = to.OpenRoot(target); err != nil {
+		return err
+	}
+	defer to.Close() //nolint:errcheck // it only names the folder
+	entries, err := fs.ReadDir(from.FS(), ".")
+	for i := 0; err == nil && i < len(entries); i++ {
+		err = f.copyEntry(from, to, entries[i].Name())
+	}
+	return err
+}
+
+func (f *filler) copyEntry(from, to *os.Root, name string) error {
+	const collectEvery = 1000 // mezzo-init runs with the collector off
+	if f.files++; f.files%collectEvery == 0 {
+		runtime.GC()
+	}
+	info, err := from.Lstat(name)
+	if err != nil {
+		return err
+	}
+	switch info.Mode().Type() {
+	case fs.ModeDir:
+		if err = to.Mkdir(name, 0o700); err == nil {
+			err = f.copyFolder(from, to, name, name)
+		}
+	case fs.ModeSymlink:
+		var link string
+		if link, err = from.Readlink(name); err == nil {
+			err = to.Symlink(link, name)
+		}
+	case 0:
+		err = f.copyFile(from, to, name)
+	default:
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return f.copyAttributes(info, to, name)
+}
+
+func (f *filler) copyFile(from, to *os.Root, name string) error {
+	in, err := from.Open(name)
+	if err != nil {
+		return err
+	}
+	defer in.Close() //nolint:errcheck // only read
+	out, err := to.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buffer) // files wouldn't use the buffer
+	return errors.Join(err, out.Close())
+}
+
+// copyAttributes sets the owner, the mode and the time. No file becomes a setuid or setgid program.
+func (f *filler) copyAttributes(info fs.FileInfo, to *os.Root, name string) error {
+	uid, gid := f.uid, f.gid
+	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted {
+		uid, gid = int(s.Uid), int(s.Gid)
+	}
+	if err := unlessRefused(to.Lchown(name, uid, gid)); err != nil || info.Mode().Type() == fs.ModeSymlink {
+		return err
+	}
+	mode := info.Mode().Perm()
+	if info.IsDir() {
+		mode = info.Mode()
+	}
+	return errors.Join(unlessRefused(to.Chmod(name, mode)), unlessRefused(to.Chtimes(name, info.ModTime(), info.ModTime())))
+}

@@ -1,0 +1,36 @@
+// Package rotate limits the files that have a command's output. mezzo-init links it, so it imports little.
+package rotate
+
+import (
+	"bytes"
+	"strconv"
+)
+
+// Rotation decides what goes into which file.
+type Rotation struct {
+	Name   string
+	Size   uint64 // of each file; 0 for no limit
+	Files  uint32 // how many full ones are kept
+	InLine bool   // the file ends in the middle of a line
+}
+
+// Fitting returns the start of b that belongs in a file of this size.
+func (r *Rotation) Fitting(b []byte, size int64) []byte {
+	room := max(0, int64(r.Size)-size) //nolint:gosec // a file's size
+	if int64(len(b)) <= room {
+		return b
+	}
+	lines := bytes.LastIndexByte(b[:room], '\n') + 1
+	if lines == 0 && (size == 0 || r.InLine) {
+		return b[:room]
+	}
+	return b[:lines]
+}
+
+// Numbered returns the name of the file that is n rotations old.
+func (r *Rotation) Numbered(n uint32) string {
+	if n == 0 {
+		return r.Name
+	}
+	return r.Name + "." + strconv.Itoa(int(n))
+}

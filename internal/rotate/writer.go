@@ -1,0 +1,52 @@
+//go:build unix
+
+package rotate
+
+import "golang.org/x/sys/unix"
+
+// Writer writes to a file in a sandbox, and starts a new one when it's full.
+type Writer struct {
+	Rotation
+	Sandbox, File int    // descriptors
+	Before        func() // called before each new file, unless it's nil
+}
+
+// Write keeps lines together where it can. There must be a limit.
+func (w *Writer) Write(b []byte) (written int, err error) {
+	for written < len(b) {
+		var s unix.Stat_t // others write to the file, too
+		if err := unix.Fstat(w.File, &s); err != nil {
+			return written, err
+		}
+		part := w.Fitting(b[written:], s.Size)
+		if len(part) == 0 {
+			if err := w.next(); err != nil {
+				return written, err
+			}
+			continue
+		}
+		n, err := unix.Write(w.File, part)
+		if err != nil || n == 0 {
+			return written, err
+		}
+		written, w.InLine = written+n, part[n-1] != '\n'
+	}
+	return written, nil
+}
+
+// next starts a new file. If the task prevents that, it empties the old one.
+func (w *Writer) next() error {
+	if w.Before != nil {
+		w.Before()
+	}
+	for n := w.Files; n > 0; n-- {
+		_ = unix.Renameat(w.Sandbox, w.Numbered(n-1), w.Sandbox, w.Numbered(n)) // it may not exist yet
+	}
+	file, err := unix.Openat(w.Sandbox, w.Name, unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o644)
+	if err != nil {
+		return unix.Ftruncate(w.File, 0)
+	}
+	_ = unix.Close(w.File) // all is written
+	w.File = file
+	return nil
+}
