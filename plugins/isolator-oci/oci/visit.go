@@ -36,9 +36,6 @@ type visit struct {
 
 // visit starts another command, and gives it the files; see [first.Visit]. The first process does that, unless the command needs other rights.
 func (c *Container) visit(v visit, files []first.Socket) error {
-	if c.Heritage.Traces {
-		return errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")
-	}
 	if v.Check {
 		if int(v.Index) >= len(c.Checks) || c.Checks[v.Index].Path == "" {
 			return errors.New("the container has no such check")
@@ -57,7 +54,11 @@ func (c *Container) visit(v visit, files []first.Socket) error {
 		process.User, process.Capabilities, process.NoNewPrivileges = other.User, other.Capabilities, who.NoNewPrivileges
 	}
 	v.Program.Env = withVariables(env, v.Program.Env)
-	if sameRights(&process, c.Spec.Process) {
+	same := sameRights(&process, c.Spec.Process)
+	if c.Heritage.Traces && (!v.Check || !same) {
+		return errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")
+	}
+	if same {
 		return c.conn.Send(first.Message{Visit: &v.Visit}, files...)
 	}
 	return c.visitAs(process, v, files)
