@@ -23,7 +23,7 @@ import (
 func Abilities() []isolator.Ability {
 	return []isolator.Ability{
 		isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
-		isolator.CanMountVolumes, isolator.CanRotate, isolator.CanHold, isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID,
+		isolator.CanMount, isolator.CanMountVolumes, isolator.CanRotate, isolator.CanHold, isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID,
 	}
 }
 
@@ -89,6 +89,12 @@ func (i *Isolator) Signal(ctx context.Context, r isolator.SignalRequest) error {
 		return err
 	}
 	return i.Keeper.Signal(ctx, r)
+}
+
+// ChangeMount mounts a folder in a running container, or unmounts it. That fails if the container has its own kernel.
+func (i *Isolator) ChangeMount(ctx context.Context, r isolator.ChangeMountRequest) error {
+	_, err := i.ask(ctx, r.Container, request{Mount: &r})
+	return err
 }
 
 // Inspect returns the agent's note and the container's users.

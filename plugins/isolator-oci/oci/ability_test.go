@@ -188,3 +188,22 @@ func TestHolderWithoutSocket(t *testing.T) {
 		t.Errorf("Wait returns %+v, %v", got, err)
 	}
 }
+
+// A container can't connect to the machine's sockets that the agent has masked.
+func TestMaskedSockets(t *testing.T) {
+	t.Parallel()
+	dir, err := os.MkdirTemp("/var/tmp", "masked-") // the container has its own /tmp
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	if err := errors.Join(os.Chmod(dir, 0o755), syscall.Mknod(dir+"/open", syscall.S_IFSOCK|0o666, 0), syscall.Mknod(dir+"/masked", syscall.S_IFSOCK|0o666, 0)); err != nil {
+		t.Fatal(err)
+	}
+	i, r := prepared(t, t.TempDir(), "exec sleep 1000")
+	r.Confinement = isolator.Confinement{UID: 65534, Cwd: "/", Masked: []string{dir + "/masked"}}
+	start(t, i, r)
+	if got, err := entered(t, i, r.Spec.Container, nil, "cd "+dir+"; for f in *; do test -S $f && echo $f; done"); got != "open\n" {
+		t.Errorf("the sockets are %q (%v)", got, err)
+	}
+}

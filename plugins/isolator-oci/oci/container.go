@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 	"github.com/mezzo-cluster/mezzo/internal/uncounted"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/keeper"
@@ -59,7 +60,8 @@ type Container struct {
 	namespaces []first.Socket // see namespaceFiles
 	inherited  []first.Socket // the parent's
 	held       first.Socket   // see Hold
-	score      string         // the container's oom_score_adj
+	changes    remount.Changes
+	score      string // the container's oom_score_adj
 }
 
 // Files and folders of a bundle.

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -24,11 +25,12 @@ const controlFile = "control"
 
 // request asks a holder for one thing. A newer plugin talks to older holders, so requests and replies only grow.
 type request struct {
-	Input   *isolator.InputRequest `json:",omitempty"`
-	Tell    *first.Message         `json:",omitempty"` // passed on to the first process
-	Visit   *visit                 `json:",omitempty"`
-	Inspect bool                   `json:",omitempty"`
-	Nest    bool                   `json:",omitempty"` // the connection stays open until the container ends
+	Input   *isolator.InputRequest       `json:",omitempty"`
+	Tell    *first.Message               `json:",omitempty"` // passed on to the first process
+	Visit   *visit                       `json:",omitempty"`
+	Mount   *isolator.ChangeMountRequest `json:",omitempty"`
+	Inspect bool                         `json:",omitempty"`
+	Nest    bool                         `json:",omitempty"` // the connection stays open until the container ends
 }
 
 // reply is a holder's answer. The first process answers visits, so this reads a [first.Answer], too.
@@ -146,6 +148,9 @@ func (c *Container) serve(caller *first.Conn) {
 	case r.Tell != nil:
 		<-c.started
 		err = c.conn.Send(r.Tell)
+	case r.Mount != nil:
+		mounts, _ := c.namespaces[0].(*os.File)
+		err = c.changes.Make(remount.Sandbox{Mounts: mounts, Path: c.Sandbox, Inside: c.Command.Sandbox}, *r.Mount)
 	case r.Inspect:
 		answer.Inspection = c.inspect()
 	case r.Nest:

@@ -55,7 +55,7 @@ func (i *Isolator) parentOf(c isolator.Container) (r runtime, folder string, err
 func (i *Isolator) nestedRuntime(c isolator.Container, name string) (runtime, error) {
 	r, folder, err := i.parentOf(c)
 	if parent := filepath.Base(r.Root); err == nil && name != "" && (folder == "" || name != parent) {
-		err = sdk.Errorf(sdk.FailedPrecondition, "the container needs the runtime %q, but is nested in one that doesn't use it: give the executor the label %s=%s",
+		err = sdk.Errorf(sdk.FailedPrecondition, "the container needs the runtime %q, but is nested in one that doesn't use it: give all tasks of the group, or their executor, the label %s=%s",
 			name, i.config.Label, name)
 	}
 	return r, err

@@ -72,6 +72,9 @@ func newContainer(r runtime, folder string, request isolator.LaunchRequest) (*Co
 		}
 	} else if limits.UID != 0 {
 		c.Root.Others = covers(s.Sandbox)
+		for _, socket := range limits.Masked {
+			c.Root.Others = append(c.Root.Others, isolator.Mount{Type: "bind", Source: os.DevNull, Destination: socket, Options: []string{"ro"}})
+		}
 	}
 	c.Spec.Mounts = systemMounts(len(p.RootFS) > 0, limits)
 	volumes, err := c.addVolumes(request)
