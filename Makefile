@@ -23,9 +23,9 @@ EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
 DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-init mezzo-fetch) ./plugins/allocator-drf ./plugins/authorizer-opa ./examples/framework \
            $(if $(filter 1,$(KEEP)),./frameworks/jobs/cmd/mezzo-jobs)
 ifeq ($(SYSTEM),linux)
-DEMO     += ./plugins/isolator-cgroups ./plugins/volume-local
+DEMO     += ./plugins/isolator-linux ./plugins/isolator-cgroups ./plugins/volume-local
 COMMANDS += mezzo-bench
-PLUGINS  += isolator-cgroups isolator-cni isolator-disk isolator-oci volume-local volume-dvdcli volume-csi
+PLUGINS  += isolator-linux isolator-cgroups isolator-cni isolator-disk isolator-oci volume-local volume-dvdcli volume-csi
 EXAMPLES += isolator-process volume-tmpfs
 endif
 # The programs for Windows: those of an agent, and the command line. Masters run on Linux.

@@ -16,9 +16,6 @@ agent {
   # Rotates each task's stdout and stderr. Five full files of each are kept.
   max_output_size = "50MiB"
 
-  # Every container may use 32 MB, but quotas count only what it requests. This limits those that request less.
-  max_small_containers_per_principal = 32
-
   # Each mounted volume makes all launches on the agent a little slower.
   max_volumes_per_principal = 128
 

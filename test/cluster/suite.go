@@ -48,7 +48,7 @@ func prepare() (err error) {
 	if Suite.Bin, err = filepath.Abs(Suite.Bin); err != nil {
 		return err
 	}
-	for _, program := range []string{"mezzo", "mezzod", "mezzo-init", "mezzo-fetch", "framework", "allocator-drf", "authorizer-opa", "isolator-cgroups", "isolator-disk", "isolator-gpu", "isolator-oci", "isolator-process", "volume-tmpfs", "volume-local", "volume-dvdcli", "volume-csi"} {
+	for _, program := range []string{"mezzo", "mezzod", "mezzo-init", "mezzo-fetch", "framework", "allocator-drf", "authorizer-opa", "isolator-linux", "isolator-cgroups", "isolator-disk", "isolator-gpu", "isolator-oci", "isolator-process", "volume-tmpfs", "volume-local", "volume-dvdcli", "volume-csi"} {
 		if _, err := os.Stat(filepath.Join(Suite.Bin, program)); err != nil {
 			return fmt.Errorf("%w: run `make build` first", err)
 		}

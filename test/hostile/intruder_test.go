@@ -25,7 +25,7 @@ import (
 // intrude runs in a task, as `intruder intrude NAME LISTENER...`. The name is that of an attack, or the path for a GET
 // request. It prints "harm" for each listener with which it succeeds.
 func intrude(name string, listeners []string) {
-	try, ok := map[string]func(network, address string) error{"shutdown": shutPluginDown, "raft": depose, "perf": countEvents, "trace": trace}[name]
+	try, ok := map[string]func(network, address string) error{"shutdown": shutPluginDown, "raft": depose, "perf": countEvents}[name]
 	if !ok {
 		try = get(name)
 	}

@@ -3,14 +3,10 @@
 package hostile
 
 import (
-	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"unsafe"
@@ -19,7 +15,6 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
-	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
 // lockFolder keeps a folder locked in the kernel until unlock is called. A task does that by starving a thread that lists the folder.
@@ -102,7 +97,7 @@ func TestKilledLaunchesOnLockedVolume(t *testing.T) {
 	command := cluster.ProcessesOf(t, f.Latest("locks"))[1]
 	defer lockFolder(t, fmt.Sprintf("/proc/%d/cwd/v", command.PID))()
 
-	const most = 16 // launcher.looksAtOnce
+	const most = 16 // launcher.blockedAtOnce
 	for i := range most {
 		f.Launch(cluster.Shell(fmt.Sprint(i), "true", with("mallory-v")))
 		cluster.Eventually(t, "the launch waits", func() error {
@@ -122,59 +117,7 @@ func TestKilledLaunchesOnLockedVolume(t *testing.T) {
 	}
 }
 
-// The mezzo-init of a killed launch can't end while it waits for a locked folder, and no task pays for its memory.
-func TestKilledLaunchesInLockedFolder(t *testing.T) {
-	c := start(t, cluster.Site{})
-	f := cluster.Subscribe(t, c, as(mallory))
-	f.Run(cluster.Shell("locks", "mkdir v; exec sleep 1000", requesting(1500)))
-	f.StepAside()
-	folder := fmt.Sprintf("/proc/%d/cwd/v", cluster.ProcessesOf(t, f.Latest("locks"))[1].PID)
-	cluster.Eventually(t, "the folder exists", func() error { _, err := os.Stat(folder); return err })
-	unlock := sync.OnceFunc(lockFolder(t, folder))
-	defer unlock()
-
-	const most = 32 // launcher.maxStuck
-	const inFolder = `"container":{"type":"MESOS","volumes":[{"mode":"RW","container_path":"v",
-		"source":{"type":"SANDBOX_PATH","sandbox_path":{"type":"PARENT","path":"v/other"}}}]}`
-	api := cluster.AgentAPI{T: t, Address: c.Agents[0].Address, Header: mallory.Header()}
-	name := func(i int) string { return fmt.Sprint(f.ContainerOf("locks"), ".", i) }
-	var launches sync.WaitGroup
-	for i := range most {
-		launches.Go(func() {
-			_, _ = api.Try(cluster.ContainerCall("LAUNCH_CONTAINER", name(i), cluster.Running("true"), inFolder))
-		})
-	}
-	cluster.Eventually(t, "all launches wait for the folder", func() error {
-		processes, err := leak.Descendants(c.Agents[0].PID())
-		if n := len(slices.DeleteFunc(processes, func(p leak.Process) bool { return !isStuck(p.PID) })); n < most {
-			return fmt.Errorf("only %d do", n)
-		}
-		return err
-	})
-	for i := range most {
-		api.Must(cluster.ContainerCall("KILL_CONTAINER", name(i)), http.StatusOK, "")
-	}
-	launches.Wait()
-	oneMore := cluster.ContainerCall("LAUNCH_CONTAINER", name(most), cluster.Running("true"))
-	api.Must(oneMore, http.StatusTooManyRequests, "locked folder")
-	cluster.Subscribe(t, c, as(shop)).Run(cluster.Sleeper("works"))
-
-	unlock()
-	cluster.Eventually(t, "the tenant can launch again", func() error {
-		if r, err := api.Try(oneMore); err != nil || r.Status != http.StatusOK {
-			return errors.Join(err, fmt.Errorf("status %d", r.Status))
-		}
-		return nil
-	})
-}
-
-// isStuck reports whether a process is in a wait that SIGKILL doesn't end.
-func isStuck(pid int) bool {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	return strings.Contains(string(stat), ") D ")
-}
-
-// A task keeps its sandbox locked, and the agent waits for it. The agent's process can't end, but the next agent takes over anyway.
+// A task keeps its sandbox locked, and the runtime waits for it. The runtime's process can't end, but the next agent takes over anyway.
 func TestRestartWithLockedSandbox(t *testing.T) {
 	c := start(t, cluster.Site{})
 	a := c.Agents[0]
@@ -182,7 +125,7 @@ func TestRestartWithLockedSandbox(t *testing.T) {
 	bystander.Run(cluster.Sleeper("stays"))
 	bystander.StepAside()
 	f := cluster.Subscribe(t, c, as(mallory))
-	// The agent opens stderr for each check. It needs the lock for that only if the kernel hasn't cached the name.
+	// The runtime opens stderr for each check. It needs the lock for that only if the kernel hasn't cached the name.
 	check := "mkdir gate; mv stderr old; touch gate/reached; until test -e gate/open; do sleep 0.05; done"
 	f.LaunchGroup(cluster.DefaultExecutor("pod"), cluster.Shell("locks", "exec sleep 1000", func(task *mesos.TaskInfo) {
 		task.Check = &mesos.CheckInfo{
@@ -203,15 +146,16 @@ func TestRestartWithLockedSandbox(t *testing.T) {
 	})
 	defer lockFolder(t, sandbox)()
 	cluster.Write(t, sandbox+"/gate", "open", "")
-	old := a.PID()
-	cluster.Eventually(t, "the agent waits for the sandbox", func() error { return waitsIn(old, unix.SYS_OPENAT) })
-	a.Signal(syscall.SIGTERM)
-	cluster.Eventually(t, "the agent begins to exit", func() error {
-		if stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", old)); !strings.Contains(string(stat), ") Z ") {
-			return fmt.Errorf("its state is %q", stat)
-		}
-		return nil
-	})
+	var plugins []struct {
+		Name string
+		PID  int
+	}
+	if err := cluster.GetJSON(a.Address, "/plugins", &plugins, operator.Header()...); err != nil || plugins[len(plugins)-1].Name != "linux" {
+		t.Fatal(plugins, err)
+	}
+	old := plugins[len(plugins)-1].PID
+	cluster.Eventually(t, "the runtime waits for the sandbox", func() error { return waitsIn(old, unix.SYS_OPENAT) })
+	a.End(syscall.SIGTERM)
 
 	c.Restart(a)
 	bystander.StepBack()
@@ -219,6 +163,6 @@ func TestRestartWithLockedSandbox(t *testing.T) {
 	bystander.Kill("stays", 0)
 	bystander.Await("stays", mesos.TaskState_TASK_KILLED)
 	if err := waitsIn(old, unix.SYS_OPENAT); err != nil {
-		t.Error("the old agent is no longer waiting:", err)
+		t.Error("the old runtime is no longer waiting:", err)
 	}
 }

@@ -34,7 +34,7 @@ var (
 
 // killable are the programs that TestFaults kills: ours, CNI's plugins, and an OCI runtime.
 var killable = []string{
-	"mezzod", "mezzo-init", "mezzo-fetch", "isolator-cgroups", "isolator-cni", "isolator-oci", "volume-dvdcli",
+	"mezzod", "mezzo-init", "mezzo-fetch", "isolator-linux", "isolator-cgroups", "isolator-cni", "isolator-oci", "volume-dvdcli",
 	"bridge", "host-local", "portmap", "firewall", "loopback", "crun",
 }
 

@@ -5,7 +5,10 @@ package structure
 import (
 	"encoding/json"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -192,6 +195,28 @@ func TestInitIsSmall(t *testing.T) {
 		for _, d := range p.Deps {
 			if below(d, "net", "net/http", "google.golang.org", "encoding/json", "log/slog") {
 				t.Errorf("%s depends on %s", p.ImportPath, d)
+			}
+		}
+	}
+}
+
+// Namespaces, mounts and seccomp are the business of runtime plugins.
+func TestDaemonsLinkNoContainerRuntime(t *testing.T) {
+	t.Parallel()
+	daemons := list(t, "../..", "./host/cmd/mezzod", "./host/cmd/mezzo-agent")
+	forbid(t, daemons, module+"/host/internal/agent/containerizer/private", module+"/internal/callfilter", "github.com/elastic/go-seccomp-bpf")
+	calls := regexp.MustCompile(`\b(unix|syscall)\.(Setns|Unshare\(\w+\.CLONE_NEW\w+|Mount|MoveMount|MountSetattr|OpenTree|Fsopen|Fsmount|PivotRoot|Chroot|SYS_SECCOMP|PR_SET_SECCOMP)\b`)
+	for _, p := range daemons {
+		for _, d := range p.Deps {
+			folder, ours := strings.CutPrefix(d, module+"/")
+			if !ours || below(d, module+"/host/internal/agent/containerizer/image") { // the store of images tries an overlay
+				continue
+			}
+			files, _ := filepath.Glob(filepath.Join("../..", folder, "*.go"))
+			for _, file := range files {
+				if text, err := os.ReadFile(file); err != nil || calls.Match(text) && !strings.HasSuffix(file, "_test.go") && filepath.Base(file) != "overlay.go" {
+					t.Errorf("%s links %s, which has %s (%v)", p.ImportPath, file, calls.Find(text), err)
+				}
 			}
 		}
 	}

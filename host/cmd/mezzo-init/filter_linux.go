@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 // forbidCalls forbids some system calls to the processes that this thread starts.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 // Only the command enters a user namespace, not mezzo-init. So the container's mounts and its other namespaces belong to the

@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/callfilter"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 

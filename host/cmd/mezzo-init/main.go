@@ -19,7 +19,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 // failedStatus is the exit status if the command can't be executed, as in Mesos.
@@ -34,17 +34,11 @@ func main() {
 		complain("make undumpable: " + err.Error())
 		os.Exit(failedStatus)
 	}
-	if len(os.Args) == 3 && os.Args[1] == initproto.RelayArg {
-		beRelay(os.Args[2])
-	}
 	if len(os.Args) == 2 && os.Args[1] == initproto.HoldArg {
 		holdPorts()
 	}
 	if len(os.Args) == 2 && os.Args[1] == initproto.SweepArg {
 		sweepNamespace()
-	}
-	if awaitContainer() != nil { // either the agent is gone, or it will notice that we exited
-		os.Exit(failedStatus)
 	}
 	socket := os.NewFile(initproto.SocketFD, "start socket")
 	status := os.NewFile(initproto.StatusFD, "status file")
@@ -74,19 +68,8 @@ func main() {
 		s.streams.closeInput()
 		_, _ = s.agent.Write([]byte{initproto.ReplyEnded}) // a millisecond sooner than the agent would notice our exit
 	}
-	if s.plan.OwnProcesses() {
-		awaitTurn(socket)
-	}
 	runtime.KeepAlive(socket) // or the collector would close the descriptor, which s.agent also uses
 	os.Exit(0)
-}
-
-// awaitTurn waits until the agent lets this process exit, or until the agent is gone. Exiting removes the container's namespaces. If hundreds of
-// containers exited at once, all others would wait behind them for the kernel's locks.
-func awaitTurn(socket *os.File) {
-	if _, err := socket.Write([]byte{initproto.ReplyEnded}); err == nil {
-		_, _ = socket.Read(make([]byte, 1))
-	}
 }
 
 // prepare reads the plan and sets up the container.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 func main() {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 var errNeedsLinux = errors.New("that needs Linux")
@@ -34,8 +34,6 @@ func (*guests) cut(string) {}
 func (*guests) ended(int, syscall.WaitStatus) {}
 
 func beGuest(_, _ *os.File) {}
-
-func beRelay(string) { os.Exit(failedStatus) }
 
 func holdPorts() { os.Exit(failedStatus) }
 

@@ -6,8 +6,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/filelimit"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 // applyRights sets limits, capabilities and user, in an order in which each step is still permitted.

@@ -10,12 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 func hide() error { return nil }
-
-func awaitContainer() error { return nil }
 
 func dropRights(*initproto.Plan, bool) error { return nil }
 

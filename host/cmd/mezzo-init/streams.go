@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/drain"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 // streams are a command's standard input and output. Usually the command writes to pipes that lead to the sandbox's files; see logs.
@@ -102,14 +102,18 @@ func (s *streams) pipeInput() error {
 	if err != nil {
 		return err
 	}
+	s.files[0], s.theirs, s.piped = uintptr(r), append(s.theirs, r), true
+	if hasType(0, unix.S_IFSOCK) { // a visitor's, which ends with its client
+		s.feed = relay{0, w}
+		return nil
+	}
 	ends, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return errors.New("make a socket for the input: " + err.Error())
 	}
 	syscall.CloseOnExec(ends[0])
 	syscall.CloseOnExec(ends[1])
-	s.files[0], s.theirs, s.feed = uintptr(r), append(s.theirs, r), relay{ends[0], w}
-	s.input, s.piped = ends[1], true
+	s.feed, s.input = relay{ends[0], w}, ends[1]
 	return nil
 }
 

@@ -270,7 +270,7 @@ type Agent struct {
 	// about 1,000 with three. Frameworks without a principal share it.
 	MaxPrincipalMemory int64
 
-	// MaxSmallContainers is how many containers and sessions each principal can have without requesting 32 MB for them. 0 means no limit.
+	// MaxSmallContainers has no effect. It's accepted so that older configurations load.
 	MaxSmallContainers int
 	// MaxVolumes is how many different volumes from drivers each principal's tasks can have. Each one slows down other launches a
 	// little. 0 means no limit.

@@ -157,8 +157,8 @@ func openAgent(o Options) (_ *agentDaemon, err error) {
 func (a *agentDaemon) pluginSettings(kinds []string, local bool) pluginSettings {
 	return pluginSettings{
 		kinds: kinds, dir: a.conf.PluginDir, dataDir: a.conf.WorkDir, local: local,
-		recovering: a.hadContainers,
-		sockets:    filepath.Join(a.runtimeDir(), a.durable.Instance()+".plugins"),
+		recovering: a.hadContainers, builtIn: a.builtInPlugins(),
+		sockets: filepath.Join(a.runtimeDir(), a.durable.Instance()+".plugins"),
 	}
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
@@ -32,8 +31,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
+	pluginisolator "github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/internal/version"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
@@ -45,7 +46,7 @@ import (
 func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 	began := time.Now()
 	a.inventory = &inventory.Inventory{Conf: a.conf, Store: a.durable, Log: a.Log, Recovering: a.hadContainers, Post: a.Post}
-	if err := a.inventory.OpenIsolators(ctx, a.plugins.Of(kind.Isolator)); err != nil {
+	if err := a.inventory.OpenIsolators(ctx, slices.DeleteFunc(a.plugins.Of(kind.Isolator), isBuiltIn)); err != nil {
 		return nil, err
 	}
 	a.hooks = pluginhook.New(a.plugins.Of(kind.Hook))
@@ -121,13 +122,13 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 			FrameworksHome: a.conf.FrameworksHome, Programs: a.conf.FetcherPrograms, SpareMemory: memory.Limit(a.conf.FetcherSpareMemory),
 		},
 		FetchTimeout: a.conf.FetcherTimeout,
-		Rotation:     initproto.Rotation{Size: uint64(a.conf.MaxOutputSize), Files: uint32(a.conf.MaxOutputFiles)}, //nolint:gosec // they're checked
+		Rotation:     isolator.Rotation{Size: uint64(a.conf.MaxOutputSize), Files: uint32(a.conf.MaxOutputFiles)}, //nolint:gosec // they're checked
 		CacheFolder:  filepath.Join(a.conf.WorkDir, "fetch"), CacheSize: a.conf.FetcherCacheSize,
 		Sandboxes: filepath.Join(a.conf.WorkDir, agent.SandboxFolder), WorkDir: a.conf.WorkDir, CreatePaths: a.conf.HostPathVolumeForceCreation,
 		SandboxInRoot:  a.conf.SandboxDirectory,
 		AllowedDevices: a.conf.AllowedDevices, IgnoreRuntime: a.conf.Images.DockerIgnoreRuntime,
 		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
-		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxSmallContainers: a.conf.MaxSmallContainers, MaxVolumes: a.conf.MaxVolumes,
+		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.inventory.Isolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
 		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.Out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.quota,
 		Agent: containerizer.AgentInfo{
@@ -331,8 +332,14 @@ func newRandom() (*rand.Rand, error) {
 	return rand.New(rand.NewChaCha8(seed)), nil
 }
 
-// addPlugins gives the agent's hooks, loggers and secret plugin to its launcher.
+// addPlugins gives the agent's runtime, hooks, loggers and secret plugin to its launcher.
 func (a *agentDaemon) addPlugins(c *launcher.Config) {
+	for _, p := range a.plugins.Of(kind.Isolator) {
+		if isBuiltIn(p) {
+			own := pluginisolator.New(p, a.Log)
+			c.Runtime = containerizer.IsolatorInstance{Name: p.Spec().Name, Isolator: own, Launcher: own}
+		}
+	}
 	if len(a.hooks) > 0 {
 		c.Hooks = a.hooks
 	}

@@ -73,7 +73,7 @@ func startPlugins(ctx context.Context, o Options, p pluginSettings) (*plugin.Hos
 	if p.recovering {
 		mode = plugin.Degraded
 	}
-	err = h.Start(ctx, specs, mode)
+	err = h.Start(ctx, append(specs, p.builtIn...), mode)
 	switch {
 	case errors.Is(err, plugin.ErrInUse):
 		return nil, fmt.Errorf("%s is in use: %w", p.dataDir, err)
@@ -94,6 +94,8 @@ func stopPlugins(h *plugin.Host) {
 
 type pluginSettings struct {
 	kinds []string
+	// builtIn are the plugins that need no block.
+	builtIn []plugin.Spec
 	// dir is the folder with the programs, dataDir the one for the plugins' data, and sockets the one for their
 	// sockets. The name of sockets is also that of the parent cgroup of the plugins' cgroups. It must differ from the
 	// agent's, because isolators remove unknown cgroups there.

@@ -2,29 +2,18 @@ package daemon
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/relay"
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 )
 
-// openSockets opens the sockets for executors. shared is the folder of the socket that earlier releases used. Relays are needed only
-// if the kernel can't refuse descriptors, and help only if tasks run as other users.
+// openSockets opens the sockets for executors. shared is the folder of the socket that earlier releases used.
 func (a *agentDaemon) openSockets(shared string) (*relay.Set, error) {
-	c := relay.Config{Folder: filepath.Join(a.runtimeDir(), a.durable.Instance()+".relays"), Shared: shared, Control: relay.RefuseFiles, Log: a.Log}
-	if isRoot() && !relay.CanRefuseFiles() {
-		self, err := os.Executable()
-		if err != nil {
-			return nil, err
-		}
-		c.InitPath = config.Program(filepath.Dir(self), "mezzo-init")
-	}
-	return relay.Open(c)
+	return relay.Open(relay.Config{Folder: filepath.Join(a.runtimeDir(), a.durable.Instance()+".relays"), Shared: shared, Control: relay.RefuseFiles, Log: a.Log})
 }
 
 // sweepSockets periodically closes the sockets of principals that have no executors, until ctx ends.

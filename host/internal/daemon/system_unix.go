@@ -35,7 +35,7 @@ func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
 	switch {
 	case name == "windows":
 		return nil, errors.New(`launcher = "windows" needs Windows: remove it`)
-	case name == "linux", name == "" && runtime.GOOS == "linux" && isRoot():
+	case name == "linux", usesLinux(name):
 		return linux.New(c)
 	}
 	return posix.New(c)

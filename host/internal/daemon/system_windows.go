@@ -7,6 +7,8 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/jobs"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 )
@@ -22,6 +24,11 @@ func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
 	}
 	winjob.PassOnInterrupts()
 	c.Sandboxes, c.SwitchUser = "", false
+	own, err := jobs.New(c.RuntimeDir, c.InitPath, c.Logger)
+	if err != nil {
+		return nil, err
+	}
+	c.Runtime = containerizer.IsolatorInstance{Name: "windows", Isolator: own, Launcher: own}
 	return launcher.New(c)
 }
 

@@ -139,6 +139,16 @@ func (h *Host) Of(kind string) []*Plugin {
 	return of
 }
 
+// BuiltIn returns the specifications of the plugins of some kinds that no configuration has; see Spec.BuiltIn.
+func (h *Host) BuiltIn(kinds ...string) (specs []Spec) {
+	for _, p := range h.all() {
+		if s := p.Spec(); s.BuiltIn && slices.Contains(kinds, s.Kind) {
+			specs = append(specs, s)
+		}
+	}
+	return specs
+}
+
 // RunsAs reports whether a plugin is configured to run as the user with this ID.
 func (h *Host) RunsAs(uid int) bool {
 	return slices.ContainsFunc(h.all(), func(p *Plugin) bool {

@@ -1,6 +1,7 @@
 package plugin
 
 import (
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -20,6 +21,20 @@ type Config interface {
 	// At returns an error that shows the line of an attribute or block in the plugin's block.
 	At(name string, err error) error
 }
+
+// Values is the configuration of a plugin that has no block.
+type Values map[string]string
+
+// JSON implements Config.
+func (v Values) JSON(*pluginv1.Block) ([]byte, error) { return json.Marshal(v) }
+
+// Explain implements Config.
+func (Values) Explain(schema *pluginv1.Block, diagnostics []*pluginv1.Diagnostic) ([]string, error) {
+	return explain(Spec{}, schema, diagnostics)
+}
+
+// At implements Config.
+func (Values) At(_ string, err error) error { return err }
 
 // Spec says which plugin to run, and how.
 type Spec struct {

@@ -66,9 +66,17 @@ func (l *link) drain(o Options) {
 // end kills what is still running, and removes the process's cgroup and sockets.
 func (l *link) end(o Options) {
 	if p := l.process.Load(); p != nil {
-		_ = p.Kill(context.Background())
-		<-p.Exited()
+		if _ = p.Kill(context.Background()); !l.exitedWithin(o.StopTimeout) { // it does nothing any more, so nobody has to wait for it
+			o.Logger.Warn("plugin was killed, but hasn't ended; it may be waiting for a file system", "pid", p.PID())
+			go func() { <-p.Exited(); l.remove(o) }()
+			return
+		}
 	}
+	l.remove(o)
+}
+
+// remove removes the cgroup and the sockets of a process that has ended.
+func (l *link) remove(o Options) {
 	if l.cgroup != nil {
 		if err := l.cgroup.Remove(); err != nil {
 			o.Logger.Warn("plugin's cgroup not removed", "error", err)

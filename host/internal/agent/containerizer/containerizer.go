@@ -1,6 +1,6 @@
 // Package containerizer defines what the agent asks of the code that runs its containers: launch, watch, signal, destroy,
 // and recover after a restart. Packages linux (namespaces and isolators) and posix (plain processes) implement it. This
-// package imports only the standard library and the SDK's plain types, so that the agent's state machine can use it.
+// package imports only the standard library, the SDK's plain types and package kernel, so that the agent's state machine can use it.
 package containerizer
 
 import (

@@ -9,7 +9,7 @@ const (
 	MaxNested = 256
 )
 
-// ErrTooMany is returned by Launch for a container beyond MaxDepth or MaxNested, or if its principal has too many processes that can't end.
+// ErrTooMany is returned by Launch for a container beyond MaxDepth or MaxNested.
 var ErrTooMany = errors.New("too many containers")
 
 // ErrNoMemory means that a container doesn't fit into its principal's Budget.

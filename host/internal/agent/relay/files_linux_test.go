@@ -35,9 +35,6 @@ func TestExecutorSocketTakesNoFiles(t *testing.T) {
 	if _, err := syscall.GetsockoptInt(task, syscall.SOL_SOCKET, unix.SO_PASSRIGHTS); err != nil {
 		want = nil // older kernels can't refuse them, but the socket must work there
 	}
-	if CanRefuseFiles() != (want != nil) {
-		t.Errorf("CanRefuseFiles() = %v, but sending must return %v", CanRefuseFiles(), want)
-	}
 	send := func(when string) {
 		if err := syscall.Sendmsg(task, []byte("x"), syscall.UnixRights(2), nil, 0); !errors.Is(err, want) {
 			t.Errorf("%s it's accepted: %v, want %v", when, err, want)

@@ -8,6 +8,3 @@ import (
 
 // RefuseFiles does nothing.
 func RefuseFiles(_, _ string, _ syscall.RawConn) error { return nil }
-
-// CanRefuseFiles returns true, because these systems don't isolate tenants anyway.
-func CanRefuseFiles() bool { return true }

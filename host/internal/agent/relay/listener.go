@@ -6,8 +6,6 @@ import (
 	"net"
 	"sync"
 	"time"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
 // The kernel charges the agent for what it has written to a Unix socket until the client reads it or hangs up, even if the agent has closed
@@ -127,14 +125,14 @@ func (c *keyedConn) Close() error {
 	err := net.ErrClosed
 	c.closing.Do(func() {
 		_, _ = c.CloseWrite(), c.CloseRead() // first, so that nothing is written after the check
-		if !initproto.HasUnread(c.UnixConn) {
+		if !hasUnread(c.UnixConn) {
 			err = c.UnixConn.Close()
 			return
 		}
 		err = nil
 		c.of.addUnread(c.key, 1)
 		go func() {
-			c.of.waitWhile(func() bool { return initproto.HasUnread(c.UnixConn) })
+			c.of.waitWhile(func() bool { return hasUnread(c.UnixConn) })
 			_ = c.UnixConn.Close()
 			c.of.addUnread(c.key, -1)
 		}()

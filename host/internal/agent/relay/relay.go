@@ -1,11 +1,7 @@
 // Package relay gives each principal its own socket for executors, and passes the connections on to the agent. A task can flood or block
 // only its own principal's socket. It can't find the others, because their folders have random names.
 //
-// Before Linux 6.16, nothing keeps the client of a Unix socket from sending descriptors. The kernel closes them in the thread that reads
-// from the socket. If one is a locked pipe or a lingering socket, that thread blocks, and its process may be unable to exit. So on those
-// kernels, a separate process, the relay, serves each socket, and the agent reads only from relays.
-//
-// The package imports no other part of the agent except initproto.
+// The package imports no other part of the agent.
 package relay
 
 import (
@@ -15,19 +11,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
 	"syscall"
-	"time"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
 const (
@@ -36,8 +27,6 @@ const (
 	private = "private"
 	// everybody is the key of the socket that all principals share.
 	everybody = "everybody"
-	// restartPause is how long to wait before replacing a relay that has failed.
-	restartPause = 200 * time.Millisecond
 )
 
 // Config describes an agent's sockets.
@@ -46,8 +35,6 @@ type Config struct {
 	Folder string
 	// Shared is the folder of the socket that earlier releases gave to all executors. It's served if it exists, or if Folder is too long.
 	Shared string
-	// InitPath is the path of mezzo-init. If it's empty, there are no relays.
-	InitPath string
 	// Control is for net.ListenConfig.
 	Control func(network, address string, c syscall.RawConn) error
 	Log     *slog.Logger
@@ -67,9 +54,7 @@ type Set struct {
 // socket is a principal's socket, or the shared one.
 type socket struct {
 	key, folder string
-	listener    *net.UnixListener // where the agent accepts: the socket itself, or a private one for its relay; nil if it isn't open
-	input       io.Closer         // closing it stops the relay; nil if there is none
-	wanted      bool              // false once it's told to stop
+	listener    *net.UnixListener // nil if it isn't open
 	recent      bool              // Socket has returned it since the last Sweep
 }
 
@@ -97,11 +82,11 @@ func Open(c Config) (*Set, error) {
 	}
 	for _, e := range entries {
 		if key, _, ok := strings.Cut(e.Name(), "-"); ok {
-			s.sockets[key] = &socket{key: key, folder: filepath.Join(c.Folder, e.Name()), wanted: true}
+			s.sockets[key] = &socket{key: key, folder: filepath.Join(c.Folder, e.Name())}
 		}
 	}
 	if _, err := os.Stat(c.Shared); err == nil {
-		s.sockets[everybody] = &socket{key: everybody, folder: c.Shared, wanted: true}
+		s.sockets[everybody] = &socket{key: everybody, folder: c.Shared}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,7 +135,7 @@ func (s *Set) Socket(principal string) (string, error) {
 		r = &socket{key: key, folder: folder}
 		s.sockets[key] = r
 	}
-	r.wanted, r.recent = true, true
+	r.recent = true
 	if err := errors.Join(makeHidden(r.folder), s.serve(r)); err != nil {
 		return "", fmt.Errorf("serve a socket for executors: %w", err)
 	}
@@ -164,73 +149,22 @@ func (s *Set) start(r *socket) {
 	}
 }
 
-// serve opens a socket and starts its relay, if needed. The caller holds s.mu.
-func (s *Set) serve(r *socket) error {
-	if s.closed || !r.wanted {
+// serve opens a socket, unless it's open. The caller holds s.mu.
+func (s *Set) serve(r *socket) (err error) {
+	if s.closed || r.listener != nil {
 		return nil
 	}
-	relayed := s.config.InitPath != ""
-	if r.listener == nil {
-		listen, at := s.listenIn, r.folder
-		if relayed {
-			listen, at = s.listenPrivately, r.key
-		}
-		l, err := listen(at)
-		if err != nil {
-			return err
-		}
-		r.listener = l
-		go s.listener.feed(r.key, l)
+	if r.listener, err = s.listenIn(r.folder); err == nil {
+		go s.listener.feed(r.key, r.listener)
 	}
-	if relayed && r.input == nil {
-		return s.spawn(r)
-	}
-	return nil
+	return err
 }
 
-// stop closes a socket, and tells its relay to exit. The caller holds s.mu.
+// stop closes a socket. The caller holds s.mu.
 func (r *socket) stop() {
 	if r.listener != nil {
 		_ = r.listener.Close()
-		r.listener = nil
 	}
-	if r.input != nil {
-		_ = r.input.Close()
-	}
-}
-
-func (s *Set) spawn(r *socket) error {
-	l, err := s.listenIn(r.folder)
-	if err != nil {
-		return err
-	}
-	file, err := l.File()
-	_ = l.Close() // the file keeps the socket open
-	if err != nil {
-		return err
-	}
-	defer file.Close()                                                                     //nolint:errcheck // the relay has its own
-	file.Fd()                                                                              // sets blocking mode
-	cmd := exec.Command(s.config.InitPath, initproto.RelayArg, r.listener.Addr().String()) //nolint:gosec,noctx // ours
-	cmd.Env, cmd.Dir, cmd.ExtraFiles = []string{"GOMAXPROCS=2"}, "/", []*os.File{file}
-	input, err := cmd.StdinPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	r.input = input
-	go func() {
-		if cmd.Wait() != nil { // a blocked process isn't replaced before it's gone, so they can't pile up
-			time.Sleep(restartPause)
-		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		r.input = nil
-		s.start(r)
-	}()
-	return nil
 }
 
 // listenAt creates or replaces a socket.
@@ -270,7 +204,7 @@ func (s *Set) listenIn(folder string) (*net.UnixListener, error) {
 	return l, nil
 }
 
-// Sweep removes unused sockets and stops their relays. It keeps the sockets of the given principals, and those that Socket has returned
+// Sweep removes unused sockets. It keeps the sockets of the given principals, and those that Socket has returned
 // since the last Sweep.
 func (s *Set) Sweep(principals []string) {
 	s.mu.Lock()
@@ -285,15 +219,13 @@ func (s *Set) Sweep(principals []string) {
 			s.start(r)
 			continue
 		}
-		r.wanted = false
 		_ = os.RemoveAll(r.folder)
-		if r.stop(); r.input == nil {
-			delete(s.sockets, key)
-		}
+		r.stop()
+		delete(s.sockets, key)
 	}
 }
 
-// Close closes all sockets, but doesn't wait for relays. The folders stay for the next agent, unless Sweep has removed them.
+// Close closes all sockets. The folders stay for the next agent, unless Sweep has removed them.
 func (s *Set) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,14 +21,13 @@ func TestSocketsLastWhileUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	c := Config{Folder: filepath.Join(dir, "all"), InitPath: filepath.Join(dir, "init"), Log: slog.New(slog.DiscardHandler)}
+	c := Config{Folder: filepath.Join(dir, "all"), Log: slog.New(slog.DiscardHandler)}
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	must(os.WriteFile(c.InitPath, []byte("#!/bin/sh\nread end; exit 0"), 0o700))
 	open := func() *Set {
 		s, err := Open(c)
 		must(err)

@@ -73,7 +73,7 @@ func (p *API) reloadNamed(ctx context.Context, kind, name string) (now plugin.St
 	if err != nil {
 		return now, err
 	}
-	for _, s := range specs {
+	for _, s := range append(specs, p.Host.BuiltIn(kind)...) {
 		if s.Name == name {
 			if err := p.Host.Reload(ctx, s); errors.Is(err, plugin.ErrNoPlugin) {
 				return now, endpoint.Errorf(http.StatusConflict, "%v", err)

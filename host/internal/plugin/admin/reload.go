@@ -22,6 +22,7 @@ func ReloadAll(ctx context.Context, h *plugin.Host, path, dir string, kinds []st
 		log.Error("plugins unchanged", "error", err)
 		return
 	}
+	specs = append(specs, h.BuiltIn(kinds...)...)
 	for _, s := range specs {
 		switch err := h.Reload(ctx, s); {
 		case errors.Is(err, plugin.ErrNoPlugin):

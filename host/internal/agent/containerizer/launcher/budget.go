@@ -11,7 +11,6 @@ import (
 //   - A record can be much larger than the task's description. Each volume repeats the path of a sandbox, and JSON can make that six times
 //     as long.
 //   - A short reference can stand for a long secret, which stays in memory until the launch is over.
-//   - The clean-up can take long after the dismissal, because a plugin may be down or keep failing. Such containers are the backlog.
 //
 // The charges keep the agent from admitting more containers, so the launcher itself refuses only records and secrets that don't fit.
 const (
@@ -21,8 +20,6 @@ const (
 	recordCopies = 3
 	// The first freeSecrets bytes of a launch's secrets don't count.
 	freeSecrets = 64 << 10
-	// backlogOverhead estimates the memory for a container in the backlog besides its record: mostly goroutines, and a call to a plugin.
-	backlogOverhead = 32 << 10
 )
 
 // charge replaces one of the amounts that a container is charged. If optional is set and there is no room for more, it changes nothing and
@@ -41,7 +38,6 @@ func (l *Launcher) charge(c *container, amount *int, bytes int, optional bool) b
 
 // chargeRecord charges for a record with size bytes of JSON. If optional is set, it returns an error if there is no room.
 func (l *Launcher) chargeRecord(c *container, size int, optional bool) error {
-	c.recordSize.Store(int64(size)) // the backlog counts a refused record, too
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !l.charge(c, &c.forRecord, recordCopies*max(size-freeRecord, 0), optional) {
@@ -65,26 +61,4 @@ func (l *Launcher) chargeSecrets(c *container, size int) error {
 		return fmt.Errorf("%w; use smaller secrets, or launch fewer such tasks at a time", containerizer.ErrNoMemory)
 	}
 	return nil
-}
-
-// updateBacklog adds a container to its principal's backlog, or removes it. Call it after dismissed or uncounted has changed.
-func (l *Launcher) updateBacklog(c *container) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	size := 0
-	if c.dismissed && !c.uncounted {
-		size = backlogOverhead
-		for kept := c; kept != nil; kept = kept.parent { // it keeps its ancestors in memory
-			size += int(kept.recordSize.Load())
-		}
-	}
-	l.charge(c, &c.forBacklog, size, false)
-}
-
-// leaveBacklog stops counting a container, for good.
-func (l *Launcher) leaveBacklog(c *container) {
-	c.mu.Lock()
-	c.uncounted = true
-	c.mu.Unlock()
-	l.updateBacklog(c)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
@@ -17,7 +18,9 @@ func TestLargeRecordsAreLimited(t *testing.T) {
 	l := &Launcher{ctx: t.Context(), containers: map[string]*container{}, config: Config{Store: forgetful{}, Budget: newSmallBudget(12 << 20)}}
 	add := func(principal string, pathLength int) *container {
 		volumes := map[string]sharedPath{"v": {Source: strings.Repeat("<", pathLength)}}
-		return l.newContainer("c", record{Principal: principal, Heritage: heritage{Volumes: volumes}})
+		c := l.newContainer("c", record{Principal: principal, Heritage: heritage{Volumes: volumes}})
+		c.spec.ID = c.id
+		return c
 	}
 	var saved []*container
 	for c := add("mallory", 10_000); !errors.Is(l.save(c), containerizer.ErrNoMemory); c = add("mallory", 10_000) {
@@ -43,4 +46,35 @@ func TestLargeRecordsAreLimited(t *testing.T) {
 	if err := l.save(add("mallory", 10_000)); err != nil {
 		t.Errorf("after others have ended: %v", err)
 	}
+}
+
+// smallBudget gives each principal limit bytes.
+type smallBudget struct {
+	limit int
+	mu    sync.Mutex
+	used  map[string]int
+}
+
+func newSmallBudget(limit int) *smallBudget {
+	return &smallBudget{limit: limit, used: map[string]int{}}
+}
+
+func (b *smallBudget) Claim(principal string, bytes int) bool {
+	fits := b.total(principal)+bytes <= b.limit
+	if fits {
+		b.Charge(principal, bytes)
+	}
+	return fits
+}
+
+func (b *smallBudget) Charge(principal string, bytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.used[principal] += bytes
+}
+
+func (b *smallBudget) total(principal string) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used[principal]
 }

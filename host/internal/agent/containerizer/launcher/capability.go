@@ -1,20 +1,23 @@
 package launcher
 
 import (
-	"fmt"
-	"slices"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// initCapabilities converts capability names to bits.
-func initCapabilities(c *isolator.Capabilities) (*initproto.Capabilities, error) {
+// capabilitySets holds the sets of capabilities(7), with one bit per capability. Memos contain it: don't rename fields.
+type capabilitySets struct {
+	Bounding, Effective, Inheritable, Permitted, Ambient uint64
+	// NoRoot means that root gets no capabilities for being root when it runs a program.
+	NoRoot bool
+}
+
+// setsOf converts capability names to bits.
+func setsOf(c *isolator.Capabilities) (*capabilitySets, error) {
 	if c == nil {
 		return nil, nil //nolint:nilnil // nil means that no isolator sets them
 	}
-	out := &initproto.Capabilities{}
+	out := &capabilitySets{}
 	for _, set := range []struct {
 		names []string
 		bits  *uint64
@@ -26,33 +29,24 @@ func initCapabilities(c *isolator.Capabilities) (*initproto.Capabilities, error)
 		{c.Ambient, &out.Ambient},
 	} {
 		var err error
-		if *set.bits, err = capabilityBits(set.names); err != nil {
+		if *set.bits, err = kernel.CapabilityBits(set.names); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// capabilityBits returns a set of capabilities with one bit for each.
-func capabilityBits(names []string) (uint64, error) {
-	var bits uint64
-	for _, name := range names {
-		n := slices.Index(containerizer.Capabilities, name)
-		if n < 0 {
-			return 0, fmt.Errorf("unknown capability %q", name)
-		}
-		bits |= 1 << n
+// named is the reverse of setsOf.
+func (c *capabilitySets) named() *isolator.Capabilities {
+	return &isolator.Capabilities{
+		Bounding: kernel.CapabilityNames(c.Bounding), Effective: kernel.CapabilityNames(c.Effective), Inheritable: kernel.CapabilityNames(c.Inheritable),
+		Permitted: kernel.CapabilityNames(c.Permitted), Ambient: kernel.CapabilityNames(c.Ambient),
 	}
-	return bits, nil
 }
 
-// capabilitiesOf returns the names of a set of capabilities.
-func capabilitiesOf(bits uint64) []string {
-	var names []string
-	for n, name := range containerizer.Capabilities {
-		if bits&(1<<n) != 0 {
-			names = append(names, name)
-		}
+// drop removes capabilities from all sets.
+func (c *capabilitySets) drop(bits uint64) {
+	for _, set := range []*uint64{&c.Bounding, &c.Effective, &c.Permitted, &c.Inheritable, &c.Ambient} {
+		*set &^= bits
 	}
-	return names
 }

@@ -1,6 +1,6 @@
 // Package launcher runs containers. It's what the containerizers of all systems share. A launch goes through several
-// stages (see stage.go); then a runtime starts the container, either under its own mezzo-init or through an isolator
-// plugin that starts containers. The package may import the fetcher and the SDK, but nothing of the agent.
+// stages (see stage.go); then a runtime starts the container, through the contract of launchers in sdk/isolator. The package
+// decides what a container may do, and the runtime enforces it. The package may import the fetcher and the SDK, but nothing of the agent.
 package launcher
 
 import (
@@ -11,9 +11,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/persistent"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
@@ -24,9 +24,12 @@ type Config struct {
 	Instance string
 	// RuntimeDir is an absolute path, preferably on a tmpfs. The status files are in RuntimeDir/Instance.
 	RuntimeDir string
+	// Runtime starts the containers that no isolator claims. It gets no calls of Prepare, Isolate and Watch, and must have the ability
+	// isolator.CanTellState. If it's an io.Closer, it's closed with the launcher.
+	Runtime containerizer.IsolatorInstance
 	// InitPath is the absolute path of mezzo-init.
 	InitPath string
-	// Namespaces gives every container its own pid, mount, ipc and uts namespaces. It needs Linux and root.
+	// Namespaces says that Runtime gives every container its own pid, mount, ipc and uts namespaces. It needs Linux and root.
 	Namespaces bool
 	// Sandboxes is the folder that contains all sandboxes. A container sees only its own, which needs Namespaces. If it's
 	// empty, nothing is hidden.
@@ -41,9 +44,6 @@ type Config struct {
 	Reserved func(uid int) bool
 	// Privileges are those of commands. They need Namespaces.
 	Privileges Privileges
-	// MaxSmallContainers is how many containers and sessions a principal can have that request less than 32 MB. It only applies with
-	// Namespaces. 0 means no limit.
-	MaxSmallContainers int
 	// Isolators, in the order in which they prepare a container.
 	Isolators []containerizer.IsolatorInstance
 	// After a restart, the agent kills the containers that it won't keep, and then closes Recovered. The launcher calls no isolator
@@ -77,7 +77,7 @@ type Config struct {
 	// Namespaces, containers can't have images.
 	Images *image.Config
 	Store  containerizer.Store
-	// Budget is charged for large checkpoints, and for containers that wait for their clean-up. If it's nil, they have no limit.
+	// Budget is charged for large checkpoints and secrets. If it's nil, they have no limit.
 	Budget containerizer.Budget
 	// FetchTimeout is how long mezzo-fetch may run each time. 0 means that there is no limit.
 	FetchTimeout time.Duration
@@ -92,9 +92,9 @@ type Config struct {
 	Agent containerizer.AgentInfo
 	// LaunchTimeout is how long each stage of a launch waits for plugins that are down; one minute by default.
 	LaunchTimeout time.Duration
-	// Rotation limits the files stdout and stderr of the containers that no plugin starts.
-	Rotation initproto.Rotation
-	// Ports is a file that every mezzo-init holds, so that no task takes certain ports while the agent is away; nil for none.
+	// Rotation limits the files stdout and stderr of containers, if their runtime can.
+	Rotation isolator.Rotation
+	// Ports is a file that every container holds, so that no task takes certain ports while the agent is away; nil for none.
 	Ports  *os.File
 	Logger *slog.Logger
 }

@@ -2,20 +2,18 @@ package launcher
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -39,10 +37,9 @@ const (
 // others only look at it, send signals and destroy it.
 type container struct {
 	id     string
-	file   string             // mezzo-init's status file
-	plain  bool               // it has no pid namespace
+	tenant string             // see record.tenant
 	spec   containerizer.Spec // empty if the container was recovered
-	record record             // written only by the container's own goroutine, holding mu
+	record record             // written only by the container's own goroutine, holding mu, except for Killed
 	// ctx ends when the container is destroyed or the launcher closed.
 	ctx    context.Context //nolint:containedctx // the life of the container
 	cancel context.CancelCauseFunc
@@ -51,6 +48,7 @@ type container struct {
 	watchers     sync.WaitGroup
 	stopWatching context.CancelFunc
 	changing     sync.Mutex // keeps the isolators' Update and Cleanup from overlapping
+	placing      turn.Lines // see inSandbox
 	// isolating is closed when the isolators are asked for their plans, and isolated is closed once they have confined the first process. The
 	// channels stay open if the launch fails earlier, or if the container was recovered.
 	isolating, isolated chan struct{}
@@ -62,40 +60,32 @@ type container struct {
 	// lastCPU is the CPU time that the parent's usage includes for this container. endedCPU is the sum of that for children that have
 	// ended, so that the parent's time never goes back. Both are guarded by the launcher's mu; see withChildren.
 	lastCPU, endedCPU cpuTime
-	// addedMounts is how many persistent volumes this agent has mounted in the running container, minus those that it has unmounted.
-	addedMounts atomic.Int64
-	recordSize  atomic.Int64 // of its last checkpoint, in bytes
 
 	mu        sync.Mutex
 	failure   error // why it didn't start
 	size      launchSize
 	phase     phase
-	runtime   runtime // nil until it's chosen
-	process   process // nil before the first process starts and after it ended
+	runtime   *isolatorState // nil until one is asked to create the container
+	process   *process       // nil before the first process starts and after it ended
 	started   time.Time
 	waiting   string // what the container is waiting for
 	dismissed bool   // the agent has recorded its end, so the checkpoint isn't needed any more
-	uncounted bool   // it no longer counts toward its principal's backlog
 	// These are how many bytes its principal is charged for it; see budget.go.
-	forRecord, forSecrets, forBacklog int
+	forRecord, forSecrets int
 	// lost lists the persistent volumes that the executor no longer has. They stay in the record until they are unmounted.
 	lost []attachment
-	// endReportTurn ends the turn of takeReportTurn. It's nil until the container has one.
-	endReportTurn func()
-	// While startSocket is open, mezzo-init doesn't exit; see takeExitTurn. Only the container's own goroutine sets it.
-	startSocket *os.File
 }
 
 func (l *Launcher) newContainer(id string, r record) *container {
-	c := &container{id: id, file: l.statusFile(id), plain: !l.config.Namespaces || r.SharedPID || r.Debug, record: r, attached: &attachments{}}
+	c := &container{id: id, tenant: r.tenant(), record: r, attached: &attachments{}}
 	c.isolating, c.isolated = make(chan struct{}), make(chan struct{})
 	c.launched, c.gone, c.told = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	c.ctx, c.cancel = context.WithCancelCause(l.ctx)
 	return c
 }
 
-// signal sends a signal to the first process, which passes it on.
-func (c *container) signal(s syscall.Signal) error {
+// signal sends a signal to the command in the background.
+func (c *container) signal(s isolator.SignalRequest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process == nil || c.phase != running {
@@ -110,9 +100,7 @@ func (c *container) destroy() (done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.phase >= ended {
-		if c.dismissed = true; c.endReportTurn != nil {
-			c.endReportTurn()
-		}
+		c.dismissed = true
 		return c.phase == cleaned
 	}
 	c.killLocked()
@@ -129,47 +117,31 @@ func (c *container) kill() {
 }
 
 func (c *container) killLocked() {
-	if c.phase == running && !c.wasDestroyed() {
-		// If the agent dies before it sees the end, nothing else tells the next one what ended the container.
-		_ = appendStatus(c.file, initproto.AppendRecord(nil, initproto.Killed, 0))
-	}
 	c.cancel(errDestroyed)
-	if c.process != nil && c.startSocket == nil { // otherwise, allowExit kills it
-		_ = killAll(c.process, c.file, c.plain) // an error means that it has ended
-	}
-}
-
-// allowExit lets mezzo-init exit once its command has ended. If the container was destroyed, allowExit kills it.
-func (c *container) allowExit() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.startSocket == nil {
+	if c.process == nil {
 		return
 	}
-	_ = c.startSocket.Close()
-	if c.startSocket = nil; c.wasDestroyed() {
-		c.killLocked()
+	if c.phase == running && !c.record.Killed && !c.record.Debug {
+		// If the agent dies before the runtime has the signal, nothing else tells the next one to end the container.
+		c.record.Killed = true
+		if b, err := json.Marshal(&c.record); err == nil {
+			_ = c.process.launcher.config.Store.Put(c.id, b)
+		}
 	}
+	c.process.kill()
 }
 
 // wasDestroyed reports whether the container was destroyed before it ended.
 func (c *container) wasDestroyed() bool { return errors.Is(context.Cause(c.ctx), errDestroyed) }
 
-// use sets the runtime that makes the container.
-func (c *container) use(r runtime) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.runtime = r
-}
-
 // adopt sets the container's first process. If the container was destroyed meanwhile, adopt kills the process.
-func (c *container) adopt(p process, pid int, start uint64) {
+func (c *container) adopt(p *process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.process = p
-	c.record.Pid, c.record.Start = pid, start
+	c.record.Pid, c.record.Start = p.pid, p.begun
 	if c.wasDestroyed() {
-		_ = p.signal(syscall.SIGKILL)
+		p.kill()
 	}
 }
 
@@ -195,26 +167,14 @@ func (c *container) end() {
 	c.attached.finishPipes()
 }
 
-// release closes the process, whether it runs or not. If the container was destroyed, its mezzo-init gets no more time; see killAll.
+// release lets go of the process, whether it runs or not.
 func (c *container) release() {
-	c.allowExit()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process != nil {
-		if c.wasDestroyed() && !c.plain && c.record.Control {
-			_ = c.process.signal(syscall.SIGKILL) // an error means that it has ended
-		}
 		c.process.close()
 		c.process = nil
 	}
-}
-
-// alive reports whether the container's first process is known to be running.
-func (c *container) alive() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p, ok := c.process.(interface{ ended() bool })
-	return ok && !p.ended()
 }
 
 // reached reports whether the container has come as far as p.
@@ -235,7 +195,7 @@ func (c *container) status() containerizer.Status {
 	defer c.mu.Unlock()
 	s := containerizer.Status{Started: c.started, Message: c.waiting}
 	if c.process != nil {
-		s.Pid = c.process.number()
+		s.Pid = c.process.pid
 	}
 	return s
 }
@@ -244,7 +204,7 @@ func (c *container) status() containerizer.Status {
 func (c *container) forIsolator(instance string, i *isolatorState) isolator.Container {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return isolator.Container{ID: c.id, Parent: c.record.Parent, Instance: instance, Handle: c.record.handle(i.Name)}
+	return isolator.Container{ID: c.id, Parent: c.record.Parent, Instance: instance, Handle: c.record.handle(i)}
 }
 
 // run takes a new container through its life.
@@ -272,7 +232,6 @@ func (l *Launcher) fail(c *container, err error) {
 	c.failure = err
 	c.mu.Unlock()
 	c.end()
-	l.backings.note(c, backedByItself)
 	l.endChildren(c)
 	c.report()
 	patience := isolatorPatience
@@ -297,31 +256,40 @@ func (c *container) report() {
 
 // follow waits for the end of a running container.
 func (l *Launcher) follow(c *container) {
-	done := l.takeExitTurn(c)
-	err := c.process.wait(l.ctx)
-	if done(); err != nil {
-		if l.ctx.Err() == nil {
-			l.log(c).Error("watching the container failed", "error", err)
-		}
+	status, err := c.process.wait()
+	if err != nil { // the launcher is closed
 		c.stopWatching()
 		c.release()
 		return
 	}
-	l.ended(c)
+	l.ended(c, l.noteExit(c, status))
+}
+
+// noteExit records how a container has ended, because its runtime is about to forget that.
+func (l *Launcher) noteExit(c *container, status isolator.ExitStatus) containerizer.Exited {
+	c.mu.Lock()
+	if !status.Known && (c.wasDestroyed() || c.record.Killed) {
+		status = isolator.ExitOf(int(syscall.SIGKILL))
+	}
+	e := &exit{Known: status.Known}
+	if c.record.Exit = e; e.Known {
+		e.WaitStatus = status.WaitStatus()
+	}
+	c.mu.Unlock()
+	if err := l.save(c); err != nil {
+		l.log(c).Error("could not record how the container ended", "error", err)
+	}
+	return containerizer.Exited{ID: c.id, WaitStatus: e.WaitStatus, Known: e.Known}
 }
 
 // ended reports the end of a container that has no process left, and cleans up.
-func (l *Launcher) ended(c *container) {
-	exited := c.runtime.exit(c)
+func (l *Launcher) ended(c *container, exited containerizer.Exited) {
 	c.end()
-	l.backings.note(c, backedByItself)
 	l.endChildren(c)
 	// Cleaning up makes isolators report the limits that were reached, so the agent learns what ended the container
 	// before it learns that it ended. An isolator that is down doesn't delay that for long.
 	cleaned := l.cleanUpInBackground(c, isolatorPatience)
-	l.awaitLeftovers(c, cleaned)
 	c.report()
-	l.takeReportTurn(c)
 	l.emit(exited)
 	l.leaveParent(c)
 	l.finish(c, <-cleaned)
@@ -336,8 +304,7 @@ const isolatorPatience = 3 * time.Second
 func (l *Launcher) cleanUpInBackground(c *container, patience time.Duration) <-chan error {
 	if patience > 0 {
 		l.awaitAgent() // otherwise, patience could run out before isolators have had a chance to report a limit
-		defer l.cleaning.takePluginEndTurn(l.ctx, c)()
-		defer l.takeEndTurn(c)()
+		defer l.takeEndTurn(l.ctx, c)()
 	}
 	cleaned, reportable := make(chan error, 1), make(chan struct{})
 	l.group.Go(func() {
@@ -399,14 +366,7 @@ func (l *Launcher) forget(c *container) {
 	l.linger(c)
 	l.mu.Unlock()
 	l.refundRecord(c)
-	var err error
-	if c.runtime != nil {
-		err = c.runtime.forget(c)
-	}
-	if e := l.config.Store.Delete(c.id); e != nil {
-		err = errors.Join(err, fmt.Errorf("delete the checkpoint: %w", e))
-	}
-	if err != nil {
-		l.log(c).Error("files of an ended container not removed", "error", err)
+	if err := l.config.Store.Delete(c.id); err != nil {
+		l.log(c).Error("checkpoint of an ended container not deleted", "error", err)
 	}
 }

@@ -26,9 +26,6 @@ var passedOn = []string{
 	"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR",
 }
 
-// fetchesAtOnce is how many tasks of one principal may have URIs fetched at a time.
-const fetchesAtOnce = 4
-
 // fetchError marks a launch that failed while fetching.
 type fetchError struct{ error }
 
@@ -59,11 +56,6 @@ func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) err
 	}
 	again := false
 	return l.withSpareMemory(ctx, c, func(ctx context.Context, limits fetchLimits) error {
-		done, err := l.fetching.take(ctx, &c.spec, fetchesAtOnce)
-		if err != nil {
-			return err
-		}
-		defer done()
 		if again {
 			if err := removeFetched(ctx, c.spec.Sandbox); err != nil {
 				return fmt.Errorf("remove the files of an interrupted download: %w", err)

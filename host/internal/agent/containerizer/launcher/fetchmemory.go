@@ -15,6 +15,8 @@ import (
 type fetchLimits struct {
 	memory  memory.Limit
 	cgroups []string // the folders of the tenant's cgroups that it runs in; nil if it runs in the agent's
+	// keepTurn makes the download's turn last until the function that it returns is called.
+	keepTurn func() (done func())
 }
 
 // fetchCgroups returns the cgroups in which a container's URIs are fetched: those of its task group, if it shares them. Other containers
@@ -70,12 +72,7 @@ func (l *Launcher) withSpareMemory(ctx context.Context, c *container, fetch func
 	if !needsMemory(first) || spare <= had {
 		return first
 	}
-	done, err := l.borrowing.take(ctx, &c.spec, 1)
-	if err != nil {
-		return err
-	}
-	defer done()
-	if err := fetch(ctx, fetchLimits{memory: spare}); !needsMemory(err) {
+	if err := l.download(ctx, c, true, fetchLimits{memory: spare}, fetch); !needsMemory(err) {
 		return err
 	}
 	return first
@@ -99,12 +96,24 @@ func (l *Launcher) fetchOnce(
 		}
 	}
 	c.mu.Unlock()
-	if !covered {
-		done, err := l.borrowing.take(ctx, &c.spec, 1)
-		if err != nil {
-			return err
-		}
-		defer done()
+	return l.download(ctx, c, !covered, fetchLimits{memory: limit, cgroups: cgroups}, fetch)
+}
+
+// download calls fetch during a turn; see takeDownloadTurn.
+func (l *Launcher) download(ctx context.Context, c *container, borrows bool, limits fetchLimits, fetch func(context.Context, fetchLimits) error) error {
+	done, err := l.takeDownloadTurn(ctx, c, borrows)
+	if err != nil {
+		return err
 	}
-	return fetch(ctx, fetchLimits{limit, cgroups})
+	kept := false
+	limits.keepTurn = func() func() { kept = true; return done }
+	if err = fetch(ctx, limits); !kept {
+		done()
+	}
+	return err
+}
+
+// sharesLimits reports whether a new container shares its parent's resource limits.
+func (c *container) sharesLimits() bool {
+	return c.parent != nil && (c.spec.Debug || c.spec.ShareCgroups)
 }

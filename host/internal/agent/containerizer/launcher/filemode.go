@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -51,7 +50,7 @@ func (m *merged) addSecretFiles(s *containerizer.Spec) error {
 		if modes[v.Path]&0o111 == 0 {
 			options = append(options, "noexec")
 		}
-		m.volumes = append(m.volumes, isolator.Mount{Type: initproto.SecretFile, Source: strconv.Itoa(len(m.secrets)), Destination: v.Path, Options: options})
+		m.volumes = append(m.volumes, isolator.Mount{Type: isolator.SecretMount, Source: strconv.Itoa(len(m.secrets)), Destination: v.Path, Options: options})
 		m.secrets = append(m.secrets, secretFile{string(v.Secret), modes[v.Path]})
 	}
 	return nil

@@ -13,49 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
-
-// addFiles adds to the plan what the container's files are: the machine's, or a root filesystem of its own.
-func (m *merged) addFiles(p *initproto.Plan, s containerizer.Spec) error {
-	if len(m.RootFS) == 0 {
-		return m.checkDevices()
-	}
-	if !p.Namespaces {
-		return errors.New("a root filesystem needs an agent with namespaces: Linux, as root, with the linux launcher")
-	}
-	mounts, err := initMounts(m.RootFS)
-	if err != nil {
-		return fmt.Errorf("root filesystem: %w", err)
-	}
-	if mounts[0].Target != "/" {
-		return fmt.Errorf("root filesystem: the first mount is at %s instead of /", mounts[0].Target)
-	}
-	if s.Linux.Privileged {
-		if err := m.addMachineDevices(); err != nil {
-			return fmt.Errorf("find the machine's devices: %w", err)
-		}
-	}
-	devices, err := m.initDevices()
-	if err != nil {
-		return err
-	}
-	r := &initproto.Root{Mounts: mounts, Sandbox: m.sandboxInRoot, Dir: m.workingDir(), Devices: devices, Privileged: s.Linux.Privileged}
-	r.ReadOnly = s.Image != nil && s.Image.ReadOnly
-	r.Volumes, r.Trusted = m.imageFolders, m.trust != containerizer.AsUser || m.owner == nil
-	for i, v := range p.Volumes {
-		p.Volumes[i].Unmapped = m.unmapped[v.Source]
-		p.Volumes[i].Fill = m.named[v.Source] && v.Flags&unix.MS_RDONLY == 0 && m.image != nil && !s.Idle
-	}
-	own, err := initMounts(m.ownFiles(s.Sandbox))
-	if err != nil {
-		return err
-	}
-	p.Mounts = append(own, p.Mounts...)
-	p.Root = r
-	return nil
-}
 
 // ownFiles returns the mounts that every container with its own root filesystem has.
 func (m *merged) ownFiles(sandbox string) []isolator.Mount {
@@ -81,7 +41,7 @@ func (m *merged) networkFiles() []isolator.Mount {
 func (m *merged) cgroupFiles() []isolator.Mount {
 	const top = "/sys/fs/cgroup"
 	protected := []string{"ro", "nosuid", "nodev", "noexec"}
-	if unified, err := isUnified(top); err == nil && unified {
+	if unified, err := proc.IsUnified(top); err == nil && unified {
 		if m.unified == "" {
 			return nil
 		}
@@ -96,27 +56,6 @@ func (m *merged) cgroupFiles() []isolator.Mount {
 }
 
 var deviceTypes = map[string]uint32{"c": unix.S_IFCHR, "u": unix.S_IFCHR, "b": unix.S_IFBLK, "p": unix.S_IFIFO}
-
-// initDevices returns the device files to make in /dev.
-func (m *merged) initDevices() ([]initproto.Device, error) {
-	var out []initproto.Device
-	for _, d := range m.Devices {
-		path, ok := strings.CutPrefix(filepath.Clean(d.Path), "/dev/")
-		kind, known := deviceTypes[d.Type]
-		if !ok || !known {
-			return nil, fmt.Errorf("isolator %q asks for the device %s of type %q: it must be in /dev, and have the type c, b, u or p",
-				m.requests[deviceRequest+d.Path].isolator, d.Path, d.Type)
-		}
-		mode := d.FileMode & 0o777
-		if mode == 0 {
-			mode = 0o666
-		}
-		out = append(out, initproto.Device{
-			Path: "/" + path, Mode: kind | mode, Number: unix.Mkdev(uint32(d.Major), uint32(d.Minor)), UID: d.UID, GID: d.GID, //nolint:gosec // device numbers
-		})
-	}
-	return out, nil
-}
 
 // checkDevices returns an error if an isolator asks for a device that a container with the machine's files doesn't have.
 func (m *merged) checkDevices() error {
@@ -165,4 +104,18 @@ func runsSetID(path string) bool {
 		_, off := m.Options["nosuid"]
 		return !off && m.MountPoint != path && within(m.MountPoint, path)
 	})
+}
+
+// adaptToSystem checks the devices of a container of the built-in runtime.
+func (*Launcher) adaptToSystem(_ *container, m *merged, _ *containerizer.AgentInfo, _ *containerizer.Spec) error {
+	if len(m.RootFS) == 0 {
+		return m.checkDevices()
+	}
+	for _, d := range m.Devices {
+		if !strings.HasPrefix(filepath.Clean(d.Path), "/dev/") || deviceTypes[d.Type] == 0 {
+			return fmt.Errorf("isolator %q asks for the device %s of type %q: it must be in /dev, and have the type c, b, u or p",
+				m.requests[deviceRequest+d.Path].isolator, d.Path, d.Type)
+		}
+	}
+	return nil
 }

@@ -15,17 +15,16 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
 // idRanges has the machine's IDs for user namespaces. The kernel tells users apart only by ID, as for SO_REUSEPORT and for limits,
 // so each principal has a range of its own. A range is named by its first ID.
 type idRanges struct {
-	mu       sync.Mutex
-	owners   map[uint32]string   // the principals, by range; nil until they're read
-	ranges   map[string]uint32   // the same by principal, if they're within principalIDs
-	mappings map[uint32]*os.File // see userMapping
+	mu     sync.Mutex
+	owners map[uint32]string // the principals, by range; nil until they're read
+	ranges map[string]uint32 // the same by principal, if they're within principalIDs
 }
 
 // principalIDs returns the IDs for the ranges of principals, without end. They follow the shared range, and begin at multiples of their
@@ -144,30 +143,4 @@ func writeDurably(path, text string) error {
 		return err
 	}
 	return cmp.Or(os.Rename(draft, path), flush(folder), flush(filepath.Dir(folder)))
-}
-
-// userMapping returns a user namespace with a range of IDs, for ID-mapped mounts. The first call makes it.
-func (l *Launcher) userMapping(first uint32) (*os.File, error) {
-	l.ids.mu.Lock()
-	defer l.ids.mu.Unlock()
-	if f := l.ids.mappings[first]; f != nil {
-		return f, nil
-	}
-	f, err := l.newUserNamespace(first)
-	if err != nil {
-		return nil, fmt.Errorf("make a user namespace (check the sysctl user.max_user_namespaces): %w", err)
-	}
-	if l.ids.mappings == nil {
-		l.ids.mappings = map[uint32]*os.File{}
-	}
-	l.ids.mappings[first] = f
-	return f, nil
-}
-
-func (r *idRanges) close() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, f := range r.mappings {
-		_ = f.Close() // it only names the namespace
-	}
 }

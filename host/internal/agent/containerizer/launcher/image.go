@@ -18,9 +18,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// pullsAtOnce is how many tasks of one principal may have images pulled at a time, and how many may have them copied.
-const pullsAtOnce = 4
-
 // openImages opens the store of images.
 func (l *Launcher) openImages() error {
 	if l.config.Images == nil || !l.config.mounts() {
@@ -56,9 +53,6 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if startsInRoot(&c.spec, found) {
 		found.WorkingDir = "/"
 	}
-	if err := l.claimLayers(c, found, nil); err != nil {
-		return fmt.Errorf("use image %q: %w", want.Name, err)
-	}
 	if c.spec.ImageCheck {
 		plan.healthCheck = found.HealthCheck
 	}
@@ -84,14 +78,8 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	return err
 }
 
-// mountImage returns the mount of the container's own view of an image. That takes a turn, because it may need a process that
-// copies the image.
+// mountImage returns the mount of the container's own view of an image.
 func (l *Launcher) mountImage(ctx context.Context, c *container, destination string, i *image.Image) (isolator.Mount, error) {
-	done, err := l.mounting.take(ctx, &c.spec, pullsAtOnce)
-	if err != nil {
-		return isolator.Mount{}, err
-	}
-	defer done()
 	return l.images.Mount(c.id, destination, i, func(job image.CopyJob) error { return l.copyImage(ctx, c, job) })
 }
 
@@ -142,27 +130,17 @@ func (l *Launcher) pullFor(ctx context.Context, c *container, want image.Request
 	// Other tenants may wait for this pull, so it can't be in one tenant's cgroups.
 	err := l.withMemory(ctx, c, nil, func(ctx context.Context, limits fetchLimits) (err error) {
 		want.Memory = limits.memory
-		found, err = l.awaitPull(ctx, c, want, log)
+		if found = l.images.Cached(c.id, want); found != nil {
+			return nil // another task has pulled it meanwhile
+		}
+		want.Done = limits.keepTurn() // until the pull's leftovers are deleted
+		found, err = l.images.Pull(ctx, c.id, want, func(line string) {
+			c.wait(line)
+			_, _ = fmt.Fprintln(log, line)
+		})
 		return err
 	})
 	return found, err
-}
-
-// awaitPull waits for the principal's turn, and then for the image. The turn lasts until the pull's leftovers are deleted.
-func (l *Launcher) awaitPull(ctx context.Context, c *container, want image.Request, log io.Writer) (*image.Image, error) {
-	done, err := l.pulling.take(ctx, &c.spec, pullsAtOnce)
-	if err != nil {
-		return nil, err
-	}
-	if found := l.images.Cached(c.id, want); found != nil {
-		done()
-		return found, nil // another task has pulled it meanwhile
-	}
-	want.Done = done
-	return l.images.Pull(ctx, c.id, want, func(line string) {
-		c.wait(line)
-		_, _ = fmt.Fprintln(log, line)
-	})
 }
 
 // ofTask returns an image with what the task replaces. Without the image's entrypoint, there is no command for it either.
@@ -207,28 +185,16 @@ func imageCommand(c containerizer.Command, i *image.Image, likeDocker bool) (con
 	return c, nil
 }
 
-// removalsAtOnce is how many containers of one principal may have their image files removed at a time. Each removal keeps a
-// thread busy, and takes up to 1 MB.
-const removalsAtOnce = 4
-
 // removeImageFiles removes what the container has written to its images.
 func (l *Launcher) removeImageFiles(c *container) error {
 	used := c.record.Image != nil || len(c.record.VolumeImages) > 0 || c.spec.Image != nil || len(c.spec.ImageVolumes) > 0
 	if l.images == nil || !used {
 		return nil
 	}
-	if l.images.HasFiles(c.id) { // don't wait if there are no files: failed launches could pile up here without limit
-		done, err := l.removing.lines.Take(l.ctx, c.record.tenant(), removalsAtOnce)
-		if err != nil {
-			return err
-		}
-		defer done()
+	if !l.images.HasFiles(c.id) { // don't wait if there are no files: failed launches could pile up here without limit
+		return l.images.Remove(c.id)
 	}
-	if err := l.images.Remove(c.id); err != nil {
-		return err
-	}
-	l.layers.set(c, 0)
-	return nil
+	return l.blocked.Do(l.ctx, c.tenant, blockedAtOnce, func() error { return l.images.Remove(c.id) })
 }
 
 // holdImages keeps the images of a container that an earlier agent started.
@@ -239,7 +205,6 @@ func (l *Launcher) holdImages(c *container) {
 	}
 	if l.images != nil && len(used) > 0 {
 		l.images.Hold(c.id, used...)
-		l.layers.set(c, countLayers(c.record.Image, c.record.VolumeImages))
 	}
 }
 

@@ -5,19 +5,14 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
-// addImageCheck adds the probe for the image's HEALTHCHECK to a plan that has its capabilities. The task didn't ask for this very check,
-// so it runs without it if it can't have it.
-func (l *Launcher) addImageCheck(p *initproto.Plan, c *container, m *merged) error {
+// addImageCheck adds the probe for the image's HEALTHCHECK, if the task wants it. The task didn't ask for this very check, so it runs without
+// it if it can't have it.
+func (m *merged) addImageCheck(c *container) {
 	h := m.healthCheck
 	if h == nil {
-		return nil
-	}
-	if m.traces(p) {
-		m.skipImageCheck("the container has CAP_SYS_PTRACE")
-		return nil
+		return
 	}
 	c.spec.Probes = append(slices.Clone(c.spec.Probes), containerizer.Probe{
 		Index: len(c.spec.Probes), Kind: containerizer.ProbeCommand, Command: containerizer.Command{Value: h.Command[0], Arguments: h.Command},
@@ -25,7 +20,6 @@ func (l *Launcher) addImageCheck(p *initproto.Plan, c *container, m *merged) err
 	c.mu.Lock()
 	c.record.ImageCheck = &containerizer.ImageCheck{Interval: h.Interval, Timeout: h.Timeout, StartPeriod: h.StartPeriod, Retries: h.Retries}
 	c.mu.Unlock()
-	return m.addProbes(p, l.config.Agent, c.spec)
 }
 
 // skipImageCheck tells the task why the image's HEALTHCHECK doesn't run, if it should have.

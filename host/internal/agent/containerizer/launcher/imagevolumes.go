@@ -32,9 +32,6 @@ func (l *Launcher) prepareImageVolumes(ctx context.Context, c *container, plan *
 		}
 		all = append(all, found.Brief())
 	}
-	if err := l.claimLayers(c, c.record.Image, all); err != nil {
-		return fmt.Errorf("mount images: %w", err)
-	}
 	c.mu.Lock()
 	c.record.VolumeImages = all
 	c.mu.Unlock()

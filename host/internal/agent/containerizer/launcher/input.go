@@ -1,29 +1,25 @@
-//go:build unix
-
 package launcher
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
+	"slices"
 	"sync"
-	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// input is a copy of the descriptor that mezzo-init holds, so the command doesn't notice when a client or the agent goes away.
+// input is a client's use of a command's input. The command doesn't notice when the client or the agent goes away.
 type input struct {
-	runtime *initRuntime
-	c       *container
-	file    io.WriteCloser // a socket or a *terminal
-	stop    func() bool    // keeps the container's end from closing the file
-	once    sync.Once
+	attached *attachments
+	write    func(data []byte) (int, error)
+	end      func() error
+	resize   func(containerizer.Terminal) error
+	detach   func() // interrupts write
+	once     sync.Once
 }
 
 // Input returns a command's input; see containerizer.Attacher.
@@ -35,83 +31,105 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	if c.attached.useInput(true) {
 		return nil, containerizer.ErrAttached
 	}
-	in := &input{runtime: l.own, c: c}
-	ctx, stop := context.WithTimeout(ctx, controlPatience)
-	defer stop()
-	if err := l.converseInTurn(ctx, c, in.open); err != nil {
+	in := &input{attached: c.attached}
+	if err := l.openInput(ctx, c, in); err != nil {
 		c.attached.useInput(false)
-		if ctx.Err() != nil || errors.Is(err, syscall.EMFILE) || errors.Is(err, errOlder) {
-			return nil, fmt.Errorf("open the container's input: %w", err)
-		}
-		return nil, containerizer.ErrNoInput // mezzo-init says so, has ended, or there is none
+		return nil, err
 	}
-	in.stop = context.AfterFunc(c.ctx, func() { _ = in.file.Close() })
 	return in, nil
 }
 
-// open gets the descriptor. A container may control its mezzo-init, so the agent writes only to a socket or a terminal.
-func (in *input) open(conn *conversation) error {
-	if _, err := conn.ask(initproto.Request(initproto.OpenInput, nil)); err != nil {
-		return err
-	}
-	var s unix.Stat_t
-	if len(conn.received) != 1 || unix.Fstat(conn.received[0], &s) != nil {
+// maxInput is the most that one call of Input has.
+const maxInput = 256 << 10
+
+func (l *Launcher) openInput(opening context.Context, c *container, in *input) error {
+	i, target, exec := c.runBy(), c, ""
+	attacher, ok := i.Launcher.(isolator.Attacher)
+	if !ok || c.reached(ended) || !onWindows && !i.can(isolator.CanInput) && !i.can(isolator.CanEnter) {
 		return containerizer.ErrNoInput
 	}
-	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // the task could lock it
-		return errOlder
+	if c.record.Debug {
+		target, exec = c.parent, c.id
 	}
-	const ptmx = 5<<8 | 2
-	fd, isTerminal := conn.received[0], s.Mode&unix.S_IFMT == unix.S_IFCHR && s.Rdev == ptmx
-	if !isTerminal && s.Mode&unix.S_IFMT != unix.S_IFSOCK {
+	known := target.forIsolator(l.config.Instance, i)
+	ctx, cancel := context.WithCancel(c.ctx)
+	in.detach = cancel
+	in.resize = func(size containerizer.Terminal) error {
+		return attacher.Resize(ctx, isolator.ResizeRequest{Container: known, Exec: exec, Terminal: *terminalOf(&size)})
+	}
+	in.write = func(data []byte) (n int, err error) {
+		for part := range slices.Chunk(data, maxInput) {
+			if err := attacher.Input(ctx, isolator.InputRequest{Container: known, Data: part}); ctx.Err() != nil {
+				return n, os.ErrClosed
+			} else if err != nil {
+				return n, err
+			}
+			n += len(part)
+		}
+		return n, nil
+	}
+	in.end = func() error { return attacher.Input(ctx, isolator.InputRequest{Container: known, End: true}) }
+	var err error
+	if c.record.Debug {
+		err = in.useStream(ctx, c.spec.Terminal != nil)
+	} else if err = attacher.Input(opening, isolator.InputRequest{Container: known}); sdk.CodeOf(err) == sdk.NotFound {
+		err = containerizer.ErrNoInput
+	} else if err != nil {
+		err = fmt.Errorf("open the container's input: %w", err)
+	}
+	if err != nil {
+		cancel()
+	}
+	return err
+}
+
+// useStream makes the client write to a copy of a session's stream, until ctx ends.
+func (in *input) useStream(ctx context.Context, terminal bool) error {
+	a := in.attached
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.stdin == nil {
 		return containerizer.ErrNoInput
 	}
-	if err := unix.SetNonblock(fd, true); err != nil {
-		return err
+	own, err := duplicate(a.stdin)
+	if err != nil {
+		return fmt.Errorf("open the container's input: %w", err)
 	}
-	if conn.received = nil; isTerminal {
-		in.file = newTerminal(fd)
-	} else {
-		in.file = os.NewFile(uintptr(fd), "the command's input")
+	context.AfterFunc(ctx, func() { _ = own.Close() })
+	in.write, in.end = own.Write, func() error {
+		if terminal && !onWindows {
+			_, err := own.WriteString("\x04")
+			return err
+		}
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		_, _ = own.Close(), a.stdin.Close() // they may be closed already
+		a.stdin = nil
+		return nil
 	}
 	return nil
 }
 
 // Write writes to the command, and wakes those who wait for its output.
 func (in *input) Write(b []byte) (int, error) {
-	defer in.c.attached.noteInput()
-	return in.file.Write(b)
+	defer in.attached.noteInput()
+	return in.write(b)
 }
 
 // End ends the input; see containerizer.Input.
 func (in *input) End() error {
-	if _, ok := in.file.(*terminal); ok {
-		_, err := in.Write([]byte("\x04"))
-		return err
-	}
-	defer in.file.Close() //nolint:errcheck // it's a socket
-	if err := in.runtime.request(in.c, initproto.Request(initproto.EndInput, nil)); err != nil {
-		if s, _ := readStatus(in.c.file); !s.Exited && in.c.ctx.Err() == nil {
-			return fmt.Errorf("end the container's input: %w", err)
-		}
-	}
-	return nil
+	defer in.attached.noteInput()
+	return in.end()
 }
 
-// Resize changes the terminal's size. The kernel tells the command.
-func (in *input) Resize(size containerizer.Terminal) error {
-	if t, ok := in.file.(*terminal); ok {
-		return t.resize(size)
-	}
-	return nil
-}
+// Resize changes the terminal's size.
+func (in *input) Resize(size containerizer.Terminal) error { return in.resize(size) }
 
 // Close lets another client have the input.
 func (in *input) Close() error {
 	in.once.Do(func() {
-		in.stop()
-		_ = in.file.Close() // it may be closed already
-		in.c.attached.useInput(false)
+		in.detach()
+		in.attached.useInput(false)
 	})
 	return nil
 }

@@ -21,7 +21,8 @@ import (
 type isolatorState struct {
 	containerizer.IsolatorInstance
 
-	ready chan struct{} // closed when Recover has succeeded
+	ready   chan struct{} // closed when Recover has succeeded
+	builtIn bool          // see Config.Runtime
 }
 
 func newIsolatorState(i containerizer.IsolatorInstance) *isolatorState {
@@ -79,6 +80,11 @@ func (i *isolatorState) named(err error) error {
 
 // knownTo reports whether an isolator gets calls about the container. To isolators, a debug container is part of its parent.
 func (c *container) knownTo(i *isolatorState) bool {
+	if i.builtIn {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.runtime == i && !c.record.Debug
+	}
 	select {
 	case <-c.isolating:
 	default:
@@ -170,10 +176,8 @@ func (m *merged) isolatorSpec(c *container, as isolator.Container) isolator.Spec
 		Hostname:    s.Hostname,
 		Input:       s.Stdin || s.Terminal != nil,
 	}
-	spec.ShareCgroups = s.ShareCgroups && s.Parent != ""
-	if t := s.Terminal; t != nil {
-		spec.Terminal = &isolator.Terminal{Rows: uint32(t.Rows), Columns: uint32(t.Columns)}
-	}
+	spec.ShareCgroups, spec.Idle = s.ShareCgroups && s.Parent != "", s.Idle
+	spec.Terminal = terminalOf(s.Terminal)
 	spec.Path, spec.Args = commandLine(s.Command)
 	for _, v := range s.Command.Environment {
 		if !v.Secret {
@@ -202,7 +206,7 @@ func (l *Launcher) isolate(ctx context.Context, c *container, plan *merged) erro
 	for _, i := range plan.active {
 		err := i.call(ctx, func(ctx context.Context) error {
 			return i.Isolator.Isolate(ctx, isolator.IsolateRequest{
-				Container: c.forIsolator(l.config.Instance, i), PID: c.process.number(), Plan: pluginPlan,
+				Container: c.forIsolator(l.config.Instance, i), PID: c.process.pid, Plan: pluginPlan,
 			})
 		})
 		if err != nil {
@@ -399,7 +403,7 @@ func (l *Launcher) chargeRecovered(i *isolatorState) {
 // cleanUnknown cleans up the containers that only the isolator knows.
 func (l *Launcher) cleanUnknown(i *isolatorState, unknown []isolator.Container) {
 	for _, u := range unknown {
-		if u.Instance != l.config.Instance || l.find(u.ID) != nil {
+		if c := l.find(u.ID); u.Instance != l.config.Instance || c != nil && !c.record.Debug { // a session of version 1 has files of its own
 			continue
 		}
 		l.config.Logger.Info("cleaning up an unknown container", "isolator", i.Name, "container", u.ID)

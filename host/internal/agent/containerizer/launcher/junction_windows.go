@@ -11,6 +11,9 @@ import (
 	"github.com/Microsoft/go-winio"
 	"golang.org/x/sys/windows"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/jobs"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -47,7 +50,7 @@ func (l *Launcher) shortSandbox(c *container) (string, error) {
 	if len(c.spec.Sandbox) <= longest {
 		return c.spec.Sandbox, nil
 	}
-	short := filepath.Join(l.controlFolder(), controlName(c.id))
+	short := filepath.Join(l.controlFolder(), initclient.ShortName(c.id))
 	return short, l.link(c, short, c.spec.Sandbox)
 }
 
@@ -72,4 +75,18 @@ func (l *Launcher) link(c *container, path, target string) error {
 	point := winio.EncodeReparsePoint(&winio.ReparsePoint{Target: target, IsMountPoint: true})
 	err = windows.DeviceIoControl(handleOf(folder), windows.FSCTL_SET_REPARSE_POINT, &point[0], uint32(len(point)), nil, 0, new(uint32), nil)
 	return os.NewSyscallError("make a junction", err)
+}
+
+// adaptToSystem prepares a container for a job object, which has no mounts. It makes the junctions, and changes what the command's
+// environment is made from.
+func (l *Launcher) adaptToSystem(c *container, m *merged, agent *containerizer.AgentInfo, spec *containerizer.Spec) (err error) {
+	if m.image != nil {
+		return fmt.Errorf(`run image %q: no isolator has claimed the container: add plugin "isolator" "hcs" {} to the agent's configuration`, m.image.Name)
+	}
+	if err := l.linkVolumes(c, m.volumes, m.parent.Sandbox); err != nil {
+		return err
+	}
+	m.volumes, agent.Executor = nil, append(jobs.SystemVariables(), agent.Executor...)
+	spec.Sandbox, err = l.shortSandbox(c)
+	return err
 }

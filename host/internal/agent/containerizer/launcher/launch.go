@@ -16,27 +16,12 @@ import (
 // launch runs the stages, starts the container's first process and releases its command. After an error, cleanUp
 // removes what is left.
 func (l *Launcher) launch(c *container) error {
-	if c.parent != nil { // wait before taking room: the parent may be downloading for minutes
+	if c.parent != nil { // wait before taking a turn: the parent may be downloading for minutes
 		if err := c.awaitParent(c.parent.isolating); err != nil {
 			return cause(c, err)
 		}
 	}
-	if c.spec.Debug || !c.sharesLimits() { // the rest may become guests, which usually aren't counted; see addNesting
-		if err := l.back(c); err != nil {
-			return err
-		}
-	}
-	leaveDisk, err := l.takeDisk(c)
-	if err != nil {
-		return cause(c, err)
-	}
-	defer leaveDisk()
-	leave, err := l.takeRoom(c)
-	if err != nil {
-		return cause(c, err)
-	}
-	defer leave()
-	done, err := l.takeTurn(c)
+	done, err := l.takeLaunchTurn(c)
 	if err != nil {
 		return cause(c, err)
 	}
@@ -51,7 +36,6 @@ func (l *Launcher) launch(c *container) error {
 	plan := newMerged()
 	plan.sandboxInRoot = cmp.Or(l.config.SandboxInRoot, containerSandbox)
 	defer plan.closeOutput()
-	defer plan.closeNamespaces()
 	for _, s := range l.stagesOf(c) {
 		if err := s.run(c, plan); err != nil {
 			return cause(c, err)
@@ -59,6 +43,9 @@ func (l *Launcher) launch(c *container) error {
 	}
 	if err := c.awaitParent(nil); err != nil {
 		return cause(c, err)
+	}
+	if c.record.Debug {
+		return l.enter(c)
 	}
 	if err := l.findVolumes(c, plan); err != nil {
 		return cause(c, err)
@@ -69,24 +56,39 @@ func (l *Launcher) launch(c *container) error {
 	return l.start(c, plan)
 }
 
-// start starts the container's first process and releases its command.
+// start has a runtime create the container, confines its first process, and starts its command.
 func (l *Launcher) start(c *container, plan *merged) error {
-	done, err := l.takePluginStartTurn(c, plan)
-	if err != nil {
-		return cause(c, err)
-	}
-	defer done()
 	ctx, stop := l.withTimeout(c.ctx)
 	defer stop()
-	defer l.spares.postpone()()
-	held, err := l.hold(ctx, c, plan)
+	i, err := l.chooseRuntime(c, plan)
+	if err != nil {
+		return err
+	}
+	c.wait("isolator " + i.Name)
+	if err := i.await(ctx); err != nil {
+		return cause(c, err)
+	}
+	if r, ok := i.Launcher.(containerizer.Replaceable); ok && i.builtIn { // a process that waits for its release ends with the runtime
+		var release func()
+		ctx, release = r.Pin(ctx)
+		defer release()
+	}
+	if err = l.create(ctx, i, c, plan); err == nil {
+		err = l.release(ctx, c, plan)
+	}
 	if err != nil {
 		return cause(c, err)
 	}
-	if err := l.release(ctx, c, plan, held); err != nil {
-		return errors.Join(cause(c, err), held.abandon())
-	}
+	l.announce(c)
 	return nil
+}
+
+// announce moves a container whose command has started to running, and reports that.
+func (l *Launcher) announce(c *container) {
+	c.begin()
+	r := c.recorded()
+	l.emit(containerizer.Started{ID: c.id, Pid: r.Pid, Networks: r.Networks, NetClass: r.NetClass, ImageCheck: r.ImageCheck})
+	close(c.launched) // only now, or a nested container's Started could come first
 }
 
 // withTimeout returns a context for calls to plugins: it ends after the launch timeout.
@@ -95,23 +97,8 @@ func (l *Launcher) withTimeout(ctx context.Context) (context.Context, context.Ca
 		fmt.Errorf("not within the launch timeout of %v", l.config.LaunchTimeout))
 }
 
-// hold starts the container's first process, which waits before it runs the command.
-func (l *Launcher) hold(ctx context.Context, c *container, plan *merged) (held, error) {
-	r, err := l.runtimeOf(plan.launcher)
-	if err == nil && plan.launcher != "" { // a container that a plugin launches is never a guest
-		plan.skipImageCheck("isolator " + plan.launcher + " starts the container")
-		err = l.back(c)
-	}
-	if err != nil {
-		return nil, err
-	}
-	c.use(r)
-	return r.create(ctx, c, plan)
-}
-
-// release confines the held process and lets it run the command.
-func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h held) error {
-	defer h.close()
+// release confines the first process and lets it run the command.
+func (l *Launcher) release(ctx context.Context, c *container, plan *merged) error {
 	c.mu.Lock()
 	c.record.Networks, c.record.NetClass = plan.Networks, plan.NetClsClassID
 	c.record.JoinedNetwork = plan.joinedNetwork()
@@ -122,22 +109,11 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	if err := l.isolate(ctx, c, plan); err != nil {
 		return err
 	}
-	if l.config.Namespaces && plan.hasNamespace(isolator.NetworkNamespace) {
-		if err := openNetwork(new(c.recorded()), plan.lowPorts(l.config.Privileges, &c.spec)); err != nil { // most tasks can do without
-			l.complain(c, "ping and low ports not enabled in the container's network", slog.Any("error", err))
-		}
-	}
-	inherited := c.record.Guest && c.parent == c.root() // it already has the oom_score_adj of its host
-	if c.parent != nil && (c.record.Debug || c.spec.ShareCgroups) && !inherited {
-		if err := l.inheritScore(c.parent, c.process.number()); err != nil {
-			return err
-		}
+	if err := l.openNetwork(ctx, c, plan); err != nil { // most tasks can do without
+		l.complain(c, "ping and low ports not enabled in the container's network", slog.Any("error", err))
 	}
 	close(c.isolated)
 	l.watch(c, plan.active)
-	if err := h.ready(ctx); err != nil {
-		return err
-	}
 	if err := c.checkHeld(plan); err != nil { // check again, because a tenant can delay the mounts
 		return err
 	}
@@ -147,13 +123,31 @@ func (l *Launcher) release(ctx context.Context, c *container, plan *merged, h he
 	if err := context.Cause(c.ctx); err != nil {
 		return err
 	}
-	if err := h.release(ctx); err != nil {
+	return l.startCommand(ctx, c)
+}
+
+// openNetwork lets every user in a container's own network ping, and perhaps use ports below 1024.
+func (l *Launcher) openNetwork(ctx context.Context, c *container, plan *merged) error {
+	i := c.runtime
+	if !i.can(isolator.CanOpenNetworks) {
+		i = l.builtIn
+	}
+	opener, ok := as[isolator.NetworkOpener](i, isolator.CanOpenNetworks)
+	if !ok || !plan.hasNamespace(isolator.NetworkNamespace) {
+		return nil
+	}
+	if err := i.down(); err != nil {
 		return err
 	}
-	c.begin()
-	l.emit(containerizer.Started{ID: c.id, Pid: c.process.number(), Networks: plan.Networks, NetClass: plan.NetClsClassID, ImageCheck: c.record.ImageCheck})
-	close(c.launched) // only now, or a nested container's Started could come first
-	return nil
+	return opener.OpenNetwork(ctx, isolator.OpenNetworkRequest{
+		Container: c.forIsolator(l.config.Instance, i), Network: c.network(), LowPorts: plan.lowPorts(l.config.Privileges, &c.spec),
+	})
+}
+
+// network says where a container's network is.
+func (c *container) network() isolator.NetworkProcess {
+	r := c.recorded()
+	return isolator.NetworkProcess{PID: r.Pid, Started: r.Start, Path: r.JoinedNetwork}
 }
 
 // cause returns why the launch was interrupted from outside, or err if it wasn't.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,10 +14,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/probe"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop"
-	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -24,56 +24,25 @@ import (
 
 // Launcher is a containerizer. Its methods are safe for concurrent use.
 type Launcher struct {
-	config     Config
-	folder     string
-	boot       string
-	began      time.Time
-	null       *os.File
-	program    *os.File // holds the copy of mezzo-init in memory
-	events     chan containerizer.Event
-	cache      *cache // nil without one
-	isolators  []*isolatorState
-	volumes    *volumes
-	shippers   shippers
-	images     *image.Store // nil if containers can't have images
-	layers     tally        // see claimLayers
-	stuck      tally        // see countStuck
-	devices    []isolator.Device
-	own        *initRuntime
-	spares     spares
-	backings   backings
-	launching  turns
-	creating   turns // see takePluginStartTurn
-	stopping   turns // for signals to plugins' containers; see takePluginEndTurn
-	cleaning   turns // for their clean-ups
-	signaling  turns
-	ending     turns
-	reporting  turns
-	releasing  turns
-	holding    turns
-	probing    probe.Budget
-	fetching   turns
-	storing    turns
-	pulling    turns
-	mounting   turns
-	removing   turns
-	borrowing  turns
-	looking    turn.Lines // by tenant
-	searching  turns
-	visiting   turns
-	dialing    turns
-	entering   turns
-	planning   turns
-	noteRoom   turns
-	forking    turn.Lines
-	recalling  turns
-	tailing    turns
-	decorating turns
-	announcing turns
-	placing    turn.Lines // by container; see inSandbox
-	group      sync.WaitGroup
-	ctx        context.Context //nolint:containedctx // the life of the launcher, ended by Close
-	cancel     context.CancelCauseFunc
+	config    Config
+	folder    string
+	boot      string
+	began     time.Time
+	null      *os.File
+	events    chan containerizer.Event
+	cache     *cache // nil without one
+	isolators []*isolatorState
+	builtIn   *isolatorState // see Config.Runtime
+	volumes   *volumes
+	shippers  shippers
+	images    *image.Store // nil if containers can't have images
+	devices   []isolator.Device
+	ids       idRanges
+	ports     string // see offerPorts
+	queues
+	group  sync.WaitGroup
+	ctx    context.Context //nolint:containedctx // the life of the launcher, ended by Close
+	cancel context.CancelCauseFunc
 
 	// Locks are taken in this order: mu, a container's mu, that of its process, spawning.
 	spawning   sync.Mutex
@@ -82,8 +51,6 @@ type Launcher struct {
 	containers map[string]*container
 	lingering  map[string]*attachments // see linger
 	complaints loop.Complaints
-
-	ids idRanges
 }
 
 var _ containerizer.Containerizer = (*Launcher)(nil)
@@ -111,7 +78,7 @@ func New(c Config) (*Launcher, error) {
 	if l.devices, err = findDevices(c.AllowedDevices); err != nil {
 		return nil, err
 	}
-	if l.boot, err = bootID(); err != nil {
+	if l.boot, err = proc.BootID(); err != nil {
 		return nil, err
 	}
 	for _, folder := range []string{l.folder, l.controlFolder()} {
@@ -119,17 +86,16 @@ func New(c Config) (*Launcher, error) {
 			return nil, fmt.Errorf("make the runtime folder: %w", err)
 		}
 	}
-	if l.null, err = openNull(); err != nil {
+	left, _ := filepath.Glob(filepath.Join(l.controlFolder(), "stream-*")) // by an agent that was killed; see newStream
+	for _, socket := range left {
+		_ = os.Remove(socket)
+	}
+	if l.null, err = os.OpenFile(os.DevNull, os.O_RDWR, 0); err != nil {
 		return nil, err
 	}
-	if l.config.InitPath, l.program, err = seal(c.InitPath); err != nil {
-		return nil, fmt.Errorf("load %s: %w", c.InitPath, err)
-	}
-	if l.config.Ports == nil {
-		l.config.Ports = l.null
-	}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
-	l.own = &initRuntime{l}
+	l.builtIn = newIsolatorState(c.Runtime)
+	l.builtIn.builtIn = true
 	l.shippers = newShippers(c)
 	l.volumes = newVolumes(c.Instance, c.Volumes)
 	for _, i := range c.Isolators {
@@ -138,7 +104,7 @@ func New(c Config) (*Launcher, error) {
 	if l.cache, err = openCache(c.CacheFolder, c.CacheSize, c.Fetches); err != nil {
 		return nil, err
 	}
-	return l, l.openImages()
+	return l, errors.Join(l.openImages(), l.offerPorts())
 }
 
 // complete fills in the defaults, and returns an error if the configuration can't work.
@@ -155,7 +121,10 @@ func (c *Config) complete() error {
 	if err := c.Privileges.check(); err != nil {
 		return err
 	}
-	c.Privileges.programs = &programs{}
+	c.Privileges.profiles = &profiles{}
+	if c.Runtime.Launcher == nil {
+		return errors.New("there is no container runtime")
+	}
 	if c.Instance == "" || !filepath.IsLocal(c.Instance) || filepath.Base(c.Instance) != c.Instance {
 		return fmt.Errorf("use instance %q: it is not a valid file name", c.Instance)
 	}
@@ -186,10 +155,6 @@ func (l *Launcher) Launch(ctx context.Context, spec containerizer.Spec) error {
 		return fmt.Errorf("launch container %q: the id is in use", spec.ID)
 	}
 	c := l.newContainer(spec.ID, newRecord(l.boot, spec))
-	if err := l.checkStuck(c); err != nil {
-		c.cancel(nil)
-		return fmt.Errorf("launch container %q: %w", spec.ID, err)
-	}
 	c.spec, c.size = spec, launchSize{open: !spec.Debug, resources: spec.Resources, limits: spec.Limits}
 	c.beginTrace(ctx)
 	if err := l.nest(c); err != nil {
@@ -214,7 +179,7 @@ func (l *Launcher) Kill(_ context.Context, id string, signal syscall.Signal) err
 		c.kill()
 		return nil
 	}
-	if err := c.signal(signal); err != nil {
+	if err := c.signal(isolator.SignalRequest{Signal: int(signal)}); err != nil {
 		return fmt.Errorf("signal container %q: %w", id, err)
 	}
 	return nil
@@ -229,7 +194,6 @@ func (l *Launcher) Destroy(_ context.Context, id string) {
 	if c.destroy() {
 		l.forget(c)
 	}
-	l.updateBacklog(c)
 }
 
 // Update changes a container's resources and limits; see containerizer.Containerizer.
@@ -248,7 +212,7 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 	defer c.changing.Unlock()
 	// The container can make each change of its volumes fail or wait. It must get its new limits anyway.
 	dropped := l.dropPersistent(ctx, c, r)
-	err := l.limit(ctx, c, r, limits)
+	err := l.updateIsolators(ctx, c, r, limits)
 	if sdk.CodeOf(dropped) == sdk.ResourceExhausted || err == nil {
 		err = dropped
 	}
@@ -261,17 +225,6 @@ func (l *Launcher) Update(ctx context.Context, id string, r resource.Resources, 
 	return nil
 }
 
-// limit gives a running container new limits.
-func (l *Launcher) limit(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit) error {
-	if err := c.ifConfined(func(p confined) error { return p.limit(r, limits) }); err != nil {
-		return err
-	}
-	if err := l.updateIsolators(ctx, c, r, limits); err != nil {
-		return err
-	}
-	return l.backAgain(c, r)
-}
-
 // updateIsolators passes a container's new resources to the isolators. It keeps going after a failure, because a task can cause one, for example by
 // filling the disk. ResourceExhausted stops it and takes priority over other errors: the agent then ends the container unless it shrinks.
 func (l *Launcher) updateIsolators(ctx context.Context, c *container, r resource.Resources, limits map[string]resource.Limit) (first error) {
@@ -279,7 +232,10 @@ func (l *Launcher) updateIsolators(ctx context.Context, c *container, r resource
 	// when others get them.
 	ctx, stop := c.untilHurried(ctx, nil)
 	defer stop(nil)
-	for _, i := range l.isolatorsOf(c) {
+	for _, i := range l.limiters() {
+		if !c.knownTo(i) {
+			continue
+		}
 		err := i.call(ctx, func(ctx context.Context) error {
 			if c.reached(ended) {
 				return nil
@@ -330,11 +286,12 @@ func (l *Launcher) Close() error {
 		l.images.Close()
 	}
 	close(l.events)
-	_ = os.Remove(l.folder) // fails while it holds a container's status file
-	_ = os.Remove(l.controlFolder())
-	_ = l.program.Close() // nothing was written, and there may be none
-	l.ids.close()
-	_ = os.Remove(l.bundleFolder())
+	if own, ok := l.builtIn.Launcher.(io.Closer); ok {
+		_ = own.Close() // nothing is lost
+	}
+	for _, folder := range []string{l.folder, l.controlFolder(), l.folder + ".bundle"} {
+		_ = os.Remove(folder) // fails while the runtime has files of containers there
+	}
 	return l.null.Close()
 }
 
@@ -360,3 +317,7 @@ func (l *Launcher) emit(e containerizer.Event) {
 	case <-l.ctx.Done():
 	}
 }
+
+// controlFolder returns the folder of all sockets, which only the agent's user can enter and no container sees. The built-in runtime has
+// its own there, too.
+func (l *Launcher) controlFolder() string { return l.folder + ".control" }

@@ -11,27 +11,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
-
-// looksAtOnce is how many tasks of one principal may have their volumes looked for at a time. As long as a file system hangs, each of
-// them keeps one of the agent's threads.
-const looksAtOnce = 16
-
-// look calls f, which uses the file systems of a container's volumes. It returns when ctx ends, even if one of them hangs or a task keeps
-// a folder locked.
-func (l *Launcher) look(ctx context.Context, c *container, f func() error) error {
-	return l.looking.Await(ctx, c.record.tenant(), looksAtOnce, f)
-}
-
-// searchTurn is how long a principal's other searches for volumes wait for the one that runs. A task's links can make a search take a good part of
-// that in the agent's CPU time, so they go one at a time. A search that takes longer is waiting for a file system.
-const searchTurn = time.Second
 
 // findVolumes finds a container's volumes on the machine, and adds the mounts of those that no driver provides. It returns an error if
 // a file system doesn't answer within the launch timeout.
@@ -45,8 +29,6 @@ func (l *Launcher) findVolumes(c *container, plan *merged) error {
 	at.Store("a turn")
 	spec := c.spec // the search may outlast the launch
 	err := l.look(ctx, c, func() error {
-		leave, _ := l.searching.takeBriefly(l.ctx, c, 1, searchTurn) // also if the launch is given up, which a task can do at will
-		defer leave()
 		look := func(path string) { at.Store("the file system of " + path) }
 		if err := errors.Join(plan.addLocalVolumes(c.ctx, &l.config, &spec, look), plan.placeVolumes(spec.Sandbox)); err != nil {
 			return err
@@ -228,7 +210,7 @@ func (m *merged) placeVolumes(sandbox string) error {
 		case len(m.RootFS) == 0:
 			// One in the sandbox may not exist yet. Then it's going to be a folder.
 			wanted := "folder"
-			if info, err := plainfile.Lstat(v.Source); v.Type == initproto.SecretFile || err == nil && info.Mode().IsRegular() {
+			if info, err := plainfile.Lstat(v.Source); v.Type == isolator.SecretMount || err == nil && info.Mode().IsRegular() {
 				wanted = "file"
 			}
 			info, err := plainfile.Stat(v.Destination)

@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -23,7 +21,7 @@ type merged struct {
 	requests map[string]request // by what was asked for, such as "variable PATH" or "mount at /tmp"
 
 	isolator.Plan                  // without Handle; CgroupPaths are those of all isolators
-	launcher      string           // the isolator that claims the container; empty for mezzo-init
+	launcher      string           // the isolator that claims the container; empty for the built-in runtime
 	volumes       []isolator.Mount // bind mounts, overlays for images, and secrets
 	secrets       []secretFile     // the files that are secrets; the Source of their volumes is an index
 	image         *isolator.Image  // what the root filesystem was made from; nil without an image
@@ -35,21 +33,17 @@ type merged struct {
 	named        map[string]bool    // the sources of the volumes that drivers provide
 	unmapped     map[string]bool    // the sources of the volumes that keep the machine's IDs; see confineVolumes
 	mappedNamed  []string           // the sources of the drivers' volumes that a container with InNamespace gets ID-mapped
-	noSetID      bool               // see initproto.Users
+	noSetID      bool               // see isolator.Users
+	mapped       bool               // it gets a user namespace
 	noFileCaps   bool               // the capabilities of files in one of these would have an effect on a machine
 	firstID      uint32             // the machine's ID for root, if the container gets a user namespace
 
 	persistent, inherited []attachment // the container's persistent volumes, and its parent's
 	inVolumes             []sharedPath // the paths in persistent volumes that it mounts
 
-	parent     heritage   // of a nested container
-	parentPID  bool       // it asks for its parent's pid namespace
-	namespaces []*os.File // of other containers, for mezzo-init to join
-
-	sharedIPC  bool
-	sharedPID  bool
-	tasksFiles []string // of cgroups v1; mezzo-init joins them
-	unified    string   // the folder of the cgroup v2 in which mezzo-init starts
+	parent    heritage // of a nested container
+	parentPID bool     // it asks for its parent's pid namespace
+	unified   string   // the folder of the cgroup v2 that it starts in
 
 	// owner runs the command and owns the sandbox; nil for the agent's own user. The command writes to stdout and stderr.
 	owner          *fetcher.Owner
@@ -154,7 +148,7 @@ const (
 // which is the task's business.
 func (m *merged) forPlugins(s containerizer.Spec) isolator.Plan {
 	p := m.Plan
-	volumes := slices.DeleteFunc(slices.Clone(m.volumes), func(v isolator.Mount) bool { return v.Type == initproto.SecretFile })
+	volumes := slices.DeleteFunc(slices.Clone(m.volumes), func(v isolator.Mount) bool { return v.Type == isolator.SecretMount })
 	p.Env, p.Rlimits, p.Mounts = nil, m.allRlimits(s.Rlimits), slices.Concat(m.Mounts, volumes)
 	return p
 }
@@ -240,16 +234,15 @@ func (m *merged) addHostname(name string, p isolator.Plan) error {
 	return err
 }
 
-// addCgroups separates the cgroups by version: processes join v1 cgroups by themselves, and are started in a v2 cgroup.
+// addCgroups adds cgroups. A container can have only one of version 2.
 func (m *merged) addCgroups(name string, p isolator.Plan) error {
 	for _, folder := range p.CgroupPaths {
-		unified, err := isUnified(folder)
+		unified, err := proc.IsUnified(folder)
 		if err != nil {
 			return fmt.Errorf("isolator %q: cgroup %s: %w", name, folder, err)
 		}
 		m.CgroupPaths = append(m.CgroupPaths, folder)
 		if !unified {
-			m.tasksFiles = append(m.tasksFiles, folder+"/tasks")
 			continue
 		}
 		if _, err := m.request(name, "cgroup", folder); err != nil {
@@ -282,62 +275,11 @@ func (m *merged) defaultHome(sandbox string) string {
 	return m.home
 }
 
-// initPlan returns the instructions for mezzo-init.
-func (m *merged) initPlan(config Config, s containerizer.Spec) (*initproto.Plan, error) {
-	path, args := commandLine(s.Command)
-	p := &initproto.Plan{
-		Path:       path,
-		Args:       args,
-		Env:        m.environment(config.Agent, s),
-		Dir:        s.Sandbox,
-		Namespaces: config.Namespaces,
-		Sandboxes:  config.Sandboxes,
-		Hostname:   m.Hostname,
-		JoinFiles:  m.tasksFiles,
-	}
-	if len(s.LocalVolumes) > 0 {
-		p.Hidden = config.ownFolders()
-	}
-	err := m.addUser(p)
-	if err != nil {
-		return nil, err
-	}
-	if p.Rlimits, err = m.initRlimits(s.Rlimits); err != nil {
-		return nil, err
-	}
-	if err := m.addPrivileges(p, config.Privileges, s); err != nil {
-		return nil, err
-	}
-	if err := m.addProbes(p, config.Agent, s); err != nil {
-		return nil, err
-	}
-	if p.Mounts, err = initMounts(m.Mounts); err != nil {
-		return nil, err
-	}
-	if p.Volumes, err = initMounts(m.volumes); err != nil {
-		return nil, err
-	}
-	m.addSecrets(p.Volumes)
-	if p.JoinNamespaces, err = initNamespaces(m.Namespaces, config.Namespaces); err != nil {
-		return nil, err
-	}
-	return p, m.addFiles(p, s)
-}
-
-// addSecrets adds the contents of the files that are secrets.
-func (m *merged) addSecrets(volumes []initproto.Mount) {
-	for i, v := range m.volumes {
-		if v.Type == initproto.SecretFile {
-			n, _ := strconv.Atoi(v.Source) // addLocalVolumes has written it
-			volumes[i].Source, volumes[i].Data, volumes[i].Mode = "secret", m.secrets[n].content, m.secrets[n].mode
-		}
-	}
-}
-
 // addUser adds the command's user and groups, with those that isolators ask for.
-func (m *merged) addUser(p *initproto.Plan) error {
-	if ids := cmp.Or(m.owner, m.rootIDs); ids != nil {
-		p.SwitchUser, p.UID, p.GID, p.Groups = true, ids.UID, ids.GID, ids.Groups
+func (m *merged) addUser(c *isolator.Confinement) error {
+	ids := cmp.Or(m.owner, m.rootIDs)
+	if ids != nil {
+		c.UID, c.GID, c.GIDs = ids.UID, ids.GID, ids.Groups
 	}
 	if len(m.AdditionalGIDs) == 0 {
 		return nil
@@ -345,17 +287,16 @@ func (m *merged) addUser(p *initproto.Plan) error {
 	if os.Geteuid() != 0 {
 		return errors.New("isolators ask for additional groups, which needs an agent that runs as root")
 	}
-	if !p.SwitchUser {
+	if ids == nil {
 		own, err := os.Getgroups()
 		if err != nil {
 			return fmt.Errorf("read the agent's groups: %w", err)
 		}
-		p.SwitchUser, p.GID = true, uint32(os.Getegid()) //nolint:gosec // an id
 		for _, g := range own {
-			p.Groups = append(p.Groups, uint32(g)) //nolint:gosec // an id
+			c.GIDs = append(c.GIDs, uint32(g)) //nolint:gosec // an id
 		}
 	}
-	p.Groups = append(slices.Clone(p.Groups), m.AdditionalGIDs...)
+	c.GIDs = append(slices.Clone(c.GIDs), m.AdditionalGIDs...)
 	return nil
 }
 
@@ -368,22 +309,6 @@ func (m *merged) allRlimits(task []containerizer.Rlimit) []isolator.Rlimit {
 		}
 	}
 	return all
-}
-
-func (m *merged) initRlimits(task []containerizer.Rlimit) ([]initproto.Rlimit, error) {
-	all := m.allRlimits(task)
-	out := make([]initproto.Rlimit, 0, len(all))
-	for _, l := range all {
-		n, ok := kernel.RlimitNumber(l.Type)
-		if !ok {
-			return nil, fmt.Errorf("this system doesn't support the limit %q", l.Type)
-		}
-		if l.Soft > l.Hard {
-			return nil, fmt.Errorf("limit %s: the soft value is higher than the hard value", l.Type)
-		}
-		out = append(out, initproto.Rlimit{Resource: uint32(n), Soft: l.Soft, Hard: l.Hard}) //nolint:gosec // a small number
-	}
-	return out, nil
 }
 
 // commandLine returns a command's program and its argument vector.

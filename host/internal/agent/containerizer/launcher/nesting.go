@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -26,7 +25,7 @@ type heritage struct {
 	Volumes map[string]sharedPath `json:"volumes,omitempty"`
 	// NetworkFiles are the isolators' mounts of /etc/hosts and the like.
 	NetworkFiles []isolator.Mount `json:"network_files,omitempty"`
-	// Hosts says that its processes are in the pid namespace of a mezzo-init that can start guests.
+	// Hosts is only in version 1; see firstVersion.
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that it has no command.
 	Idle bool `json:"idle,omitempty"`
@@ -72,50 +71,10 @@ func (m *merged) hasNamespace(kind isolator.NamespaceType) bool {
 	return slices.ContainsFunc(m.Namespaces, func(n isolator.Namespace) bool { return n.Type == kind })
 }
 
-// addNesting completes mezzo-init's plan with the container's place among others, and notes that in its record.
-func (l *Launcher) addNesting(p *initproto.Plan, c *container, m *merged) (err error) {
-	p.Idle, p.ParentDir = c.spec.Idle, m.parent.Sandbox
-	h, guest := m.heritage(p), false
-	if err := checkVolumeRecord(h.Volumes); err != nil {
-		return err
-	}
-	if c.parent == nil {
-		h.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // others have no rights left for that
-	} else if p.Namespaces {
-		// Only a new process can have a user namespace, and a command's input needs a process that holds it.
-		guest = c.root().recorded().Heritage.Hosts && p.Users == nil && !p.Idle && !p.Stdin && !p.Terminal
-		guest = guest && (!c.spec.Apart || m.parentPID) // its host's /proc shows a guest, even one with its own pid namespace
-		if m.sharedPID, err = m.sharesProcesses(l.config.Privileges, guest && m.parent.Hosts && !h.Traces); err != nil {
-			return err
-		}
-		h.Hosts = m.sharedPID
-		if err := m.joinParent(p, c.parent); err != nil {
-			return err
-		}
-	}
-	if !guest || m.hasNamespace(isolator.NetworkNamespace) { // the parent's limit covers neither another mezzo-init nor a network
-		if err := l.back(c); err != nil {
-			return err
-		}
-	}
-	c.mu.Lock()
-	c.record.Heritage, c.record.Guest = h, guest
-	if guest && !c.spec.ShareCgroups && len(m.CgroupPaths) > 0 {
-		c.record.Cgroup = m.CgroupPaths[0]
-	}
-	c.mu.Unlock()
-	p.Note, err = newNote(p, m, &c.spec, guest)
-	if c.spec.ShareCgroups && c.parent != nil && !guest && m.unified != "" {
-		// The whole agent can pause while it starts a process, so it starts none in a cgroup that tasks may have exhausted.
-		p.JoinFiles, m.unified = append(p.JoinFiles, m.unified+"/cgroup.procs"), ""
-	}
-	return err
-}
-
-func (m *merged) heritage(p *initproto.Plan) heritage {
-	h := heritage{Sandbox: p.Dir, Inside: m.sandbox(p.Dir), Mapped: p.Users != nil, Idle: p.Idle, Traces: m.traces(p), Volumes: map[string]sharedPath{}}
+func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) heritage {
+	h := heritage{Sandbox: s.Sandbox, Inside: c.SandboxAt, Mapped: c.Users != nil, Idle: s.Idle, Traces: c.Traces, Volumes: map[string]sharedPath{}}
 	if h.Confined = m.trust == containerizer.InNamespace; h.Mapped {
-		h.FirstID = p.Users.First
+		h.FirstID = c.Users.FirstID
 	}
 	for _, mount := range m.Mounts {
 		if slices.Contains(networkPaths, mount.Destination) {
@@ -126,7 +85,7 @@ func (m *merged) heritage(p *initproto.Plan) heritage {
 		if slices.ContainsFunc(m.persistent, func(a attachment) bool { return a.Source == v.Source }) {
 			continue // they come and go, so the record has them
 		}
-		if path, ok := strings.CutPrefix(v.Destination, m.sandbox(p.Dir)+separator); ok && v.Type == "bind" {
+		if path, ok := strings.CutPrefix(v.Destination, h.Inside+separator); ok && v.Type == "bind" {
 			path = strings.Clone(path) // or the record would keep the whole destination in memory
 			h.Volumes[path] = sharedPath{Source: v.Source, ReadOnly: slices.Contains(v.Options, "ro"), In: m.volumeAround(v.Source)}
 		}
@@ -134,49 +93,17 @@ func (m *merged) heritage(p *initproto.Plan) heritage {
 	return h
 }
 
-// sharesProcesses reports whether a nested container is in its parent's pid namespace. Through the processes there, one with an image
+// nestedPID returns which pid namespace a nested container may have. Through the processes in its parent's, one with an image
 // could reach the machine's files.
-func (m *merged) sharesProcesses(site Privileges, possible bool) (bool, error) {
+func (m *merged) nestedPID(site Privileges) (string, error) {
 	switch {
+	case !m.parentPID && len(m.RootFS) == 0:
+		return isolator.EitherPID, nil
 	case !m.parentPID:
-		return possible && len(m.RootFS) == 0, nil
-	case !possible:
-		return false, errors.New("the container can't share its parent's PID namespace: that needs a parent without an image or " +
-			"restricted capabilities, and a container without a terminal, input, a user namespace or CAP_SYS_PTRACE. " +
-			"If the parent has an image, run both as tasks of a group, or launch a session")
+		return isolator.OwnPID, nil
 	case len(m.RootFS) > 0 && !site.SharePID:
-		return false, errors.New("the container has an image and asks to share a PID namespace in which processes see the " +
+		return "", errors.New("the container has an image and asks to share a PID namespace in which processes see the " +
 			"agent's files, which disallow_sharing_agent_pid_namespace forbids")
 	}
-	return true, nil
-}
-
-// joinParent adds the parent's namespaces that a nested container shares.
-func (m *merged) joinParent(p *initproto.Plan, parent *container) error {
-	var kinds []isolator.NamespaceType
-	if !m.hasNamespace(isolator.NetworkNamespace) {
-		kinds = append(kinds, isolator.NetworkNamespace)
-	}
-	if !m.hasNamespace(isolator.UTSNamespace) && m.Hostname == "" {
-		kinds = append(kinds, isolator.UTSNamespace)
-	}
-	shared := len(kinds)
-	if p.SharedIPC {
-		kinds, shared = append(kinds, isolator.IPCNamespace, isolator.MountNamespace), shared+1
-	}
-	found, err := m.openNamespaces(parent, kinds...)
-	if err != nil {
-		return err
-	}
-	if p.SharedIPC {
-		p.ParentMounts = found[shared].Path
-	}
-	p.JoinNamespaces = append(p.JoinNamespaces, found[:shared]...)
-	return nil
-}
-
-func (m *merged) closeNamespaces() {
-	for _, f := range m.namespaces {
-		_ = f.Close() // only read
-	}
+	return isolator.ParentPID, nil
 }

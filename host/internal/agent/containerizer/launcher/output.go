@@ -3,14 +3,12 @@ package launcher
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/drain"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 )
 
 // attachments tracks how clients use a container's streams. It can outlive the container, so it must not refer to it. That would keep the
@@ -18,29 +16,9 @@ import (
 type attachments struct {
 	mu            sync.Mutex      // taken after the container's
 	pipes         []*drain.Reader // stdout and stderr of a debug container
+	stdin         *os.File        // the input of a debug container; nil if it has none, or no longer
 	output, input bool            // a client has the pipes, or the input
 	typed         chan struct{}   // closed at the next input; nil if nobody waits for that
-}
-
-func streamsOf(s *containerizer.Spec) initproto.Streams {
-	if t := s.Terminal; t != nil {
-		return initproto.Streams{Terminal: true, Rows: uint32(t.Rows), Columns: uint32(t.Columns)}
-	}
-	return initproto.Streams{Stdin: s.Stdin}
-}
-
-// preparePipes leads a debug container's output to the agent.
-func preparePipes(_ context.Context, c *container, plan *merged) error {
-	c.attached.mu.Lock()
-	defer c.attached.mu.Unlock()
-	for _, theirs := range []**os.File{&plan.stdout, &plan.stderr} {
-		r, w, err := outputPair()
-		if err != nil {
-			return fmt.Errorf("prepare the output: %w", err)
-		}
-		*theirs, c.attached.pipes = w, append(c.attached.pipes, drain.New(r))
-	}
-	return nil
 }
 
 // takePipes returns a debug container's output, but only once.
@@ -54,13 +32,15 @@ func (a *attachments) takePipes() (containerizer.Output, error) {
 	return containerizer.Output{Stdout: a.pipes[0], Stderr: a.pipes[1]}, nil
 }
 
-// finishPipes makes each pipe end once the command's output has been read.
+// finishPipes makes each pipe end once the command's output has been read, and closes the input.
 func (a *attachments) finishPipes() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, pipe := range a.pipes {
 		pipe.Finish()
 	}
+	_ = a.stdin.Close() // it may be nil
+	a.stdin = nil
 }
 
 // dropPipes closes the pipes, unless a client has them.

@@ -11,19 +11,29 @@ import (
 	"weak"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 )
 
 // endedSession returns a session that has written "hi" and ended. Pass an error to mark it as one that never started.
 func endedSession(t *testing.T, l *Launcher, failure error) *container {
 	t.Helper()
-	c, plan := l.newContainer("session", record{Debug: true}), newMerged()
-	if err := preparePipes(t.Context(), c, plan); err != nil {
+	c := l.newContainer("session", record{Debug: true})
+	var streams [3]*stream
+	for n := 1; n < len(streams); n++ {
+		var err error
+		if streams[n], err = l.newStream(false); err != nil {
+			t.Fatal(err)
+		}
+		theirs, err := proc.Connect(streams[n].path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = theirs.WriteString("hi")
+		theirs.Close()
+	}
+	if err := c.attached.takeStreams(streams); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := plan.stdout.WriteString("hi"); err != nil {
-		t.Fatal(err)
-	}
-	plan.closeOutput()
 	c.failure = failure
 	c.end()
 	return c
@@ -32,7 +42,7 @@ func endedSession(t *testing.T, l *Launcher, failure error) *container {
 // Nobody is charged for a container that has ended. So output that nobody reads must not keep it or its ancestors in memory.
 func TestUnreadOutputKeepsNoContainer(t *testing.T) {
 	t.Parallel()
-	l, err := New(Config{Instance: "test", RuntimeDir: t.TempDir(), InitPath: "/bin/sh", FetchPath: "/bin/sh"})
+	l, err := New(Config{Instance: "test", RuntimeDir: t.TempDir(), InitPath: "/bin/sh", FetchPath: "/bin/sh", Runtime: unusedRuntime})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +77,7 @@ func TestUnreadOutputKeepsNoContainer(t *testing.T) {
 // A client can launch thousands of sessions that fail. They must not wait for a reader.
 func TestFailedSessionLeavesNothing(t *testing.T) {
 	t.Parallel()
-	l, err := New(Config{Instance: "test", RuntimeDir: t.TempDir(), InitPath: "/bin/sh", FetchPath: "/bin/sh"})
+	l, err := New(Config{Instance: "test", RuntimeDir: t.TempDir(), InitPath: "/bin/sh", FetchPath: "/bin/sh", Runtime: unusedRuntime})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,3 +93,6 @@ func TestFailedSessionLeavesNothing(t *testing.T) {
 		}
 	}
 }
+
+// unusedRuntime gets no calls.
+var unusedRuntime = containerizer.IsolatorInstance{Launcher: struct{ containerizer.Launcher }{}}

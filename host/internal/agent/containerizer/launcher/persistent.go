@@ -287,7 +287,7 @@ func (l *Launcher) addPersistent(ctx context.Context, c *container, r resource.R
 	if slices.ContainsFunc(had.Persistent, func(a attachment) bool { return !slices.ContainsFunc(want, a.like) }) {
 		return sdk.Errorf(sdk.ResourceExhausted, "it has the root of a MOUNT disk whose volume was destroyed")
 	}
-	if had.Launcher != "" {
+	if !c.changesMounts() {
 		if slices.EqualFunc(want, had.Persistent, attachment.like) {
 			return nil
 		}
@@ -315,7 +315,7 @@ func (c *container) getsVolumes() bool { return !c.reached(ended) && !c.wasDestr
 // inSandbox does work in the folders of a running container, but waits for it only until ctx ends. The container can keep those folders
 // locked for as long as it likes, and a system call that waits for such a lock can't be interrupted. Later work waits for earlier work.
 func (l *Launcher) inSandbox(ctx context.Context, c *container, work func() error) error {
-	return l.placing.Await(ctx, c.id, 1, work)
+	return c.placing.Await(ctx, "", 1, func() error { return l.blocked.Do(ctx, c.tenant, blockedAtOnce, work) })
 }
 
 // eachInSandbox calls inSandbox for one volume at a time, so that an abandoned call doesn't go on to the remaining volumes.
@@ -366,10 +366,10 @@ func (l *Launcher) detach(c *container, a attachment) error {
 	switch r := c.recorded(); {
 	case a.Whole: // it could keep a copy of the mount, and see the data of the disk's next owner
 		return errors.New("an executor has a MOUNT disk until it ends")
-	case r.Launcher != "":
+	case !c.changesMounts():
 		return fmt.Errorf("isolator %q has started the container", r.Launcher)
 	case l.config.mounts():
-		return unmountFrom(c, a)
+		return l.unmountFrom(c, a)
 	default:
 		return inFolder(r.Heritage.Sandbox, func(in *os.Root) error {
 			if to, _ := in.Readlink(a.Path); to != a.Source {
@@ -378,4 +378,9 @@ func (l *Launcher) detach(c *container, a attachment) error {
 			return in.Remove(a.Path)
 		})
 	}
+}
+
+// changesMounts reports whether a running container can get and lose volumes.
+func (c *container) changesMounts() bool {
+	return c.recorded().Launcher == "" || !onWindows && c.runBy().can(isolator.CanMount)
 }

@@ -3,12 +3,16 @@
 package launcher
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // groupWritable lets a folder's group write to it, and passes the group on to new files.
@@ -80,4 +84,36 @@ func (l *Launcher) giveToGroup(top, path string) error {
 		}
 		return errors.Join(err, f.Close())
 	})
+}
+
+// mountInto mounts a volume in a running container, unless it's there already.
+func (l *Launcher) mountInto(c *container, a attachment) error {
+	r := isolator.ChangeMountRequest{Source: a.Source, Destination: a.Path, ReadOnly: a.ReadOnly}
+	if h := c.recorded().Heritage; h.Mapped {
+		r.FirstID = cmp.Or(h.FirstID, l.config.Privileges.FirstID)
+	}
+	return l.changeMount(c, r)
+}
+
+// unmountFrom unmounts a volume in a running container. It fails while the container has files open there.
+func (l *Launcher) unmountFrom(c *container, a attachment) error {
+	return l.changeMount(c, isolator.ChangeMountRequest{Destination: a.Path, Remove: true})
+}
+
+// changeMount calls the container's runtime. The call can outlast the update that it's for; see inSandbox.
+func (l *Launcher) changeMount(c *container, r isolator.ChangeMountRequest) error {
+	ctx, stop := l.withTimeout(c.ctx)
+	defer stop()
+	i := c.runBy()
+	r.Container = c.forIsolator(l.config.Instance, i)
+	err := i.call(ctx, func(ctx context.Context) error {
+		if mounter, ok := as[isolator.Mounter](i, isolator.CanMount); ok {
+			return mounter.ChangeMount(ctx, r)
+		}
+		return errors.ErrUnsupported
+	})
+	if err != nil {
+		return i.explain(ctx, "change a mount", err)
+	}
+	return nil
 }

@@ -20,9 +20,6 @@ func (l *Launcher) mountInto(c *container, a attachment) error {
 	return l.link(c, path, a.Source)
 }
 
-func unmountFrom(c *container, a attachment) error {
+func (*Launcher) unmountFrom(c *container, a attachment) error {
 	return removeJunctions([]string{filepath.Join(c.recorded().Heritage.Sandbox, a.Path)})
 }
-
-// identify always returns zero, so replaced volumes go unnoticed. Windows agents aren't meant to be shared by tenants.
-func identify(string) folderID { return folderID{} }

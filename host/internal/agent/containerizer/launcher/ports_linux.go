@@ -2,28 +2,71 @@ package launcher
 
 import (
 	"fmt"
+	"net"
+	"os"
+	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// holdPorts starts a process that holds the agent's ports until the process with the given pid ends. It's for containers without a mezzo-init.
+// holdPorts starts a process that holds the agent's ports until the process with the given pid ends. It's for runtimes that can't do that.
 func (l *Launcher) holdPorts(pid int, start uint64) error {
-	if pid == 0 || l.config.Ports == l.null {
+	if pid == 0 || l.config.Ports == nil {
 		return nil
 	}
-	first, err := findProcess(pid, start, "")
+	first, err := proc.Find(pid, start, "")
 	if first == nil || err != nil {
 		return err
 	}
-	defer first.close()
-	files := []uintptr{first.pidfd.Fd(), l.null.Fd(), l.null.Fd(), l.config.Ports.Fd()}
-	p, err := forkProcess(l.config.InitPath, []string{initName, initproto.HoldArg}, initEnv, files, 0, "")
+	defer first.Close()
+	files := []uintptr{first.Fd(), l.null.Fd(), l.null.Fd(), l.config.Ports.Fd()}
+	p, err := proc.Fork(l.config.InitPath, []string{initclient.InitName, initproto.HoldArg}, initclient.InitEnv, files, 0, "")
 	if err != nil {
 		return fmt.Errorf("hold the agent's ports: %w", err)
 	}
 	l.spawn(func() {
-		defer p.close()
-		_ = p.wait(l.ctx) // if the agent ends first, the process keeps running
+		defer p.Close()
+		_ = p.Wait(l.ctx) // if the agent ends first, the process keeps running
+	})
+	return nil
+}
+
+// offerPorts serves the socket of isolator.LaunchRequest.Hold. It sends Config.Ports into each connection. Nobody reads that, so the file
+// stays open for as long as the other end of the connection does.
+func (l *Launcher) offerPorts() error {
+	if l.config.Ports == nil {
+		return nil
+	}
+	path, done, err := proc.SocketPath(l.controlFolder(), "ports")
+	if err != nil {
+		return err
+	}
+	_ = os.Remove(path) // that of an agent that was killed
+	socket, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: path})
+	if err != nil {
+		done()
+		return fmt.Errorf("offer the agent's ports: %w", err)
+	}
+	l.ports = path
+	rights := syscall.UnixRights(int(l.config.Ports.Fd()))
+	l.spawn(func() {
+		<-l.ctx.Done()
+		_ = socket.Close()
+		done()
+	})
+	l.spawn(func() {
+		for pause := (backoff.Backoff{First: firstBackoff, Last: lastBackoff}); l.ctx.Err() == nil; {
+			conn, err := socket.AcceptUnix()
+			if err != nil {
+				_ = pause.Wait(l.ctx)
+				continue
+			}
+			_, _, _ = conn.WriteMsgUnix([]byte{0}, rights, nil) // it fails if the runtime has ended
+			_ = conn.Close()
+		}
 	})
 	return nil
 }

@@ -20,7 +20,7 @@ func checkPriority(limits []containerizer.Rlimit) error {
 		}
 		number, known := kernel.RlimitNumber(l.Type)
 		if !known {
-			continue // initRlimits refuses it
+			continue // the runtime refuses it
 		}
 		var own unix.Rlimit
 		if err := unix.Getrlimit(number, &own); err != nil {

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // Privileges is what the site lets commands do.
@@ -42,7 +43,7 @@ type Privileges struct {
 	UserNamespaces bool
 	FirstID        uint32
 
-	programs *programs
+	profiles *profiles
 }
 
 // check returns an error if no task could run with these settings.
@@ -58,32 +59,31 @@ func (p *Privileges) check() error {
 	return CheckProfile(p.SeccompDir, p.SeccompProfile)
 }
 
-// addPrivileges adds to the plan what the command may do.
-func (m *merged) addPrivileges(p *initproto.Plan, site Privileges, s containerizer.Spec) (err error) {
-	if !p.Namespaces {
+// addPrivileges adds what the command may do. It returns its capabilities, or nil for those that its user normally has.
+func (m *merged) addPrivileges(c *isolator.Confinement, namespaces bool, site Privileges, s containerizer.Spec) (has *capabilitySets, err error) {
+	if !namespaces {
 		if s.Linux.Asks() {
-			return errors.New("the task's linux_info needs an agent that runs as root on Linux, with the linux launcher")
+			return nil, errors.New("the task's linux_info needs an agent that runs as root on Linux, with the linux launcher")
 		}
-		p.Capabilities, err = initCapabilities(m.Capabilities)
-		return err
+		return setsOf(m.Capabilities)
 	}
-	if p.Capabilities, err = m.capabilities(site, s); err != nil {
-		return err
+	if has, err = m.capabilities(site, s); err != nil {
+		return nil, err
 	}
 	// Root in a user namespace can leave a setuid-root program in a host path. A task that ran it would become root on the machine.
-	p.NoNewPrivs = site.NoNewPrivs || m.owner != nil && m.trust == containerizer.AsUser && (site.UserNamespaces || m.misleadsPrograms(s))
+	c.NoNewPrivileges = site.NoNewPrivs || m.owner != nil && m.trust == containerizer.AsUser && (site.UserNamespaces || m.misleadsPrograms(s))
 	site.ShareIPC = site.ShareIPC || s.Parent != ""
-	if p.SharedIPC, p.ShmSize, err = sharedMemory(site, s.Linux); err != nil {
-		return err
+	if c.SharedIPC, c.ShmSize, err = sharedMemory(site, s.Linux); err != nil {
+		return nil, err
 	}
-	if s.Linux.SharePID && !site.SharePID {
-		return errors.New("the task asks to share the agent's PID namespace, which disallow_sharing_agent_pid_namespace forbids")
+	if s.Linux.SharePID {
+		if c.PIDNamespace = isolator.MachinePID; !site.SharePID {
+			return nil, errors.New("the task asks to share the agent's PID namespace, which disallow_sharing_agent_pid_namespace forbids")
+		}
 	}
-	p.SharedPID = s.Linux.SharePID
-	m.sharedIPC, m.sharedPID = p.SharedIPC, p.SharedPID
-	p.Seccomp, err = m.seccomp(site, s.Linux, p.Capabilities)
-	p.NoUserNamespaces = m.owner != nil && p.Seccomp == "" && !s.Linux.Unconfined && !s.Linux.Privileged // otherwise the profile decides
-	return err
+	c.Seccomp, err = m.seccomp(site, s.Linux, has)
+	c.NoUserNamespaces = m.owner != nil && c.Seccomp == "" && !s.Linux.Unconfined && !s.Linux.Privileged // otherwise the profile decides
+	return has, err
 }
 
 // misleadsPrograms reports whether the task could use setuid programs to get more rights. A volume may hide files such as /etc/sudoers,
@@ -98,7 +98,7 @@ func (m *merged) misleadsPrograms(s containerizer.Spec) bool {
 }
 
 // capabilities returns what the command is restricted to, or nil for what its user normally has.
-func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*initproto.Capabilities, error) {
+func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*capabilitySets, error) {
 	asked := s.Linux
 	if asked.Privileged {
 		return nil, m.checkPrivileged(site)
@@ -107,7 +107,7 @@ func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*initproto
 		if asked.Effective != nil || asked.Bounding != nil {
 			return nil, fmt.Errorf("the task asks for capabilities, but isolator %q decides about them", m.requests["capabilities"].isolator)
 		}
-		return initCapabilities(m.Capabilities)
+		return setsOf(m.Capabilities)
 	}
 	if err := m.checkAsked(site, asked); err != nil {
 		return nil, err
@@ -123,14 +123,14 @@ func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*initproto
 		}
 		bounding = containerizer.Capabilities
 	}
-	limit, err := capabilityBits(bounding)
+	limit, err := kernel.CapabilityBits(bounding)
 	if err != nil {
 		return nil, err
 	}
-	out := &initproto.Capabilities{Bounding: limit}
+	out := &capabilitySets{Bounding: limit}
 	switch {
 	case effective != nil:
-		has, err := capabilityBits(effective)
+		has, err := kernel.CapabilityBits(effective)
 		if err != nil {
 			return nil, err
 		}

@@ -4,22 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/probe"
-	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
-
-// errNoProbe marks errors that aren't the container's fault.
-var errNoProbe = errors.New("reach the container")
 
 // ending is the message for a probe that is skipped because its container is ending.
 const ending = "the container is ending"
@@ -31,107 +24,75 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 	}
 }
 
-// visitsAtOnce limits the concurrent command checks for one principal's guests. Each needs a visitor, which uses almost a megabyte that
-// isn't charged to any container.
-const visitsAtOnce = 64
-
-// connectionsAtOnce limits the concurrent HTTP and TCP checks of one principal. Each one holds a descriptor and about 25 KB until its
-// server answers or it times out.
-const connectionsAtOnce = 256
-
-// enterTurn is how long a probe can keep its turn to make a socket. If it takes longer, it's waiting for the kernel.
-const enterTurn = time.Second
-
-// takeProbeTurn waits until a probe may start. If it succeeds, call done when the probe is over.
-func (l *Launcher) takeProbeTurn(c *container, p containerizer.Probe) (done func(), err error) {
-	r := c.recorded()
-	switch {
-	case !runsCommand(p):
-		return l.dialing.lines.Take(c.ctx, r.tenant(), connectionsAtOnce)
-	case r.Guest:
-		return l.visiting.lines.Take(c.ctx, r.tenant(), visitsAtOnce)
-	}
-	return func() {}, nil
-}
+// answerPatience is how much longer than a probe's timeout its runtime may take. If that hangs, the container isn't to blame.
+const answerPatience = 10 * time.Second
 
 func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Probed {
-	done, err := l.takeProbeTurn(c, p) // before the timeout starts
-	if err != nil {
-		return containerizer.Probed{ID: c.id, Index: p.Index, Outcome: containerizer.ProbeSkipped, Message: ending}
-	}
-	defer done()
-	// The context has no deadline, because a connection could reach that before the context says so.
-	ctx, stop := context.WithCancel(c.ctx)
-	defer stop()
+	ctx := c.ctx
 	if p.Timeout > 0 {
-		defer time.AfterFunc(p.Timeout, stop).Stop()
+		var stop func()
+		ctx, stop = context.WithTimeout(ctx, max(p.Timeout, p.Timeout+answerPatience)) // the sum can overflow
+		defer stop()
 	}
-	run := l.probeNetwork
-	if p.Kind == containerizer.ProbeCommand {
-		run = l.probeCommand
-	}
-	status, err := run(ctx, c, p)
-	result := containerizer.Probed{ID: c.id, Index: p.Index, Status: status}
+	result, err := l.attempt(ctx, c, p)
+	out := containerizer.Probed{ID: c.id, Index: p.Index, Status: result.StatusCode + result.Exit.WaitStatus()}
 	switch {
 	case c.ctx.Err() != nil || c.reached(ended):
-		result.Outcome, result.Message = containerizer.ProbeSkipped, ending
-	case err == nil:
-	case sdk.CodeOf(err) == sdk.Unavailable: // the isolator that runs the command is down
-		result.Outcome, result.Message = containerizer.ProbeSkipped, err.Error()
-	case ctx.Err() != nil:
-		result.Outcome, result.Message = containerizer.ProbeTimedOut, fmt.Sprintf("timed out after %v", p.Timeout)
-	case errors.Is(err, errNoProbe), errors.Is(err, probe.ErrBusy), lacksSocket(err):
-		result.Outcome, result.Message = containerizer.ProbeSkipped, err.Error()
-	default:
-		result.Outcome, result.Message = containerizer.ProbeFailed, err.Error()
+		out.Outcome, out.Message = containerizer.ProbeSkipped, ending
+	case err != nil:
+		out.Outcome, out.Message = containerizer.ProbeSkipped, err.Error()
+	case result.TimedOut:
+		out.Outcome, out.Message = containerizer.ProbeTimedOut, fmt.Sprintf("timed out after %v", p.Timeout)
+	case result.Failure != "":
+		out.Outcome, out.Message = containerizer.ProbeFailed, result.Failure
 	}
-	return result
+	return out
 }
 
-// lacksSocket reports whether an error means that no descriptor or no port was left for a connection. Other tasks can cause that.
-func lacksSocket(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.EADDRNOTAVAIL)
+// attempt has a runtime make a probe. The built-in one connects to the containers of those that can't.
+func (l *Launcher) attempt(ctx context.Context, c *container, p containerizer.Probe) (none isolator.CheckResult, err error) {
+	i, r, ability := c.runBy(), c.recorded(), isolator.CanCheckCommands
+	if i == nil {
+		return none, errors.New("the container hasn't started")
+	}
+	request := isolator.CheckRequest{Index: uint32(p.Index), Quiet: p.Quiet, Tenant: c.tenant, Timeout: p.Timeout} //nolint:gosec // it's small
+	if !runsCommand(p) {
+		if ability = isolator.CanCheckNetworks; !i.can(ability) {
+			i = l.builtIn
+		}
+		request.Scheme, request.Address, request.Path, request.Network = schemeOf(p), addressOf(p, r.Networks), p.Path, c.network()
+	}
+	request.Container = c.forIsolator(l.config.Instance, i)
+	if err = i.down(); err == nil && r.Guest && runsCommand(p) { // version 1 has left it to each command to look up the user
+		request.Identity, err = l.identity(ctx, c, "")
+	}
+	if checker, ok := as[isolator.Checker](i, ability); err != nil {
+		return none, err
+	} else if ok {
+		return checker.Check(ctx, request)
+	}
+	return request.Within(ctx, func(ctx context.Context) (isolator.CheckResult, error) { return l.checkByExec(ctx, c, request) })
 }
 
-func (l *Launcher) probeNetwork(ctx context.Context, c *container, p containerizer.Probe) (int, error) {
-	var dialer net.Dialer
-	r := c.recorded()
-	if l.config.Namespaces {
-		dialer.Control = func(_, _ string, socket syscall.RawConn) error {
-			// This is most of a probe's work. Hundreds at once would starve the rest of the agent.
-			done, err := l.entering.takeBriefly(ctx, c, 1, enterTurn)
-			if err != nil {
-				return err
-			}
-			defer done()
-			if err := moveSocket(socket, &r); err != nil {
-				return fmt.Errorf("%w: %w", errNoProbe, err)
-			}
-			return nil
-		}
+func schemeOf(p containerizer.Probe) string {
+	switch {
+	case p.Kind == containerizer.ProbeTCP:
+		return "tcp"
+	case p.TLS:
+		return "https"
 	}
-	return l.probing.Run(ctx, r.tenant(), func(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
-		if own, ok := windowsAddress(c.recorded().Networks); ok {
-			address = netip.AddrPortFrom(own, address.Port())
-		}
-		conn, err := dialer.DialContext(ctx, "tcp", address.String())
-		if errors.Is(err, syscall.EADDRNOTAVAIL) && lacksAddress(ctx, dialer, address) {
-			return nil, fmt.Errorf("the container's network doesn't have the address %s", address.Addr())
-		}
-		return conn, err
-	}, p)
+	return "http"
 }
 
-// lacksAddress reports whether a network doesn't have a loopback address, such as ::1. Connecting fails the same way if no port is free, but binding doesn't.
-func lacksAddress(ctx context.Context, dialer net.Dialer, address netip.AddrPort) bool {
-	if !address.Addr().IsLoopback() {
-		return false
+// addressOf returns what a probe connects to.
+func addressOf(p containerizer.Probe, networks []isolator.NetworkAddresses) string {
+	ip, own := windowsAddress(networks)
+	if !own {
+		if ip = netip.AddrFrom4([4]byte{127, 0, 0, 1}); p.IPv6 {
+			ip = netip.IPv6Loopback()
+		}
 	}
-	socket, err := (&net.ListenConfig{Control: dialer.Control}).Listen(ctx, "tcp", netip.AddrPortFrom(address.Addr(), 0).String())
-	if err == nil {
-		_ = socket.Close()
-	}
-	return errors.Is(err, syscall.EADDRNOTAVAIL)
+	return netip.AddrPortFrom(ip, p.Port).String()
 }
 
 // windowsAddress returns the address of a Windows container. The agent can't enter one to reach its loopback interface.
@@ -159,68 +120,60 @@ func runsCommand(p containerizer.Probe) bool { return p.Kind == containerizer.Pr
 const ptrace = 1 << 19
 
 // traces reports whether the container could take over processes that have more rights than it has.
-func (m *merged) traces(p *initproto.Plan) bool {
+func (m *merged) traces(c *capabilitySets) bool {
 	// Root can give its programs capabilities, and other users can if the image's setuid programs work.
 	ownsPrograms := (m.owner == nil || m.trust != containerizer.AsUser) && len(m.RootFS) > 0
-	c := p.Capabilities
-	return c != nil && (c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0)
+	return c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0
 }
 
-// addProbes adds the commands of probes to a plan that has its capabilities.
-func (m *merged) addProbes(p *initproto.Plan, agent containerizer.AgentInfo, s containerizer.Spec) error {
-	if !slices.ContainsFunc(s.Probes, runsCommand) {
-		return nil
+// checkCommands returns the commands of a container's probes by their index, or nil if it has none. For a runtime that can't keep them, it
+// puts them into the record instead.
+func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, traces bool) ([]isolator.Command, error) {
+	able := i.can(isolator.CanCheckCommands)
+	switch {
+	case traces && slices.ContainsFunc(c.spec.Probes, runsCommand): // what starts them keeps its rights, so the container must not control it
+		return nil, errors.New("a container with CAP_SYS_PTRACE can't have checks of type COMMAND: use HTTP or TCP")
+	case traces:
+		m.skipImageCheck("the container has CAP_SYS_PTRACE")
+	case !able:
+		m.skipImageCheck("isolator " + i.Name + " starts the container")
+	default:
+		m.addImageCheck(c)
 	}
-	// mezzo-init keeps its rights to start them, so the container must not be able to control it.
-	if m.traces(p) {
-		return errors.New("a container with CAP_SYS_PTRACE can't have checks of type COMMAND: use HTTP or TCP")
-	}
-	p.Probes = make([]initproto.Hook, len(s.Probes))
-	own := s.Command.Environment
-	for i, one := range s.Probes {
-		if runsCommand(one) {
-			s.Command.Environment = slices.Concat(own, one.Command.Environment)
-			path, args := commandLine(one.Command)
-			p.Probes[i] = initproto.Hook{Path: path, Args: args, Env: m.environment(agent, s)}
-		}
-	}
-	return nil
-}
-
-// commandProbes returns the commands of probes by their index, for a container without a mezzo-init to keep them.
-func commandProbes(all []containerizer.Probe) ([]notedProbe, error) {
-	if !slices.ContainsFunc(all, runsCommand) {
+	if !slices.ContainsFunc(c.spec.Probes, runsCommand) {
 		return nil, nil
 	}
-	noted, room := make([]notedProbe, len(all)), maxNoted
-	for i, p := range all {
+	all := make([]isolator.Command, len(c.spec.Probes))
+	for n, p := range c.spec.Probes {
 		if runsCommand(p) {
-			path, args := commandLine(p.Command)
-			noted[i].Command = newTexts(append([]string{path}, args...), &room)
-			noted[i].Env = newTexts(containerizer.WithVariables(nil, p.Command.Environment), &room)
+			all[n] = commandOf(p.Command)
 		}
 	}
-	if room < 0 {
-		return nil, fmt.Errorf("run checks of type COMMAND: %w", errTooLarge)
+	if able {
+		return all, nil
 	}
-	return noted, nil
+	probes, err := initclient.Probes(all)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.record.Probes = probes
+	return nil, err
 }
 
 // checkProbes returns an error if the agent can't or mustn't connect to a container that a plugin has made. Such a
 // container may be a virtual machine whose process is in the agent's network although the task is not. Its checks must not
 // reach other services there.
-func (r *pluginRuntime) checkProbes(s *containerizer.Spec, plan *merged, pid int) error {
-	if _, ok := windowsAddress(plan.Networks); ok {
+func (l *Launcher) checkProbes(i *isolatorState, s *containerizer.Spec, plan *merged, pid int) error {
+	if _, ok := windowsAddress(plan.Networks); ok || i.can(isolator.CanCheckNetworks) {
 		return nil
 	}
 	for _, p := range s.Probes {
 		switch {
 		case runsCommand(p):
 		case pid == 0:
-			return fmt.Errorf("isolator %q starts this container elsewhere, so it can't have checks", r.isolator.Name)
-		case !hasPort(s.Resources, p.Port) && !(r.launcher.config.Namespaces && hasOwnNetwork(pid)):
+			return fmt.Errorf("isolator %q starts this container elsewhere, so it can't have checks", i.Name)
+		case !hasPort(s.Resources, p.Port) && !(l.config.Namespaces && hasOwnNetwork(pid)):
 			return fmt.Errorf("isolator %q starts this container in the agent's network, so the port of its check, %d, must be among its resources",
-				r.isolator.Name, p.Port)
+				i.Name, p.Port)
 		}
 	}
 	return nil

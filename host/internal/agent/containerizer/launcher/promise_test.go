@@ -11,5 +11,5 @@ import (
 // What earlier releases have stored is read whole.
 func TestPromisedFormats(t *testing.T) {
 	t.Parallel()
-	recorded.Format(t, "container", record{Version: recordVersion}, parseRecord)
+	recorded.Format(t, "container", record{Version: recordVersion}, parseRecord, ".memory_mb", ".backing", ".cgroup") // those were for limits that no longer exist
 }

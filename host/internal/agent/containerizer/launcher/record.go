@@ -8,39 +8,41 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// recordVersion is the version of the checkpoint's format. An agent reads all versions up to its own.
-const recordVersion = 1
+// recordVersion is the version of the checkpoint's format. An agent reads all versions up to its own. In version 1, the agent
+// has started the containers without a Launcher itself.
+const recordVersion = 2
 
 // record is a container's checkpoint. It doesn't contain the command or its environment, which may hold secrets.
 type record struct {
-	Version   int    `json:"version"`
-	Boot      string `json:"boot"` // Pid and Start are valid only during this boot
-	Framework string `json:"framework,omitempty"`
-	Principal string `json:"principal,omitempty"`
-	Executor  string `json:"executor,omitempty"`
-	Task      string `json:"task,omitempty"`
-	Pid       int    `json:"pid,omitempty"` // of the first process; 0 before it was started
-	Start     uint64 `json:"start,omitempty"`
-	// Control says that the first process is a mezzo-init with a control socket. That of older releases has none, and passes
-	// on the signals that it gets itself.
-	Control bool              `json:"control,omitempty"`
-	Handles map[string]handle `json:"handles,omitempty"` // by the isolator's name
+	Version   int               `json:"version"`
+	Boot      string            `json:"boot"` // Pid and Start are valid only during this boot
+	Framework string            `json:"framework,omitempty"`
+	Principal string            `json:"principal,omitempty"`
+	Executor  string            `json:"executor,omitempty"`
+	Task      string            `json:"task,omitempty"`
+	Pid       int               `json:"pid,omitempty"` // of the first process; 0 before it was started
+	Start     uint64            `json:"start,omitempty"`
+	Handles   map[string]handle `json:"handles,omitempty"` // by the isolator's name
 	// Covers holds the cgroup paths of each isolator that set CoversNested, by the isolator's name. These isolators get no calls about nested
 	// containers that share the cgroups. A nested container has this map only if it shares them. The map never changes once the container is
 	// isolated.
 	Covers map[string][]string `json:"covers,omitempty"`
-	// SharedPID says that the container has no pid namespace of its own, although others have.
-	SharedPID bool `json:"shared_pid,omitempty"`
-	// Launcher is the isolator that started the container. It's empty if mezzo-init did: then the status file says whether
-	// the command was released and how it ended, and Released and Exit aren't used.
+	// Runtime is the built-in runtime's handle. That runtime knows whether the command was released, so Released isn't used with it.
+	Runtime handle `json:"runtime,omitzero"`
+	// User runs the command. It's nil in version 1.
+	User *string `json:"user,omitempty"`
+	// Killed says that the container was destroyed while it was running.
+	Killed bool `json:"killed,omitempty"`
+	// Launcher is the isolator that started the container. It's empty for the built-in runtime.
 	Launcher string `json:"launcher,omitempty"`
 	Released bool   `json:"released,omitempty"` // the launcher released the command, or is about to
 	Exit     *exit  `json:"exit,omitempty"`     // as reported by the launcher
-	// Probes has the commands of checks that the launcher runs. They have no secrets.
-	Probes []notedProbe `json:"probes,omitempty"`
+	// Probes has the commands of checks for a launcher on Windows that only has Exec. They have no secrets.
+	Probes []initclient.Probe `json:"probes,omitempty"`
 	// Volumes may be mounted for the container. They are recorded before the first one is mounted.
 	Volumes []volumeID `json:"volumes,omitempty"`
 	// Persistent are the persistent volumes that may be mounted in the container.
@@ -55,42 +57,51 @@ type record struct {
 	VolumeImages []*image.Image `json:"volume_images,omitempty"`
 	// Networks are the addresses that isolators gave to the container.
 	Networks []isolator.NetworkAddresses `json:"networks,omitempty"`
-	// JoinedNetwork is the path of the network namespace that it has joined. Only one of mezzo-init's threads is in there.
+	// JoinedNetwork is the path of the network namespace that it has joined.
 	JoinedNetwork string `json:"joined_network,omitempty"`
 	// NetClass is the traffic class that an isolator gave to the container.
 	NetClass uint32 `json:"net_class,omitempty"`
 	// Parent and Debug are those of the container's Spec. They never change.
 	Parent string `json:"parent,omitempty"`
 	Debug  bool   `json:"debug,omitempty"`
-	// MemoryMB is the requested memory, and Backing says whose request covers the container. Both are zero if it isn't counted; see back.
-	MemoryMB int64   `json:"memory_mb,omitempty"`
-	Backing  backing `json:"backing,omitempty"`
-	// Guest says that the first process is the command itself, and a child of the root container's mezzo-init, the host.
-	Guest     bool   `json:"guest,omitempty"`
-	HostPid   int    `json:"host_pid,omitempty"`
-	HostStart uint64 `json:"host_start,omitempty"`
-	// Cgroup is the folder of one of a guest's cgroups, if it has its own.
-	Cgroup string `json:"cgroup,omitempty"`
 	// Job is what only containers in the job objects of Windows have.
 	Job jobRecord `json:"job,omitzero"`
 	// Heritage is empty if an older release started the container.
 	Heritage heritage `json:"heritage,omitzero"`
+	firstVersion
+}
+
+// firstVersion has what the agent kept when it started containers itself. Only the built-in runtime understands it; see handOver.
+type firstVersion struct {
+	Control   bool   `json:"control,omitempty"`
+	SharedPID bool   `json:"shared_pid,omitempty"`
+	Guest     bool   `json:"guest,omitempty"`
+	HostPid   int    `json:"host_pid,omitempty"`
+	HostStart uint64 `json:"host_start,omitempty"`
+}
+
+// handOver makes a record of version 1 the built-in runtime's handle, without the parts that can be large.
+func (r *record) handOver() (err error) {
+	if r.Version > 1 || r.Launcher != "" || r.Runtime.Data != nil {
+		return nil
+	}
+	old := record{Boot: r.Boot, Pid: r.Pid, Start: r.Start, JoinedNetwork: r.JoinedNetwork, Job: r.Job, Heritage: r.Heritage, firstVersion: r.firstVersion}
+	old.Job.Junctions, old.Heritage.Volumes, old.Heritage.NetworkFiles = nil, nil, nil
+	r.Runtime.Data, err = json.Marshal(old)
+	return err
 }
 
 // jobRecord describes a container in a job object.
 type jobRecord struct {
-	// Command is the id of the command's process.
-	Command int `json:"command,omitempty"`
-	// Thread, Input and Note are handles that mezzo-init holds: the command's first thread, the pipe to its input, and memory with
-	// a note of NoteSize bytes.
+	// Junctions may have been made for the container.
+	Junctions []string `json:"junctions,omitempty"`
+	// The rest is only in version 1; see firstVersion.
+	Command  int     `json:"command,omitempty"`
 	Thread   uintptr `json:"thread,omitempty"`
 	Input    uintptr `json:"input,omitempty"`
 	Note     uintptr `json:"note,omitempty"`
 	NoteSize int     `json:"note_size,omitempty"`
-	// Nested says that the job is inside its parent's, whose limits it shares.
-	Nested bool `json:"nested,omitempty"`
-	// Junctions may have been made for the container.
-	Junctions []string `json:"junctions,omitempty"`
+	Nested   bool    `json:"nested,omitempty"`
 }
 
 // exit is how a container ended.
@@ -109,7 +120,7 @@ type handle struct {
 func newRecord(boot string, s containerizer.Spec) record {
 	return record{
 		Version: recordVersion, Boot: boot, Framework: s.Framework, Principal: s.Principal, Executor: s.Executor, Task: s.Task,
-		SharedPID: s.Linux.SharePID && s.Parent == "", Parent: s.Parent, Debug: s.Debug, Heritage: heritage{Sandbox: s.Sandbox},
+		Parent: s.Parent, Debug: s.Debug, Heritage: heritage{Sandbox: s.Sandbox},
 	}
 }
 
@@ -137,16 +148,25 @@ func parseRecord(b []byte) (record, error) {
 	return r, nil
 }
 
-func (r *record) handle(name string) isolator.Handle {
-	h := r.Handles[name]
-	return isolator.Handle{Plugin: h.Plugin, Version: h.Version, HandleVersion: h.HandleVersion, Data: h.Data}
+// handle returns an isolator's handle, or the built-in runtime's.
+func (r *record) handle(i *isolatorState) isolator.Handle {
+	h := r.Handles[i.Name]
+	if i.builtIn {
+		h = r.Runtime
+	}
+	return isolator.Handle(h)
 }
 
 func (r *record) setHandle(i *isolatorState, h isolator.Handle) {
-	if r.Handles == nil {
-		r.Handles = map[string]handle{}
+	own := handle{Plugin: i.Plugin, Version: i.Version, HandleVersion: h.HandleVersion, Data: h.Data}
+	switch {
+	case i.builtIn:
+		r.Runtime = own
+	case r.Handles == nil:
+		r.Handles = map[string]handle{i.Name: own}
+	default:
+		r.Handles[i.Name] = own
 	}
-	r.Handles[i.Name] = handle{Plugin: i.Plugin, Version: i.Version, HandleVersion: h.HandleVersion, Data: h.Data}
 }
 
 // save checkpoints a container.
@@ -155,7 +175,7 @@ func (l *Launcher) save(c *container) error {
 	b, err := json.Marshal(&c.record)
 	c.mu.Unlock()
 	if err == nil { // debug containers are never refused, so that a tenant can't lock administrators out
-		err = l.chargeRecord(c, len(b), !c.record.Debug && !c.reached(running))
+		err = l.chargeRecord(c, len(b), !c.record.Debug && c.spec.ID != "" && !c.reached(running))
 	}
 	if err == nil {
 		err = l.config.Store.Put(c.id, b)

@@ -18,7 +18,7 @@ func TestCheckpointOfFirstRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h := r.handle("h"); r.Task != "ended" || r.Pid != 13123 || r.Start != 145213 || h.HandleVersion != 7 || string(h.Data) != "h/ended" {
+	if h := r.Handles["h"]; r.Task != "ended" || r.Pid != 13123 || r.Start != 145213 || h.HandleVersion != 7 || string(h.Data) != "h/ended" {
 		t.Errorf("%+v", r)
 	}
 }

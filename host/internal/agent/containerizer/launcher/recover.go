@@ -1,17 +1,19 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // Recover finds the containers of an earlier agent; see containerizer.Containerizer.
@@ -38,18 +40,19 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 	l.mu.Lock()
 	for _, c := range found {
 		l.containers[c.id] = c
-		l.volumes.hold(c.id, c.record.tenant(), c.record.Volumes)
+		l.volumes.hold(c.id, c.tenant, c.record.Volumes)
 		l.holdImages(c)
 	}
 	l.rebuildTrees(found)
 	l.mu.Unlock()
-	for _, c := range found {
-		l.backings.note(c, c.record.Backing)
-	}
-	if err := l.destroyOrphans(ctx); err != nil {
+	states, err := l.recoverRuntime(ctx)
+	if err != nil {
 		return nil, err
 	}
-	recovered := l.resumeAll(ctx, found)
+	recovered := make([]containerizer.Recovered, len(found))
+	for i, c := range found {
+		recovered[i] = l.resume(c, states[c.id])
+	}
 	for _, s := range l.stages() {
 		if s.recover != nil {
 			s.recover()
@@ -82,124 +85,100 @@ func (l *Launcher) checkConfigured(checkpoints []containerizer.Checkpoint, recor
 	return errors.Join(errs...)
 }
 
-// restore returns the container of a checkpoint, with its process if that may still run.
+// restore returns the container of a checkpoint.
 func (l *Launcher) restore(id string, r record) (_ *container, err error) {
-	c := l.newContainer(id, r)
-	if c.runtime, err = l.runtimeOf(r.Launcher); err != nil {
+	if err := r.handOver(); err != nil {
 		return nil, err
 	}
-	return c, c.runtime.find(c)
+	c := l.newContainer(id, r)
+	c.runtime, err = l.runtimeOf(r.Launcher)
+	return c, err
 }
 
-// settlePatience is how long containers that were being launched may take to notice that the agent is gone. Those that take longer are
-// killed. It's short and shared by all of them, because everybody waits for the agent, and a task can make its own setup take minutes.
-const settlePatience = 500 * time.Millisecond
-
-// resumeAll resumes containers, and returns their states.
-func (l *Launcher) resumeAll(ctx context.Context, found []*container) []containerizer.Recovered {
-	ctx, stop := context.WithTimeout(ctx, settlePatience)
+// recoverRuntime tells the built-in runtime which containers it has, destroys its others, and returns the states of the former. If the
+// runtime is down, there are none, and it's recovered when it's back.
+func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.State, error) {
+	i, known := l.builtIn, l.known(l.builtIn)
+	ctx, stop := l.withTimeout(ctx)
 	defer stop()
-	recovered := make([]containerizer.Recovered, 0, len(found))
-	for _, c := range found {
-		recovered = append(recovered, l.resume(ctx, c))
+	var unknown []isolator.Container
+	var all []isolator.State
+	err := i.down()
+	if err == nil {
+		unknown, err = i.Isolator.Recover(ctx, isolator.RecoverRequest{Instance: l.config.Instance, Containers: known})
 	}
-	return recovered
+	if stater, ok := as[isolator.Stater](i, isolator.CanTellState); ok && err == nil {
+		all, err = stater.State(ctx, isolator.StateRequest{Containers: known})
+	}
+	if err != nil && sdk.CodeOf(err).Final() {
+		return nil, err
+	} else if err != nil {
+		l.config.Logger.Error("container runtime is down; no container can start or end until it's back", "error", err)
+		l.spawn(func() { l.recoverIsolator(i) })
+		return nil, nil //nolint:nilnil // see above
+	}
+	l.chargeRecovered(i)
+	close(i.ready)
+	var orphans sync.WaitGroup // all at once, because one can keep another from exiting
+	for _, u := range unknown {
+		orphans.Go(func() { l.cleanUnknown(i, []isolator.Container{u}) })
+	}
+	orphans.Wait()
+	states := make(map[string]*isolator.State, len(all))
+	for n := range all {
+		states[known[n].ID] = &all[n]
+	}
+	return states, nil
 }
 
-// resume finds out the state of a container and continues from there in the background. It stops waiting when ctx ends.
-func (l *Launcher) resume(ctx context.Context, c *container) containerizer.Recovered {
-	released := c.runtime.settled(ctx, c)
-	if c.process != nil && !released {
-		// A process records the release before it runs the command, and it takes no further step once it's killed. So the next answer is
-		// final, even if the process gets too little CPU time to end soon.
-		c.kill()
-		released = c.runtime.settled(ctx, c)
-	}
-	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass, ImageCheck: c.record.ImageCheck}
+// recordedState returns the state of a container whose runtime hasn't told it. If its command may be running, it counts as running.
+func (l *Launcher) recordedState(c *container) *isolator.State {
+	r := &c.record
 	switch {
-	case released && c.process != nil:
-		c.begin()
-		close(c.launched)
-		l.watch(c, l.isolatorsOf(c))
-		r.State, r.Pid = containerizer.Running, c.process.number()
-		if s, _ := readStatus(c.file); s.Killed { // it was destroyed, but the previous agent died before killing it
-			c.kill()
-		}
-		l.spawn(func() { l.follow(c) })
-	case released:
-		exited := c.runtime.exit(c)
+	case r.Debug: // it has ended with the agent
+		return &isolator.State{Started: true, Exit: new(isolator.ExitOf(int(syscall.SIGKILL)))}
+	case !c.runtime.builtIn:
+		return &isolator.State{Started: r.Released}
+	case r.Boot != l.boot:
+		return &isolator.State{}
+	}
+	return &isolator.State{Started: r.Pid != 0}
+}
+
+// resume continues in the background from a container's state, which is nil unless its runtime has told it.
+func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Recovered {
+	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass, ImageCheck: c.record.ImageCheck}
+	state := cmp.Or(told, l.recordedState(c))
+	if e := c.record.Exit; e != nil {
+		status := isolator.ExitOf(e.WaitStatus)
+		status.Known, state = e.Known, &isolator.State{Started: true, Exit: &status}
+	}
+	switch {
+	case !state.Started:
+		c.mu.Lock()
+		c.failure = errUnstarted
+		c.mu.Unlock()
+		c.end()
+		l.spawn(func() { l.fail(c, errUnstarted) })
+	case state.Exit != nil:
+		exited := l.noteExit(c, *state.Exit)
 		r.State, r.WaitStatus, r.Known = containerizer.Ended, exited.WaitStatus, exited.Known
 		c.end() // the agent may dismiss it as soon as Recover returns
 		l.watch(c, l.isolatorsOf(c))
-		l.spawn(func() { l.ended(c) })
+		l.spawn(func() { l.ended(c, exited) })
 	default:
-		l.failUnstarted(c)
-	}
-	if r.State != containerizer.Running { // after a reboot, the agent dismisses thousands at once, before any can be cleaned up
-		l.leaveBacklog(c)
+		p := l.newProcess(c.runtime, c, c.record.Pid, c.record.Start)
+		p.started = told != nil
+		c.adopt(p)
+		c.begin()
+		close(c.launched)
+		l.watch(c, l.isolatorsOf(c))
+		if r.State, r.Pid = containerizer.Running, p.pid; c.recorded().Killed { // the previous agent has died before it could kill it
+			c.kill()
+		}
+		l.spawn(func() { l.follow(c) })
 	}
 	return r
 }
 
-// failUnstarted ends a recovered container whose command never ran. The clean-up waits for its killed process, if it has one.
-func (l *Launcher) failUnstarted(c *container) {
-	c.mu.Lock()
-	killed := c.process
-	c.process, c.failure = nil, errUnstarted
-	c.mu.Unlock()
-	c.end()
-	l.spawn(func() {
-		if killed != nil {
-			_ = awaitEnd(l.ctx, killed) // if it's still there, the clean-up fails and is repeated
-			killed.close()
-		}
-		l.fail(c, errUnstarted)
-	})
-}
-
 var errUnstarted = errors.New("the agent ended while it was being launched")
-
-// endProcess kills a process and waits for its end.
-func endProcess(ctx context.Context, p process) error {
-	if err := p.signal(syscall.SIGKILL); err != nil {
-		return err
-	}
-	return awaitEnd(ctx, p)
-}
-
-// awaitEnd waits for the end of a killed process.
-func awaitEnd(ctx context.Context, p process) error {
-	ctx, stop := context.WithTimeout(ctx, killPatience)
-	defer stop()
-	return p.wait(ctx)
-}
-
-// killPatience is how long a killed process may take to end.
-const killPatience = 30 * time.Second
-
-// destroyOrphans ends containers that have a status file but no checkpoint.
-func (l *Launcher) destroyOrphans(ctx context.Context) error {
-	entries, err := os.ReadDir(l.folder)
-	if err != nil {
-		return fmt.Errorf("look for containers without a checkpoint: %w", err)
-	}
-	var killed []func(context.Context) error
-	for _, e := range entries {
-		id := e.Name()
-		if l.find(id) != nil {
-			continue
-		}
-		l.config.Logger.Warn("destroying a container that has no checkpoint", "container", id)
-		finish, err := l.own.killOrphan(id)
-		if err != nil {
-			return err
-		}
-		killed = append(killed, finish)
-	}
-	for _, finish := range killed { // only now, because one can keep another from exiting
-		if err := finish(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -3,120 +3,18 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"log/slog"
-	"os"
-	"strconv"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
-
-// starved is a mezzo-init that gets so little CPU time that it neither finishes its setup nor ends when it's killed.
-type starved struct {
-	killed func()
-	gone   chan struct{}
-}
-
-func (starved) ended() bool                   { return false }
-func (starved) number() int                   { return 0 }
-func (starved) close()                        {}
-func (p starved) signal(syscall.Signal) error { p.killed(); return nil }
-
-func (p starved) wait(ctx context.Context) error {
-	select {
-	case <-p.gone:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// newStarved returns a launcher, and recovered containers whose processes call killed instead of ending. They end when gone is closed.
-func newStarved(t *testing.T, n int, killed func(*container), gone chan struct{}) (l *Launcher, all []*container) {
-	t.Helper()
-	l = &Launcher{ctx: t.Context(), folder: t.TempDir(), volumes: newVolumes("test", nil), events: make(chan containerizer.Event, eventBuffer)}
-	l.config.Logger, l.config.Namespaces = slog.New(slog.DiscardHandler), true
-	for i := range n {
-		c := l.newContainer(strconv.Itoa(i), record{})
-		c.runtime, c.process = &initRuntime{l}, starved{killed: func() { killed(c) }, gone: gone}
-		if err := os.WriteFile(c.file, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, c)
-	}
-	return l, all
-}
-
-// A tenant can keep any number of containers in their setup. They delay the next agent no longer than one does.
-func TestRecoverDoesntWaitForSlowSetups(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const many = 10
-		kills, gone := 0, make(chan struct{})
-		l, all := newStarved(t, many, func(*container) { kills++ }, gone)
-		began := time.Now()
-		for _, r := range l.resumeAll(t.Context(), all) {
-			if r.State != containerizer.Unstarted {
-				t.Errorf("recovered %+v", r)
-			}
-		}
-		if took := time.Since(began); took >= time.Second || kills != many {
-			t.Errorf("killed %d of %d containers in %v", kills, many, took)
-		}
-		if synctest.Wait(); len(l.events) > 0 {
-			t.Errorf("%+v came before the process had ended", <-l.events)
-		}
-		close(gone)
-		if synctest.Wait(); len(l.events) != 2*many {
-			t.Errorf("got %d events, want Failed and Cleaned for each container", len(l.events))
-		}
-	})
-}
-
-// A container that is released just before it's killed may have run its command, so it isn't reported as unstarted.
-func TestRecoverNoticesALateRelease(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		release := func(c *container) { _ = appendStatus(c.file, initproto.AppendRecord(nil, initproto.Released, 0)) }
-		gone := make(chan struct{})
-		l, all := newStarved(t, 1, release, gone)
-		if r := l.resumeAll(t.Context(), all)[0]; r.State != containerizer.Running {
-			t.Fatalf("recovered %+v", r)
-		}
-		close(gone)
-		if e := <-l.events; e != (containerizer.Exited{ID: "0", WaitStatus: killedStatus, Known: true}) {
-			t.Errorf("got %+v", e)
-		}
-	})
-}
-
-// Containers that run are left alone, even if slow ones have used up all the time before their turn comes.
-func TestRecoverKeepsRunningContainersBehindSlowOnes(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		killed, gone := map[string]bool{}, make(chan struct{})
-		defer close(gone)
-		l, all := newStarved(t, 5, func(c *container) { killed[c.id] = true }, gone)
-		all[3].record.Guest, all[4].record.Guest = true, true
-		released := initproto.AppendRecord(nil, initproto.Released, 0)
-		err := errors.Join(appendStatus(all[1].file, released), os.Remove(all[2].file), appendStatus(all[3].file, released), os.Remove(all[4].file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, r := range l.resumeAll(t.Context(), all)[1:] {
-			if r.State != containerizer.Running || killed[r.ID] {
-				t.Errorf("recovered %+v, killed: %v", r, killed[r.ID])
-			}
-		}
-	})
-}
 
 // outOfMemory is an isolator whose containers have all run out of memory.
 type outOfMemory struct{ recovering }
@@ -132,13 +30,12 @@ func TestSlowRecoveryLosesNoLimitation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		recovered := make(chan struct{})
-		l, all := newStarved(t, 1, nil, nil)
-		l.config.Recovered, all[0].process = recovered, nil
+		l := &Launcher{ctx: t.Context(), volumes: newVolumes("test", nil), events: make(chan containerizer.Event, eventBuffer)}
+		l.config = Config{Logger: slog.New(slog.DiscardHandler), Store: forgetful{}, Recovered: recovered}
 		l.isolators = []*isolatorState{newIsolatorState(containerizer.IsolatorInstance{Isolator: &outOfMemory{}})}
-		if err := appendStatus(all[0].file, initproto.AppendRecord(nil, initproto.Released, 0)); err != nil {
-			t.Fatal(err)
-		}
-		l.resumeAll(t.Context(), all)
+		c := l.newContainer("c", record{Launcher: "other", Exit: &exit{Known: true}})
+		c.runtime = l.isolators[0]
+		l.resume(c, nil)
 		l.recoverIsolators()
 		time.AfterFunc(2*isolatorPatience, func() { close(recovered) })
 		first := <-l.events
@@ -146,4 +43,22 @@ func TestSlowRecoveryLosesNoLimitation(t *testing.T) {
 			t.Errorf("got %#v before the limitation", first)
 		}
 	})
+}
+
+// The built-in runtime gets what the agent has recorded when it started a container itself.
+func TestHandOver(t *testing.T) {
+	t.Parallel()
+	r, err := parseRecord([]byte(`{"version":1,"boot":"b","pid":5,"start":6,"control":true,"shared_pid":true,"joined_network":"/n","guest":true,
+		"host_pid":7,"host_start":8,"heritage":{"sandbox":"/s","inside":"/i","hosts":true,"idle":true,"traces":true}}`))
+	var got initclient.Record
+	if err == nil {
+		err = cmp.Or(r.handOver(), json.Unmarshal(r.Runtime.Data, &got))
+	}
+	want := initclient.Record{
+		Boot: "b", Pid: 5, Start: 6, Control: true, SharedPID: true, JoinedNetwork: "/n", Guest: true, HostPid: 7, HostStart: 8,
+		Heritage: initclient.Heritage{Sandbox: "/s", Inside: "/i", Hosts: true, Idle: true, Traces: true},
+	}
+	if err != nil || got != want {
+		t.Errorf("got %+v, %v", got, err)
+	}
 }

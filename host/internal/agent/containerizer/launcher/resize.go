@@ -32,12 +32,9 @@ func (c *container) resizeLaunch(r resource.Resources, limits map[string]resourc
 }
 
 // fixSize puts the latest size into the container's spec, for the remaining stages. From now on, Update waits until the container has started.
-func (l *Launcher) fixSize(_ context.Context, c *container, _ *merged) error {
+func fixSize(_ context.Context, c *container, _ *merged) error {
 	c.mu.Lock()
 	c.spec.Resources, c.spec.Limits, c.size = c.size.resources, c.size.limits, launchSize{}
 	c.mu.Unlock()
-	if c.parent != nil { // only executors are resized, and guests must not be counted
-		return nil
-	}
-	return l.backAgain(c, c.spec.Resources)
+	return nil
 }

@@ -1,81 +1,229 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"syscall"
+	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// runtime starts and watches containers: initRuntime runs each under its own mezzo-init, pluginRuntime leaves it to a
-// plugin. The runtime that made a container keeps it to the end.
-type runtime interface {
-	// create starts the container's first process, which waits before it runs the command, and calls c.adopt.
-	create(ctx context.Context, c *container, plan *merged) (held, error)
-	// find sets c.process if a process that an earlier agent started may still run.
-	find(c *container) error
-	// settled reports whether an earlier agent released the container's command. It waits until that's certain, or until ctx ends.
-	settled(ctx context.Context, c *container) (released bool)
-	// exit returns how a container ended, and records it if the next agent couldn't find out. No process is left.
-	exit(c *container) containerizer.Exited
-	// forget removes the record of the end.
-	forget(c *container) error
-}
+// A container's runtime is the isolator that has claimed it, or else the built-in one. It keeps the container to the end.
 
-// process is a container's first process.
-type process interface {
-	// number returns the process id as the agent sees it, or 0 if the process isn't on this machine.
-	number() int
-	// signal sends a signal without waiting. It's no error if the process has ended.
-	signal(s syscall.Signal) error
-	// wait returns when all processes of the container have ended, or with an error when ctx ends.
-	wait(ctx context.Context) error
-	// close frees what the agent holds of the process. It doesn't end the process.
-	close()
-}
-
-// confined is a process whose container is limited and measured without an isolator, as job objects are.
-type confined interface {
-	limit(r resource.Resources, limits map[string]resource.Limit) error
-	usage() (containerizer.Usage, error)
-}
-
-// ifConfined calls f if the container has such a process.
-func (c *container) ifConfined(f func(confined) error) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if p, ok := c.process.(confined); ok {
-		return f(p)
-	}
-	return nil
-}
-
-// held is a container whose first process waits before it runs the command.
-type held interface {
-	// ready returns when everything is set up for the command, or why it couldn't be.
-	ready(ctx context.Context) error
-	// release lets the command run. After an error it hasn't run and never will.
-	release(ctx context.Context) error
-	// abandon ends the processes that the isolators' clean-up doesn't. It's called after close.
-	abandon() error
-	// close ends the conversation with the first process.
-	close()
-}
-
-// runtimeOf returns the runtime of the containers that the named isolator starts, or mezzo-init's for an empty name.
-func (l *Launcher) runtimeOf(name string) (runtime, error) {
+// runtimeOf returns the isolator with a name, or the built-in runtime for an empty one.
+func (l *Launcher) runtimeOf(name string) (*isolatorState, error) {
 	if name == "" {
-		return l.own, nil
+		return l.builtIn, nil
 	}
 	for _, i := range l.isolators {
 		if i.Name == name && i.Launcher != nil {
-			return &pluginRuntime{launcher: l, isolator: i}, nil
+			return i, nil
 		}
 	}
 	return nil, fmt.Errorf("isolator %q starts this container, and is not configured", name)
 }
 
-// initRuntime runs containers on this machine, each under its own mezzo-init.
-type initRuntime struct{ *Launcher }
+// runBy returns the container's runtime, or nil if it has none yet.
+func (c *container) runBy() *isolatorState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.runtime
+}
+
+// can reports whether a runtime has an ability. That's only known once it has been up.
+func (i *isolatorState) can(a isolator.Ability) bool {
+	if i == nil {
+		return false
+	}
+	able, ok := i.Launcher.(containerizer.Able)
+	return ok && able.Can(a)
+}
+
+// as returns the interface that comes with an ability, if the runtime has that.
+func as[T any](i *isolatorState, a isolator.Ability) (T, bool) {
+	t, ok := i.Launcher.(T)
+	return t, ok && i.can(a)
+}
+
+// down returns why a runtime's plugin is down, or nil.
+func (i *isolatorState) down() error {
+	if r, ok := i.Launcher.(containerizer.Replaceable); ok {
+		return r.Down()
+	}
+	return nil
+}
+
+// await waits until a runtime takes calls.
+func (i *isolatorState) await(ctx context.Context) error {
+	if err := i.call(ctx, func(context.Context) error { return nil }); err != nil {
+		return i.explain(ctx, "wait", err)
+	}
+	return nil
+}
+
+// explain returns a runtime's error as the task sees it. Nobody has chosen the built-in runtime, so it's only named if it's down.
+func (i *isolatorState) explain(ctx context.Context, what string, err error) error {
+	switch down := i.down(); {
+	case !i.builtIn:
+		return i.named(fmt.Errorf("%s: %w", what, err))
+	case sdk.CodeOf(err).Final():
+		return errors.New(strings.TrimPrefix(err.Error(), fmt.Sprintf("isolator %q: ", i.Name)))
+	case down != nil:
+		return down
+	case ctx.Err() != nil:
+		return fmt.Errorf("set up the container: %w", context.Cause(ctx))
+	}
+	return err
+}
+
+// limiters returns the isolators that limit and measure containers.
+func (l *Launcher) limiters() []*isolatorState {
+	if l.builtIn.can(isolator.CanLimit) {
+		return append([]*isolatorState{l.builtIn}, l.isolators...)
+	}
+	return l.isolators
+}
+
+// chooseRuntime returns the runtime of a new container. A nested one has that of its parent.
+func (l *Launcher) chooseRuntime(c *container, plan *merged) (*isolatorState, error) {
+	if c.parent != nil {
+		theirs := c.parent.recorded().Launcher
+		if plan.launcher != "" && plan.launcher != theirs {
+			return nil, fmt.Errorf("isolator %q starts this container, which can't be nested in one that it hasn't started", plan.launcher)
+		}
+		plan.launcher = theirs
+	}
+	return l.runtimeOf(plan.launcher)
+}
+
+// create asks a runtime to make the container, whose command then waits. If that fails, the runtime's Cleanup removes what there is.
+func (l *Launcher) create(ctx context.Context, i *isolatorState, c *container, plan *merged) error {
+	if err := l.checkAbilities(i, &c.spec, plan); err != nil && !i.builtIn { // what that one lacks has better explanations
+		return err
+	}
+	request, err := l.launchRequest(i, c, plan)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	c.runtime, c.record.Launcher = i, plan.launcher
+	c.mu.Unlock()
+	var pid int
+	err = i.call(ctx, func(ctx context.Context) (err error) {
+		pid, err = i.Launcher.Launch(ctx, request)
+		return err
+	})
+	if err != nil {
+		return i.explain(ctx, "launch", err)
+	}
+	if stater, ok := as[isolator.Stater](i, isolator.CanTellState); ok {
+		c.mu.Lock()
+		c.record.setHandle(i, stater.HandleOf(c.id))
+		c.mu.Unlock()
+	}
+	var start uint64
+	if pid != 0 { // if the built-in runtime's process has ended already, Start says why
+		if start, err = startTime(pid); !i.builtIn && (err != nil || l.inUse(pid, c)) {
+			return i.Launcher.Bug("it says that the first process of container %s is %d, which doesn't exist or belongs to another container", c.id, pid)
+		}
+	}
+	c.adopt(l.newProcess(i, c, pid, start))
+	// If the plugin has died meanwhile, its next process may be of another version.
+	if err := cmp.Or(l.checkAbilities(i, &c.spec, plan), l.checkProbes(i, &c.spec, plan, pid)); err != nil || i.can(isolator.CanHold) {
+		return err
+	}
+	return l.holdPorts(pid, start)
+}
+
+// checkAbilities returns an error if the task asks for something that the runtime can't do. It might ignore that otherwise.
+func (l *Launcher) checkAbilities(i *isolatorState, s *containerizer.Spec, m *merged) error {
+	secretFiles := slices.ContainsFunc(s.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.Secret != nil })
+	secretChecks := slices.ContainsFunc(s.Probes, func(p containerizer.Probe) bool { return slices.ContainsFunc(p.Command.Environment, isSecret) })
+	revealing := l.config.revealingVolume(s)
+	for _, need := range []struct {
+		asked   bool
+		ability isolator.Ability
+		what    string
+	}{
+		{s.Idle || s.Parent != "", isolator.CanNest, "be a task group or a nested container"},
+		{!onWindows && (s.Stdin || s.Terminal != nil), isolator.CanInput, "have a terminal or take input"},
+		{s.Linux.Privileged, isolator.CanBePrivileged, "be privileged"},
+		{!onWindows && slices.ContainsFunc(s.Probes, runsCommand), isolator.CanCheckCommands, "have checks of type COMMAND"},
+		{s.Linux.SharePID, isolator.CanShareMachinePID, "share the agent's PID namespace"},
+		{s.Image != nil && s.Image.ReadOnly, isolator.CanProtectRoot, "have a read-only root filesystem"},
+		{!onWindows && slices.ContainsFunc(s.Command.Environment, isSecret), isolator.CanKeepSecrets, "have secrets"}, // OCI runtimes write them to disk
+		{secretFiles, isolator.CanKeepSecrets, "have secrets in files"},
+		{secretFiles, isolator.CanMountVolumes, "have secrets in files"},
+		{secretChecks, isolator.CanCheckCommands, "have checks with secrets of their own"},
+		{revealing != "", isolator.CanMountVolumes, "mount " + revealing + ", which has the agent's own folders in it,"},
+		{m.mapped, isolator.CanMapUsers, "have a user namespace"},
+		{m.mapped, isolator.CanMountVolumes, "have a user namespace"},
+	} {
+		if need.asked && !i.can(need.ability) {
+			return fmt.Errorf("isolator %q starts this container, which can't %s then", i.Name, need.what)
+		}
+	}
+	return nil
+}
+
+// revealingVolume returns a host path of the container that has a folder of the agent in it, or "".
+func (c *Config) revealingVolume(s *containerizer.Spec) string {
+	for _, v := range s.LocalVolumes {
+		if v.HostPath != "" && slices.ContainsFunc(c.ownFolders(), func(own string) bool { return within(own, v.HostPath) }) {
+			return v.HostPath
+		}
+	}
+	return ""
+}
+
+func isSecret(v containerizer.Variable) bool { return v.Secret }
+
+// inUse reports whether a process belongs to another container.
+func (l *Launcher) inUse(pid int, but *container) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.containers {
+		if c != but && c.status().Pid == pid {
+			return true
+		}
+	}
+	return false
+}
+
+// startCommand lets a created container run its command. After an error, the command isn't running, or Cleanup kills it.
+func (l *Launcher) startCommand(ctx context.Context, c *container) error {
+	p, i := c.process, c.runtime
+	if i.builtIn {
+		// A process that waits for its release ends with the runtime. So if it has survived that, its command is running.
+		if err := p.start(ctx); err != nil && (c.ctx.Err() != nil || i.down() == nil || !runs(p.pid, p.begun)) {
+			return err
+		}
+		return nil
+	}
+	note := func(released bool) error {
+		c.mu.Lock()
+		c.record.Released = released
+		c.mu.Unlock()
+		return l.save(c)
+	}
+	if err := note(true); err != nil { // if the plugin doesn't answer, the command may be running, so the next agent must assume that it is
+		return err
+	}
+	if err := p.start(ctx); err != nil && sdk.CodeOf(err).Final() && !errors.Is(err, errDestroyed) && !errors.Is(err, errClosed) {
+		return errors.Join(err, note(false))
+	}
+	return nil
+}
+
+// cleanUpRuntime has the built-in runtime end and forget a container. Other runtimes do that as isolators.
+func (l *Launcher) cleanUpRuntime(c *container) error {
+	if i := c.runBy(); i == nil || !i.builtIn || c.record.Debug {
+		return nil
+	}
+	return l.cleanUpOne(l.builtIn, c.forIsolator(l.config.Instance, l.builtIn))
+}

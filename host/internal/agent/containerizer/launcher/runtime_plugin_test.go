@@ -19,9 +19,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/posix"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
-	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
 // store keeps checkpoints in memory.
@@ -62,7 +62,6 @@ type rig struct {
 	store     *store
 	log       bytes.Buffer // read it after close
 	isolators []*fake
-	secrets   secret.Resolver
 	l         *launcher.Launcher
 	recovered []containerizer.Recovered
 }
@@ -86,13 +85,13 @@ func (r *rig) start() {
 	r.t.Helper()
 	config := launcher.Config{
 		Instance: "test", RuntimeDir: filepath.Join(r.dir, "run"), InitPath: "/bin/true", FetchPath: "/bin/true", Store: r.store, LaunchTimeout: 2 * time.Second,
-		Logger: slog.New(slog.NewTextHandler(&r.log, nil)), Secrets: r.secrets,
+		Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 	}
 	for _, f := range r.isolators {
 		config.Isolators = append(config.Isolators, containerizer.IsolatorInstance{Name: f.name, Isolator: f, Launcher: f})
 	}
 	var err error
-	if r.l, err = launcher.New(config); err != nil {
+	if r.l, err = posix.New(config); err != nil {
 		r.t.Fatal(err)
 	}
 	var points []containerizer.Checkpoint
@@ -460,7 +459,7 @@ func TestPluginGone(t *testing.T) {
 	r := newRig(t, newFake("one"))
 	r.launch("c1")
 	next[containerizer.Started](r)
-	l, err := launcher.New(launcher.Config{Instance: "test", RuntimeDir: filepath.Join(r.dir, "other"), InitPath: "/bin/true", FetchPath: "/bin/true", Store: r.store, Logger: slog.New(slog.DiscardHandler)})
+	l, err := posix.New(launcher.Config{Instance: "test", RuntimeDir: filepath.Join(r.dir, "other"), InitPath: "/bin/true", FetchPath: "/bin/true", Store: r.store, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -489,4 +488,29 @@ func TestCleanedUpLater(t *testing.T) {
 	f.answering("Cleanup", nil)
 	before := len(f.called())
 	r.eventually("the launcher calls Cleanup again", func() bool { return len(f.called()) > before })
+}
+
+// SIGKILL must get through, even if a tenant has filled the signal queue while the plugin was down.
+func TestPluginGetsKillDespiteFullQueue(t *testing.T) {
+	t.Parallel()
+	f := newFake("one")
+	r := newRig(t, f)
+	r.launch("c1")
+	next[containerizer.Started](r)
+	f.answering("Signal", sdk.Errorf(sdk.Unavailable, "restarting"))
+	send := func() error { return r.l.Kill(t.Context(), "c1", syscall.SIGHUP) }
+	_ = send()
+	r.eventually("the first signal has left the queue", func() bool { return f.noted("one.Signal c1 1") })
+	for range 32 {
+		_ = r.l.Kill(t.Context(), "c1", syscall.SIGINT)
+	}
+	for send() == nil {
+	}
+	r.l.Destroy(t.Context(), "c1")
+	r.eventually("SIGKILL has overtaken the others", func() bool { return f.noted("one.Signal c1 9") })
+	f.answering("Signal", nil)
+	if e := next[containerizer.Exited](r); e.WaitStatus != 9 {
+		t.Errorf("got %+v", e)
+	}
+	next[containerizer.Cleaned](r)
 }

@@ -3,19 +3,15 @@
 package launcher_test
 
 import (
-	"context"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"unsafe"
 	"weak"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
-	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
 // Nobody is charged for the secrets that a container refers to, so their values must not stay in memory while it exists.
@@ -53,49 +49,5 @@ func TestLargePartsAreForgotten(t *testing.T) {
 	r.eventually("the text is gone", func() bool {
 		runtime.GC()
 		return kept.Value() == nil
-	})
-}
-
-// slowSecrets counts its calls, and answers them when the test ends.
-type slowSecrets struct {
-	calls atomic.Int64
-	end   <-chan struct{}
-}
-
-func (s *slowSecrets) Resolve(context.Context, secret.ResolveRequest) ([]byte, error) {
-	s.calls.Add(1)
-	<-s.end
-	return nil, nil
-}
-
-// A launch keeps its secrets and its image's configuration in memory for as long as it waits, so a principal gets only a few.
-func TestFewLargeLaunches(t *testing.T) {
-	t.Parallel()
-	r, slow := newRig(t), &slowSecrets{end: t.Context().Done()}
-	r.secrets = slow
-	r.restart()
-	launch := func(id, principal string) {
-		err := r.l.Launch(t.Context(), containerizer.Spec{ID: id, Principal: principal, Sandbox: filepath.Join(r.dir, id), Command: containerizer.Command{
-			Value: "true", Environment: []containerizer.Variable{{Name: "S", Reference: &containerizer.SecretReference{Name: "s"}}},
-		}})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	var ids []string
-	for i := range 40 {
-		ids = append(ids, strconv.Itoa(i))
-		launch(ids[i], "mallory")
-	}
-	launch("other", "shop")
-	r.eventually("32 launches of one principal and that of the other go on, and 8 wait", func() bool {
-		all, _ := r.l.Status(t.Context(), ids)
-		waiting := 0
-		for _, s := range all {
-			if s.Message == "the principal's other launches" {
-				waiting++
-			}
-		}
-		return waiting == 8 && slow.calls.Load() == 33
 	})
 }

@@ -38,12 +38,12 @@ func (l *Launcher) stages() []stage {
 		{name: "find user", prepare: l.findUser},
 		{name: "prepare image volumes", prepare: l.prepareImageVolumes}, // prepareImage's cleanUp removes them, too
 		{name: "prepare volumes", prepare: l.prepareVolumes, cleanUp: l.releaseVolumes, recover: l.recoverVolumes},
-		{name: "fix size", prepare: l.fixSize},
+		{name: "fix size", prepare: fixSize},
 		{name: "prepare persistent volumes", prepare: l.preparePersistent},
 		{name: "prepare isolators", prepare: l.prepareIsolators, cleanUp: l.cleanUpIsolators, recover: l.recoverIsolators},
 		{name: "prepare devices", prepare: l.prepareDevices},
 		{name: "prepare nesting", prepare: l.prepareNesting},
-		{name: "prepare socket", prepare: prepareSocket},
+		{name: "prepare socket", prepare: prepareSocket, cleanUp: l.cleanUpRuntime}, // which ends the processes, so it goes first
 	}
 }
 
@@ -51,7 +51,7 @@ func (l *Launcher) stages() []stage {
 func (l *Launcher) stagesOf(c *container) []stage {
 	if c.record.Debug {
 		return []stage{
-			{name: "await parent", prepare: admit}, {name: "resolve secrets", prepare: l.resolveSecrets}, {name: "prepare pipes", prepare: preparePipes},
+			{name: "await parent", prepare: admit}, {name: "resolve secrets", prepare: l.resolveSecrets},
 		}
 	}
 	return l.stages()
@@ -71,14 +71,11 @@ func (l *Launcher) cleanUp(c *container, report func()) error {
 	}
 	report()
 	// Wait for calls that inSandbox has abandoned. Each keeps a thread blocked for as long as another container holds a folder's lock.
-	done, err := l.placing.Take(l.ctx, c.id, 1)
+	done, err := c.placing.Take(l.ctx, "", 1)
 	if err == nil {
 		done()
 	}
-	if errs = errors.Join(errs, err); errs == nil {
-		l.leaveBacklog(c)
-	}
-	return errs
+	return errors.Join(errs, err)
 }
 
 // removeJunctions removes links to folders, but nothing in those folders. What a task has put in their place may stay.

@@ -13,7 +13,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 )
 
 // containerSandbox is where a container with its own root filesystem sees its sandbox by default, as in Mesos.
@@ -51,22 +53,6 @@ func holdPath(context.Context, string) error { return nil }
 // openRegular opens a file that a task may have replaced by a link to somebody else's.
 var openRegular = plainfile.OpenOwn
 
-// outputPair returns the two ends of a debug container's stdout or stderr. They're sockets, because a task can lock a pipe forever.
-var outputPair = socketPair
-
-// openUnpolled is os.OpenFile for files that never make a reader wait. It saves the five system calls that find this out.
-func openUnpolled(path string, flags int, mode uint32) (*os.File, error) {
-	for {
-		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, mode)
-		if err == nil {
-			return os.NewFile(uintptr(fd), path), nil
-		}
-		if !errors.Is(err, syscall.EINTR) {
-			return nil, &os.PathError{Op: "open", Path: path, Err: err}
-		}
-	}
-}
-
 // openCached opens a file in the cache. It belongs to a task's user, who could put a lease on it: a blocking open would then take 45
 // seconds.
 func openCached(path string) (*os.File, error) {
@@ -84,7 +70,7 @@ func inherited(_ *os.File, n int) int { return 3 + n }
 // talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and then stops it. Reads and writes fail once ctx ends.
 // On Unix, mezzo-fetch limits its own memory.
 func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limits fetchLimits, more []*os.File, talk func(io.ReadWriter) error) error {
-	ours, theirs, err := socketPair()
+	ours, theirs, err := proc.SocketPair()
 	if err != nil {
 		return err
 	}
@@ -93,17 +79,23 @@ func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limits f
 	for _, f := range more {
 		files = append(files, f.Fd())
 	}
-	p, err := forkProcess(l.config.FetchPath, args, env, files, newMerged().cloneFlags(l.config.Namespaces), "")
+	var flags uintptr
+	if l.config.Namespaces {
+		flags = fetchNamespaces
+	}
+	p, err := proc.Fork(l.config.FetchPath, args, env, files, flags, "")
 	_ = theirs.Close()
 	if err != nil {
 		return fmt.Errorf("start mezzo-fetch: %w", err)
 	}
-	defer p.close()
+	defer p.Close()
 	defer context.AfterFunc(ctx, func() { _ = ours.SetDeadline(time.Unix(1, 0)) })()
-	if err = moveToCgroups(p.pid, limits.cgroups); err == nil {
+	if err = moveToCgroups(p.PID, limits.cgroups); err == nil {
 		err = talk(ours)
 	}
-	return errors.Join(err, endProcess(context.Background(), p))
+	ending, stop := context.WithTimeout(context.Background(), initclient.KillPatience)
+	defer stop()
+	return errors.Join(err, p.Signal(syscall.SIGKILL), p.Wait(ending))
 }
 
 // moveToCgroups moves mezzo-fetch, with all its threads, into cgroups of either version.
@@ -115,3 +107,6 @@ func moveToCgroups(pid int, folders []string) error {
 	}
 	return nil
 }
+
+// startTime returns when a running process was started, and runs whether the process with this start time is still running.
+var startTime, runs = proc.StartTime, proc.Runs

@@ -7,24 +7,20 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 
 	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/jobs"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // containerSandbox is where a container with an image sees its sandbox by default, as in Mesos.
 const containerSandbox = `C:\mesos\sandbox`
-
-// outputPair returns the two ends of a debug container's stdout or stderr.
-var outputPair = os.Pipe
 
 // ownFiles returns what every container with an image has mounted.
 func (m *merged) ownFiles(sandbox string) []isolator.Mount {
@@ -35,43 +31,6 @@ func (m *merged) ownFiles(sandbox string) []isolator.Mount {
 func shellLine(script string) (path string, args []string) { return "cmd", isolator.Shell(script) }
 
 func checkPriority([]containerizer.Rlimit) error { return nil }
-
-// systemVariables returns those of the agent's variables that describe the machine. Few programs start without them.
-func systemVariables() (all []containerizer.Variable) {
-	for name := range strings.FieldsSeq(`SystemRoot SystemDrive windir ComSpec Path PATHEXT PSModulePath OS COMPUTERNAME TEMP TMP
-		NUMBER_OF_PROCESSORS PROCESSOR_ARCHITECTURE ProgramData ProgramFiles ProgramFiles(x86) ProgramW6432 CommonProgramFiles
-		ALLUSERSPROFILE PUBLIC USERNAME USERDOMAIN USERPROFILE APPDATA LOCALAPPDATA`) {
-		if value, ok := os.LookupEnv(name); ok {
-			all = append(all, containerizer.Variable{Name: name, Value: value})
-		}
-	}
-	return all
-}
-
-// lookUp finds a program as cmd.exe does: in the working directory, and then in the command's own PATH.
-func lookUp(program, dir string, env []string) (string, error) {
-	if program == "cmd" { // the shell is always the system's
-		system, err := windows.GetSystemDirectory()
-		return filepath.Join(system, "cmd.exe"), err
-	}
-	paths := []string{program}
-	for _, v := range env {
-		if name, list, _ := strings.Cut(v, "="); strings.EqualFold(name, "PATH") && filepath.Base(program) == program {
-			for _, folder := range filepath.SplitList(list) {
-				paths = append(paths, filepath.Join(folder, program))
-			}
-		}
-	}
-	for _, path := range paths {
-		if !filepath.IsAbs(path) {
-			path = filepath.Join(dir, path)
-		}
-		if found, err := exec.LookPath(path); err == nil {
-			return found, nil
-		}
-	}
-	return "", exec.ErrNotFound
-}
 
 // realPath returns a path without links, junctions and short names. It refuses shares and devices, such as \\localhost\C$, which are
 // other names for the same files.
@@ -137,14 +96,6 @@ func belongsTo(os.FileInfo, uint32) bool { return true }
 // inherited returns the handle that mezzo-fetch has for a file that it's started with.
 func inherited(f *os.File, _ int) int { return int(f.Fd()) }
 
-// ownProgram returns a command that runs one of the agent's programs, without a console, input or output.
-func (l *Launcher) ownProgram(path string, args ...string) winjob.Command {
-	return winjob.Command{
-		Path: path, Line: isolator.CommandLine(args), Dir: filepath.Dir(path), Env: containerizer.WithVariables(nil, systemVariables()),
-		Handles: slices.Repeat([]windows.Handle{handleOf(l.null)}, 3), Flags: windows.DETACHED_PROCESS,
-	}
-}
-
 // talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends.
 func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limits fetchLimits, more []*os.File, talk func(io.ReadWriter) error) error {
 	job, err := winjob.New("")
@@ -159,7 +110,7 @@ func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limits f
 	stdin, to, inErr := os.Pipe()
 	from, stdout, outErr := os.Pipe()
 	defer closeFiles(to, from)
-	command := l.ownProgram(l.config.FetchPath, args...)
+	command := jobs.OwnProgram(l.null, l.config.FetchPath, args...)
 	command.Env, command.Jobs, command.Handles = append(command.Env, env...), []winjob.Job{job}, nil
 	for _, f := range append([]*os.File{stdin, stdout, l.null}, more...) {
 		command.Handles = append(command.Handles, handleOf(f))

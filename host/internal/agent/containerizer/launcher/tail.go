@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	goruntime "runtime"
 	"sync"
 	"time"
 
@@ -20,16 +19,11 @@ const (
 	lastLook  = 50 * time.Millisecond
 )
 
-// tailTurn is how long a principal's other tails wait for the one that is reading. A longer read is stuck in a file system.
-const tailTurn = time.Second
-
 // tail follows a file in the sandbox, even across rotations. A client can keep it open indefinitely, so it must not refer to the container.
 type tail struct {
-	tenant   string
 	attached *attachments
 	gone     <-chan struct{} // closed when the container has ended
 	path     string
-	turns    *turns
 	ctx      context.Context //nolint:containedctx // ended by Close
 	stop     context.CancelFunc
 
@@ -43,7 +37,7 @@ func (l *Launcher) openTail(c *container, name string, replay bool) (*tail, erro
 		return nil, errOlder
 	}
 	t := &tail{
-		tenant: r.tenant(), attached: c.attached, gone: c.gone, path: filepath.Join(r.Heritage.Sandbox, name), turns: &l.tailing,
+		attached: c.attached, gone: c.gone, path: filepath.Join(r.Heritage.Sandbox, name),
 	}
 	var err error
 	if t.file, err = logship.Open(t.path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -65,7 +59,7 @@ func (t *tail) Read(b []byte) (int, error) {
 	defer t.mu.Unlock()
 	for pause := firstLook; t.ctx.Err() == nil; pause = min(pause+pause/2, lastLook) {
 		over, typed := t.over(), t.attached.nextInput()
-		if n, err := t.readInTurn(b); over || !errors.Is(err, io.EOF) {
+		if n, err := t.read(b); over || !errors.Is(err, io.EOF) {
 			return n, err
 		}
 		select {
@@ -86,18 +80,6 @@ func (t *tail) over() bool {
 	default:
 		return false
 	}
-}
-
-// readInTurn lets a principal's tails read one at a time, after the agent's other work. A task can make each read open a hundred
-// rotated files, and its principal can have hundreds of tails.
-func (t *tail) readInTurn(b []byte) (int, error) {
-	done, err := t.turns.lines.TakeBriefly(t.ctx, t.tenant, 1, tailTurn)
-	if err != nil {
-		return 0, os.ErrClosed
-	}
-	defer done()
-	goruntime.Gosched()
-	return t.read(b)
 }
 
 // read returns io.EOF if there is nothing new.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // errOlder is about a container whose record has no heritage.
@@ -124,7 +125,7 @@ func admit(_ context.Context, c *container, _ *merged) error {
 		return errors.New("a debug container can't have nested containers")
 	case r.Heritage.Idle && c.record.Debug: // it would have the machine's files, even if all tasks have images
 		return errors.New("no command can be run in the container of a task group itself: use that of one of its tasks")
-	case r.Launcher != "" && !(c.record.Debug && onWindows):
+	case r.Launcher != "" && !c.parent.runBy().takes(c):
 		return fmt.Errorf("isolator %q has started the parent container, so no other command can be run in it", r.Launcher)
 	case r.Heritage.Sandbox == "":
 		return fmt.Errorf("enter the parent: %w", errOlder)
@@ -165,4 +166,12 @@ func (l *Launcher) leaveParent(c *container) {
 		delete(c.parent.children, c)
 		c.parent.endedCPU = c.parent.endedCPU.plus(c.lastCPU)
 	}
+}
+
+// takes reports whether a runtime can put a session or a nested container into one of its containers. Until it has been up, that's open.
+func (i *isolatorState) takes(c *container) bool {
+	if c.record.Debug {
+		return onWindows || i.can(isolator.CanEnter) || !i.Launcher.Launches()
+	}
+	return i.can(isolator.CanNest) || !i.Launcher.Launches()
 }

@@ -41,7 +41,7 @@ func (l *Launcher) measure(ctx context.Context, containers []*container) (_ map[
 	for _, c := range containers {
 		usage[c.id] = containerizer.Usage{Timestamp: time.Now()}
 	}
-	for _, i := range l.isolators {
+	for _, i := range l.limiters() {
 		list := make([]isolator.Container, 0, len(containers))
 		for _, c := range containers {
 			if c.knownTo(i) {
@@ -77,14 +77,6 @@ func addProcessUsage(usage map[string]containerizer.Usage, containers []*contain
 	ids := map[int]string{}
 	var pids []int
 	for _, c := range containers {
-		err := c.ifConfined(func(p confined) error {
-			u, err := p.usage()
-			usage[c.id] = mergeUsage(usage[c.id], u)
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("read usage of container %q: %w", c.id, err)
-		}
 		if pid := c.status().Pid; pid > 0 && usage[c.id].CPUsUserTimeSecs == nil {
 			ids[pid], pids = c.id, append(pids, pid)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 )
 
 // ticksPerSecond is the unit of the times in /proc, the same on every machine.
@@ -16,7 +17,7 @@ const ticksPerSecond = 100
 // processUsage sums up what each root process and all its descendants use. Pages that several processes share count for
 // each of them. Processes that have ended are missing from the result.
 func processUsage(roots []int) (map[int]containerizer.Usage, error) {
-	children, err := processTree()
+	children, err := proc.Tree()
 	if err != nil {
 		return nil, err
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // usersLabel is the label with which a task asks for a user namespace. Mesos has no field for that.
@@ -19,8 +19,9 @@ const usersLabel = "user_namespace"
 // onlyInNamespace begins the errors about a container that can't have the user namespace that it needs.
 const onlyInNamespace = "policy lets the task have its user only in a user namespace"
 
-// ownUsers reports whether a container gets a user namespace. It returns an error if it should get one but can't.
-func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
+// ownUsers reports whether a container gets a user namespace. It returns an error if it should get one but can't. able says that its
+// runtime can make one.
+func (m *merged) ownUsers(site Privileges, s containerizer.Spec, able bool) (bool, error) {
 	value, asked := s.Labels[usersLabel]
 	who := "the task asks for a user namespace"
 	switch {
@@ -41,7 +42,7 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
 		return false, errors.New(who + ", which needs an image")
 	case s.Linux.Privileged:
 		return false, errors.New(who + ", so the container can't be privileged")
-	case m.launcher != "":
+	case !able:
 		return false, fmt.Errorf("%s, so isolator %q can't start the container", who, m.launcher)
 	case s.Trust == containerizer.InNamespace && (s.Linux.SharePID || s.Linux.ShareIPC && s.Parent == ""): // tasks without a principal have the same IDs
 		return false, errors.New(who + ", so the container can't share the agent's PID or IPC namespace")
@@ -49,14 +50,9 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec) (bool, error) {
 	return true, nil
 }
 
-// addUsers adds a user namespace to mezzo-init's plan, if the container gets one.
-func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) error {
-	own, err := m.ownUsers(l.config.Privileges, s)
-	if !own {
-		return err
-	}
-	mapping, err := l.userMapping(m.firstID)
-	if err != nil {
+// addUsers adds a user namespace, if the container gets one.
+func (l *Launcher) addUsers(c *isolator.Confinement, i *isolatorState, s *containerizer.Spec, m *merged) (err error) {
+	if m.mapped, err = m.ownUsers(l.config.Privileges, *s, i.can(isolator.CanMapUsers) && i.can(isolator.CanMountVolumes)); !m.mapped {
 		return err
 	}
 	images, err := filepath.EvalSymlinks(l.config.Images.Folder) // as the sources of volumes are
@@ -67,21 +63,14 @@ func (l *Launcher) addUsers(p *initproto.Plan, s containerizer.Spec, m *merged) 
 	if confined && !onlyRootReaches(s.Sandbox) {
 		return errors.New(onlyInNamespace + ", which needs a sandbox in a folder that only root can enter")
 	}
-	p.Users = &initproto.Users{
-		First: m.firstID, Mapping: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), mapping.Fd()), Images: images, Confined: confined, NoSetID: m.noSetID,
-	}
-	if c := p.Capabilities; m.noFileCaps && c != nil {
-		for _, set := range []*uint64{&c.Bounding, &c.Effective, &c.Permitted, &c.Inheritable, &c.Ambient} {
-			*set &^= setFileCaps
-		}
-	}
+	c.Users = &isolator.Users{FirstID: m.firstID, Images: images, Confined: confined, NoSetID: m.noSetID}
 	return nil
 }
 
 // setFileCaps is the bit of CAP_SETFCAP.
 const setFileCaps = 1 << 31
 
-// withRemedy adds to a launch's error how a task that names no user can do without a user namespace. The errors of mezzo-init are only text.
+// withRemedy adds to a launch's error how a task that names no user can do without a user namespace. The errors of runtimes are only text.
 func withRemedy(s *containerizer.Spec, err error) error {
 	if err == nil || s.Trust != containerizer.InNamespace || !s.ImageUser || !strings.Contains(err.Error(), "user namespace") {
 		return err
@@ -131,15 +120,12 @@ func (l *Launcher) confineNamed(ctx context.Context, c *container, m *merged, pl
 	if m.trust != containerizer.InNamespace {
 		return 0, nil
 	}
-	mapping, err := l.userMapping(m.firstID)
-	if err != nil {
-		return 0, err
-	}
 	var source string
 	var mapped bool
-	err = l.look(ctx, c, func() (err error) {
-		source, err = filepath.EvalSymlinks(path)
-		mapped = err == nil && onlyRootReaches(source) && canMapIDs(source, mapping)
+	err := l.look(ctx, c, func() (err error) {
+		if source, err = filepath.EvalSymlinks(path); err == nil && onlyRootReaches(source) {
+			mapped, err = l.mapsIDs(ctx, source, m.firstID)
+		}
 		return err
 	})
 	if err != nil {
@@ -167,9 +153,25 @@ func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true
 	}
-	if own, _ := m.ownUsers(site, *s); !own || m.trust == containerizer.InNamespace {
+	if !m.mapped || m.trust == containerizer.InNamespace {
 		return false
 	}
 	c, err := m.capabilities(site, *s)
-	return err == nil && c != nil && slices.Contains(capabilitiesOf(c.Effective), "CAP_NET_BIND_SERVICE")
+	return err == nil && c != nil && slices.Contains(kernel.CapabilityNames(c.Effective), "CAP_NET_BIND_SERVICE")
+}
+
+// mapsIDs reports whether a folder can have an ID-mapped mount. No isolator has claimed the container yet, so it asks the built-in runtime.
+func (l *Launcher) mapsIDs(ctx context.Context, path string, first uint32) (bool, error) {
+	if err := l.builtIn.await(ctx); err != nil {
+		return false, err
+	}
+	mapper, ok := as[isolator.IDMapper](l.builtIn, isolator.CanMapUsers)
+	if !ok {
+		return false, nil
+	}
+	maps, err := mapper.MapsIDs(ctx, isolator.MapsIDsRequest{Path: path, FirstID: first})
+	if err != nil {
+		return false, l.builtIn.explain(ctx, "try an ID-mapped mount", err)
+	}
+	return maps, nil
 }

@@ -26,8 +26,6 @@ type volumes struct {
 
 	mu  sync.Mutex
 	all map[volumeID]*volumeUse
-
-	unreleased tally // the volumes that ended containers haven't released yet
 }
 
 // volumePlugin gets no other call before Recover, which closes ready.
@@ -106,18 +104,10 @@ func (v *volumes) find(driver, name string) (volumeID, error) {
 	return volumeID{}, fmt.Errorf("mount %s: this agent has no such driver (it has: %s)", id, strings.Join(all, ", "))
 }
 
-// maxUnreleased limits the volumes that a principal's ended containers still have. A task can name a volume that is slow or impossible to
-// unmount, and those containers would fill the principal's budget.
-const maxUnreleased = 1000
-
-// admit is like hold, but returns an error if the principal would have more than limit volumes, or if its ended containers still have too
-// many. 0 means no limit.
+// admit is like hold, but returns an error if the principal would have more than limit volumes. 0 means no limit.
 func (v *volumes) admit(container, principal string, ids []volumeID, limit int) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if n := v.unreleased.total(principal); n >= maxUnreleased {
-		return fmt.Errorf("mount volumes: the principal's ended tasks still have %d volumes that wait for their drivers; try again later", n)
-	}
 	added := map[volumeID]bool{} // a task can mount a volume at several paths
 	for _, id := range ids {
 		if v.all[id] == nil {
@@ -197,7 +187,7 @@ func (l *Launcher) claimVolumes(c *container) error {
 	if err := checkVolumeRecord(ids); err != nil {
 		return err
 	}
-	if err := l.volumes.admit(c.id, c.record.tenant(), ids, l.config.MaxVolumes); err != nil {
+	if err := l.volumes.admit(c.id, c.tenant, ids, l.config.MaxVolumes); err != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -256,23 +246,11 @@ func (v *volumes) mount(ctx context.Context, id volumeID, asked containerizer.Vo
 
 // releaseVolumes unmounts the volumes that a container was the last to use.
 func (l *Launcher) releaseVolumes(c *container) error {
-	if len(c.record.Volumes) == 0 {
-		return nil
-	}
-	l.volumes.unreleased.set(c, len(c.record.Volumes))
-	done, err := l.releasing.takeBriefly(l.ctx, c, endsAtOnce, releaseTurn)
-	if err != nil {
-		return err
-	}
-	defer done()
 	var errs error
 	for _, id := range c.record.Volumes {
 		if err := l.volumes.release(l.ctx, c.id, id); err != nil {
 			errs = errors.Join(errs, fmt.Errorf("unmount %s: %w", id, err))
 		}
-	}
-	if errs == nil {
-		l.volumes.unreleased.set(c, 0)
 	}
 	return errs
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -212,49 +211,4 @@ func TestMountedVolumesAreLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 	claim("after an unmount, at two paths", "mallory", true, all[maxMounted], all[maxMounted])
-}
-
-// The agent doesn't count the memory of a container that has ended. So a tenant can't pile up containers whose volumes don't unmount.
-func TestEndedContainersWithVolumesAreLimited(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f, v := newFakeVolumes(false)
-		v.plugins[0].Volumes = refusingVolumes{f}
-		l := &Launcher{ctx: t.Context(), volumes: v, config: Config{Store: forgetful{}, Namespaces: true, MaxVolumes: 100}}
-		var same []containerizer.Volume
-		for n := range 100 {
-			same = append(same, containerizer.Volume{Driver: "fake", Name: fmt.Sprint(n)})
-		}
-		claim := func(id, principal string, want bool) *container {
-			t.Helper()
-			c := l.newContainer(id, record{Principal: principal})
-			c.spec.Volumes = same
-			if err := l.claimVolumes(c); (err == nil) != want {
-				t.Fatalf("%s: the error is %v", id, err)
-			}
-			return c
-		}
-		var last *container
-		for n := range maxUnreleased / len(same) {
-			last = claim(fmt.Sprint("ended", n), "mallory", true)
-			for range 2 { // the second try doesn't count again
-				if l.releaseVolumes(last) == nil {
-					t.Fatal("the volumes were unmounted")
-				}
-			}
-		}
-		claim("too many", "mallory", false)
-		claim("another tenant", "shop", true)
-		if err := l.releaseVolumes(last); err != nil { // the other tenant keeps them mounted
-			t.Fatal(err)
-		}
-		claim("after a release", "mallory", true)
-	})
-}
-
-// refusingVolumes is a driver that can't unmount anything.
-type refusingVolumes struct{ *fakeVolumes }
-
-func (refusingVolumes) Unmount(context.Context, string) error {
-	return sdk.Errorf(sdk.FailedPrecondition, "malformed ID")
 }

@@ -13,7 +13,7 @@ import (
 // wantUnified says whether the tests need cgroups of version 2.
 const wantUnified = false
 
-// testMain builds mezzo-init and mezzo-fetch and runs the tests. If a test started it as an agent, it is that.
+// testMain builds mezzo-init, mezzo-fetch and isolator-linux and runs the tests. If a test started it as an agent, it is that.
 func testMain(m *testing.M) int {
 	if folder := os.Getenv(agentVariable); folder != "" {
 		beAgent(folder)
@@ -29,10 +29,11 @@ func testMain(m *testing.M) int {
 	defer func() { _ = os.RemoveAll(folder) }()
 	initPath, fetchPath = filepath.Join(folder, "mezzo-init"), filepath.Join(folder, "mezzo-fetch")
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", folder+"/",
-		"github.com/mezzo-cluster/mezzo/host/cmd/mezzo-init", "github.com/mezzo-cluster/mezzo/host/cmd/mezzo-fetch")
+		"github.com/mezzo-cluster/mezzo/host/cmd/mezzo-init", "github.com/mezzo-cluster/mezzo/host/cmd/mezzo-fetch",
+		"github.com/mezzo-cluster/mezzo/plugins/isolator-linux")
 	build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
 	if err := build.Run(); err != nil {
-		fmt.Fprintln(os.Stderr, "build mezzo-init and mezzo-fetch:", err)
+		fmt.Fprintln(os.Stderr, "build the programs:", err)
 		return 1
 	}
 	return m.Run()
@@ -45,7 +46,8 @@ func TestSources(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
-	for _, f := range files {
+	more, _ := filepath.Glob("../../../../../plugins/isolator-linux/linux/*.go")
+	for _, f := range append(files, more...) {
 		if _, err := os.ReadFile(f); err != nil {
 			t.Error(err)
 		}

@@ -12,7 +12,7 @@ import (
 // wantUnified says whether the tests need cgroups of version 2.
 const wantUnified = true
 
-// testMain runs the tests in a small virtual machine with cgroups of version 2. It has no Go, but mezzo-init and mezzo-fetch.
+// testMain runs the tests in a small virtual machine with cgroups of version 2. It has no Go, but the programs.
 func testMain(m *testing.M) int {
 	var err error
 	for name, path := range map[string]*string{"mezzo-init": &initPath, "mezzo-fetch": &fetchPath} {

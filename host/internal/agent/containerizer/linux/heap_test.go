@@ -27,7 +27,9 @@ const (
 // The agent charges a fixed amount for each container, so the launcher must not keep the text that a tenant gives it. This test pads each text
 // of a Spec in turn. It finds them by reflection, so it covers new fields too. The master and the agent have similar tests.
 func TestLiveHeap(t *testing.T) { //nolint:paralleltest // it measures the heap
-	r := withNames(t, func(c *launcher.Config) { c.Images = &images.Config{Folder: t.TempDir()} })
+	r := withNames(t, func(c *launcher.Config) {
+		c.Images = &images.Config{Folder: t.TempDir(), Sources: images.Sources{Attempts: 1}}
+	})
 	r.keptFor(func() containerizer.Spec { return r.example("first", "") }) // it fills pools and tables
 	all := texts("", reflect.TypeFor[containerizer.Spec]())
 	for i, name := range slices.Sorted(maps.Keys(all)) {

@@ -4,6 +4,7 @@ package linux_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,18 +44,16 @@ func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it looks at all d
 		}
 	}
 	round(0)
-	r.restart() // so that no spare is being started
-	before := holdings(t)
+	before := holdings(t, r)
 	for n := range 5 {
 		round(n + 1)
 	}
 	// Only what is new counts, because what earlier tests left behind can go away at any time.
 	var added []string
-	defer func() { t.Logf("new, including spares: %q", added) }()
-	until(t, "only spares have new descriptors, mounts or processes", func() bool {
-		const perSpare = 4 // a process and three descriptors
-		added = slices.DeleteFunc(holdings(t), func(h string) bool { return slices.Contains(before, h) })
-		return len(added) <= perSpare*len(spares(t))
+	defer func() { t.Logf("new: %q", added) }()
+	until(t, "there are no new descriptors, mounts or processes", func() bool {
+		added = slices.DeleteFunc(holdings(t, r), func(h string) bool { return slices.Contains(before, h) })
+		return len(added) == 0
 	})
 	until(t, "no file or cgroup is left", func() bool {
 		left, err := os.ReadDir(filepath.Join(r.config.RuntimeDir, r.config.Instance))
@@ -62,10 +61,12 @@ func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it looks at all d
 	})
 }
 
-// holdings lists the mounts, and this process's descriptors and descendants.
-func holdings(t *testing.T) []string {
+// holdings lists the mounts, and this process's descriptors and descendants, and the runtime's descriptors.
+func holdings(t *testing.T, r *rig) []string {
 	t.Helper()
-	fds, err := os.ReadDir("/proc/self/fd")
+	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", r.c.(*agent).runtime().Status().PID))
+	own, _ := filepath.Glob("/proc/self/fd/*")
+	fds = append(fds, own...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,8 +76,8 @@ func holdings(t *testing.T) []string {
 	}
 	all := slices.Collect(strings.Lines(string(mounts)))
 	for _, fd := range fds {
-		if target, err := os.Readlink("/proc/self/fd/" + fd.Name()); err == nil {
-			all = append(all, "descriptor "+fd.Name()+" of "+target)
+		if target, err := os.Readlink(fd); err == nil {
+			all = append(all, "descriptor "+fd+" of "+target)
 		}
 	}
 	for _, pid := range descendants(t, os.Getpid()) {

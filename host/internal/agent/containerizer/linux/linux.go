@@ -1,8 +1,6 @@
 //go:build unix
 
-// Package linux is the containerizer for agents that run as root on Linux. Every container has its own pid, mount, ipc and
-// uts namespaces and its own /proc, and all its processes end with its mezzo-init. Isolators confine it further. The code
-// is in package launcher, which package posix uses too.
+// Package linux is the containerizer for agents that run as root on Linux: package launcher, with the plugin isolator-linux as its runtime.
 package linux
 
 import (
@@ -10,13 +8,12 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"strconv"
-	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 )
 
-// New returns a containerizer. It needs root, because of the namespaces.
+// New returns a containerizer for a configuration that has its Runtime. It needs root, because of the namespaces.
 func New(c launcher.Config) (*launcher.Launcher, error) {
 	if runtime.GOOS != "linux" {
 		return nil, errors.New(`launcher = "linux" needs Linux: remove it, or use "posix"`)
@@ -24,7 +21,7 @@ func New(c launcher.Config) (*launcher.Launcher, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("start the linux containerizer: namespaces need root")
 	}
-	if err := closeInheritedOnExec(); err != nil {
+	if err := proc.CloseInheritedOnExec(); err != nil {
 		return nil, fmt.Errorf("start the linux containerizer: %w", err)
 	}
 	c.Namespaces = true
@@ -33,16 +30,4 @@ func New(c launcher.Config) (*launcher.Launcher, error) {
 		return nil, fmt.Errorf("start the linux containerizer: %w", err)
 	}
 	return l, nil
-}
-
-// closeInheritedOnExec keeps the descriptors that the agent has inherited out of new processes. If mezzo-fetch had one of the machine's folders
-// open, a file URI could lead through it to the machine's /proc, and from there into the sandboxes of the user's other tasks.
-func closeInheritedOnExec() error {
-	all, err := os.ReadDir("/proc/self/fd")
-	for _, e := range all {
-		if fd, _ := strconv.Atoi(e.Name()); fd > syscall.Stderr {
-			syscall.CloseOnExec(fd)
-		}
-	}
-	return err
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // Opening the output again by any of its names neither erases it nor writes over it.
@@ -20,7 +20,7 @@ func TestReopenedOutput(t *testing.T) {
 		first = "(echo 4 >/proc/1/fd/1; echo d >/proc/1/fd/2) >/dev/null 2>&1"
 		plain = "echo 4; echo d >&2"
 	)
-	for _, rotation := range []initproto.Rotation{{}, {Size: 1 << 20, Files: 1}} {
+	for _, rotation := range []isolator.Rotation{{}, {Size: 1 << 20, Files: 1}} {
 		r := withNames(t, func(c *launcher.Config) { c.Rotation = rotation })
 		r.launch(r.group("group"))
 		for _, user := range []string{"", "nobody"} {

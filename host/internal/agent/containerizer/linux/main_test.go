@@ -17,7 +17,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/linux"
 )
 
 // initPath and fetchPath are the paths of the programs that the tests run.
@@ -105,8 +104,7 @@ func newRig(t testing.TB, change ...func(*launcher.Config)) *rig {
 		LaunchTimeout: 10 * time.Second,
 		Logger:        slog.New(slog.DiscardHandler),
 
-		MaxSmallContainers: 1000, // the tests request no memory
-		MaxVolumes:         128,
+		MaxVolumes: 128,
 
 		Agent: containerizer.AgentInfo{
 			Endpoint: "127.0.0.1:5051", RecoveryTimeout: 15 * time.Minute, SubscriptionBackoffMax: 2 * time.Second,
@@ -123,7 +121,7 @@ func newRig(t testing.TB, change ...func(*launcher.Config)) *rig {
 // start makes a containerizer, which recovers the containers in the store.
 func (r *rig) start() {
 	r.t.Helper()
-	l, err := linux.New(r.config)
+	l, err := newAgent(r.config)
 	if err != nil {
 		r.t.Fatal(err)
 	}

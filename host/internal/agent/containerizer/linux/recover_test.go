@@ -20,7 +20,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/linux"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -82,9 +81,9 @@ func beAgent(folder string) {
 	if err == nil {
 		err = json.Unmarshal(b, &o)
 	}
-	var l *launcher.Launcher
+	var l *agent
 	if err == nil {
-		l, err = linux.New(launcher.Config{
+		l, err = newAgent(launcher.Config{
 			Instance: o.Config.Instance, RuntimeDir: o.Config.RuntimeDir, InitPath: o.Config.InitPath, FetchPath: o.Config.FetchPath, SwitchUser: true,
 			Store:     fileStore(o.Config.Store),
 			Isolators: []containerizer.IsolatorInstance{{Name: "h", Isolator: holder{newRecorder("h", &journal{}), o.Hold}}},
@@ -402,7 +401,7 @@ func TestRecoverRefuses(t *testing.T) {
 		"an isolator is away": `{"version":1,"handles":{"gone":{}}}`,
 	} {
 		r := newRig(t)
-		l, err := linux.New(r.config)
+		l, err := newAgent(r.config)
 		if err != nil {
 			t.Fatal(err)
 		}

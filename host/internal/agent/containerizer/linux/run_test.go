@@ -394,21 +394,31 @@ func TestDescriptors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer syscall.Close(stray)        //nolint:errcheck // ours alone
-	port, err := os.Open("/dev/zero") // any file will do
+	defer syscall.Close(stray)    //nolint:errcheck // ours alone
+	port, probe, err := os.Pipe() // any file will do
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer port.Close() //nolint:errcheck // only held
+	defer probe.Close()
 	r := newRig(t, func(c *launcher.Config) { c.Ports = port })
 	_, stdout, stderr := r.runToEnd(r.shell("fds", "ls /proc/self/fd; cd /proc/1/fd && for f in 0 1 2 3 4 5 6; do readlink $f; done | sed 's/^pipe:.*/pipe/'; ls | wc -l"))
 	wanted := "0\n1\n2\n3\n" // the last is of ls
 	init := strings.Join([]string{"/dev/null", "pipe", "pipe", ""}, "\n")
 	rest, ok := strings.CutPrefix(stdout, wanted)
 	rest, ok2 := strings.CutPrefix(rest, init+"socket:") // the start socket; then the status file, the port, the control socket, and six that copy the output
-	if !ok || !ok2 || strings.Count(rest, "\n") != 5 || !strings.HasSuffix(rest, "\n13\n") || !strings.Contains(rest, "\n/dev/zero\nsocket:") {
+	if !ok || !ok2 || strings.Count(rest, "\n") != 5 || !strings.HasSuffix(rest, "\n13\n") || strings.Count(rest, "\nsocket:") != 2 {
 		t.Errorf("stdout %q, stderr %q", stdout, stderr)
 	}
+	r.launch(r.shell("holds", "exec sleep 1000"))
+	_, _ = r.c.Close(), port.Close()
+	r.config.Ports = nil
+	r.start()
+	held := func() bool { _, err := probe.WriteString("x"); return err == nil }
+	if !held() {
+		t.Error("the port has ended with the agent")
+	}
+	r.c.Destroy(t.Context(), "holds")
+	until(t, "the port ends with the container", func() bool { return !held() })
 }
 
 // A task that runs as a plugin's user could kill the plugin.

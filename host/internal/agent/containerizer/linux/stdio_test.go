@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/internal/plainfile"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 func (r *rig) input(id string) containerizer.Input {
@@ -76,17 +76,18 @@ func TestTerminal(t *testing.T) {
 	}
 }
 
-// The agent must not poll a terminal together with its connections, because a task can make that wait. Long input still arrives in full, and a
+// The runtime must not poll a terminal together with its connections, because a task can make that wait. Long input still arrives in full, and a
 // write to a full terminal ends when the client goes away.
-func TestTerminalIsNotPolled(t *testing.T) { //nolint:paralleltest // another test opens a terminal in this process
+func TestTerminalIsNotPolled(t *testing.T) {
+	t.Parallel()
 	r := newRig(t)
 	s := r.shell("long", "stty raw -echo; echo ready; head -c 1000000 | wc -c; exec sleep 1000")
 	s.Terminal = &containerizer.Terminal{}
 	r.launch(s)
 	in, out := r.input(s.ID), r.output(s.ID, true).Stdout
 	expect(t, out, "ready\n")
-	if name := polledTerminal(); name != "" {
-		t.Errorf("the agent polls %s", name)
+	if name := polledTerminal(r.c.(*agent).runtime().Status().PID); name != "" {
+		t.Errorf("the runtime polls %s", name)
 	}
 	if _, err := in.Write(make([]byte, 1_000_000)); err != nil {
 		t.Fatal(err)
@@ -98,14 +99,14 @@ func TestTerminalIsNotPolled(t *testing.T) { //nolint:paralleltest // another te
 	}
 }
 
-// polledTerminal returns the name of a terminal that is in one of this process's epoll sets, or "".
-func polledTerminal() string {
-	files, _ := filepath.Glob("/proc/self/fdinfo/*")
+// polledTerminal returns the name of a terminal that is in one of a process's epoll sets, or "".
+func polledTerminal(pid int) string {
+	files, _ := filepath.Glob("/proc/" + itoa(pid) + "/fdinfo/*")
 	entry := regexp.MustCompile(`tfd: +(\d+)`)
 	for _, file := range files {
 		info, _ := os.ReadFile(file)
 		for _, m := range entry.FindAllStringSubmatch(string(info), -1) {
-			if name, _ := os.Readlink("/proc/self/fd/" + m[1]); strings.HasSuffix(name, "ptmx") {
+			if name, _ := os.Readlink("/proc/" + itoa(pid) + "/fd/" + m[1]); strings.HasSuffix(name, "ptmx") {
 				return name
 			}
 		}
@@ -189,7 +190,7 @@ func TestSessionLosesNothing(t *testing.T) {
 func TestRotation(t *testing.T) {
 	t.Parallel()
 	const size = 50000
-	r := withNames(t, func(c *launcher.Config) { c.Rotation = initproto.Rotation{Size: size, Files: 3} })
+	r := withNames(t, func(c *launcher.Config) { c.Rotation = isolator.Rotation{Size: size, Files: 3} })
 	r.launch(r.group("group"))
 	var lines strings.Builder
 	for n := range 30000 {
@@ -272,7 +273,7 @@ for pipe in pipes:
 	if os.fork() == 0:
 		os.setsid()
 		while True: os.write(pipe, b"x"); os.splice(pipe, full.fileno(), 1)
-with open(f"pipes{os.getpid()}", "w") as f: f.write("".join(os.readlink(f"/proc/self/fd/{p}") + "\n" for p in pipes))
+with open(f"pipes{os.getpid()}", "w") as f: f.write("".join(os.readlink(f"/proc/"+itoa(pid)+"/fd/{p}") + "\n" for p in pipes))
 time.sleep(1000)'`
 
 // The agent has none of the pipes that a task can lock, so it can end, and the next one can kill the task.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 // writtenBy changes the versions in an agent's checkpoints and status files by the given number, as if another release had
@@ -42,7 +42,7 @@ func (a *otherAgent) writtenBy(t *testing.T, versions int) {
 		t.Fatal(checkpoints, err)
 	}
 	for _, name := range checkpoints {
-		change(t, name, func(b []byte) []byte { return regexp.MustCompile(`"version":1`).ReplaceAll(b, []byte(`"version":0`)) })
+		change(t, name, func(b []byte) []byte { return regexp.MustCompile(`"version":2`).ReplaceAll(b, []byte(`"version":1`)) })
 	}
 }
 
@@ -78,10 +78,13 @@ func TestReleaseChanged(t *testing.T) {
 			t.Parallel()
 			r := newRig(t)
 			a := startAgent(t, r, "",
-				r.shell("running", "trap 'exit 5' USR1; echo ready; while :; do sleep 0.01; done"), r.shell("ended", "exit 4"))
+				r.shell("running", "trap 'exit 5' USR1; echo ready; while :; do sleep 0.01; done"), r.shell("ended", "until test -e end; do sleep 0.01; done; exit 4"))
 			until(t, "the trap", func() bool { return r.read("running", "stdout") == "ready\n" })
-			until(t, "the end", func() bool { return !alive(a.pids["ended"]) })
 			a.kill(t)
+			if err := os.WriteFile(r.sandbox("ended")+"/end", nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			until(t, "the end", func() bool { return !alive(a.pids["ended"]) })
 			a.writtenBy(t, c.versions)
 			r.takeOver(a)
 			if got := r.found("running"); got.State != containerizer.Running || got.Pid != a.pids["running"] {

@@ -82,43 +82,6 @@ func TestBusySessionEndsWithTheAgent(t *testing.T) {
 	until(t, "the end of the visitor", func() bool { return !alive(visitor) })
 }
 
-// Each check of a group's task needs a visitor, whose memory doesn't count toward the group's limit.
-func TestChecksOfGuestsTakeTurns(t *testing.T) {
-	t.Parallel()
-	const most = 64
-	r := newRig(t)
-	r.launch(r.group("group"))
-	check := containerizer.Probe{Kind: containerizer.ProbeCommand, Command: containerizer.Command{Shell: true, Value: "echo >>begun; exec flock -s gate true"}}
-	for _, id := range []string{"greedy", "other"} {
-		s := r.nested("group", id, "sleep 1000")
-		s.Principal, s.Probes = id, []containerizer.Probe{check}
-		r.launch(s)
-	}
-	gate, err := os.Create(r.sandbox("greedy") + "/gate")
-	if err != nil || syscall.Flock(int(gate.Fd()), syscall.LOCK_EX) != nil {
-		t.Fatal("no lock", err)
-	}
-	defer gate.Close()
-	begun := func() int { b, _ := os.ReadFile(r.sandbox("greedy") + "/begun"); return len(b) }
-	passes := func(id string) {
-		if e := want[containerizer.Probed](r, id); e.Outcome != containerizer.ProbeAnswered || e.Status != 0 {
-			t.Errorf("%+v", e)
-		}
-	}
-	for range most + 4 {
-		r.c.Probe(t.Context(), "greedy", check)
-	}
-	until(t, "the first checks", func() bool { return begun() >= most })
-	r.c.Probe(t.Context(), "other", check)
-	if passes("other"); begun() != most {
-		t.Errorf("%d checks run at once", begun())
-	}
-	gate.Close()
-	for range most + 4 {
-		passes("greedy")
-	}
-}
-
 // takeID starts a process group with the ID in its argument. When its input ends, it prints the wait status of the group's leader.
 const takeID = `
 import ctypes, os, signal, sys

@@ -3,12 +3,16 @@
 package posix
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"runtime"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
 )
 
 // New returns a containerizer, and logs a warning that it doesn't isolate tasks.
@@ -20,15 +24,24 @@ func New(c launcher.Config) (*launcher.Launcher, error) {
 		}
 	}
 	c.Namespaces, c.Sandboxes = false, ""
-	l, err := launcher.New(c)
+	logger := cmp.Or(c.Logger, slog.Default())
+	r, err := initclient.New(initclient.Config{Folder: c.RuntimeDir, InitPath: c.InitPath, Log: logger})
 	if err != nil {
 		return nil, fmt.Errorf("start the posix containerizer: %w", err)
 	}
-	logger := c.Logger
-	if logger == nil {
-		logger = slog.Default()
+	own := plain{r, initclient.Abilities}
+	c.Runtime = containerizer.IsolatorInstance{Name: "posix", Isolator: own, Launcher: own}
+	l, err := launcher.New(c)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("start the posix containerizer: %w", err), r.Close())
 	}
 	logger.Warn("tasks run as plain processes, without isolation; for containers, run the agent as root on Linux",
 		"system", runtime.GOOS, "uid", os.Geteuid())
 	return l, nil
+}
+
+// plain is the runtime of plain processes.
+type plain struct {
+	*initclient.Runtime
+	containerizer.InProcess
 }

@@ -23,9 +23,9 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/initproto"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/posix"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
 // nobody is the user that runs the tests in a second process, without rights or namespaces.

@@ -1,0 +1,374 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/windows"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/netcheck"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Runtime is a launcher. Its methods are safe for concurrent use. Call Recover first.
+type Runtime struct {
+	containerizer.InProcess
+	folder, initPath string
+	log              *slog.Logger
+	null             *os.File
+	checks           netcheck.Budget
+	noDesktop        sync.Once
+
+	mu         sync.Mutex
+	containers map[string]*container // with sessions
+}
+
+// record is the data of a container's handle. Its members have the names that they had in the checkpoints of agents that started containers
+// themselves, so that such a checkpoint is a valid handle.
+type record struct {
+	Pid   int    `json:"pid,omitempty"` // of mezzo-init
+	Start uint64 `json:"start,omitempty"`
+	Job   struct {
+		// Command is the id of the command's process.
+		Command int `json:"command,omitempty"`
+		// Thread, Input and Note are handles that mezzo-init holds: the command's first thread, the pipe to its input, and memory with
+		// a note of NoteSize bytes.
+		Thread   uintptr `json:"thread,omitempty"`
+		Input    uintptr `json:"input,omitempty"`
+		Note     uintptr `json:"note,omitempty"`
+		NoteSize int     `json:"note_size,omitempty"`
+		// Nested says that the job is inside its parent's, whose limits it shares.
+		Nested bool `json:"nested,omitempty"`
+	} `json:"job"`
+	Heritage struct {
+		Sandbox string `json:"sandbox,omitempty"`
+		Idle    bool   `json:"idle,omitempty"`
+	} `json:"heritage"`
+}
+
+// container is a job object with its mezzo-init, or a session's job without one.
+type container struct {
+	record
+	instance, id string
+	status       string // the path of the status file
+	parent       *container
+	job          winjob.Job
+	init         *winjob.Process // nil if the container ended before this runtime was started
+	killed       atomic.Bool
+	// interrupting is set while Ctrl-C is on its way. Each takes a process, and clients can ask for any number.
+	interrupting atomic.Bool
+	input        sync.Mutex // guards the end of the input
+}
+
+// New returns a runtime whose status files are in folder/INSTANCE.
+func New(folder, initPath string, log *slog.Logger) (*Runtime, error) {
+	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
+	return &Runtime{
+		InProcess: containerizer.InProcess{
+			isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanNest,
+			isolator.CanKeepSecrets, isolator.CanMountVolumes, isolator.CanRotate, isolator.CanLimit,
+		},
+		folder: folder, initPath: initPath, log: log, null: null, containers: map[string]*container{},
+	}, err
+}
+
+// Close frees what the runtime holds. Containers keep running.
+func (r *Runtime) Close() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.containers {
+		c.close()
+	}
+	clear(r.containers)
+	return r.null.Close()
+}
+
+func (r *Runtime) newContainer(known isolator.Container) *container {
+	return &container{instance: known.Instance, id: known.ID, status: filepath.Join(r.folder, known.Instance, known.ID)}
+}
+
+// jobName returns the name of the container's job object, which is the same in all sessions.
+func (c *container) jobName() string {
+	return `Global\mezzo-` + c.instance + "-" + initclient.ShortName(c.id)
+}
+
+func (c *container) close() {
+	if c.init != nil {
+		c.job.Close()
+		c.init.Close()
+	}
+}
+
+func (r *Runtime) find(id string) (*container, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.containers[id]; c != nil {
+		return c, nil
+	}
+	return nil, sdk.Errorf(sdk.NotFound, "container %q isn't running", id)
+}
+
+// running is like find, but only returns a container that this runtime has seen running.
+func (r *Runtime) running(id string) (*container, error) {
+	c, err := r.find(id)
+	if err == nil && c.job == 0 {
+		return nil, sdk.Errorf(sdk.NotFound, "container %q has ended", id)
+	}
+	return c, err
+}
+
+// set adds a container, or removes one if c is nil. It returns the one that had the ID before.
+func (r *Runtime) set(id string, c *container) (before *container) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if before, r.containers[id] = r.containers[id], c; c == nil {
+		delete(r.containers, id)
+	}
+	return before
+}
+
+// Recover finds the containers of an earlier runtime by their handles; see isolator.Cleaner.
+func (r *Runtime) Recover(_ context.Context, request isolator.RecoverRequest) ([]isolator.Container, error) {
+	for _, known := range request.Containers {
+		if len(known.Handle.Data) == 0 {
+			continue
+		}
+		c := r.newContainer(known)
+		if err := c.restore(known.Handle.Data); err != nil {
+			return nil, fmt.Errorf("recover container %q: %w", c.id, err)
+		}
+		r.set(c.id, c)
+	}
+	for _, known := range request.Containers {
+		if c, err := r.find(known.ID); err == nil {
+			c.parent, _ = r.find(known.Parent)
+		}
+	}
+	return initclient.Orphans(filepath.Join(r.folder, request.Instance), request)
+}
+
+func (c *container) restore(handle []byte) error {
+	if err := json.Unmarshal(handle, &c.record); err != nil {
+		return err
+	}
+	job, err := winjob.Open(c.jobName())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	keeper, err := winjob.Find(c.Pid)
+	if keeper != nil && keeper.Started() == c.Start {
+		c.job, c.init = job, keeper
+		return nil
+	}
+	if keeper != nil {
+		keeper.Close()
+	}
+	if err == nil {
+		job.End() // nobody reads the output any more
+	}
+	job.Close()
+	return err
+}
+
+// HandleOf returns what the next runtime needs to find a container; see isolator.Stater.
+func (r *Runtime) HandleOf(id string) isolator.Handle {
+	c, err := r.find(id)
+	if err != nil {
+		return isolator.Handle{}
+	}
+	data, _ := json.Marshal(c.record) // it has only numbers and strings
+	return isolator.Handle{HandleVersion: 1, Data: data}
+}
+
+// State returns how far containers have come; see isolator.Stater. It also resumes their commands, in case the last runtime ended right
+// after it recorded the release.
+func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]isolator.State, error) {
+	states := make([]isolator.State, len(request.Containers))
+	for i, known := range request.Containers {
+		c, err := r.find(known.ID)
+		if err != nil {
+			continue
+		}
+		s, exists := initclient.ReadStatus(c.status)
+		switch {
+		case c.init == nil && s.Released:
+			states[i] = isolator.State{Started: true, Exit: new(c.exit())}
+		case c.init != nil && (s.Released || !exists):
+			states[i].Started = true
+			if _ = c.resume(); s.Killed { // resume fails if it has just ended
+				_ = c.job.Kill()
+			}
+		}
+	}
+	return states, nil
+}
+
+// Start releases a container's command. It records that first, so that no runtime takes a command that has run for one that never did.
+func (r *Runtime) Start(_ context.Context, request isolator.StartRequest) error {
+	c, err := r.running(request.Container.ID)
+	if err != nil {
+		return err
+	}
+	if err := initclient.AppendStatus(c.status, initproto.Released); err != nil {
+		return fmt.Errorf("release the command: %w", err)
+	}
+	return c.resume()
+}
+
+// resume lets the command run. It does nothing to one that is running.
+func (c *container) resume() error {
+	if c.Heritage.Idle {
+		return nil
+	}
+	thread, err := c.init.Borrow(windows.Handle(c.Job.Thread))
+	if err == nil {
+		defer windows.CloseHandle(thread)
+		_, err = windows.ResumeThread(thread)
+	}
+	return os.NewSyscallError("release the command", err)
+}
+
+// Wait returns how a container has ended; see isolator.Launcher.
+func (r *Runtime) Wait(ctx context.Context, request isolator.WaitRequest) (isolator.ExitStatus, error) {
+	c, err := r.find(request.Container.ID)
+	if err == nil && c.init != nil {
+		if _, err = c.init.Wait(ctx); err == nil {
+			c.job.End() // in case somebody has killed mezzo-init
+		}
+	}
+	if err != nil {
+		return isolator.ExitStatus{}, err
+	}
+	return c.exit(), nil
+}
+
+func (c *container) exit() isolator.ExitStatus {
+	s, _ := initclient.ReadStatus(c.status)
+	if s.Killed {
+		c.killed.Store(true)
+	}
+	if s.Killed && !s.Exited {
+		return c.exitOf(winjob.Killed)
+	} else if !s.Exited {
+		return isolator.ExitStatus{}
+	}
+	return c.exitOf(uint32(s.WaitStatus))
+}
+
+// exitOf returns the status for an exit code.
+func (c *container) exitOf(code uint32) isolator.ExitStatus {
+	if code == winjob.Killed && c.killed.Load() {
+		return isolator.ExitOf(int(syscall.SIGKILL))
+	}
+	return isolator.ExitStatus{Code: code, Known: true}
+}
+
+// Signal presses Ctrl-C for the signals that ask a command to end. Windows has no others.
+func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) error {
+	c, err := r.running(cmp.Or(request.Exec, request.Container.ID))
+	switch s := syscall.Signal(request.Signal); {
+	case err != nil:
+		return err
+	case s == syscall.SIGKILL:
+		c.killed.Store(true)
+		_ = initclient.AppendStatus(c.status, initproto.Killed) // a session has no status file
+		return c.job.Kill()
+	case c.Heritage.Idle:
+		return c.job.Kill()
+	case s != syscall.SIGTERM && s != syscall.SIGINT:
+		return fmt.Errorf("Windows has no signal %d: use SIGINT, SIGTERM or SIGKILL", s)
+	case c.interrupting.Swap(true):
+		return nil
+	}
+	// Another process does the work, because that has to join the command's console.
+	sender, err := OwnProgram(r.null, r.initPath, "mezzo-init", initproto.InterruptArg, strconv.Itoa(c.Job.Command)).Start()
+	if err != nil {
+		c.interrupting.Store(false)
+		return err
+	}
+	go func() {
+		defer c.interrupting.Store(false)
+		defer sender.Close()
+		_, _ = sender.Wait(context.Background()) // it fails for a command without a console, which is killed after its grace period
+	}()
+	return nil
+}
+
+// Cleanup ends a container, and removes its status file. That fails until mezzo-init has closed it.
+func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) error {
+	c := cmp.Or(r.set(request.Container.ID, nil), r.newContainer(request.Container))
+	if job, err := winjob.Open(c.jobName()); err == nil {
+		job.End()
+		job.Close()
+	}
+	if c.init != nil {
+		ctx, stop := context.WithTimeout(ctx, 30*time.Second)
+		defer stop()
+		_, _ = c.init.Wait(ctx)
+		c.close()
+	}
+	return initclient.RemoveStatus(c.status)
+}
+
+// Update changes a container's limits.
+func (r *Runtime) Update(_ context.Context, request isolator.UpdateRequest) error {
+	c, err := r.running(request.Container.ID)
+	if err != nil {
+		return nil //nolint:nilerr // it has ended
+	}
+	return c.limit(request.Resources, request.Limits)
+}
+
+func (c *container) limit(r resource.Resources, limits map[string]resource.Limit) error {
+	if c.Job.Nested {
+		return nil
+	}
+	return errors.Join(c.job.LimitCPUs(isolator.Ceiling("cpus", r, limits)), c.job.LimitMemory(uint64(isolator.Ceiling("mem", r, limits)*(1<<20))))
+}
+
+// Usage measures containers.
+func (r *Runtime) Usage(_ context.Context, request isolator.UsageRequest) (map[string]isolator.Usage, error) {
+	all := map[string]isolator.Usage{}
+	for _, known := range request.Containers {
+		if c, err := r.running(known.ID); err == nil {
+			if u, err := c.usage(); err == nil { // otherwise, it has just ended
+				all[c.id] = u
+			}
+		}
+	}
+	return all, nil
+}
+
+func (c *container) usage() (isolator.Usage, error) {
+	u, err := c.job.Usage()
+	out := isolator.Usage{
+		Processes: &u.Processes, CPUsUserTimeSecs: new(u.User.Seconds()), CPUsSystemTimeSecs: new(u.System.Seconds()),
+		MemTotalBytes: &u.WorkingSets, MemRSSBytes: &u.WorkingSets,
+	}
+	if u.CPULimit > 0 {
+		out.CPUsLimit = &u.CPULimit
+	}
+	if u.MemoryLimit > 0 {
+		out.MemLimitBytes = &u.MemoryLimit
+	}
+	return out, err
+}

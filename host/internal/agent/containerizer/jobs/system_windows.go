@@ -1,0 +1,100 @@
+package jobs
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/windows"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// SystemVariables returns those of the agent's variables that describe the machine. Few programs start without them.
+func SystemVariables() (all []containerizer.Variable) {
+	for name := range strings.FieldsSeq(`SystemRoot SystemDrive windir ComSpec Path PATHEXT PSModulePath OS COMPUTERNAME TEMP TMP
+		NUMBER_OF_PROCESSORS PROCESSOR_ARCHITECTURE ProgramData ProgramFiles ProgramFiles(x86) ProgramW6432 CommonProgramFiles
+		ALLUSERSPROFILE PUBLIC USERNAME USERDOMAIN USERPROFILE APPDATA LOCALAPPDATA`) {
+		if value, ok := os.LookupEnv(name); ok {
+			all = append(all, containerizer.Variable{Name: name, Value: value})
+		}
+	}
+	return all
+}
+
+// lookUp finds a program as cmd.exe does: in the working directory, and then in the command's own PATH.
+func lookUp(program, dir string, env []string) (string, error) {
+	if program == "cmd" { // the shell is always the system's
+		system, err := windows.GetSystemDirectory()
+		return filepath.Join(system, "cmd.exe"), err
+	}
+	paths := []string{program}
+	for _, v := range env {
+		if name, list, _ := strings.Cut(v, "="); strings.EqualFold(name, "PATH") && filepath.Base(program) == program {
+			for _, folder := range filepath.SplitList(list) {
+				paths = append(paths, filepath.Join(folder, program))
+			}
+		}
+	}
+	for _, path := range paths {
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		if found, err := exec.LookPath(path); err == nil {
+			return found, nil
+		}
+	}
+	return "", exec.ErrNotFound
+}
+
+// OwnProgram returns a command that runs one of the agent's programs, without a console, input or output.
+func OwnProgram(null *os.File, path string, args ...string) winjob.Command {
+	return winjob.Command{
+		Path: path, Line: isolator.CommandLine(args), Dir: filepath.Dir(path), Env: containerizer.WithVariables(nil, SystemVariables()),
+		Handles: slices.Repeat([]windows.Handle{handleOf(null)}, 3), Flags: windows.DETACHED_PROCESS,
+	}
+}
+
+func handleOf(f *os.File) windows.Handle { return windows.Handle(f.Fd()) }
+
+// closeFiles closes pipes and other handles, which may be nil.
+func closeFiles(all ...*os.File) {
+	for _, f := range all {
+		_ = f.Close()
+	}
+}
+
+// storeNote puts a note into memory that exists for as long as some process has its handle.
+func storeNote(text string) (*os.File, error) {
+	data := []byte(text + "\n") // never empty
+	memory, err := windows.CreateFileMapping(windows.InvalidHandle, nil, windows.PAGE_READWRITE, 0, uint32(len(data)), nil)
+	if err != nil {
+		return nil, fmt.Errorf("keep the container's environment: %w", err)
+	}
+	return os.NewFile(uintptr(memory), "note"), copyNote(memory, data, windows.WriteProcessMemory)
+}
+
+// copyNote copies between the memory of a note and data, in the direction of move.
+func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uintptr, *byte, uintptr, *uintptr) error) error {
+	view, err := windows.MapViewOfFile(memory, windows.FILE_MAP_WRITE, 0, 0, uintptr(len(data)))
+	if err != nil {
+		return err
+	}
+	return errors.Join(move(windows.CurrentProcess(), view, &data[0], uintptr(len(data)), nil), windows.UnmapViewOfFile(view))
+}
+
+// openOutput opens stdout or stderr in a sandbox. A task may have replaced the file by a link to somebody else's.
+func openOutput(sandbox, name string) (*os.File, error) {
+	folder, err := os.OpenRoot(sandbox)
+	if err != nil {
+		return nil, err
+	}
+	defer folder.Close()
+	return folder.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
+}

@@ -1,0 +1,60 @@
+package launcher
+
+import (
+	"context"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+)
+
+// queues are where work waits. Each has a line for every principal, so that none keeps the others waiting, however many frameworks it has.
+// Frameworks without a principal each count for themselves. Nothing waits for one turn while it has another that doesn't expire.
+type queues struct {
+	launches, downloads, cleanup turn.Lines
+	// blocked isn't for fairness. It caps the threads that a principal can keep waiting for file systems, because Go ends a program that has
+	// too many; see look.
+	blocked turn.Lines
+}
+
+const (
+	// launchesAtOnce is how many containers of one principal are launched at a time. Two cores are busy with far fewer. More only make
+	// each other slower: the runtime then has thousands of files open, and every process that it starts has to close them.
+	launchesAtOnce = 16
+	// launchTurn is how long a launch keeps its turn. A launch that takes longer is waiting for a download or a plugin.
+	launchTurn = time.Second
+	// downloadsAtOnce is how many mezzo-fetch processes run for one principal with memory that their containers have requested. One more
+	// can run with the agent's.
+	downloadsAtOnce = 4
+	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. Another principal's launch has to wait behind them
+	// many times, in the plugins and for the kernel's locks. If it were lower than launchesAtOnce, short tasks would pile up.
+	endsAtOnce = 16
+	// endTurn is how long a signal or a clean-up keeps its turn. So even if an isolator hangs, 160 ended containers are reported per second.
+	endTurn = 100 * time.Millisecond
+	// blockedAtOnce is how many threads one principal can keep waiting.
+	blockedAtOnce = 16
+)
+
+// takeLaunchTurn waits until the container may be launched. The caller calls done when that's over.
+func (q *queues) takeLaunchTurn(c *container) (done func(), err error) {
+	return q.launches.TakeBriefly(c.ctx, c.tenant, launchesAtOnce, launchTurn)
+}
+
+// takeDownloadTurn waits until mezzo-fetch may run for a container. borrows says that the container's request doesn't cover its memory.
+func (q *queues) takeDownloadTurn(ctx context.Context, c *container, borrows bool) (done func(), err error) {
+	if borrows {
+		return q.downloads.Take(ctx, "borrowing "+c.tenant, 1)
+	}
+	return q.downloads.Take(ctx, "own "+c.tenant, downloadsAtOnce)
+}
+
+// takeEndTurn waits until the container may be signaled or cleaned up, or ctx ends. The caller calls done when that's over.
+func (q *queues) takeEndTurn(ctx context.Context, c *container) (done func()) {
+	done, _ = q.cleanup.TakeBriefly(ctx, c.tenant, endsAtOnce, endTurn)
+	return done
+}
+
+// look calls f, which uses file systems that a container controls. It returns when ctx ends, even if one of them hangs or a task keeps
+// a folder locked.
+func (q *queues) look(ctx context.Context, c *container, f func() error) error {
+	return q.blocked.Await(ctx, c.tenant, blockedAtOnce, f)
+}

@@ -1,0 +1,178 @@
+package launcher
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// launchRequest returns what a runtime needs to create a container, in the form that its abilities call for. It notes in the container's
+// record what later containers and commands need.
+func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r isolator.LaunchRequest, err error) {
+	if r.Confinement, err = l.confinement(i, &c.spec, m); err != nil {
+		return r, err
+	}
+	h := m.heritage(&c.spec, &r.Confinement)
+	if err := checkVolumeRecord(h.Volumes); err != nil {
+		return r, err
+	}
+	c.mu.Lock()
+	c.record.Heritage, c.record.User = h, new(c.spec.User)
+	c.mu.Unlock()
+	agent, spec := l.config.Agent, c.spec
+	if i.builtIn {
+		if err := l.adaptToSystem(c, m, &agent, &spec); err != nil {
+			return r, err
+		}
+	}
+	r.Spec = m.isolatorSpec(c, c.forIsolator(l.config.Instance, i))
+	if r.Spec.Env = m.environment(agent, spec); m.owner == nil {
+		r.Spec.User = ""
+	}
+	if len(m.RootFS) == 0 {
+		r.Confinement.Cwd = spec.Sandbox
+	}
+	if i.builtIn { // these can be large, and are only for deciding
+		r.Spec.Labels, r.Spec.Image = nil, nil
+	}
+	if i.can(isolator.CanKeepSecrets) {
+		r.Command = &isolator.Command{Path: r.Spec.Path, Args: r.Spec.Args, Env: r.Spec.Env}
+		r.Spec.Path, r.Spec.Args, r.Spec.Env = "", nil, nil
+		if err := checkCommandSize(r.Command); err != nil {
+			return r, err
+		}
+	}
+	r.Plan, r.Rotation, r.Hold = m.forLauncher(c.spec, !i.builtIn), l.config.Rotation, l.ports
+	if i.can(isolator.CanMountVolumes) {
+		r.Volumes = m.taskMounts(&c.spec)
+	} else {
+		r.Plan.Mounts = append(r.Plan.Mounts, m.volumes...)
+	}
+	// What follows Launch for these needs their mounts; see release.
+	r.Overlap = len(m.persistent)+len(m.inVolumes) == 0 && !slices.ContainsFunc(c.spec.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.InParent })
+	if r.Memo, err = json.Marshal(m.memo(&c.spec, &r.Confinement)); err != nil {
+		return r, err
+	}
+	r.Checks, err = l.checkCommands(i, c, m, r.Confinement.Traces)
+	return r, err
+}
+
+// checkCommandSize returns an error if no system could run a command. Such a request might not even fit into a call.
+func checkCommandSize(c *isolator.Command) error {
+	const most = 8 << 20
+	size := 0
+	for _, text := range slices.Concat(c.Args, c.Env) {
+		size += len(text)
+	}
+	if size > most {
+		return fmt.Errorf("the command and its variables have %d bytes, and the limit is %d: put large values into files", size, most)
+	}
+	return nil
+}
+
+// forLauncher returns the plan for the runtime, without the task's volumes. With resolve, no source of a mount leads through symbolic links,
+// so that the runtime needs to follow none.
+func (m *merged) forLauncher(s containerizer.Spec, resolve bool) isolator.Plan {
+	p := m.forPlugins(s)
+	if p.Mounts = slices.Clone(m.Mounts); len(m.RootFS) > 0 {
+		p.Mounts = slices.Concat(m.ownFiles(s.Sandbox), m.Mounts)
+	}
+	for i := 0; resolve && i < len(p.Mounts); i++ {
+		if path, err := filepath.EvalSymlinks(p.Mounts[i].Source); err == nil && p.Mounts[i].Type == "bind" { // otherwise the runtime says what's wrong
+			p.Mounts[i].Source = path
+		}
+	}
+	return p
+}
+
+// taskMounts returns the task's volumes, with the contents of those that are secrets.
+func (m *merged) taskMounts(s *containerizer.Spec) (all []isolator.TaskMount) {
+	for _, v := range m.volumes {
+		one := isolator.TaskMount{Mount: v, Unmapped: m.unmapped[v.Source]}
+		one.Fill = m.named[v.Source] && !slices.Contains(v.Options, "ro") && m.image != nil && !s.Idle
+		if v.Type == isolator.SecretMount {
+			n, _ := strconv.Atoi(v.Source) // addSecretFiles has written it
+			one.Mount.Source, one.Content, one.Mode = "", []byte(m.secrets[n].content), m.secrets[n].mode
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+// confinement decides what a container may do.
+func (l *Launcher) confinement(i *isolatorState, s *containerizer.Spec, m *merged) (out isolator.Confinement, err error) {
+	site := l.config.Privileges
+	out = isolator.Confinement{UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()), SandboxAt: m.sandbox(s.Sandbox)} //nolint:gosec // ids
+	if err := m.addUser(&out); err != nil {
+		return out, err
+	}
+	has, err := m.addPrivileges(&out, l.config.Namespaces, site, *s)
+	if err != nil {
+		return out, err
+	}
+	if err := l.addUsers(&out, i, s, m); err != nil {
+		return out, err
+	}
+	if has != nil {
+		if out.Users != nil && m.noFileCaps {
+			has.drop(setFileCaps)
+		}
+		out.Capabilities, out.NoRoot, out.Traces = has.named(), has.NoRoot, m.traces(has)
+		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // without the others in the bounding set, root can't get them either
+			out.Capabilities.Bounding, out.NoRoot = out.Capabilities.Effective, false
+		}
+	}
+	if s.Parent != "" && l.config.Namespaces {
+		if out.PIDNamespace, err = m.nestedPID(site); err != nil {
+			return out, err
+		}
+		out.Apart = s.Apart
+	}
+	if len(s.LocalVolumes) > 0 {
+		out.HiddenInVolumes = l.config.ownFolders()
+	}
+	if out.Sandboxes = l.config.Sandboxes; len(m.RootFS) > 0 {
+		out.Cwd, out.Privileged, out.ReadOnlyRoot = m.workingDir(), s.Linux.Privileged, s.Image != nil && s.Image.ReadOnly
+		out.ImageFolders, out.KeepOwners = m.imageFolders, m.trust != containerizer.AsUser || m.owner == nil
+		if out.Privileged {
+			err = m.addMachineDevices()
+		}
+	} else if l.config.Namespaces {
+		if out.Sandboxes != "" {
+			out.Hidden = []string{out.Sandboxes, l.controlFolder()}
+		}
+		out.Hidden, out.Masked = append(out.Hidden, m.hiddenFolders(site, s.Sandbox)...), m.hiddenSockets(s.Sandbox)
+	}
+	return out, err
+}
+
+// workingDir returns the command's working directory in a container with its own root filesystem.
+func (m *merged) workingDir() string {
+	if m.image != nil && m.image.WorkingDir != "" {
+		dir := m.image.WorkingDir
+		drive := filepath.VolumeName(dir)
+		return filepath.Join(cmp.Or(drive, filepath.VolumeName(containerSandbox))+separator, dir[len(drive):])
+	}
+	return m.sandboxInRoot
+}
+
+// terminalOf converts the size of a terminal, which may be nil.
+func terminalOf(t *containerizer.Terminal) *isolator.Terminal {
+	if t == nil {
+		return nil
+	}
+	return &isolator.Terminal{Rows: uint32(t.Rows), Columns: uint32(t.Columns)}
+}
+
+// commandOf converts a command whose variables are added to those of its container.
+func commandOf(c containerizer.Command) isolator.Command {
+	path, args := commandLine(c)
+	return isolator.Command{Path: path, Args: args, Env: containerizer.WithVariables(nil, c.Environment)}
+}

@@ -1,0 +1,133 @@
+package launcher
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/drain"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// session is a debug container's call to the runtime of its parent, which runs the command.
+type session struct {
+	done   chan struct{} // closed when the call has returned
+	status isolator.ExitStatus
+	err    error
+}
+
+// stream is one of a session's standard streams.
+type stream struct {
+	// path is where the runtime connects.
+	path string
+	// take returns our end, once the command has started.
+	take func() (*os.File, error)
+	// finish is called when the runtime has returned. It passes on the last words, if the system can.
+	finish func(last string)
+}
+
+// enter starts the command of a debug container.
+func (l *Launcher) enter(c *container) (err error) {
+	ctx, stop := l.withTimeout(c.ctx)
+	defer stop()
+	i := c.parent.runBy()
+	if err := i.await(ctx); err != nil {
+		return cause(c, err)
+	}
+	request := isolator.EnterRequest{
+		Container: c.parent.forIsolator(l.config.Instance, i), ID: c.id, Command: commandOf(c.spec.Command), Terminal: terminalOf(c.spec.Terminal),
+	}
+	if request.Identity, err = l.identity(ctx, c.parent, c.spec.User); err != nil {
+		return cause(c, err)
+	}
+	p, started := l.newProcess(i, c, 0, 0), make(chan error, 1)
+	s := &session{done: make(chan struct{})}
+	p.session = s
+	input := c.spec.Stdin || c.spec.Terminal != nil
+	l.group.Go(func() {
+		defer close(s.done)
+		s.status, s.err = l.runSession(p, request, input, started)
+		select {
+		case started <- cmp.Or(s.err, errors.New("the runtime hasn't started the command")):
+		default:
+		}
+	})
+	select {
+	case err = <-started:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		p.close()
+		<-s.done
+		return cause(c, i.explain(ctx, "run the command", err))
+	}
+	c.mu.Lock()
+	c.runtime = i
+	c.mu.Unlock()
+	c.adopt(p)
+	l.watch(c, nil)
+	l.announce(c)
+	return nil
+}
+
+// runSession has the runtime run a command. When that has started, it gives the streams to the container, and sends nil to started.
+func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, started chan<- error) (status isolator.ExitStatus, err error) {
+	var streams [3]*stream
+	var last string
+	for n, path := range []*string{&r.Stdin, &r.Stdout, &r.Stderr} {
+		if n == 0 && !input {
+			continue
+		}
+		if streams[n], err = l.newStream(n == 0); err != nil {
+			return status, fmt.Errorf("prepare the command's streams: %w", err)
+		}
+		*path = streams[n].path
+		defer func() { streams[n].finish(last); last = "" }() // stderr goes first
+	}
+	begin := func(pid int) {
+		p.pid = pid
+		started <- p.c.attached.takeStreams(streams)
+	}
+	if enterer, ok := as[isolator.Enterer](p.runtime, isolator.CanEnter); ok {
+		return enterer.Enter(p.ctx, r, begin)
+	}
+	execer, ok := p.runtime.Launcher.(isolator.Execer)
+	if !ok || !onWindows {
+		return status, errors.New("no other command can be run in the container")
+	}
+	begin(0)
+	if status, err = execer.Exec(p.ctx, execRequest(r)); err != nil && p.ctx.Err() == nil {
+		status, last = isolator.ExitStatus{Code: 1, Known: true}, p.runtime.named(err).Error()+"\n"
+	}
+	return status, err
+}
+
+// execRequest converts a request for a launcher that only has Exec.
+func execRequest(r isolator.EnterRequest) isolator.ExecRequest {
+	return isolator.ExecRequest{
+		Container: r.Container, ID: r.ID, Args: append([]string{r.Command.Path}, r.Command.Args[1:]...), Env: r.Command.Env,
+		Stdin: r.Stdin, Stdout: r.Stdout, Stderr: r.Stderr, Terminal: r.Terminal,
+	}
+}
+
+// takeStreams keeps our ends of a session's streams for its client.
+func (a *attachments) takeStreams(streams [3]*stream) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for n, s := range streams {
+		if s == nil {
+			continue
+		}
+		switch f, err := s.take(); {
+		case err != nil:
+			return fmt.Errorf("open the command's streams: %w", err)
+		case n == 0:
+			a.stdin = f
+		default:
+			a.pipes = append(a.pipes, drain.New(f))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package launcher
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// newStream makes a named pipe for one of a session's streams, and copies between that and a pipe of our own.
+func (*Launcher) newStream(input bool) (*stream, error) {
+	from, to, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	ours, theirs, pump := from, to, func(f *os.File) { _, _ = io.Copy(to, f) }
+	if input {
+		ours, theirs, pump = to, from, func(f *os.File) { _, _ = io.Copy(f, from) }
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var copying sync.WaitGroup
+	path := servePipe(ctx, &copying, &err, pump)
+	if err != nil {
+		cancel()
+		closeFiles(from, to)
+		return nil, err
+	}
+	taken := false
+	take := func() (*os.File, error) { taken = true; return ours, nil }
+	return &stream{path: path, take: take, finish: func(last string) {
+		if cancel(); !taken {
+			closeFiles(ours)
+		}
+		go func() { // a slow client doesn't delay the session's end
+			defer closeFiles(theirs)
+			if !input {
+				copying.Wait()
+				_, _ = io.Copy(theirs, strings.NewReader(last))
+			}
+		}()
+	}}, nil
+}
+
+// duplicate returns another handle for the same pipe.
+func duplicate(f *os.File) (*os.File, error) {
+	h, err := (&winjob.Process{Handle: windows.CurrentProcess()}).Borrow(handleOf(f))
+	if err != nil {
+		return nil, err
+	}
+	return os.NewFile(uintptr(h), f.Name()), nil
+}
+
+// checkByExec has a launcher that only has Exec run the command of a check.
+func (l *Launcher) checkByExec(ctx context.Context, c *container, check isolator.CheckRequest) (result isolator.CheckResult, err error) {
+	r := c.recorded()
+	request := isolator.EnterRequest{Container: check.Container}
+	if request.Command, err = initclient.ProbeAt(r.Probes, check.Index); err != nil {
+		return isolator.CheckResult{Failure: err.Error()}, nil
+	}
+	execer, ok := c.runBy().Launcher.(isolator.Execer)
+	if !ok {
+		return result, errors.New("the container's runtime can't make the check")
+	}
+	// The isolator gets pipes, because the task can replace the file by a link. Without the file, the output is dropped.
+	stderr, _ := openRegular(filepath.Join(r.Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
+	keep := func(pipe *os.File) { _, _ = io.Copy(stderr, pipe) }
+	var output sync.WaitGroup
+	defer func() { go func() { output.Wait(); closeFiles(stderr) }() }()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if request.Stdout, request.Stderr = servePipe(ctx, &output, &err, keep), servePipe(ctx, &output, &err, keep); err == nil {
+		result.Exit, err = execer.Exec(ctx, execRequest(request))
+	}
+	switch {
+	case sdk.CodeOf(err) == sdk.FailedPrecondition: // for example, there is no such program
+		return isolator.CheckResult{Failure: err.Error()}, nil
+	case err == nil && !result.Exit.Known:
+		err = errors.New("the command's exit code was lost")
+	}
+	return result, err
+}
+
+// servePipe makes a named pipe for one client, and returns its name. It calls use once the client has come or ctx has ended.
+func servePipe(ctx context.Context, group *sync.WaitGroup, failure *error, use func(*os.File)) string {
+	const buffer = 64 << 10
+	name := `\\.\pipe\mezzo-` + rand.Text()
+	private, err := windows.SecurityDescriptorFromString("D:P(A;;GA;;;SY)(A;;GA;;;BA)") // by default, everybody may read
+	var h windows.Handle
+	if err == nil {
+		h, err = windows.CreateNamedPipe(windows.StringToUTF16Ptr(name), windows.PIPE_ACCESS_DUPLEX|windows.FILE_FLAG_FIRST_PIPE_INSTANCE,
+			windows.PIPE_REJECT_REMOTE_CLIENTS, 1, buffer, buffer, 0,
+			&windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: private})
+	}
+	if err != nil {
+		*failure = fmt.Errorf("make a pipe: %w", err)
+		return ""
+	}
+	group.Go(func() {
+		stop := context.AfterFunc(ctx, func() {
+			own, _ := os.Open(name) // only a client ends the wait
+			closeFiles(own)
+		})
+		_ = windows.ConnectNamedPipe(h, nil) // it also fails if the client was faster
+		stop()
+		f := os.NewFile(uintptr(h), name)
+		defer f.Close()
+		use(f)
+	})
+	return name
+}

@@ -1,0 +1,113 @@
+//go:build linux
+
+package linux_test
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/linux"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	pluginisolator "github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+)
+
+// agent is a launcher with its own process of isolator-linux.
+type agent struct {
+	*launcher.Launcher
+	plugins *plugin.Host
+}
+
+// newAgent starts the runtime as an agent does. Its program is next to mezzo-init.
+func newAgent(c launcher.Config) (*agent, error) {
+	sockets, err := os.MkdirTemp(filepath.Dir(c.InitPath), "p") // a short path, which also goes if this process is killed
+	if err != nil {
+		return nil, err
+	}
+	a := &agent{plugins: plugin.New(plugin.Options{RuntimeDir: sockets, Logger: c.Logger})}
+	spec := plugin.Spec{
+		Kind: kind.Isolator, Name: "linux", BuiltIn: true, Binary: filepath.Join(filepath.Dir(c.InitPath), "isolator-linux"),
+		Config: plugin.Values{"init_path": c.InitPath, "runtime_dir": c.RuntimeDir},
+	}
+	if err := a.plugins.Start(context.Background(), []plugin.Spec{spec}, plugin.Strict); err != nil {
+		return nil, err
+	}
+	own := pluginisolator.New(a.runtime(), slog.New(slog.DiscardHandler))
+	c.Runtime = containerizer.IsolatorInstance{Name: spec.Name, Isolator: own, Launcher: own}
+	if err = own.Down(); err == nil {
+		a.Launcher, err = linux.New(c)
+	}
+	if err != nil {
+		a.plugins.Stop()
+		return nil, err
+	}
+	return a, nil
+}
+
+func (a *agent) runtime() *plugin.Plugin { return a.plugins.Of(kind.Isolator)[0] }
+
+// Close also ends the runtime.
+func (a *agent) Close() error {
+	defer a.plugins.Stop()
+	return a.Launcher.Close()
+}
+
+// pausing is an isolator that holds launches between Launch and Start.
+type pausing struct {
+	*recorder
+	arrived, resume chan struct{}
+}
+
+func (p pausing) Isolate(context.Context, isolator.IsolateRequest) error {
+	p.arrived <- struct{}{}
+	<-p.resume
+	return nil
+}
+
+// A container that waits for its release ends with the runtime's process. So a reload waits for the launch, and a crash fails it.
+func TestRuntimeEndsDuringLaunch(t *testing.T) {
+	t.Parallel()
+	p := pausing{newRecorder("pausing", &journal{}), make(chan struct{}), make(chan struct{})}
+	r := newRig(t, func(c *launcher.Config) {
+		c.Isolators = []containerizer.IsolatorInstance{{Name: "pausing", Isolator: p}}
+	})
+	a := r.c.(*agent)
+	first := a.runtime().Status().PID
+	r.c.Launch(t.Context(), r.shell("reloaded", "exit 3"))
+	<-p.arrived
+	reloaded := make(chan error, 1)
+	go func() { reloaded <- a.plugins.Reload(t.Context(), a.runtime().Spec()) }()
+	until(t, "the reload holds other calls back", func() bool {
+		ctx, stop := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer stop()
+		pinned, release := a.runtime().Pin(ctx)
+		release()
+		return pinned == ctx || a.runtime().Status().PID != first
+	})
+	p.resume <- struct{}{}
+	want[containerizer.Started](r, "reloaded")
+	if e, err := want[containerizer.Exited](r, "reloaded"), <-reloaded; e.WaitStatus != 3<<8 || err != nil {
+		t.Errorf("got %+v; the reload returned %v", e, err)
+	}
+
+	r.c.Launch(t.Context(), r.shell("crashed", "echo ran"))
+	<-p.arrived
+	second := a.runtime().Status().PID
+	if err := syscall.Kill(second, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the runtime has ended", func() bool { return !alive(second) })
+	p.resume <- struct{}{}
+	if e := want[containerizer.Failed](r, "crashed"); !strings.Contains(e.Message, "runtime was restarted") || r.read("crashed", "stdout") != "" {
+		t.Errorf("got %+v", e)
+	}
+}

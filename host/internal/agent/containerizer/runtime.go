@@ -1,0 +1,56 @@
+package containerizer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Able is a Launcher that has optional abilities. It implements the interfaces that they need.
+type Able interface {
+	Can(a isolator.Ability) bool
+}
+
+// Replaceable is a Launcher in another process, which can be down or get replaced.
+type Replaceable interface {
+	// Down returns why the launcher is down, or nil.
+	Down() error
+	// Pin keeps the process from being replaced until release is called. Make the calls in between with the returned context.
+	Pin(ctx context.Context) (_ context.Context, release func())
+}
+
+// InProcess has the methods that a runtime in the agent's own process needs besides those of a launcher in the SDK. It lists its abilities.
+type InProcess []isolator.Ability
+
+// Can implements Able.
+func (p InProcess) Can(a isolator.Ability) bool { return slices.Contains(p, a) }
+
+// Launches returns true.
+func (InProcess) Launches() bool { return true }
+
+// Bug returns an error.
+func (InProcess) Bug(format string, args ...any) error { return fmt.Errorf(format, args...) }
+
+// Prepare is never called for the built-in runtime.
+func (InProcess) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) {
+	return isolator.Plan{}, nil
+}
+
+// Isolate is never called either.
+func (InProcess) Isolate(context.Context, isolator.IsolateRequest) error { return nil }
+
+// Watch is never called either.
+func (InProcess) Watch(context.Context, isolator.WatchRequest, func(isolator.Limitation) error) error {
+	return nil
+}
+
+// Update is only called with isolator.CanLimit.
+func (InProcess) Update(context.Context, isolator.UpdateRequest) error { return nil }
+
+// Usage is only called with isolator.CanLimit.
+func (InProcess) Usage(context.Context, isolator.UsageRequest) (map[string]Usage, error) {
+	return nil, errors.ErrUnsupported
+}

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package initclient
+
+import "os"
+
+// reserve does nothing here.
+func reserve(*os.File, int64) error { return nil }

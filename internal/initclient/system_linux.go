@@ -1,0 +1,94 @@
+package initclient
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	goruntime "runtime"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// seal copies a program into memory, where nobody can change it, and returns a path that leads this process and its children to the copy.
+// The path is valid until the file is closed. Every container contains a process that runs mezzo-init: if root in one of them managed to
+// write to its program, that would otherwise be the one that all others are started with.
+func seal(path string, system System) (string, *os.File, error) {
+	program, err := os.ReadFile(path)
+	if err != nil {
+		return "", nil, err
+	}
+	low, err := -1, errors.ErrUnsupported
+	if system != nil {
+		low, err = system.Store(program)
+	}
+	if err != nil { // a runtime that can't make mounts has no containers with images either
+		low, err = copyToMemfd(program)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	defer unix.Close(low) //nolint:errcheck // nothing is lost
+	// Between fork and exec, a child renumbers its descriptors and may overwrite this one. So the path goes through
+	// this process's folder in /proc, not through /proc/self.
+	const clear = 100
+	high, err := unix.FcntlInt(uintptr(low), unix.F_DUPFD_CLOEXEC, clear)
+	if err != nil {
+		return "", nil, err
+	}
+	return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), high), os.NewFile(uintptr(high), InitName), nil
+}
+
+// copyToMemfd puts a program into a sealed file.
+func copyToMemfd(program []byte) (int, error) {
+	const flags = unix.MFD_CLOEXEC | unix.MFD_ALLOW_SEALING
+	fd, err := unix.MemfdCreate(InitName, flags|unix.MFD_EXEC)
+	if errors.Is(err, unix.EINVAL) { // before Linux 6.3 there is no such flag, and every file is executable
+		fd, err = unix.MemfdCreate(InitName, flags)
+	}
+	if err != nil {
+		return -1, fmt.Errorf("create an executable file in memory (check the sysctl vm.memfd_noexec): %w", err)
+	}
+	if err = WriteProgram(fd, program); err == nil {
+		_, err = unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_WRITE|unix.F_SEAL_GROW|unix.F_SEAL_SHRINK|unix.F_SEAL_SEAL)
+	}
+	if err != nil {
+		return -1, errors.Join(err, unix.Close(fd))
+	}
+	return fd, nil
+}
+
+// WriteProgram fills a file, and removes the permission to write to it. A program can't be run while it's open for writing, and seals
+// don't prevent opening it.
+func WriteProgram(fd int, program []byte) error {
+	for len(program) > 0 {
+		n, err := unix.Write(fd, program)
+		if err != nil {
+			return err
+		}
+		program = program[n:]
+	}
+	return unix.Fchmod(fd, 0o555)
+}
+
+// calmInit keeps the Go runtime of the mezzo-init that f starts from waking up every 20 microseconds while it sets up the
+// container. On a busy machine, that would take more CPU time than everything else it does. Threads inherit the slack of their
+// timers from the thread that starts them, so mezzo-init's monitoring thread gets the runtime's. mezzo-init then resets its own.
+func calmInit(f func()) {
+	const slack = 10 * time.Millisecond
+	goruntime.LockOSThread()
+	defer goruntime.UnlockOSThread()
+	// Errors only make it slower.
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
+	f()
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the default
+}
+
+// reserve reserves disk space for a file, if the file system supports that.
+func reserve(f *os.File, length int64) error {
+	err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, length)
+	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
+		return nil
+	}
+	return err
+}

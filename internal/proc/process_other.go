@@ -1,0 +1,125 @@
+//go:build unix && !linux
+
+package proc
+
+import (
+	"context"
+	"errors"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Process is a process. There are no pidfds on this system, so only one that locks a file for as long as it runs can be found again.
+type Process struct {
+	PID   int
+	Start uint64 // not used here
+	Child bool
+	done  chan struct{} // closed when it has ended
+}
+
+// Close does nothing here.
+func (p *Process) Close() {}
+
+// FindNamed finds nothing, because there is no portable way.
+func FindNamed(...string) ([]*Process, error) { return nil, nil }
+
+// BootID returns an empty id: processes from before a restart of the machine are told apart without one.
+func BootID() (string, error) { return "", nil }
+
+// CloseInheritedOnExec does nothing here.
+func CloseInheritedOnExec() error { return nil }
+
+// PathOf returns the path of an open file.
+func PathOf(f *os.File) string { return f.Name() }
+
+// Fork starts a program with these descriptors, in a new session.
+func Fork(path string, args, env []string, files []uintptr, _ uintptr, _ string) (*Process, error) {
+	pid, err := syscall.ForkExec(path, args, &syscall.ProcAttr{
+		Dir: "/", Env: env, Files: files, Sys: &syscall.SysProcAttr{Setsid: true},
+	})
+	if err != nil {
+		return nil, err
+	}
+	p := &Process{PID: pid, Child: true, done: make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		for {
+			if _, err := syscall.Wait4(pid, nil, 0, nil); !errors.Is(err, syscall.EINTR) {
+				return
+			}
+		}
+	}()
+	return p, nil
+}
+
+// Find returns a process that somebody else has started, or nil if it has ended.
+func Find(pid int, _ uint64, file string) (*Process, error) {
+	status, err := os.Open(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil //nolint:nilnil // see above
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(status.Fd()), unix.LOCK_SH|unix.LOCK_NB); err == nil {
+		return nil, status.Close()
+	}
+	p := &Process{PID: pid, done: make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		defer status.Close() //nolint:errcheck // only locked
+		for errors.Is(unix.Flock(int(status.Fd()), unix.LOCK_SH), unix.EINTR) {
+			continue
+		}
+	}()
+	return p, nil
+}
+
+// StartTime returns 0: this system doesn't say when a process started.
+func StartTime(pid int) (uint64, error) { return 0, syscall.Kill(pid, 0) }
+
+// Runs returns false: without pidfds and start times, it can't know.
+func Runs(int, uint64) bool { return false }
+
+// Signal sends a signal. It's no error if the process has ended.
+func (p *Process) Signal(s syscall.Signal) error {
+	select {
+	case <-p.done:
+		return nil
+	default:
+		return syscall.Kill(p.PID, s)
+	}
+}
+
+// Wait returns when the process has ended, or with an error when ctx ends.
+func (p *Process) Wait(ctx context.Context) error {
+	select {
+	case <-p.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Ended reports whether the process has ended.
+func (p *Process) Ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// accept returns a connection that is non-blocking like its socket.
+func accept(socket int) (int, error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fd, _, err := syscall.Accept(socket)
+	if err == nil {
+		syscall.CloseOnExec(fd)
+	}
+	return fd, err
+}

@@ -1,0 +1,94 @@
+//go:build linux
+
+// Package linux is the container runtime of Linux. Every container has its own pid, mount, ipc and uts namespaces and its own /proc, and all
+// its processes end with its mezzo-init. Package initclient talks to mezzo-init; this one adds what needs namespaces and mounts. The agent
+// decides what a container may do, and this package enforces it.
+package linux
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Config is the plugin's configuration. An agent that loads the plugin by itself sets both.
+type Config struct {
+	InitPath   string `config:"init_path" doc:"The path of mezzo-init. By default, it's next to the plugin."`
+	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files and control sockets. By default, that's the plugin's data folder."`
+}
+
+// Abilities are those of an Isolator.
+var Abilities = append([]isolator.Ability{
+	isolator.CanMount, isolator.CanOpenNetworks, isolator.CanMapUsers, isolator.CanMountVolumes, isolator.CanDenyRoot,
+	isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID,
+}, initclient.Abilities...)
+
+// Isolator starts containers.
+type Isolator struct {
+	*initclient.Runtime
+	system *system
+}
+
+// system implements initclient.System.
+type system struct {
+	runtime *initclient.Runtime
+
+	mu       sync.Mutex
+	programs map[string]string   // see compile
+	mappings map[uint32]*os.File // see mapping
+	mounted  map[string]*mounted // by container
+}
+
+// New returns an isolator.
+func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
+	if os.Geteuid() != 0 {
+		return nil, sdk.Errorf(sdk.FailedPrecondition, "can't make namespaces as user %d; run the agent as root", os.Geteuid())
+	}
+	self, err := os.Executable()
+	if err = cmp.Or(err, proc.CloseInheritedOnExec()); err != nil {
+		return nil, err
+	}
+	s := &system{programs: map[string]string{}, mappings: map[uint32]*os.File{}, mounted: map[string]*mounted{}}
+	s.runtime, err = initclient.New(initclient.Config{
+		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
+	})
+	return &Isolator{Runtime: s.runtime, system: s}, initclient.Final(err)
+}
+
+// Prepare claims the container. An agent that has loaded the plugin by itself doesn't call it.
+func (*Isolator) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) {
+	return isolator.Plan{Claim: true, Passive: true}, nil
+}
+
+// Cleanup kills what is left of a container, and forgets it.
+func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
+	i.system.mu.Lock()
+	delete(i.system.mounted, r.Container.ID)
+	i.system.mu.Unlock()
+	return i.Runtime.Cleanup(ctx, r)
+}
+
+// Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise that if a container
+// can use more than its request. Without it, the kernel would kill the processes of others first.
+func (*system) Charge(c *initclient.Container) error {
+	if c.Guest && c.Parent == c.Root() { // it already has that of its host
+		return nil
+	}
+	const file = "/proc/%d/oom_score_adj"
+	score, err := os.ReadFile(fmt.Sprintf(file, c.Parent.Pid))
+	if err == nil && string(score) != "0\n" {
+		err = os.WriteFile(fmt.Sprintf(file, c.Pid), score, 0)
+	}
+	if err != nil {
+		return fmt.Errorf("copy the oom_score_adj of container %q: %w", c.Parent.ID, err)
+	}
+	return nil
+}

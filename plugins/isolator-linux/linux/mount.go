@@ -1,0 +1,170 @@
+//go:build linux
+
+package linux
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/uncounted"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// mountFlags are the mount options that mount(2) takes as flags. All others are passed to the file system.
+var mountFlags = map[string]uint64{
+	"bind": unix.MS_BIND, "rbind": unix.MS_BIND | unix.MS_REC, "ro": unix.MS_RDONLY, "rw": 0, "nosuid": unix.MS_NOSUID,
+	"nodev": unix.MS_NODEV, "noexec": unix.MS_NOEXEC, "noatime": unix.MS_NOATIME, "relatime": unix.MS_RELATIME,
+	"strictatime": unix.MS_STRICTATIME, "sync": unix.MS_SYNCHRONOUS, "defaults": 0,
+	"private": unix.MS_PRIVATE, "slave": unix.MS_SLAVE, "shared": unix.MS_SHARED,
+	"rprivate": unix.MS_PRIVATE | unix.MS_REC, "rslave": unix.MS_SLAVE | unix.MS_REC, "rshared": unix.MS_SHARED | unix.MS_REC,
+}
+
+// hideControl covers the folder of the control sockets in the container. Otherwise, tasks that run as root could connect to the
+// sockets of other containers. A root filesystem of the container's own is put together there, because nobody needs the folder.
+func hideControl(p *initproto.Plan, folder string) {
+	if p.Root != nil {
+		p.Root.At = folder
+		return
+	}
+	if p.Sandboxes != "" { // which has been covered by then, and can't be written to
+		cover := initproto.Mount{Source: p.Sandboxes, Target: folder, Flags: unix.MS_BIND}
+		p.Mounts = slices.Insert(p.Mounts, 0, cover) // isolators may cover the folder's parents
+	}
+}
+
+// hideFolders covers folders of the machine with an empty one that can't be written to. They share a file system, which is cheaper. It can't
+// be the cover of the sandboxes: no volume may be mounted on that.
+func hideFolders(p *initproto.Plan, folders []string) {
+	if len(folders) == 0 {
+		return
+	}
+	const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+	covers := []initproto.Mount{{Source: "hidden", Target: folders[0], Type: "tmpfs", Flags: flags, Data: "mode=755"}}
+	for _, folder := range folders[1:] {
+		covers = append(covers, initproto.Mount{Source: folders[0], Target: folder, Flags: unix.MS_BIND})
+	}
+	p.Mounts = append(covers, p.Mounts...) // isolators may cover the folders' parents
+}
+
+// hideSockets covers sockets of the machine with /dev/null, which refuses connections.
+func hideSockets(p *initproto.Plan, sockets []string) {
+	for _, socket := range sockets {
+		p.Mounts = slices.Insert(p.Mounts, 0, initproto.Mount{Source: "/dev/null", Target: socket, Flags: unix.MS_BIND})
+	}
+}
+
+// protectCgroups makes the cgroups v1 memory hierarchy read-only for a container that sees the machine's files. It only does so if any user
+// can register for the hierarchy's events, as on older kernels. Those kernels don't charge anyone for a registration, so a task could use
+// up the machine's memory.
+func protectCgroups(p *initproto.Plan, hierarchy string) {
+	if !p.SwitchUser || p.Root != nil {
+		return
+	}
+	if uncounted.HasOpenEvents(hierarchy) {
+		const flags = unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
+		p.Mounts = slices.Insert(p.Mounts, 0, initproto.Mount{Source: hierarchy, Target: hierarchy, Flags: flags})
+	}
+}
+
+func initMounts(mounts []isolator.Mount) ([]initproto.Mount, error) {
+	out := make([]initproto.Mount, 0, len(mounts))
+	for _, m := range mounts {
+		if !strings.HasPrefix(m.Destination, "/") {
+			return nil, fmt.Errorf("the mount's destination %q is not absolute", m.Destination)
+		}
+		made := initproto.Mount{Source: m.Source, Target: m.Destination, Type: m.Type}
+		if m.Type == "bind" {
+			made.Type, made.Flags = "", unix.MS_BIND
+		}
+		var data []string
+		for _, option := range m.Options {
+			if flag, ok := mountFlags[option]; ok {
+				made.Flags |= flag
+			} else {
+				data = append(data, option)
+			}
+		}
+		made.Data = strings.Join(data, ",")
+		out = append(out, made)
+	}
+	return out, nil
+}
+
+// addMounts adds the isolators' mounts and the task's volumes.
+func addMounts(l *initclient.Launch) (err error) {
+	p, r := l.Plan, l.Request
+	if p.Mounts, err = initMounts(r.Plan.Mounts); err != nil {
+		return err
+	}
+	for _, v := range r.Volumes {
+		made, err := initMounts([]isolator.Mount{v.Mount})
+		if err != nil {
+			return err
+		}
+		m := made[0]
+		if m.Unmapped, m.Fill = v.Unmapped, v.Fill; m.Type == initproto.SecretFile {
+			m.Source, m.Data, m.Mode = "secret", string(v.Content), v.Mode
+		}
+		p.Volumes = append(p.Volumes, m)
+	}
+	return nil
+}
+
+var deviceTypes = map[string]uint32{"c": unix.S_IFCHR, "u": unix.S_IFCHR, "b": unix.S_IFBLK, "p": unix.S_IFIFO}
+
+// addRoot adds the container's own root filesystem, if it has one.
+func addRoot(l *initclient.Launch) error {
+	r, c := l.Request, &l.Request.Confinement
+	if len(r.Plan.RootFS) == 0 {
+		return nil
+	}
+	mounts, err := initMounts(r.Plan.RootFS)
+	if err != nil {
+		return fmt.Errorf("root filesystem: %w", err)
+	}
+	if mounts[0].Target != "/" {
+		return fmt.Errorf("root filesystem: the first mount is at %s instead of /", mounts[0].Target)
+	}
+	root := &initproto.Root{
+		Mounts: mounts, Sandbox: c.SandboxAt, Dir: c.Cwd, Volumes: c.ImageFolders, Trusted: c.KeepOwners, Privileged: c.Privileged, ReadOnly: c.ReadOnlyRoot,
+	}
+	for _, d := range r.Plan.Devices {
+		path, ok := strings.CutPrefix(filepath.Clean(d.Path), "/dev/")
+		kind, known := deviceTypes[d.Type]
+		if !ok || !known {
+			return fmt.Errorf("the device %s of type %q must be in /dev, and have the type c, b, u or p", d.Path, d.Type)
+		}
+		root.Devices = append(root.Devices, initproto.Device{
+			Path: "/" + path, Mode: kind | cmp.Or(d.FileMode&0o777, 0o666), Number: unix.Mkdev(uint32(d.Major), uint32(d.Minor)), UID: d.UID, GID: d.GID, //nolint:gosec // device numbers
+		})
+	}
+	l.Plan.Root = root
+	return nil
+}
+
+// addCovers hides what the container must not see. A folder that has the sandbox in it is covered in another way than the rest.
+func addCovers(l *initclient.Launch) error {
+	p, c := l.Plan, &l.Request.Confinement
+	p.Sandboxes, p.Hidden = c.Sandboxes, c.HiddenInVolumes
+	var hidden []string
+	for _, folder := range c.Hidden {
+		if p.Sandboxes == "" && strings.HasPrefix(p.Dir, folder+"/") {
+			p.Sandboxes = folder
+		}
+		if folder != p.Sandboxes && folder != l.ControlFolder() {
+			hidden = append(hidden, folder)
+		}
+	}
+	hideControl(p, l.ControlFolder())
+	hideFolders(p, hidden)
+	hideSockets(p, c.Masked)
+	protectCgroups(p, uncounted.Hierarchy)
+	return nil
+}

@@ -1,0 +1,236 @@
+//go:build linux
+
+package linux
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// ownNamespaces are the namespaces that every container gets.
+const ownNamespaces = unix.CLONE_NEWPID | unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS
+
+var namespaceFlags = map[isolator.NamespaceType]uintptr{
+	isolator.PIDNamespace:     unix.CLONE_NEWPID,
+	isolator.MountNamespace:   unix.CLONE_NEWNS,
+	isolator.IPCNamespace:     unix.CLONE_NEWIPC,
+	isolator.UTSNamespace:     unix.CLONE_NEWUTS,
+	isolator.NetworkNamespace: unix.CLONE_NEWNET,
+	isolator.CgroupNamespace:  unix.CLONE_NEWCGROUP,
+}
+
+// Complete adds namespaces and mounts to a launch's plan; see initclient.System.
+func (s *system) Complete(l *initclient.Launch) (err error) {
+	p, c := l.Plan, &l.Request.Confinement
+	p.Namespaces, p.NoNewPrivs, p.NoUserNamespaces = true, c.NoNewPrivileges, c.NoUserNamespaces
+	p.SharedPID, p.SharedIPC, p.ShmSize = c.PIDNamespace == isolator.MachinePID, c.SharedIPC, c.ShmSize
+	l.SharedPID = p.SharedPID
+	if p.Seccomp, err = s.compile(c.Seccomp); err != nil {
+		return err
+	}
+	for _, step := range []func(*initclient.Launch) error{addMounts, addNamespaces, addRoot, s.addUsers, addCovers, addNesting} {
+		if err := step(l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addNamespaces adds the new namespaces, and the existing ones that mezzo-init has to join. Containers always have their own pid and
+// mount namespaces, so those can't be joined.
+func addNamespaces(l *initclient.Launch) error {
+	if l.Flags = ownNamespaces; l.Plan.SharedIPC {
+		l.Flags &^= unix.CLONE_NEWIPC
+	}
+	if l.Plan.SharedPID {
+		l.Flags &^= unix.CLONE_NEWPID
+	}
+	for _, n := range l.Request.Plan.Namespaces {
+		switch flag, ok := namespaceFlags[n.Type]; {
+		case !ok:
+			return fmt.Errorf("this agent doesn't support %s namespaces", n.Type)
+		case n.Path == "":
+			l.Flags |= flag
+		case n.Type == isolator.PIDNamespace || n.Type == isolator.MountNamespace:
+			return fmt.Errorf("a container always has its own %s namespace, so it can't join %s", n.Type, n.Path)
+		default:
+			l.Plan.JoinNamespaces = append(l.Plan.JoinNamespaces, initproto.Namespace{Path: n.Path, Flag: uint64(flag)})
+		}
+		if n.Type == isolator.NetworkNamespace {
+			l.JoinedNetwork = n.Path
+		}
+	}
+	return nil
+}
+
+func hasNamespace(l *initclient.Launch, kind isolator.NamespaceType) bool {
+	return slices.ContainsFunc(l.Request.Plan.Namespaces, func(n isolator.Namespace) bool { return n.Type == kind })
+}
+
+// addNesting decides a container's place among others: whether it's a guest, and which namespaces it shares with its parent.
+func addNesting(l *initclient.Launch) error {
+	p, c := l.Plan, &l.Request.Confinement
+	if l.Parent == nil {
+		l.Heritage.Hosts = p.OwnProcesses() && p.Root == nil && (p.Idle || p.Capabilities == nil) // others have no rights left for that
+		return nil
+	}
+	asked := c.PIDNamespace == isolator.ParentPID
+	// Only a new process can have a user namespace, and a command's input needs a process that holds it.
+	l.Guest = l.Root().Heritage.Hosts && p.Users == nil && !p.Idle && !p.Stdin && !p.Terminal
+	l.Guest = l.Guest && (!c.Apart || asked) // its host's /proc shows a guest, even one with its own pid namespace
+	possible := l.Guest && l.Parent.Heritage.Hosts && !c.Traces
+	if asked && !possible {
+		return errors.New("the container can't share its parent's PID namespace: that needs a parent without an image or " +
+			"restricted capabilities, and a container without a terminal, input, a user namespace or CAP_SYS_PTRACE. " +
+			"If the parent has an image, run both as tasks of a group, or launch a session")
+	}
+	if l.Heritage.Hosts = asked || possible && c.PIDNamespace == isolator.EitherPID; l.Heritage.Hosts {
+		l.Flags &^= unix.CLONE_NEWPID
+	}
+	var kinds []isolator.NamespaceType
+	if !hasNamespace(l, isolator.NetworkNamespace) {
+		kinds = append(kinds, isolator.NetworkNamespace)
+	}
+	if !hasNamespace(l, isolator.UTSNamespace) && p.Hostname == "" {
+		kinds = append(kinds, isolator.UTSNamespace)
+	}
+	if p.SharedIPC {
+		mounts, err := openNamespace(l.Parent, isolator.MountNamespace)
+		if err != nil {
+			return err
+		}
+		kinds, p.ParentMounts = append(kinds, isolator.IPCNamespace), l.Keep(mounts)
+	}
+	return joinParent(l.Container, p, kinds...)
+}
+
+// Join adds the namespaces of a session's parent to the session's plan; see initclient.System.
+func (*system) Join(session *initclient.Container, p *initproto.Plan) error {
+	if p.Namespaces = true; p.Users != nil {
+		p.Users.Existing = keepUsers(session)
+	}
+	kinds := []isolator.NamespaceType{isolator.NetworkNamespace, isolator.UTSNamespace, isolator.IPCNamespace, isolator.PIDNamespace}
+	if p.Cgroup == "" {
+		kinds = append(kinds, isolator.CgroupNamespace)
+	}
+	return joinParent(session, p, append(kinds, isolator.MountNamespace)...)
+}
+
+// joinParent adds namespaces of a container's parent to its plan.
+func joinParent(c *initclient.Container, p *initproto.Plan, kinds ...isolator.NamespaceType) error {
+	folder := namespaceFolder(c.Parent)
+	for _, kind := range kinds {
+		f, err := openIn(folder, c.Parent, kind)
+		if err != nil {
+			return err
+		}
+		p.JoinNamespaces = append(p.JoinNamespaces, initproto.Namespace{Path: c.Keep(f), Flag: uint64(namespaceFlags[kind])})
+	}
+	return nil
+}
+
+// namespaceFiles are the names in /proc that differ from those of OCI.
+var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace: "net", isolator.MountNamespace: "mnt"}
+
+// namespaceFolder returns the folder in /proc that shows a container's namespaces. A guest's process is its command, whose first thread
+// may have exited.
+//
+// It never chooses another thread of mezzo-init, because those can be outside of the container. A guest runs mezzo-init until its
+// command has started, and can lose its first thread a moment before the others if it's killed.
+func namespaceFolder(r *initclient.Container) string {
+	if r.Guest {
+		thread := kernel.ProcFolder(r.Pid)
+		if program, err := os.Readlink(thread + "/exe"); err == nil && !strings.Contains(filepath.Base(program), initclient.InitName) {
+			return thread
+		}
+	}
+	return fmt.Sprint("/proc/", r.Pid)
+}
+
+// openNamespace opens a namespace of a running container.
+func openNamespace(c *initclient.Container, kind isolator.NamespaceType) (*os.File, error) {
+	return openIn(namespaceFolder(c), c, kind)
+}
+
+// openIn is openNamespace for a caller that has the container's namespaceFolder.
+func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType) (*os.File, error) {
+	f, err := proc.OpenUnpolled(folder+"/ns/"+cmp.Or(namespaceFiles[kind], string(kind)), os.O_RDONLY, 0)
+	if err == nil && !c.Heritage.Idle { // only a command could have made namespaces of its own
+		err = checkOwner(f)
+	}
+	switch {
+	case !c.Alive(): // another process may have the number by now
+		err = fmt.Errorf("container %q has ended", c.ID)
+	case err != nil:
+		err = fmt.Errorf("open the %s namespace of container %q: %w", kind, c.ID, err)
+	default:
+		return f, nil
+	}
+	_ = f.Close() // only read, and it may be nil
+	return nil, err
+}
+
+// keepUsers returns a path to the user namespace of a session's parent, which its mezzo-init holds. That of an older release doesn't, and
+// the path is empty then. Call joinParent afterward, which checks that the process was still the container's.
+func keepUsers(session *initclient.Container) string {
+	folder := fmt.Sprintf("/proc/%d/fd/", session.Parent.Pid)
+	all, _ := os.ReadDir(folder)
+	for _, fd := range all {
+		if to, _ := os.Readlink(folder + fd.Name()); !strings.HasPrefix(to, "user:[") {
+			continue
+		}
+		if f, err := proc.OpenUnpolled(folder+fd.Name(), os.O_RDONLY, 0); err == nil {
+			return session.Keep(f)
+		}
+	}
+	return ""
+}
+
+// checkOwner returns an error for a namespace that a task has made in a user namespace of its own. Its mounts could mislead setuid
+// programs.
+func checkOwner(namespace *os.File) error {
+	owner, err := unix.IoctlRetInt(int(namespace.Fd()), unix.NS_GET_USERNS)
+	if errors.Is(err, unix.EPERM) { // it's above ours
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer unix.Close(owner) //nolint:errcheck // it only names the namespace
+	var ours, theirs unix.Stat_t
+	if err := errors.Join(unix.Stat("/proc/self/ns/user", &ours), unix.Fstat(owner, &theirs)); err != nil {
+		return err
+	}
+	if ours.Ino != theirs.Ino {
+		return errors.New("its command has moved to a namespace of its own making")
+	}
+	return nil
+}
+
+// inMounts calls f on a thread that is in a container's mount namespace.
+func inMounts(c *initclient.Container, f func() error) error {
+	mounts, err := openNamespace(c, isolator.MountNamespace)
+	if err != nil {
+		return err
+	}
+	defer mounts.Close() //nolint:errcheck // only read
+	return kernel.OnOwnThread(func() error {
+		if err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(mounts.Fd()), unix.CLONE_NEWNS)); err != nil {
+			return err
+		}
+		return f()
+	})
+}

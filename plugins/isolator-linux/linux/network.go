@@ -1,0 +1,122 @@
+//go:build linux
+
+package linux
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	goruntime "runtime"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+const ownNetwork = "/proc/self/ns/net"
+
+// openNetwork opens the network namespace of a container. c is nil if another launcher has started it.
+func openNetwork(c *initclient.Container, at isolator.NetworkProcess) (*os.File, error) {
+	folder := fmt.Sprint("/proc/", at.PID)
+	if c != nil {
+		folder, at.Path = namespaceFolder(c), c.JoinedNetwork
+	}
+	namespace, err := proc.OpenUnpolled(cmp.Or(at.Path, folder+"/ns/net"), os.O_RDONLY, 0)
+	if err == nil && (c != nil && !c.Alive() || c == nil && !proc.Runs(at.PID, at.Started)) { // another process may have the number by now
+		return nil, errors.Join(os.ErrProcessDone, namespace.Close())
+	}
+	return namespace, err
+}
+
+// MoveSocket replaces a new TCP socket by one in a container's network namespace. A socket stays where it was made, so
+// no thread has to wait there.
+func (*system) MoveSocket(socket syscall.RawConn, c *initclient.Container, at isolator.NetworkProcess) error {
+	namespace, err := openNetwork(c, at)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close() //nolint:errcheck // only read
+	var moved error
+	err = socket.Control(func(fd uintptr) { moved = inNetwork(namespace, func() error { return remakeSocket(int(fd)) }) })
+	return errors.Join(err, moved)
+}
+
+func remakeSocket(fd int) error {
+	family, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DOMAIN)
+	if err != nil {
+		return err
+	}
+	made, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Dup3(made, fd, unix.O_CLOEXEC), unix.Close(made))
+}
+
+// inNetwork calls f on a thread that is in a network namespace meanwhile.
+func inNetwork(namespace *os.File, f func() error) error {
+	home, err := os.Open(ownNetwork)
+	if err != nil {
+		return err
+	}
+	defer home.Close() //nolint:errcheck // only read
+	done := make(chan error)
+	go func() {
+		goruntime.LockOSThread()
+		var err error
+		if unix.Gettid() == os.Getpid() {
+			err = inNetwork(namespace, f) // on another thread: this one stands for the whole process in /proc
+		} else if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err == nil {
+			err = f()
+			if stuck := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); stuck != nil {
+				done <- stuck
+				return // the thread is still locked, so it ends too
+			}
+		}
+		goruntime.UnlockOSThread()
+		done <- err
+	}()
+	return <-done
+}
+
+// OpenNetwork lets every user in a container's own network ping, as Docker does, and perhaps use ports below 1024. In a user namespace,
+// even root needs that, because its capabilities have no effect on a network namespace that belongs to the machine.
+func (i *Isolator) OpenNetwork(_ context.Context, r isolator.OpenNetworkRequest) error {
+	c, _ := i.Find(r.Container.ID) // nil if another launcher has it
+	namespace, err := openNetwork(c, r.Network)
+	if err != nil {
+		return initclient.Final(err)
+	}
+	defer namespace.Close() //nolint:errcheck // only read
+	ours, err1 := os.Stat(ownNetwork)
+	theirs, err2 := namespace.Stat()
+	if err := errors.Join(err1, err2); err != nil || os.SameFile(ours, theirs) {
+		return initclient.Final(err)
+	}
+	return initclient.Final(inNetwork(namespace, func() error {
+		err := replaceSysctl("ping_group_range", "1\t0", "0 2147483647")
+		if r.LowPorts {
+			err = errors.Join(err, replaceSysctl("ip_unprivileged_port_start", "1024", "0"))
+		}
+		return err
+	}))
+}
+
+// replaceSysctl changes a setting of this thread's network, unless a CNI plugin has replaced the kernel's default.
+func replaceSysctl(name, usual, value string) error {
+	path := "/proc/sys/net/ipv4/" + name
+	now, err := os.ReadFile(path)
+	if err == nil && strings.TrimSpace(string(now)) == usual {
+		err = os.WriteFile(path, []byte(value), 0)
+	}
+	if err != nil {
+		return fmt.Errorf("set net.ipv4.%s: %w", name, err)
+	}
+	return nil
+}

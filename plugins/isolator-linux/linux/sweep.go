@@ -1,0 +1,93 @@
+//go:build linux
+
+package linux
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+)
+
+// A container's other processes are killed only after its first one has closed its files. They can block that forever, and keep running:
+// splice keeps a pipe locked while it waits. So if the first process survives SIGKILL, the runtime goes after the others.
+
+// scanning lets one goroutine at a time read the machine's process table. When many containers are slow to end, most are gone by
+// their turn.
+var scanning sync.Mutex
+
+// longestSweepPause is long because another executor can keep hundreds of containers from ending. Sweeps don't help then, and each one takes
+// CPU time that nobody is charged for.
+const longestSweepPause = 5 * time.Minute
+
+// Sweep keeps killing the other processes of a killed container until its first one ends.
+func (s *system) Sweep(c *initclient.Container, first *proc.Process) {
+	s.sweepAfter(initclient.Patience, c, first)
+}
+
+func (s *system) sweepAfter(pause time.Duration, c *initclient.Container, first *proc.Process) {
+	time.AfterFunc(pause, func() {
+		scanning.Lock()
+		ended := first.Ended()
+		if !ended {
+			children, _ := proc.Tree() // without it, there is nothing to do
+			first.KillDescendants(children)
+		}
+		if scanning.Unlock(); !ended {
+			s.killStrays(c, first)
+			s.sweepAfter(min(2*pause, longestSweepPause), c, first)
+		}
+	})
+}
+
+// killStrays kills what doesn't descend from a container's first process: nested containers, and whatever sessions and checks have left in its
+// pid namespace.
+func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
+	for _, child := range s.runtime.Children(c) {
+		child.Kill()
+	}
+	// A container that can trace could take over the process that enters it. It has no sessions or checks, for the same reason.
+	if c.Heritage.Sandbox != "" && !c.Heritage.Traces {
+		if err := s.emptyNamespace(first); err != nil && !proc.IsGone(err) {
+			s.runtime.Log.Warn("could not kill the remaining processes of a container", "container", c.ID, "error", err)
+		}
+	}
+	if c.Guest {
+		_ = c.Root().Ask(context.Background(), initproto.SweepRequest(c.ID)) // an older host doesn't know it
+	}
+}
+
+// emptyNamespace kills all other processes in the pid namespace of first. It does nothing unless that's process 1 there.
+func (s *system) emptyNamespace(first *proc.Process) error {
+	folder := fmt.Sprint("/proc/", first.PID)
+	status, err := os.ReadFile(folder + "/status")
+	if err != nil || !bytes.Contains(status, []byte("\t1\nNSpgid:")) { // the end of the line NSpid
+		return err
+	}
+	namespace, err := proc.OpenUnpolled(folder+"/ns/pid", os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close() //nolint:errcheck // only read
+	if first.Ended() {      // another process may have the number by now
+		return nil
+	}
+	null, err := s.runtime.OpenNull()
+	if err != nil {
+		return err
+	}
+	defer null.Close() //nolint:errcheck // mezzo-init has its copy
+	files := []uintptr{namespace.Fd(), null.Fd(), null.Fd()}
+	p, err := proc.Fork(s.runtime.InitPath, []string{initclient.InitName, initproto.SweepArg}, initclient.InitEnv, files, 0, "")
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	return p.Wait(context.Background())
+}

@@ -1,0 +1,149 @@
+//go:build linux
+
+package linux
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/workdir"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// addUsers adds the container's user namespace, if it gets one.
+func (s *system) addUsers(l *initclient.Launch) error {
+	u := l.Request.Confinement.Users
+	if u == nil {
+		return nil
+	}
+	if l.Plan.Root == nil {
+		return errors.New("a user namespace needs a root filesystem")
+	}
+	mapping, err := s.mapping(u.FirstID)
+	if err == nil {
+		l.Plan.Users = &initproto.Users{First: u.FirstID, Mapping: proc.PathOf(mapping), Images: u.Images, Confined: u.Confined, NoSetID: u.NoSetID}
+	}
+	return err
+}
+
+// mapping returns a user namespace with a range of IDs, for ID-mapped mounts. The first call makes it.
+func (s *system) mapping(first uint32) (*os.File, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mappings[first] == nil {
+		f, err := s.newUserNamespace(first)
+		if err != nil {
+			return nil, fmt.Errorf("make a user namespace (check the sysctl user.max_user_namespaces): %w", err)
+		}
+		s.mappings[first] = f
+	}
+	return s.mappings[first], nil
+}
+
+// MapsIDs reports whether a folder can have an ID-mapped mount; see isolator.IDMapper.
+func (i *Isolator) MapsIDs(_ context.Context, r isolator.MapsIDsRequest) (bool, error) {
+	mapping, err := i.system.mapping(r.FirstID)
+	return err == nil && canMapIDs(r.Path, mapping), initclient.Final(err)
+}
+
+// newUserNamespace makes a user namespace without processes. Only a new process can create one, so it starts a mezzo-init that
+// never gets a plan.
+func (s *system) newUserNamespace(first uint32) (*os.File, error) {
+	ours, theirs, err := proc.SocketPair()
+	if err != nil {
+		return nil, err
+	}
+	defer ours.Close()   //nolint:errcheck // nothing is written
+	defer theirs.Close() //nolint:errcheck // as above
+	ids := []syscall.SysProcIDMap{{HostID: int(first), Size: initproto.UserIDs}}
+	holder := &exec.Cmd{
+		// From the new namespace, our own descriptor of the program is out of reach.
+		Path: "/proc/self/fd/4", Args: []string{initclient.InitName}, Env: initclient.InitEnv, ExtraFiles: []*os.File{theirs, s.runtime.Program},
+		SysProcAttr: &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids},
+	}
+	if err := holder.Start(); err != nil {
+		return nil, err
+	}
+	defer func() { _, _ = holder.Process.Kill(), holder.Wait() }()
+	return os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid))
+}
+
+// canMapIDs reports whether a path can have an ID-mapped mount. It tries that with a mount that is never attached.
+func canMapIDs(path string, mapping *os.File) bool {
+	tree, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(tree) //nolint:errcheck // it only names the mount
+	return unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(mapping.Fd())}) == nil
+}
+
+// Inspect returns the users that a running container has by now; see isolator.Enterer.
+func (i *Isolator) Inspect(ctx context.Context, r isolator.InspectRequest) (isolator.Inspection, error) {
+	found, ownRoot, err := i.Describe(ctx, r.Container.ID)
+	if err != nil || !ownRoot {
+		return found, err
+	}
+	withUsers := found
+	if err := i.Look(ctx, r.Container.ID, func() error { return i.readUsers(r.Container.ID, &withUsers) }); err != nil {
+		found.Unreadable = err.Error()
+		return found, nil //nolint:nilerr // only a user that has to come from the lists needs them
+	}
+	return withUsers, nil
+}
+
+func (i *Isolator) readUsers(id string, into *isolator.Inspection) error {
+	c, err := i.Find(id)
+	if err != nil {
+		return err
+	}
+	var top int
+	err = inMounts(c, func() (err error) {
+		top, err = unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer unix.Close(top) //nolint:errcheck // it only names the folder
+	for path, text := range map[string]*[]byte{"/etc/passwd": &into.Passwd, "/etc/group": &into.Group} {
+		if *text, err = readInRoot(top, path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// maxUserList is the most that isolator.Inspection has of a file.
+const maxUserList = 1 << 20
+
+// readInRoot reads a list that a container controls. Opening a pipe or a device can hang or have effects. So the file is examined first,
+// and then opened by its descriptor. Files of the kernel have no size, so nothing is read from them.
+func readInRoot(top int, path string) ([]byte, error) {
+	found, err := workdir.Open(top, path, unix.RESOLVE_IN_ROOT)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: path, Err: err}
+	}
+	defer unix.Close(found) //nolint:errcheck // it only names the file
+	var s unix.Stat_t
+	if err := unix.Fstat(found, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFREG || s.Size > maxUserList {
+		return nil, fmt.Errorf("%s is not a file of at most %d KiB", path, maxUserList>>10)
+	}
+	f, err := proc.OpenUnpolled(fmt.Sprint("/proc/self/fd/", found), os.O_RDONLY|unix.O_NONBLOCK, 0) // don't wait for a lease
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // only read
+	return io.ReadAll(io.LimitReader(f, s.Size))
+}

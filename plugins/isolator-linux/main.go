@@ -1,0 +1,18 @@
+//go:build linux
+
+// Command isolator-linux is the container runtime of Linux: namespaces, mounts, users, capabilities and seccomp. An agent with the linux
+// launcher starts it by itself.
+package main
+
+import (
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/version"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/linux"
+	"github.com/mezzo-cluster/mezzo/sdk/serve"
+)
+
+func main() {
+	kernel.Reserve()
+	serve.Isolator("linux", version.Mezzo(), linux.New, serve.Abilities(linux.Abilities...),
+		serve.Doc("Runs containers in the namespaces of Linux. Agents load it by themselves, so it needs no block."))
+}
