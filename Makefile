@@ -30,7 +30,7 @@ EXAMPLES += isolator-process volume-tmpfs
 endif
 # The programs for Windows: those of an agent, and the command line. Masters run on Linux.
 EXE     ?= $(addprefix ./host/cmd/,mezzo mezzod mezzo-agent mezzo-init mezzo-fetch) ./frameworks/jobs/cmd/... ./examples/framework \
-           ./plugins/authorizer-opa ./plugins/isolator-hcs
+           ./plugins/authorizer-opa ./plugins/isolator-windows ./plugins/isolator-hcs
 HAVE_CC  = $$($(GO) env CC) -E -include stdlib.h - </dev/null >/dev/null 2>&1
 PREFIX  ?= /usr/local
 # systemd looks for units in these two folders, whatever PREFIX is.

@@ -89,6 +89,9 @@ func (a *Agent) Start() {
 	if a.Site.CommandLine {
 		cmd = exec.Command(Path(a.T, "mezzod"), "agent", a.Config)
 	}
+	if a.Site.Bin != "" {
+		cmd.Path = filepath.Join(a.Site.Bin, filepath.Base(cmd.Path))
+	}
 	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(os.Environ(), a.Site.Env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.CREATE_NO_WINDOW} // a console of its own
 	if err := cmd.Start(); err != nil {

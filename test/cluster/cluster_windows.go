@@ -34,6 +34,8 @@ type Site struct {
 	Service bool
 	// CommandLine runs the agent in a console as `mezzo agent` does, instead of with mezzo-agent.
 	CommandLine bool
+	// Bin is the folder with the programs of an agent in a console; empty for the usual one.
+	Bin string
 	// Env is more environment variables for an agent in a console.
 	Env []string
 	// WorkDir is the work_dir, relative to the agent's folder; empty for "work".

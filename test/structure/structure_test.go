@@ -200,6 +200,27 @@ func TestInitIsSmall(t *testing.T) {
 	}
 }
 
+// Job objects are the business of isolator-windows. The plugin host has one for each plugin, which ends it along with the daemon.
+func TestWindowsDaemonsLinkNoContainerRuntime(t *testing.T) {
+	t.Setenv("GOOS", "windows")
+	daemons := list(t, "../..", "./host/cmd/mezzod", "./host/cmd/mezzo-agent")
+	forbid(t, daemons, module+"/internal/winjob", module+"/plugins", "github.com/Microsoft/hcsshim")
+	for _, p := range daemons {
+		for _, d := range p.Deps {
+			folder, ours := strings.CutPrefix(d, module+"/")
+			if !ours || folder == "host/internal/plugin/process" {
+				continue
+			}
+			files, _ := filepath.Glob(filepath.Join("../..", folder, "*.go"))
+			for _, file := range files {
+				if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), "JobObject") && !strings.HasSuffix(file, "_test.go") {
+					t.Errorf("%s links %s, which uses job objects (%v)", p.ImportPath, file, err)
+				}
+			}
+		}
+	}
+}
+
 // Namespaces, mounts and seccomp are the business of runtime plugins.
 func TestDaemonsLinkNoContainerRuntime(t *testing.T) {
 	t.Parallel()

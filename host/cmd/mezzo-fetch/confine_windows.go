@@ -1,9 +1,23 @@
 package main
 
-import "github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+import (
+	"golang.org/x/sys/windows"
 
-// confine has nothing to do: the agent has put this process into a job object that limits its memory.
-func confine(*fetcher.Job) error { return nil }
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/winjob"
+)
 
-// become has nothing to do either: tasks run as the agent's user.
+// confine puts this process into a job object that limits its memory. Nobody else has the job, so the site's programs end with this process.
+func confine(job *fetcher.Job) error {
+	own, err := winjob.New("")
+	if err == nil && len(job.Config.Programs) == 0 { // those may need more
+		err = own.LimitMemory(job.Config.Memory.Backstop())
+	}
+	if err != nil {
+		return err
+	}
+	return windows.AssignProcessToJobObject(windows.Handle(own), windows.CurrentProcess())
+}
+
+// become has nothing to do: tasks run as the agent's user.
 func become(*fetcher.Owner) error { return nil }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/internal/winenv"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -18,18 +19,22 @@ func usesLinux(launcher string) bool {
 
 // builtInPlugins returns the plugins that the agent loads without a block: the container runtime, if it needs one.
 func (a *agentDaemon) builtInPlugins() []plugin.Spec {
-	if !usesLinux(a.conf.Launcher) {
+	if !usesLinux(a.conf.Launcher) && runtime.GOOS != "windows" {
 		return nil
 	}
+	const program = "isolator-" + runtime.GOOS
 	self, _ := os.Executable() // newContainerizer reports the error
-	s := plugin.Spec{Kind: kind.Isolator, Name: "linux", BuiltIn: true, Binary: config.Program(filepath.Dir(self), "isolator-linux")}
+	s := plugin.Spec{Kind: kind.Isolator, Name: runtime.GOOS, BuiltIn: true, Binary: config.Program(filepath.Dir(self), program)}
 	if _, err := os.Stat(s.Binary); err != nil && a.conf.PluginDir != "" {
-		s.Binary = config.Program(a.conf.PluginDir, "isolator-linux")
+		s.Binary = config.Program(a.conf.PluginDir, program)
 	}
 	for slices.ContainsFunc(a.Settings.Of(kind.Isolator), func(p config.Plugin) bool { return p.Name == s.Name }) {
 		s.Name += "-built-in" // a site's own isolator has the name
 	}
 	s.Config = plugin.Values{"init_path": config.Program(filepath.Dir(self), "mezzo-init"), "runtime_dir": a.runtimeDir()}
+	if runtime.GOOS == "windows" {
+		s.Env = winenv.Names()
+	}
 	return []plugin.Spec{s}
 }
 

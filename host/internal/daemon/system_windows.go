@@ -7,10 +7,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/jobs"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 )
 
 func runtimeRoot() string { return filepath.Join(os.TempDir(), "mezzo") }
@@ -22,13 +19,9 @@ func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
 	if name != "" && name != "windows" {
 		return nil, fmt.Errorf("launcher = %q doesn't work on Windows: remove it", name)
 	}
-	winjob.PassOnInterrupts()
+	// The agent takes Ctrl-C even if it was started to ignore that.
+	_, _, _ = windows.NewLazySystemDLL("kernel32.dll").NewProc("SetConsoleCtrlHandler").Call(0, 0)
 	c.Sandboxes, c.SwitchUser = "", false
-	own, err := jobs.New(c.RuntimeDir, c.InitPath, c.Logger)
-	if err != nil {
-		return nil, err
-	}
-	c.Runtime = containerizer.IsolatorInstance{Name: "windows", Isolator: own, Launcher: own}
 	return launcher.New(c)
 }
 

@@ -61,10 +61,10 @@ func lookupCredentials(userName, groupName string) (*credentials, error) {
 	return &credentials{}, nil
 }
 
-// apply keeps a console's Ctrl-C, which is the host's business, from the process. It does nothing until it is in its job.
+// apply gives the process its own console, so that it doesn't get the host's Ctrl-C. It does nothing until it is in its job.
 func (c *credentials) apply(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{
-		CreationFlags: windows.CREATE_SUSPENDED | windows.CREATE_NEW_PROCESS_GROUP | windows.CREATE_NO_WINDOW,
+		CreationFlags: windows.CREATE_SUSPENDED | windows.CREATE_NO_WINDOW,
 	}
 }
 

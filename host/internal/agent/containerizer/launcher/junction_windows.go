@@ -7,13 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/Microsoft/go-winio"
 	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/jobs"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/winenv"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -86,7 +87,12 @@ func (l *Launcher) adaptToSystem(c *container, m *merged, agent *containerizer.A
 	if err := l.linkVolumes(c, m.volumes, m.parent.Sandbox); err != nil {
 		return err
 	}
-	m.volumes, agent.Executor = nil, append(jobs.SystemVariables(), agent.Executor...)
+	var system []containerizer.Variable
+	for _, v := range winenv.System() {
+		name, value, _ := strings.Cut(v, "=")
+		system = append(system, containerizer.Variable{Name: name, Value: value})
+	}
+	m.volumes, agent.Executor = nil, append(system, agent.Executor...)
 	spec.Sandbox, err = l.shortSandbox(c)
 	return err
 }

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -56,8 +55,8 @@ func (*Launcher) newStream(input bool) (*stream, error) {
 
 // duplicate returns another handle for the same pipe.
 func duplicate(f *os.File) (*os.File, error) {
-	h, err := (&winjob.Process{Handle: windows.CurrentProcess()}).Borrow(handleOf(f))
-	if err != nil {
+	var h windows.Handle
+	if err := windows.DuplicateHandle(windows.CurrentProcess(), handleOf(f), windows.CurrentProcess(), &h, 0, false, windows.DUPLICATE_SAME_ACCESS); err != nil {
 		return nil, err
 	}
 	return os.NewFile(uintptr(h), f.Name()), nil
@@ -93,11 +92,20 @@ func (l *Launcher) checkByExec(ctx context.Context, c *container, check isolator
 	return result, err
 }
 
+// onlyOurs admits the system, administrators and the agent's user. By default, everybody may read a pipe.
+func onlyOurs() (*windows.SECURITY_DESCRIPTOR, error) {
+	self, err := windows.GetCurrentProcessToken().GetTokenUser()
+	if err != nil {
+		return nil, err
+	}
+	return windows.SecurityDescriptorFromString("D:P(A;;GA;;;SY)(A;;GA;;;BA)(A;;GA;;;" + self.User.Sid.String() + ")")
+}
+
 // servePipe makes a named pipe for one client, and returns its name. It calls use once the client has come or ctx has ended.
 func servePipe(ctx context.Context, group *sync.WaitGroup, failure *error, use func(*os.File)) string {
 	const buffer = 64 << 10
 	name := `\\.\pipe\mezzo-` + rand.Text()
-	private, err := windows.SecurityDescriptorFromString("D:P(A;;GA;;;SY)(A;;GA;;;BA)") // by default, everybody may read
+	private, err := onlyOurs()
 	var h windows.Handle
 	if err == nil {
 		h, err = windows.CreateNamedPipe(windows.StringToUTF16Ptr(name), windows.PIPE_ACCESS_DUPLEX|windows.FILE_FLAG_FIRST_PIPE_INSTANCE,

@@ -7,15 +7,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
+	"syscall"
 
 	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/jobs"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/winenv"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -97,38 +97,31 @@ func belongsTo(os.FileInfo, uint32) bool { return true }
 func inherited(f *os.File, _ int) int { return int(f.Fd()) }
 
 // talkToFetch starts mezzo-fetch, calls talk with its standard input and output, and ends it. Those fail once ctx ends.
-func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, limits fetchLimits, more []*os.File, talk func(io.ReadWriter) error) error {
-	job, err := winjob.New("")
-	if err != nil {
-		return err
+// mezzo-fetch limits its own memory.
+func (l *Launcher) talkToFetch(ctx context.Context, args, env []string, _ fetchLimits, more []*os.File, talk func(io.ReadWriter) error) error {
+	ctx, kill := context.WithCancel(ctx)
+	defer kill()
+	cmd := exec.CommandContext(ctx, l.config.FetchPath) //nolint:gosec // it's next to the agent
+	cmd.Args, cmd.Env, cmd.Dir = args, append(winenv.System(), env...), filepath.Dir(cmd.Path)
+	cmd.SysProcAttr = &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS}
+	for _, f := range more {
+		if err := windows.SetHandleInformation(handleOf(f), windows.HANDLE_FLAG_INHERIT, windows.HANDLE_FLAG_INHERIT); err != nil {
+			return fmt.Errorf("start mezzo-fetch: %w", err)
+		}
+		cmd.SysProcAttr.AdditionalInheritedHandles = append(cmd.SysProcAttr.AdditionalInheritedHandles, syscall.Handle(f.Fd()))
 	}
-	end := sync.OnceFunc(func() { job.End(); job.Close() })
-	defer end()
-	if len(l.config.Fetcher.Programs) == 0 { // those may need more
-		err = job.LimitMemory(limits.memory.Backstop())
-	}
-	stdin, to, inErr := os.Pipe()
-	from, stdout, outErr := os.Pipe()
-	defer closeFiles(to, from)
-	command := jobs.OwnProgram(l.null, l.config.FetchPath, args...)
-	command.Env, command.Jobs, command.Handles = append(command.Env, env...), []winjob.Job{job}, nil
-	for _, f := range append([]*os.File{stdin, stdout, l.null}, more...) {
-		command.Handles = append(command.Handles, handleOf(f))
-	}
-	var p *winjob.Process
-	if err = cmp.Or(err, inErr, outErr); err == nil {
-		p, err = command.Start()
-	}
-	closeFiles(stdin, stdout)
-	if err != nil {
+	to, inErr := cmd.StdinPipe()
+	from, outErr := cmd.StdoutPipe()
+	if err := cmp.Or(inErr, outErr, cmd.Start()); err != nil {
 		return fmt.Errorf("start mezzo-fetch: %w", err)
 	}
-	defer p.Close()
-	defer context.AfterFunc(ctx, end)()
-	return talk(struct {
+	err := talk(struct {
 		io.Reader
 		io.Writer
 	}{from, to})
+	kill()
+	_ = cmd.Wait() // it has answered, or talk has failed
+	return err
 }
 
 // closeFiles closes pipes and other handles, which may be nil.
@@ -140,12 +133,17 @@ func closeFiles(all ...*os.File) {
 
 // startTime returns when a running process was started.
 func startTime(pid int) (uint64, error) {
-	p, err := winjob.Find(pid)
-	if p == nil {
-		return 0, cmp.Or(err, os.ErrProcessDone)
+	h, err := windows.OpenProcess(windows.SYNCHRONIZE|windows.PROCESS_QUERY_LIMITED_INFORMATION, false, uint32(pid))
+	if err != nil {
+		return 0, fmt.Errorf("open process %d: %w", pid, err)
 	}
-	defer p.Close()
-	return p.Started(), nil
+	defer windows.CloseHandle(h)
+	if state, _ := windows.WaitForSingleObject(h, 0); state == windows.WAIT_OBJECT_0 {
+		return 0, os.ErrProcessDone
+	}
+	var created, other windows.Filetime
+	err = windows.GetProcessTimes(h, &created, &other, &other, &other)
+	return uint64(created.Nanoseconds()), err
 }
 
 // runs reports whether the process with this start time is still running.

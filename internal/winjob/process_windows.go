@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf16"
@@ -16,7 +17,8 @@ import (
 // Command is a process to start. os/exec can't start one in a job, and one that is added later can get lost or get away.
 type Command struct {
 	Path, Line, Dir string
-	Env             []string
+	// Env may have a name several times, in any case. The last one counts.
+	Env []string
 	// Handles are stdin, stdout, stderr, and whatever else the process inherits. They have the same numbers there.
 	Handles []windows.Handle
 	// Jobs are those that the process is in from its start, the outermost first.
@@ -77,11 +79,15 @@ func addList[T ~uintptr](to *windows.ProcThreadAttributeListContainer, attribute
 
 // environmentBlock sorts variables by name, as Windows demands.
 func environmentBlock(env []string) *uint16 {
-	sorted := slices.SortedFunc(slices.Values(env), func(a, b string) int {
-		a, _, _ = strings.Cut(a, "=")
-		b, _, _ = strings.Cut(b, "=")
-		return strings.Compare(strings.ToUpper(a), strings.ToUpper(b))
-	})
+	byName := map[string]string{}
+	for _, v := range env {
+		name, _, _ := strings.Cut(v, "=")
+		byName[strings.ToUpper(name)] = v
+	}
+	var sorted []string
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		sorted = append(sorted, byName[name])
+	}
 	return &utf16.Encode([]rune(strings.Join(sorted, "\x00") + "\x00\x00"))[0]
 }
 

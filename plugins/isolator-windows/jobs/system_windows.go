@@ -11,22 +11,11 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/winenv"
+	"github.com/mezzo-cluster/mezzo/internal/winjob"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
-
-// SystemVariables returns those of the agent's variables that describe the machine. Few programs start without them.
-func SystemVariables() (all []containerizer.Variable) {
-	for name := range strings.FieldsSeq(`SystemRoot SystemDrive windir ComSpec Path PATHEXT PSModulePath OS COMPUTERNAME TEMP TMP
-		NUMBER_OF_PROCESSORS PROCESSOR_ARCHITECTURE ProgramData ProgramFiles ProgramFiles(x86) ProgramW6432 CommonProgramFiles
-		ALLUSERSPROFILE PUBLIC USERNAME USERDOMAIN USERPROFILE APPDATA LOCALAPPDATA`) {
-		if value, ok := os.LookupEnv(name); ok {
-			all = append(all, containerizer.Variable{Name: name, Value: value})
-		}
-	}
-	return all
-}
 
 // lookUp finds a program as cmd.exe does: in the working directory, and then in the command's own PATH.
 func lookUp(program, dir string, env []string) (string, error) {
@@ -53,12 +42,23 @@ func lookUp(program, dir string, env []string) (string, error) {
 	return "", exec.ErrNotFound
 }
 
-// OwnProgram returns a command that runs one of the agent's programs, without a console, input or output.
-func OwnProgram(null *os.File, path string, args ...string) winjob.Command {
+// ownProgram returns a command that runs mezzo-init, without a console, input or output.
+func (r *Runtime) ownProgram(args ...string) winjob.Command {
 	return winjob.Command{
-		Path: path, Line: isolator.CommandLine(args), Dir: filepath.Dir(path), Env: containerizer.WithVariables(nil, SystemVariables()),
-		Handles: slices.Repeat([]windows.Handle{handleOf(null)}, 3), Flags: windows.DETACHED_PROCESS,
+		Path: r.initPath, Line: isolator.CommandLine(append([]string{"mezzo-init"}, args...)), Dir: filepath.Dir(r.initPath), Env: winenv.System(),
+		Handles: slices.Repeat([]windows.Handle{handleOf(r.null)}, 3), Flags: windows.DETACHED_PROCESS | outlive,
 	}
+}
+
+// outlive takes a new process out of the plugin's own job object, which the host ends along with the plugin.
+const outlive = windows.CREATE_BREAKAWAY_FROM_JOB
+
+// final gives an error the code that makes the agent report it, unless it has one.
+func final(err error) error {
+	if err != nil && sdk.CodeOf(err) == sdk.Unknown {
+		return &sdk.Error{Code: sdk.FailedPrecondition, Err: err}
+	}
+	return err
 }
 
 func handleOf(f *os.File) windows.Handle { return windows.Handle(f.Fd()) }

@@ -10,16 +10,16 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/winjob"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // Enter runs another command in a container's job; see isolator.Enterer.
-func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, started func(pid int)) (none isolator.ExitStatus, _ error) {
+func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, started func(pid int)) (none isolator.ExitStatus, err error) {
+	defer func() { err = final(err) }()
 	if request.Terminal != nil {
 		return none, errNoTerminal
 	}
@@ -52,7 +52,7 @@ func (r *Runtime) run(ctx context.Context, c *container, n *initclient.Note, req
 	desktop := r.openDesktop(c)
 	defer desktop.Close()
 	command := request.Command
-	command.Env = containerizer.WithVariables(append(n.Env.Strings(), command.Env...), nil)
+	command.Env = append(n.Env.Strings(), command.Env...)
 	p, err := s.startCommand(desktop, command, n.Dir, []windows.Handle{handleOf(files[0]), handleOf(files[1]), handleOf(files[2])})
 	if err != nil {
 		return none, err

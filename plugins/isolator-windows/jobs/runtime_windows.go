@@ -17,19 +17,30 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/netcheck"
+	"github.com/mezzo-cluster/mezzo/internal/winjob"
 	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
+// Config is the plugin's configuration. An agent that loads the plugin by itself sets both.
+type Config struct {
+	InitPath   string `config:"init_path" doc:"The path of mezzo-init.exe. By default, it's next to the plugin."`
+	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files. By default, that's the plugin's data folder."`
+}
+
+// Abilities are those of a Runtime.
+var Abilities = []isolator.Ability{
+	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanNest,
+	isolator.CanKeepSecrets, isolator.CanMountVolumes, isolator.CanRotate, isolator.CanLimit,
+}
+
 // Runtime is a launcher. Its methods are safe for concurrent use. Call Recover first.
 type Runtime struct {
-	containerizer.InProcess
 	folder, initPath string
 	log              *slog.Logger
 	null             *os.File
@@ -77,27 +88,23 @@ type container struct {
 	input        sync.Mutex // guards the end of the input
 }
 
-// New returns a runtime whose status files are in folder/INSTANCE.
-func New(folder, initPath string, log *slog.Logger) (*Runtime, error) {
+// New returns a runtime whose status files are in RuntimeDir/INSTANCE.
+func New(_ context.Context, host sdk.Host, c Config) (*Runtime, error) {
+	winjob.PassOnInterrupts()
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	return &Runtime{
-		InProcess: containerizer.InProcess{
-			isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanNest,
-			isolator.CanKeepSecrets, isolator.CanMountVolumes, isolator.CanRotate, isolator.CanLimit,
-		},
-		folder: folder, initPath: initPath, log: log, null: null, containers: map[string]*container{},
+		folder: cmp.Or(c.RuntimeDir, host.DataDir), initPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), "mezzo-init.exe")),
+		log: host.Logger, null: null, containers: map[string]*container{},
 	}, err
 }
 
-// Close frees what the runtime holds. Containers keep running.
-func (r *Runtime) Close() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.containers {
-		c.close()
-	}
-	clear(r.containers)
-	return r.null.Close()
+// Prepare claims a container without an image. An agent that has loaded the plugin by itself doesn't call it.
+func (*Runtime) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, error) {
+	return isolator.Plan{Claim: s.Image == nil, Passive: true}, nil
 }
 
 func (r *Runtime) newContainer(known isolator.Container) *container {
@@ -147,7 +154,7 @@ func (r *Runtime) set(id string, c *container) (before *container) {
 // Recover finds the containers of an earlier runtime by their handles; see isolator.Cleaner.
 func (r *Runtime) Recover(_ context.Context, request isolator.RecoverRequest) ([]isolator.Container, error) {
 	for _, known := range request.Containers {
-		if len(known.Handle.Data) == 0 {
+		if _, err := r.find(known.ID); err == nil || len(known.Handle.Data) == 0 {
 			continue
 		}
 		c := r.newContainer(known)
@@ -224,14 +231,23 @@ func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]iso
 
 // Start releases a container's command. It records that first, so that no runtime takes a command that has run for one that never did.
 func (r *Runtime) Start(_ context.Context, request isolator.StartRequest) error {
-	c, err := r.running(request.Container.ID)
+	c, err := r.find(request.Container.ID)
 	if err != nil {
 		return err
 	}
-	if err := initclient.AppendStatus(c.status, initproto.Released); err != nil {
-		return fmt.Errorf("release the command: %w", err)
+	if s, _ := initclient.ReadStatus(c.status); s.Released { // by an earlier call, whose answer was lost
+		if c.init != nil {
+			_ = c.resume() // it fails if the command has just ended
+		}
+		return nil
 	}
-	return c.resume()
+	if c.init == nil {
+		return sdk.Errorf(sdk.NotFound, "container %q has ended", c.id)
+	}
+	if err := initclient.AppendStatus(c.status, initproto.Released); err != nil {
+		return final(fmt.Errorf("release the command: %w", err))
+	}
+	return final(c.resume())
 }
 
 // resume lets the command run. It does nothing to one that is running.
@@ -295,12 +311,12 @@ func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) erro
 	case c.Heritage.Idle:
 		return c.job.Kill()
 	case s != syscall.SIGTERM && s != syscall.SIGINT:
-		return fmt.Errorf("Windows has no signal %d: use SIGINT, SIGTERM or SIGKILL", s)
+		return sdk.Errorf(sdk.FailedPrecondition, "Windows has no signal %d: use SIGINT, SIGTERM or SIGKILL", s)
 	case c.interrupting.Swap(true):
 		return nil
 	}
 	// Another process does the work, because that has to join the command's console.
-	sender, err := OwnProgram(r.null, r.initPath, "mezzo-init", initproto.InterruptArg, strconv.Itoa(c.Job.Command)).Start()
+	sender, err := r.ownProgram(initproto.InterruptArg, strconv.Itoa(c.Job.Command)).Start()
 	if err != nil {
 		c.interrupting.Store(false)
 		return err
@@ -320,13 +336,18 @@ func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) 
 		job.End()
 		job.Close()
 	}
+	ctx, stop := context.WithTimeout(ctx, 30*time.Second)
+	defer stop()
 	if c.init != nil {
-		ctx, stop := context.WithTimeout(ctx, 30*time.Second)
-		defer stop()
 		_, _ = c.init.Wait(ctx)
 		c.close()
 	}
-	return initclient.RemoveStatus(c.status)
+	for {
+		err := initclient.RemoveStatus(c.status)
+		if !errors.Is(err, windows.ERROR_SHARING_VIOLATION) || backoff.Sleep(ctx, 10*time.Millisecond) != nil {
+			return final(err)
+		}
+	}
 }
 
 // Update changes a container's limits.
@@ -335,7 +356,7 @@ func (r *Runtime) Update(_ context.Context, request isolator.UpdateRequest) erro
 	if err != nil {
 		return nil //nolint:nilerr // it has ended
 	}
-	return c.limit(request.Resources, request.Limits)
+	return final(c.limit(request.Resources, request.Limits))
 }
 
 func (c *container) limit(r resource.Resources, limits map[string]resource.Limit) error {

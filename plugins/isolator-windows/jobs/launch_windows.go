@@ -11,14 +11,15 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/winjob"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/winjob"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // Launch starts a container's command, suspended; see isolator.Launcher.
-func (r *Runtime) Launch(_ context.Context, request isolator.LaunchRequest) (pid int, err error) {
+func (r *Runtime) Launch(ctx context.Context, request isolator.LaunchRequest) (pid int, err error) {
+	defer func() { err = final(err) }()
 	if err := checkRequest(&request); err != nil {
 		return 0, err
 	}
@@ -32,6 +33,11 @@ func (r *Runtime) Launch(_ context.Context, request isolator.LaunchRequest) (pid
 		c.Job.Nested = request.Spec.ShareCgroups
 	}
 	status, err := initclient.MakeStatus(c.status)
+	if errors.Is(err, os.ErrExist) { // the agent hasn't got the answer to an earlier call
+		if err = r.Cleanup(ctx, isolator.CleanupRequest{Container: request.Spec.Container}); err == nil {
+			status, err = initclient.MakeStatus(c.status)
+		}
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -131,11 +137,11 @@ func (s *start) pipe(readers, writers *[]*os.File) (from, to windows.Handle) {
 
 func (s *start) startInit(job winjob.Job, command *winjob.Process) (*winjob.Process, error) {
 	s.keep.Job, s.keep.Command = uint64(job), uint64(command.Handle)
-	args := []string{"mezzo-init", initproto.KeepArg, s.c.Heritage.Sandbox}
+	args := []string{initproto.KeepArg, s.c.Heritage.Sandbox}
 	for _, n := range s.keep.Numbers() {
 		args = append(args, strconv.FormatUint(*n, 10))
 	}
-	keeper := OwnProgram(s.null, s.initPath, args...)
+	keeper := s.ownProgram(args...)
 	keeper.Handles = append(keeper.Handles, windows.Handle(job), command.Handle, command.Thread)
 	for _, f := range s.kept {
 		keeper.Handles = append(keeper.Handles, handleOf(f))
@@ -173,7 +179,7 @@ func (c *container) startCommand(on winjob.Desktop, command isolator.Command, di
 	if err == nil {
 		started, err = winjob.Command{
 			Path: path, Line: isolator.CommandLine(command.Args), Dir: dir, Env: command.Env,
-			Handles: streams, Jobs: jobs, Flags: windows.CREATE_SUSPENDED | windows.CREATE_NO_WINDOW, Desktop: on.Name,
+			Handles: streams, Jobs: jobs, Flags: windows.CREATE_SUSPENDED | windows.CREATE_NO_WINDOW | outlive, Desktop: on.Name,
 		}.Start()
 	}
 	if err != nil {

@@ -1,0 +1,25 @@
+// Package winenv knows the environment variables that describe a Windows machine. Few programs start without them. It imports only the
+// standard library.
+package winenv
+
+import (
+	"os"
+	"strings"
+)
+
+// Names returns their names.
+func Names() []string {
+	return strings.Fields(`SystemRoot SystemDrive windir ComSpec Path PATHEXT PSModulePath OS COMPUTERNAME TEMP TMP
+		NUMBER_OF_PROCESSORS PROCESSOR_ARCHITECTURE ProgramData ProgramFiles ProgramFiles(x86) ProgramW6432 CommonProgramFiles
+		ALLUSERSPROFILE PUBLIC USERNAME USERDOMAIN USERPROFILE APPDATA LOCALAPPDATA`)
+}
+
+// System returns those that this process has, as name=value.
+func System() (all []string) {
+	for _, name := range Names() {
+		if value, ok := os.LookupEnv(name); ok {
+			all = append(all, name+"="+value)
+		}
+	}
+	return all
+}
