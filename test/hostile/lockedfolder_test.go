@@ -150,7 +150,7 @@ func TestRestartWithLockedSandbox(t *testing.T) {
 		Name string
 		PID  int
 	}
-	if err := cluster.GetJSON(a.Address, "/plugins", &plugins, operator.Header()...); err != nil || plugins[len(plugins)-1].Name != "linux" {
+	if err := cluster.GetJSON(a.Address, "/plugins", &plugins, c.Site.Operator.Header()...); err != nil || plugins[len(plugins)-1].Name != "linux" {
 		t.Fatal(plugins, err)
 	}
 	old := plugins[len(plugins)-1].PID

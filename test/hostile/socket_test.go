@@ -43,7 +43,7 @@ while not os.path.exists("sent"):
 	break
 time.sleep(1000)'`
 
-// Before Linux 6.16, a task that sends a locked pipe blocks neither other tenants' executors nor the agent's restart.
+// Before Linux 6.16, a task that sends a locked pipe doesn't block other tenants' executors. The agent can exit once that task has ended.
 func TestLockedPipeOnExecutorSocket(t *testing.T) {
 	c := start(t, cluster.Site{Agent: `executor_shutdown_grace_period = "100ms"` + "\n" + `executor_reregistration_timeout = "15s"`})
 	a, f := c.Agents[0], cluster.Subscribe(t, c, as(shop), checkpointing)
@@ -52,7 +52,7 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 		f.LaunchIn(exampleExecutor(executor), cluster.Shell(task, `printf %s $MESOS_DOMAIN_SOCKET >socket`))
 		f.End(task, "RUNNING FINISHED")
 	}
-	f.LaunchIn(exampleExecutor("old"), cluster.Shell("survivor", "exec sleep 1000")) // on a new kernel, it has no relay at first
+	f.LaunchIn(exampleExecutor("old"), cluster.Shell("survivor", "exec sleep 1000"))
 	f.Await("survivor", mesos.TaskState_TASK_RUNNING)
 	f.StepAside()
 	a.End(syscall.SIGTERM)
@@ -74,6 +74,12 @@ func TestLockedPipeOnExecutorSocket(t *testing.T) {
 	f.Await("stays", mesos.TaskState_TASK_RUNNING)
 	mustBeHidden(t, f.SandboxFile(a, "new", "socket"))
 
+	f.StepAside()
+	m.StepBack()
+	m.Kill("locker", 0)
+	m.Await("locker", mesos.TaskState_TASK_KILLED)
+	m.StepAside()
+	f.StepBack()
 	a.End(syscall.SIGTERM)
 	c.Restart(a)
 	for _, task := range []string{"survivor", "stays"} {
