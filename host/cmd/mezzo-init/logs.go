@@ -51,13 +51,13 @@ func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pi
 		if err != nil {
 			return err
 		}
-		l := &logFile{rotator: rotator{rotation: rotation{limit: limit, name: name}, sandbox: sandbox}, pipe: r}
-		if l.file, err = unix.FcntlInt(uintptr(files[i]), unix.F_DUPFD_CLOEXEC, 0); err == nil {
+		l := &logFile{rotator: newRotator(limit, name, sandbox), pipe: r}
+		if l.File, err = unix.FcntlInt(uintptr(files[i]), unix.F_DUPFD_CLOEXEC, 0); err == nil {
 			err = errors.Join(unix.SetNonblock(r, true), unix.Dup2(w, files[i]))
 		}
 		unix.CloseOnExec(files[i])
 		if closeAll(w); err != nil {
-			closeAll(r, l.file)
+			closeAll(r, l.File)
 			return err
 		}
 		s.logs = append(s.logs, l)
@@ -74,7 +74,7 @@ func (s *streams) release() {
 		logs.all = slices.DeleteFunc(logs.all, func(l *logFile) bool { return slices.Contains(s.logs, l) })
 	})
 	for _, l := range s.logs {
-		closeAll(l.pipe, l.file)
+		closeAll(l.pipe, l.File)
 	}
 }
 

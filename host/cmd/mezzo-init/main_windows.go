@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/rotate"
 	"github.com/mezzo-cluster/mezzo/internal/winjob"
 )
 
@@ -42,7 +43,7 @@ func keep(sandbox string, k initproto.Keep) error {
 			return err
 		}
 		for name, pipe := range map[string]uint64{"stdout": k.Stdout, "stderr": k.Stderr} {
-			to := &rotator{rotation: rotation{limit: initproto.Rotation{Size: k.Size, Files: uint32(k.Files)}, name: name}, sandbox: root}
+			to := &rotator{Rotation: rotate.Rotation{Name: name, Size: k.Size, Files: uint32(k.Files)}, sandbox: root}
 			to.open(0)
 			pumps.Go(func() { _, _ = io.Copy(to, os.NewFile(uintptr(pipe), name)) })
 		}
@@ -59,7 +60,7 @@ func keep(sandbox string, k initproto.Keep) error {
 
 // rotator writes to a file in the sandbox, and starts a new one when it's full.
 type rotator struct {
-	rotation
+	rotate.Rotation
 	sandbox *os.Root
 	file    *os.File // nil if it couldn't be opened
 	size    int64
@@ -67,13 +68,13 @@ type rotator struct {
 
 // open opens the file for appending. With O_TRUNC, Go would ask for a handle that writes at its own position, over what others have added.
 func (r *rotator) open(flags int) {
-	r.file, _ = r.sandbox.OpenFile(r.name, os.O_WRONLY|os.O_CREATE|os.O_APPEND|flags, 0o644)
+	r.file, _ = r.sandbox.OpenFile(r.Name, os.O_WRONLY|os.O_CREATE|os.O_APPEND|flags, 0o644)
 	r.size = 0
 }
 
 // Write drops what can't be written, so that a full disk doesn't stop the command.
 func (r *rotator) Write(b []byte) (int, error) {
-	if r.limit.Size == 0 {
+	if r.Size == 0 {
 		_, _ = r.file.Write(b)
 		return len(b), nil
 	}
@@ -81,13 +82,13 @@ func (r *rotator) Write(b []byte) (int, error) {
 		if size, err := r.file.Seek(0, io.SeekEnd); err == nil { // others write to the file, too
 			r.size = size
 		}
-		part := r.fitting(rest, r.size)
+		part := r.Fitting(rest, r.size)
 		if len(part) == 0 {
 			r.next()
 			continue
 		}
 		_, _ = r.file.Write(part)
-		rest, r.size, r.inLine = rest[len(part):], r.size+int64(len(part)), part[len(part)-1] != '\n'
+		rest, r.size, r.InLine = rest[len(part):], r.size+int64(len(part)), part[len(part)-1] != '\n'
 	}
 	return len(b), nil
 }
@@ -95,13 +96,13 @@ func (r *rotator) Write(b []byte) (int, error) {
 // next starts a new file. If the task prevents that, it empties the old one.
 func (r *rotator) next() {
 	_ = r.file.Close()
-	for n := r.limit.Files; n > 0; n-- {
-		_ = r.sandbox.Rename(r.numbered(n-1), r.numbered(n)) // it may not exist yet
+	for n := r.Files; n > 0; n-- {
+		_ = r.sandbox.Rename(r.Numbered(n-1), r.Numbered(n)) // it may not exist yet
 	}
 	if r.open(os.O_EXCL); r.file != nil {
 		return
 	}
-	if old, err := r.sandbox.OpenFile(r.name, os.O_WRONLY|os.O_TRUNC, 0); err == nil {
+	if old, err := r.sandbox.OpenFile(r.Name, os.O_WRONLY|os.O_TRUNC, 0); err == nil {
 		_ = old.Close()
 		r.open(0)
 	}

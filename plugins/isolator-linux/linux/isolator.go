@@ -15,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -42,9 +43,9 @@ type system struct {
 	runtime *initclient.Runtime
 
 	mu       sync.Mutex
-	programs map[string]string   // see compile
-	mappings map[uint32]*os.File // see mapping
-	mounted  map[string]*mounted // by container
+	programs map[string]string           // see compile
+	mappings map[uint32]*os.File         // see mapping
+	mounted  map[string]*remount.Changes // by container
 }
 
 // New returns an isolator.
@@ -56,7 +57,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	if err = cmp.Or(err, proc.CloseInheritedOnExec()); err != nil {
 		return nil, err
 	}
-	s := &system{programs: map[string]string{}, mappings: map[uint32]*os.File{}, mounted: map[string]*mounted{}}
+	s := &system{programs: map[string]string{}, mappings: map[uint32]*os.File{}, mounted: map[string]*remount.Changes{}}
 	s.runtime, err = initclient.New(initclient.Config{
 		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
 	})
@@ -66,6 +67,14 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 // Prepare claims the container. An agent that has loaded the plugin by itself doesn't call it.
 func (*Isolator) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) {
 	return isolator.Plan{Claim: true, Passive: true}, nil
+}
+
+// Launch creates a container; see isolator.Launcher.
+func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, error) {
+	if cwd := r.Confinement.Cwd; len(r.Plan.RootFS) == 0 && cwd != "" && cwd != r.Spec.Sandbox {
+		return 0, sdk.Errorf(sdk.FailedPrecondition, "a container without its own root filesystem can only work in its sandbox, not in %s", cwd)
+	}
+	return i.Runtime.Launch(ctx, r)
 }
 
 // Cleanup kills what is left of a container, and forgets it.
