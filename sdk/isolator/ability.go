@@ -101,6 +101,7 @@ func (r CheckRequest) Within(ctx context.Context, attempt func(context.Context) 
 }
 
 // Stater is a Launcher that has the agent store what it needs to find its containers again, and that knows how far they have come.
+// It may lose a container that hasn't started when the plugin ends. Start fails then.
 type Stater interface {
 	// HandleOf returns the handle of a container that Launch has just created. It replaces that from Prepare.
 	HandleOf(id string) Handle

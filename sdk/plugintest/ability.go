@@ -47,7 +47,7 @@ func abilityChecks() []check {
 		all = append(all, check{name: c.name, says: c.says, read: "docs/reference/wire.md#optional-abilities", run: func(b *bench) {
 			p := &ablePlugin{dir: b.dataDir()}
 			p.launcherPlugin = b.launcher(p.dir, newInstance())
-			if p.abilities = p.describe().GetCapabilities(); !p.can(c.ability) {
+			if !p.can(c.ability) {
 				b.skip("the plugin doesn't declare the ability " + string(c.ability))
 			}
 			c.run(p)
@@ -63,11 +63,9 @@ func abilityChecks() []check {
 type ablePlugin struct {
 	*launcherPlugin
 	dir        string
-	abilities  []string
 	containers []*launched
+	sessions   []string
 }
-
-func (p *ablePlugin) can(a isolator.Ability) bool { return slices.Contains(p.abilities, string(a)) }
 
 // restart kills the plugin and starts another.
 func (p *ablePlugin) restart() {
@@ -76,7 +74,13 @@ func (p *ablePlugin) restart() {
 	for _, c := range p.containers {
 		known = append(known, c.Container)
 	}
-	p.launcherPlugin = p.bench.launcher(p.dir, p.instance, known...)
+	next, unknown := p.bench.isolator(p.dir, p.instance, known...)
+	p.launcherPlugin = &launcherPlugin{next, isolatorv1.NewLauncherServiceClient(next.conn)}
+	for _, c := range unknown {
+		if p.cleanup(c); !slices.Contains(p.sessions, c.GetId()) { // something may be left of those
+			p.bench.errorf("Recover returns a container that nobody has asked for: %v", c)
+		}
+	}
 }
 
 // needsRoot skips a check that needs namespaces or other users.
@@ -106,15 +110,9 @@ func shellCommand(line string, env ...string) *isolatorv1.Command {
 	return c
 }
 
-// create launches a container, and keeps its handle.
+// create launches a container.
 func (p *ablePlugin) create(c *launched) *launched {
-	ctx, cancel := p.bench.call()
-	defer cancel()
-	response, err := p.launcher.Launch(ctx, c.request)
-	p.must("Launch", err)
-	if p.setFirst(c, int(response.GetPid())); response.GetHandle() != nil {
-		p.store(c.Container, &isolatorv1.Plan{Handle: response.GetHandle()})
-	}
+	p.setFirst(c, p.repeatLaunch(c))
 	return c
 }
 

@@ -25,7 +25,9 @@ func (p *ablePlugin) folderWith(text string) string {
 func (p *ablePlugin) inImage(c *launched) *launched {
 	const sandbox = "/mnt/sandbox"
 	plan, limits := c.request.GetPlan(), c.request.GetConfinement()
-	plan.Rootfs = []*isolatorv1.Mount{{Type: "bind", Source: p.folderWith("image\n"), Destination: "/", Options: []string{"rbind"}}}
+	plan.Rootfs = []*isolatorv1.Mount{{Type: "bind", Source: filepath.Join(p.folderWith(""), "sub"), Destination: "/", Options: []string{"rbind"}}}
+	image := plan.GetRootfs()[0].GetSource()
+	p.must("make an image", errors.Join(os.Mkdir(image+"/sub", 0o700), os.WriteFile(image+"/sub/file", []byte("image\n"), 0o600)))
 	for _, folder := range []string{"/bin", "/lib", "/lib64", "/usr"} {
 		if source, err := filepath.EvalSymlinks(folder); err == nil {
 			plan.Mounts = append(plan.Mounts, &isolatorv1.Mount{Type: "bind", Source: source, Destination: folder, Options: []string{"rbind", "ro"}})

@@ -179,7 +179,26 @@ func (p *launcherPlugin) repeatLaunch(c *launched) int {
 	if err != nil {
 		p.bench.fatalf("Launch: %v", err)
 	}
+	if response.GetHandle() != nil {
+		p.store(c.Container, &isolatorv1.Plan{Handle: response.GetHandle()})
+	}
 	return int(response.GetPid())
+}
+
+// can reports whether the plugin declares an ability.
+func (p *launcherPlugin) can(a isolator.Ability) bool {
+	return slices.Contains(p.describe().GetCapabilities(), string(a))
+}
+
+// lost reports whether a restart of the plugin has cost a container that hadn't started, which only a launcher with state may let happen.
+func (p *launcherPlugin) lost(c *launched) bool {
+	if !p.can(isolator.CanTellState) {
+		return false
+	}
+	ctx, cancel := p.bench.call()
+	defer cancel()
+	_, err := p.launcher.Start(ctx, &isolatorv1.StartRequest{OperationId: rand.Text(), Container: c.Container})
+	return status.Code(err) == codes.NotFound || status.Code(err) == codes.FailedPrecondition
 }
 
 func (p *launcherPlugin) start(c *launched) {
@@ -343,7 +362,9 @@ func checkHeld(b *bench) {
 	same("Launch with another operation_id")
 	p.crash()
 	p = b.launcher(dir, instance, c.Container, runs.Container)
-	same("Launch after a restart")
+	if !p.can(isolator.CanTellState) { // see lost
+		same("Launch after a restart")
+	}
 	if out := c.output("stdout"); out != "" {
 		b.errorf("the command ran without Start: it wrote %q", out)
 	}
@@ -407,8 +428,10 @@ func checkOutlives(b *bench) {
 	b.eventually("a container ends while the plugin isn't running", func() bool { return !ends.first.running() })
 	p = b.launcher(dir, instance, runs.Container, ends.Container, held.Container)
 	p.ends(ends, p.begin(ends), 5, 0)
-	p.start(held)
-	p.ends(held, p.begin(held), 6, 0)
+	if !p.lost(held) {
+		p.start(held)
+		p.ends(held, p.begin(held), 6, 0)
+	}
 	p.start(runs)
 	wait := p.begin(runs)
 	p.runs(wait)

@@ -89,6 +89,7 @@ func (p *ablePlugin) enter(c *launched, r *isolatorv1.EnterRequest, input string
 	ctx, cancel := context.WithCancel(p.bench.ctx)
 	p.bench.onEnd(cancel)
 	s := &session{c, "kit-" + strings.ToLower(rand.Text()), p.bench.dataDir(), make(chan waited, 1), make(chan error, 1), cancel}
+	p.sessions = append(p.sessions, s.id)
 	keep := func(name string, done chan error) string {
 		return p.listen(s.dir, name, func(conn net.Conn) {
 			f, err := os.Create(filepath.Join(s.dir, name+".txt"))
@@ -172,7 +173,7 @@ func checkSessionTerminal(p *ablePlugin) {
 func checkSessionUser(p *ablePlugin) {
 	p.needsRoot()
 	c := p.plan("exec sleep 1000", func(s *isolatorv1.Spec) { s.Env = append(s.Env, "HOME=/root") })
-	c.request.Memo, c.request.Confinement.Cwd = []byte("memo\xff"), "/"
+	c.request.Memo = []byte("memo\xff")
 	p.run(c)
 	p.restart()
 	ctx, cancel := p.bench.call()
