@@ -304,7 +304,7 @@ func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) er
 
 // Final gives an error the code that makes the agent report it, unless it has one. It also shortens it, because it can quote the task.
 func Final(err error) error {
-	const longest = 8 << 10
+	const longest = 4 << 10
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {
 		return &sdk.Error{Code: sdk.FailedPrecondition, Err: errors.New(display.Ends(err.Error(), longest))}
 	}
