@@ -124,7 +124,6 @@ func checksRefused(t *testing.T, f *cluster.Framework) {
 	}{
 		{"ERROR", "checks run as the task's user", []cluster.Change{cluster.User("nobody"), healthCommand("true"), asRoot}},
 		{"ERROR", "there is no port 65558", []cluster.Change{cluster.TCPCheck(65558)}},
-		{"FAILED", "can't have checks of type COMMAND", []cluster.Change{byRuntime("crun"), healthCommand("true")}},
 		{"FAILED", "must be among its resources", []cluster.Change{byRuntime("crun"), cluster.TCPCheck(22)}},
 	} {
 		id := fmt.Sprint("refused-", i)

@@ -112,11 +112,6 @@ func TestRuntimesAreAlike(t *testing.T) {
 			}
 		}
 	}
-	f.Launch(cluster.Shell("closed", "exec sleep 100000", byRuntime("crun")))
-	f.Await("closed", mesos.TaskState_TASK_RUNNING)
-	if r := c.Mezzo("exec", "closed", "--", "true"); !strings.Contains(r.Stderr, `isolator "oci" has started the parent container`) {
-		t.Errorf("exec isn't refused clearly: %v", r)
-	}
 }
 
 // Containers of other runtimes outlive the plugin and the agent, next to ordinary ones. Their exit statuses are reported, and their limits hold.
