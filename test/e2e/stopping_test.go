@@ -121,7 +121,7 @@ func TestImageHealthCheck(t *testing.T) {
 			Type: mesos.HealthCheck_COMMAND.Enum(), Command: &mesos.CommandInfo{Value: new("true")},
 		})))
 	f.LaunchGroup(cluster.DefaultExecutor("group"), cluster.Shell("in-group", line, slow, asking))
-	for _, id := range []string{"slow", "quick", "in-group"} {
+	for _, id := range []string{"slow", "quick", "in-group", "runc"} {
 		f.AwaitHealth(id, true)
 	}
 	a.Kill()
@@ -135,7 +135,7 @@ func TestImageHealthCheck(t *testing.T) {
 	if s := f.Await("quick", mesos.TaskState_TASK_KILLED); s.Healthy == nil || s.GetHealthy() || !strings.Contains(s.GetMessage(), "health check") {
 		t.Errorf("the unhealthy task ends with %v", s)
 	}
-	for id, checked := range map[string]bool{"slow": true, "quick": true, "in-group": true, "not-asking": false, "none": false, "runc": false, "own": false} {
+	for id, checked := range map[string]bool{"slow": true, "quick": true, "in-group": true, "not-asking": false, "none": false, "runc": true, "own": false} {
 		for _, s := range f.History(id) {
 			labeled := slices.ContainsFunc(s.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == "image_health_check" })
 			if s.GetState() != mesos.TaskState_TASK_STARTING && labeled != checked {
@@ -143,10 +143,9 @@ func TestImageHealthCheck(t *testing.T) {
 			}
 		}
 	}
-	if log := f.SandboxFile(a, "quick", "stderr") + f.SandboxFile(a, "quick", "stdout"); strings.Contains(log, "noise") {
-		t.Errorf("the check's output is in the log: %q", log)
-	}
-	if log := f.SandboxFile(a, "runc", "stderr"); !strings.Contains(log, "HEALTHCHECK doesn't run") {
-		t.Errorf("stderr has %q", log)
+	for _, id := range []string{"quick", "runc"} {
+		if log := f.SandboxFile(a, id, "stderr") + f.SandboxFile(a, id, "stdout"); strings.Contains(log, "noise") {
+			t.Errorf("the check's output is in the log of %s: %q", id, log)
+		}
 	}
 }
