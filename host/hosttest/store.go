@@ -4,9 +4,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/durable"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/runstore"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/trash"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/trash"
 )
 
 // What the daemons store.

@@ -51,7 +51,7 @@ func testsIn(t *testing.T, where string) string {
 	dirs, ok := folders[where]
 	switch {
 	case ok:
-	case strings.HasPrefix(where, "sdk/"):
+	case strings.HasPrefix(where, "sdk/"), strings.HasPrefix(where, "internal/"):
 		dirs = []string{where}
 	default:
 		dirs = []string{"host/internal/" + where}

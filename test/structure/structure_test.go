@@ -203,7 +203,7 @@ func TestInitIsSmall(t *testing.T) {
 // Job objects are the business of isolator-windows. The plugin host has one for each plugin, which ends it along with the daemon.
 func TestWindowsDaemonsLinkNoContainerRuntime(t *testing.T) {
 	t.Setenv("GOOS", "windows")
-	daemons := list(t, "../..", "./host/cmd/mezzod", "./host/cmd/mezzo-agent")
+	daemons := list(t, "../..", "./host/cmd/mezzod")
 	forbid(t, daemons, module+"/internal/winjob", module+"/plugins", "github.com/Microsoft/hcsshim")
 	for _, p := range daemons {
 		for _, d := range p.Deps {
@@ -224,21 +224,31 @@ func TestWindowsDaemonsLinkNoContainerRuntime(t *testing.T) {
 // Namespaces, mounts and seccomp are the business of runtime plugins.
 func TestDaemonsLinkNoContainerRuntime(t *testing.T) {
 	t.Parallel()
-	daemons := list(t, "../..", "./host/cmd/mezzod", "./host/cmd/mezzo-agent")
+	daemons := list(t, "../..", "./host/cmd/mezzod")
 	forbid(t, daemons, module+"/host/internal/agent/containerizer/private", module+"/internal/callfilter", "github.com/elastic/go-seccomp-bpf")
 	calls := regexp.MustCompile(`\b(unix|syscall)\.(Setns|Unshare\(\w+\.CLONE_NEW\w+|Mount|MoveMount|MountSetattr|OpenTree|Fsopen|Fsmount|PivotRoot|Chroot|SYS_SECCOMP|PR_SET_SECCOMP)\b`)
 	for _, p := range daemons {
 		for _, d := range p.Deps {
 			folder, ours := strings.CutPrefix(d, module+"/")
-			if !ours || below(d, module+"/host/internal/agent/containerizer/image") { // the store of images tries an overlay
+			if !ours {
 				continue
 			}
 			files, _ := filepath.Glob(filepath.Join("../..", folder, "*.go"))
 			for _, file := range files {
-				if text, err := os.ReadFile(file); err != nil || calls.Match(text) && !strings.HasSuffix(file, "_test.go") && filepath.Base(file) != "overlay.go" {
+				if text, err := os.ReadFile(file); err != nil || calls.Match(text) && !strings.HasSuffix(file, "_test.go") {
 					t.Errorf("%s links %s, which has %s (%v)", p.ImportPath, file, calls.Find(text), err)
 				}
 			}
 		}
+	}
+}
+
+// The store of images is a runtime's, too. mezzo doctor only connects to registries as a pull does.
+func TestDaemonsLinkNoImages(t *testing.T) {
+	for _, system := range []string{"linux", "windows"} {
+		t.Setenv("GOOS", system)
+		daemons := list(t, "../..", "./host/cmd/mezzod")
+		daemons[0].Deps = slices.DeleteFunc(daemons[0].Deps, func(d string) bool { return d == module+"/internal/image/endpoint" })
+		forbid(t, daemons, module+"/internal/image", module+"/internal/overlay", "github.com/google/go-containerregistry", "github.com/docker/docker-credential-helpers")
 	}
 }

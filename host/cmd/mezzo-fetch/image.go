@@ -9,22 +9,29 @@ import (
 	"os"
 	"sync"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image/pull"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image/unpack"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/internal/image"
+	"github.com/mezzo-cluster/mezzo/internal/image/pull"
+	"github.com/mezzo-cluster/mezzo/internal/image/unpack"
+	"github.com/mezzo-cluster/mezzo/internal/memory"
 )
 
-// serveImage does one job about an image, and reports to the agent. A process that has pulled an image runs until the agent ends it.
+// serveImage does one job about an image, and reports to the store. A process that has pulled an image runs until the store ends it.
 func serveImage(kind string) {
+	if kind == "overlay" { // for mezzo doctor
+		if err := image.TryOverlay(os.Args[1]); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	var mu sync.Mutex
 	out := json.NewEncoder(os.Stdout)
 	send := func(u image.Update) {
 		mu.Lock()
 		defer mu.Unlock()
 		if out.Encode(u) != nil {
-			os.Exit(1) // the agent is gone
+			os.Exit(1) // the store is gone
 		}
 	}
 	end := func(err error) {
@@ -37,7 +44,7 @@ func serveImage(kind string) {
 	}
 	end(workOnImage(kind, end, func(line string) { send(image.Update{Progress: line}) }, func(i *image.Image) error {
 		send(image.Update{Image: i})
-		select {} // the agent ends this process, which keeps the image's layers, when it has noted that it needs them
+		select {} // the store ends this process, which keeps the image's layers, when it has noted that it needs them
 	}))
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/overlay"
 )
 
 // makeOverlays mounts the image volumes, but doesn't attach them to the container. Only mount(2) takes the paths of more than a few layers,
@@ -31,7 +32,7 @@ func makeOverlays(plan *initproto.Plan, trees []tree) error {
 			if v.Type != "overlay" {
 				continue
 			}
-			if err = kernel.MountOverlay(v.Source, plan.Dir, v.Type, uintptr(v.Flags), v.Data); err == nil { // on top of the previous one
+			if err = overlay.Mount(v.Source, plan.Dir, v.Type, uintptr(v.Flags), v.Data); err == nil { // on top of the previous one
 				trees[i], err = copyFrom(unix.AT_FDCWD, plan.Dir, v)
 			}
 			if err != nil {

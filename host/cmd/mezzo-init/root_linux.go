@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/overlay"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 )
 
@@ -232,7 +232,7 @@ func attachAt(m initproto.Mount, source tree, target int) error {
 	if source >= 0 {
 		return source.attach(target)
 	}
-	return kernel.MountOverlay(m.Source, descriptorPath(target), m.Type, uintptr(m.Flags), m.Data)
+	return overlay.Mount(m.Source, descriptorPath(target), m.Type, uintptr(m.Flags), m.Data)
 }
 
 // pivot makes the folder this process's root, and drops everything else.

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/adhoc"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/durable"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
@@ -87,7 +87,7 @@ type agentDaemon struct {
 	gate       *admit.Gate
 	measured   *metrics.HTTP
 	fetches    fetcher.Counts
-	imageStore image.Counts
+	imageStore launcher.ImageCounts
 
 	// recovered is loop for readers in other goroutines. It is nil until the agent has recovered. Then ready is closed.
 	recovered atomic.Pointer[agentLoop]

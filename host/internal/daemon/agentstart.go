@@ -18,10 +18,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/worker"
@@ -33,6 +31,7 @@ import (
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	pluginisolator "github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/internal/memory"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
@@ -130,7 +129,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		Persistent: a.folders, VolumeGID: uint32(a.conf.VolumeGID), //nolint:gosec // it has 31 bits
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.inventory.Isolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
-		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.Out, Privileges: a.privileges(), Images: a.images(), Recovered: a.ready, Budget: a.quota,
+		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.Out, Privileges: a.privileges(), Images: a.images(), ImageCounts: &a.imageStore, Recovered: a.ready, Budget: a.quota,
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),
@@ -162,16 +161,18 @@ func (a *agentDaemon) privileges() launcher.Privileges {
 }
 
 // images returns the settings of container images.
-func (a *agentDaemon) images() *image.Config {
+func (a *agentDaemon) images() *isolator.ImageSettings {
 	i := a.conf.Images
-	return &image.Config{
-		Counts: &a.imageStore, Folder: filepath.Join(a.conf.WorkDir, "images"), Backend: i.Backend, Fsync: i.Fsync, Headroom: i.DiskHeadroom, Keep: i.Keep,
-		Sources: image.Sources{
-			OSVersion: inventory.OSVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, Insecure: i.InsecureRegistries, DockerConfig: string(i.DockerConfig),
-			CertsDir: i.CertsDir, Redirects: i.AllowedRedirects, Attempts: i.DownloadAttempts,
-			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: i.MaxSize, MaxFiles: int64(i.MaxFiles),
-		},
+	s := &isolator.ImageSettings{
+		Folder: filepath.Join(a.conf.WorkDir, "images"), Backend: i.Backend, Fsync: i.Fsync, DiskHeadroom: i.DiskHeadroom, Keep: i.Keep,
+		WindowsVersion: inventory.OSVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, InsecureRegistries: i.InsecureRegistries,
+		DockerConfig: []byte(i.DockerConfig), CertsDir: i.CertsDir, DownloadAttempts: i.DownloadAttempts,
+		StallTimeout: a.conf.FetcherStallTimeout, MaxSize: i.MaxSize, MaxFiles: int64(i.MaxFiles),
 	}
+	for registry, hosts := range i.AllowedRedirects {
+		s.AllowedRedirects = append(s.AllowedRedirects, isolator.ImageRedirects{Registry: registry, Hosts: hosts})
+	}
+	return s
 }
 
 func variables(m map[string]string) []containerizer.Variable {

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
@@ -29,12 +30,13 @@ type Config struct {
 // Abilities are those of an Isolator.
 var Abilities = append([]isolator.Ability{
 	isolator.CanMount, isolator.CanOpenNetworks, isolator.CanMapUsers, isolator.CanMountVolumes, isolator.CanDenyRoot,
-	isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID,
+	isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID, isolator.CanStoreImages,
 }, initclient.Abilities...)
 
-// Isolator starts containers.
+// Isolator starts containers, and keeps the images for all runtimes.
 type Isolator struct {
 	*initclient.Runtime
+	*image.Service
 	system *system
 }
 
@@ -54,14 +56,15 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "can't make namespaces as user %d; run the agent as root", os.Geteuid())
 	}
 	self, err := os.Executable()
-	if err = cmp.Or(err, proc.CloseInheritedOnExec()); err != nil {
+	boot, bootErr := proc.BootID()
+	if err = cmp.Or(err, bootErr, proc.CloseInheritedOnExec()); err != nil {
 		return nil, err
 	}
 	s := &system{programs: map[string]string{}, mappings: map[uint32]*os.File{}, mounted: map[string]*remount.Changes{}}
 	s.runtime, err = initclient.New(initclient.Config{
 		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
 	})
-	return &Isolator{Runtime: s.runtime, system: s}, initclient.Final(err)
+	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s}, initclient.Final(err)
 }
 
 // Prepare claims the container. An agent that has loaded the plugin by itself doesn't call it.

@@ -13,7 +13,7 @@ import (
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/overlay"
 	"github.com/mezzo-cluster/mezzo/internal/uncounted"
 	"github.com/mezzo-cluster/mezzo/internal/workdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -166,7 +166,7 @@ func (r *root) mountImage(at string) error {
 		}
 		if m.Type != "bind" {
 			flags, data := mountOptions(m.Options)
-			if err := kernel.MountOverlay(m.Source, at, m.Type, flags, data); err != nil {
+			if err := overlay.Mount(m.Source, at, m.Type, flags, data); err != nil {
 				return err
 			}
 			continue
@@ -293,7 +293,7 @@ func (r *root) add(at string, m isolator.Mount, earlier []isolator.Mount) error 
 		}
 		defer target.Close() //nolint:errcheck // it only names the folder
 		flags, data := mountOptions(m.Options)
-		return kernel.MountOverlay(m.Source, descriptorPath(target), m.Type, flags, data)
+		return overlay.Mount(m.Source, descriptorPath(target), m.Type, flags, data)
 	}
 	source, err := r.open(m)
 	if err != nil {
@@ -349,7 +349,7 @@ func (r *root) pin(m isolator.Mount) error {
 			return err
 		}
 		flags, data := mountOptions(m.Options)
-		return kernel.MountOverlay(m.Source, m.Destination, m.Type, flags, data)
+		return overlay.Mount(m.Source, m.Destination, m.Type, flags, data)
 	}
 	source, err := r.open(m)
 	if err != nil {

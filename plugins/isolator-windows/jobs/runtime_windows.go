@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/netcheck"
@@ -36,11 +37,12 @@ type Config struct {
 // Abilities are those of a Runtime.
 var Abilities = []isolator.Ability{
 	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanNest,
-	isolator.CanKeepSecrets, isolator.CanMountVolumes, isolator.CanRotate, isolator.CanLimit,
+	isolator.CanKeepSecrets, isolator.CanMountVolumes, isolator.CanRotate, isolator.CanLimit, isolator.CanStoreImages,
 }
 
 // Runtime is a launcher. Its methods are safe for concurrent use. Call Recover first.
 type Runtime struct {
+	*image.Service
 	folder, initPath string
 	log              *slog.Logger
 	null             *os.File
@@ -98,7 +100,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Runtime, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	return &Runtime{
 		folder: cmp.Or(c.RuntimeDir, host.DataDir), initPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), "mezzo-init.exe")),
-		log: host.Logger, null: null, containers: map[string]*container{},
+		log: host.Logger, null: null, containers: map[string]*container{}, Service: image.NewService("", image.Run, host.Logger),
 	}, err
 }
 

@@ -1,17 +1,19 @@
 package doctor
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
 // kernelNeeds are the versions of Linux that features need, oldest first.
@@ -123,7 +125,7 @@ func remount(option, folder string) string {
 }
 
 // checkOverlay checks the file system on which the agent has its work folder, or will create it.
-func (m machine) checkOverlay(workDir, backend string) []Finding {
+func (m machine) checkOverlay(ctx context.Context, workDir, backend string) []Finding {
 	folder := workDir
 	for !m.has(folder) {
 		folder = filepath.Dir(folder)
@@ -139,10 +141,12 @@ func (m machine) checkOverlay(workDir, backend string) []Finding {
 	if backend == "copy" {
 		return orOK(found, "not needed: containers get copies of their images")
 	}
-	if err := image.TryOverlay(m.path(folder)); err != nil {
+	if err := tryOverlay(ctx, m.path(folder)); err != nil {
 		f := warning("findmnt -T "+quote(folder), "overlays don't work in %s (%v): put work_dir on ext4 or XFS", folder, err)
-		if errors.Is(err, unix.ENODEV) {
+		if strings.Contains(err.Error(), "mount an overlay: "+unix.ENODEV.Error()) {
 			f = warning("modprobe overlay", "the kernel has no overlayfs")
+		} else if _, tried := errors.AsType[overlayError](err); !tried {
+			return append(found, failure("", "can't try an overlay: %v", err))
 		}
 		if backend == "overlay" {
 			f.State = Error
@@ -152,4 +156,20 @@ func (m machine) checkOverlay(workDir, backend string) []Finding {
 		found = append(found, f)
 	}
 	return orOK(found, "works in %s", folder)
+}
+
+// overlayError says why an overlay couldn't be mounted.
+type overlayError struct{ error }
+
+// tryOverlay has mezzo-fetch mount an overlay in a folder, as the store of images does.
+func tryOverlay(ctx context.Context, folder string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	_, err = exec.CommandContext(ctx, config.Program(filepath.Dir(self), "mezzo-fetch"), folder, "overlay").Output() //nolint:gosec // our own program
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
+		return overlayError{errors.New(strings.TrimSpace(string(exit.Stderr)))}
+	}
+	return err
 }

@@ -62,7 +62,7 @@ func checkMachine(ctx context.Context, file string, s *config.Settings) []Findin
 	isolators := isolatorsOf(ctx, s)
 	storage := []Finding{warning("sudo mezzo doctor "+quote(file), "only root can try to mount an overlay, and run an agent with containers")}
 	if os.Geteuid() == 0 {
-		storage = m.checkOverlay(s.Agent.WorkDir, s.Agent.Images.Backend)
+		storage = m.checkOverlay(ctx, s.Agent.WorkDir, s.Agent.Images.Backend)
 	}
 	return slices.Concat(
 		named("kernel", m.checkKernel(s.Agent.UserNamespaces)),

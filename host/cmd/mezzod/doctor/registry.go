@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
 // soon is how long before a registry's certificate expires there is a warning.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"os/user"
 	"slices"
@@ -21,26 +20,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// Limits on an image's /etc/passwd and /etc/group, which the agent reads for every launch.
-const (
-	maxUserList = 1 << 20
-	maxGroups   = 1000
-)
+// maxGroups limits the groups that an image can give to a user.
+const maxGroups = 1000
 
 // userLists are the files /etc/passwd and /etc/group of an image. A missing file is empty.
 type userLists struct {
 	users, groups []byte
 	err           error // why they couldn't be read; it only matters for a user that has to come from them
-}
-
-func readUserLists(read func(path string) ([]byte, error)) (lists userLists) {
-	for path, text := range map[string]*[]byte{"/etc/passwd": &lists.users, "/etc/group": &lists.groups} {
-		var err error
-		if *text, err = read(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return userLists{err: fmt.Errorf("read the image's users: %w", err)}
-		}
-	}
-	return lists
 }
 
 // account is a user in a container with an image.
@@ -243,8 +229,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	case s.ImageUser:
 		s.User = cmp.Or(plan.image.User, runas.Root)
 	}
-	lists := readUserLists(func(path string) ([]byte, error) { return l.images.ReadFile(c.record.Image, path, maxUserList) })
-	found, err := l.findAccount(ctx, s.User, s.Trust, lists)
+	found, err := l.findAccount(ctx, s.User, s.Trust, plan.imageUsers)
+	plan.imageUsers = userLists{}
 	if err != nil {
 		return err
 	}

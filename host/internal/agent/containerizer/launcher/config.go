@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/persistent"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -73,10 +72,11 @@ type Config struct {
 	// MaxVolumes is how many different volumes from drivers a principal can have. Every container without an image gets a copy of their mounts,
 	// which slows down its launch and uses the kernel's memory. 0 means no limit.
 	MaxVolumes int
-	// Images configures the store of images. The launcher sets Boot, Pull, Copy and Log. Without it, or without
+	// Images are the settings for Runtime's store of images. The launcher sets FetchPath, Timeout and Env. Without them, or without
 	// Namespaces, containers can't have images.
-	Images *image.Config
-	Store  containerizer.Store
+	Images      *isolator.ImageSettings
+	ImageCounts *ImageCounts
+	Store       containerizer.Store
 	// Budget is charged for large checkpoints and secrets. If it's nil, they have no limit.
 	Budget containerizer.Budget
 	// FetchTimeout is how long mezzo-fetch may run each time. 0 means that there is no limit.

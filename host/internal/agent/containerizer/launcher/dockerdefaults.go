@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // wantsDockerDefaults reports whether a container has asked for Docker's rule for users, whatever policy has made of that. Such a
@@ -23,7 +23,7 @@ func wantsDockerDefaults(s *containerizer.Spec) bool {
 
 // startsInRoot reports whether a command starts in /, instead of in the sandbox. Without a WORKDIR, an image's own program expects
 // that, as in ENTRYPOINT ["./start"]. A task that has its own program, or puts files into the sandbox, expects the sandbox.
-func startsInRoot(s *containerizer.Spec, i *image.Image) bool {
+func startsInRoot(s *containerizer.Spec, i *isolator.Image) bool {
 	own := slices.Concat(i.Entrypoint, i.Cmd)
 	return i.WorkingDir == "" && len(own) > 0 && !s.Command.Shell && s.Command.Value == own[0] && wantsDockerDefaults(s) && !fillsSandbox(s)
 }

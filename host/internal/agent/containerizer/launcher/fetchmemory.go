@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/memory"
+	"github.com/mezzo-cluster/mezzo/internal/memory"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -15,8 +15,6 @@ import (
 type fetchLimits struct {
 	memory  memory.Limit
 	cgroups []string // the folders of the tenant's cgroups that it runs in; nil if it runs in the agent's
-	// keepTurn makes the download's turn last until the function that it returns is called.
-	keepTurn func() (done func())
 }
 
 // fetchCgroups returns the cgroups in which a container's URIs are fetched: those of its task group, if it shares them. Other containers
@@ -105,12 +103,8 @@ func (l *Launcher) download(ctx context.Context, c *container, borrows bool, lim
 	if err != nil {
 		return err
 	}
-	kept := false
-	limits.keepTurn = func() func() { kept = true; return done }
-	if err = fetch(ctx, limits); !kept {
-		done()
-	}
-	return err
+	defer done()
+	return fetch(ctx, limits)
 }
 
 // sharesLimits reports whether a new container shares its parent's resource limits.

@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // The columns are images: without a command, with Cmd, with Entrypoint, and with both. An empty cell is an error.
 func TestImageCommand(t *testing.T) {
 	t.Parallel()
-	images := []image.Image{
+	images := []isolator.Image{
 		{}, {Cmd: []string{"cmd", "c1"}}, {Entrypoint: []string{"entry", "e1"}}, {Entrypoint: []string{"entry", "e1"}, Cmd: []string{"cmd", "c1"}},
 	}
 	shell := "/bin/sh: sh -c value"

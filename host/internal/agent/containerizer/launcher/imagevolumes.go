@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 )
 
 // mostVolumeLayers limits the layers of all image volumes of a container. Each takes memory for as long as the container runs.
@@ -19,35 +17,35 @@ func (l *Launcher) prepareImageVolumes(ctx context.Context, c *container, plan *
 	if l.images == nil || onWindows {
 		return errors.New("mount images: that needs an agent that runs as root on Linux, with the linux launcher")
 	}
-	var all []*image.Image
-	layers := 0
-	for _, v := range c.spec.ImageVolumes {
-		// Decoding a hundred large configurations for each launch would starve the rest of the agent.
-		found, err := l.findImage(ctx, c, &v.Image, true, plan.stderr)
-		if err != nil {
-			return err
-		}
-		if layers += len(found.Layers); layers > mostVolumeLayers {
-			return fmt.Errorf("mount image %q at %s: the task's image volumes have more than %d layers in all", v.Image.Name, v.Path, mostVolumeLayers)
-		}
-		all = append(all, found.Brief())
-	}
 	c.mu.Lock()
-	c.record.VolumeImages = all
+	c.record.VolumeImages = []*imageRecord{{InStore: true}}
 	c.mu.Unlock()
 	if err := l.save(c); err != nil {
 		return err
 	}
-	for i, v := range c.spec.ImageVolumes {
-		m, err := l.mountImage(ctx, c, v.Path, all[i])
-		if err != nil {
-			return fmt.Errorf("mount image %q at %s: %w", v.Image.Name, v.Path, err)
+	var all []*imageRecord
+	layers, taken := 0, map[string]bool{"/": true}
+	for _, v := range c.spec.ImageVolumes {
+		if taken[v.Path] { // its view would replace the other
+			return fmt.Errorf("mount image %q at %s: something else is mounted there", v.Image.Name, v.Path)
 		}
+		taken[v.Path] = true
+		view, err := l.viewImage(ctx, c, &v.Image, v.Path, plan.stderr)
+		if err != nil {
+			return err
+		}
+		if layers += len(view.Layers); layers > mostVolumeLayers {
+			return fmt.Errorf("mount image %q at %s: the task's image volumes have more than %d layers in all", v.Image.Name, v.Path, mostVolumeLayers)
+		}
+		m := view.Mount
 		m.Options = append([]string{"nosuid"}, m.Options...)
 		if v.ReadOnly {
 			m.Options = append(m.Options, "ro")
 		}
-		plan.volumes = append(plan.volumes, m)
+		all, plan.volumes = append(all, recordOf(view)), append(plan.volumes, m)
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.record.VolumeImages = all
 	return nil
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/internal/proc"
@@ -35,7 +34,7 @@ type Launcher struct {
 	builtIn   *isolatorState // see Config.Runtime
 	volumes   *volumes
 	shippers  shippers
-	images    *image.Store // nil if containers can't have images
+	images    isolator.ImageStore // nil if containers can't have images
 	devices   []isolator.Device
 	ids       idRanges
 	ports     string // see offerPorts
@@ -104,7 +103,10 @@ func New(c Config) (*Launcher, error) {
 	if l.cache, err = openCache(c.CacheFolder, c.CacheSize, c.Fetches); err != nil {
 		return nil, err
 	}
-	return l, errors.Join(l.openImages(), l.offerPorts())
+	if c.Images != nil && c.mounts() {
+		l.images, _ = c.Runtime.Launcher.(isolator.ImageStore) // a plugin that is down can't declare the ability
+	}
+	return l, l.offerPorts()
 }
 
 // complete fills in the defaults, and returns an error if the configuration can't work.
@@ -114,6 +116,9 @@ func (c *Config) complete() error {
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
+	}
+	if c.ImageCounts == nil {
+		c.ImageCounts = &ImageCounts{}
 	}
 	if c.Fetches == nil {
 		c.Fetches = &fetcher.Counts{}
@@ -282,9 +287,6 @@ func (l *Launcher) Close() error {
 	l.cancel(errClosed)
 	l.group.Wait()
 	l.shippers.wait()
-	if l.images != nil {
-		l.images.Close()
-	}
 	close(l.events)
 	if own, ok := l.builtIn.Launcher.(io.Closer); ok {
 		_ = own.Close() // nothing is lost

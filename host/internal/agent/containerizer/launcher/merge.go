@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -28,15 +27,16 @@ type merged struct {
 	sandboxInRoot string           // see Config.SandboxInRoot
 	active        []*isolatorState // those whose plans aren't passive
 
-	healthCheck  *image.HealthCheck // the image's, if the task wants it
-	imageFolders []string           // those that the image declares with VOLUME
-	named        map[string]bool    // the sources of the volumes that drivers provide
-	unmapped     map[string]bool    // the sources of the volumes that keep the machine's IDs; see confineVolumes
-	mappedNamed  []string           // the sources of the drivers' volumes that a container with InNamespace gets ID-mapped
-	noSetID      bool               // see isolator.Users
-	mapped       bool               // it gets a user namespace
-	noFileCaps   bool               // the capabilities of files in one of these would have an effect on a machine
-	firstID      uint32             // the machine's ID for root, if the container gets a user namespace
+	healthCheck  *isolator.ImageCheck // the image's, if the task wants it
+	imageUsers   userLists            // until findUser has read them
+	imageFolders []string             // those that the image declares with VOLUME
+	named        map[string]bool      // the sources of the volumes that drivers provide
+	unmapped     map[string]bool      // the sources of the volumes that keep the machine's IDs; see confineVolumes
+	mappedNamed  []string             // the sources of the drivers' volumes that a container with InNamespace gets ID-mapped
+	noSetID      bool                 // see isolator.Users
+	mapped       bool                 // it gets a user namespace
+	noFileCaps   bool                 // the capabilities of files in one of these would have an effect on a machine
+	firstID      uint32               // the machine's ID for root, if the container gets a user namespace
 
 	persistent, inherited []attachment // the container's persistent volumes, and its parent's
 	inVolumes             []sharedPath // the paths in persistent volumes that it mounts

@@ -7,7 +7,6 @@ import (
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -48,13 +47,13 @@ type record struct {
 	// Persistent are the persistent volumes that may be mounted in the container.
 	Persistent []attachment `json:"persistent,omitempty"`
 	// Image is the image that the container uses, without its configuration.
-	Image *image.Image `json:"image,omitempty"`
+	Image *imageRecord `json:"image,omitempty"`
 	// StopSignal starts the container's grace period; 0 for SIGTERM.
 	StopSignal syscall.Signal `json:"stop_signal,omitempty"`
 	// ImageCheck is the image's health check, if the container has a probe for it.
 	ImageCheck *containerizer.ImageCheck `json:"image_check,omitempty"`
 	// VolumeImages are those that it mounts as volumes.
-	VolumeImages []*image.Image `json:"volume_images,omitempty"`
+	VolumeImages []*imageRecord `json:"volume_images,omitempty"`
 	// Networks are the addresses that isolators gave to the container.
 	Networks []isolator.NetworkAddresses `json:"networks,omitempty"`
 	// JoinedNetwork is the path of the network namespace that it has joined.

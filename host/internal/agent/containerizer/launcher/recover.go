@@ -41,11 +41,13 @@ func (l *Launcher) Recover(ctx context.Context, checkpoints []containerizer.Chec
 	for _, c := range found {
 		l.containers[c.id] = c
 		l.volumes.hold(c.id, c.tenant, c.record.Volumes)
-		l.holdImages(c)
 	}
 	l.rebuildTrees(found)
 	l.mu.Unlock()
 	states, err := l.recoverRuntime(ctx)
+	if err == nil {
+		err = l.openImages(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/docker"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -30,16 +29,16 @@ func (l *Launcher) Stop(ctx context.Context, id string, told bool) error {
 }
 
 // stopSignal returns the signal that the task or else its image asks for, or 0. An image with an invalid one still runs, as under Docker.
-func stopSignal(want *containerizer.Image, found *image.Image, log io.Writer) syscall.Signal {
+func stopSignal(want *containerizer.Image, ofImage string, log io.Writer) syscall.Signal {
 	if onWindows {
 		return 0
 	}
-	if want.StopSignal != 0 || found.StopSignal == "" {
+	if want.StopSignal != 0 || ofImage == "" {
 		return want.StopSignal
 	}
-	signal, err := docker.ParseSignal(found.StopSignal)
+	signal, err := docker.ParseSignal(ofImage)
 	if err != nil {
-		_, _ = fmt.Fprintf(log, "The image's STOPSIGNAL %.40q is invalid, so the task will get SIGTERM: %v\n", found.StopSignal, err)
+		_, _ = fmt.Fprintf(log, "The image's STOPSIGNAL %.40q is invalid, so the task will get SIGTERM: %v\n", ofImage, err)
 	}
 	return signal
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	images "github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 const (
@@ -27,9 +27,7 @@ const (
 // The agent charges a fixed amount for each container, so the launcher must not keep the text that a tenant gives it. This test pads each text
 // of a Spec in turn. It finds them by reflection, so it covers new fields too. The master and the agent have similar tests.
 func TestLiveHeap(t *testing.T) { //nolint:paralleltest // it measures the heap
-	r := withNames(t, func(c *launcher.Config) {
-		c.Images = &images.Config{Folder: t.TempDir(), Sources: images.Sources{Attempts: 1}}
-	})
+	r := withNames(t, func(c *launcher.Config) { c.Images = &isolator.ImageSettings{Folder: t.TempDir(), DownloadAttempts: 1} })
 	r.keptFor(func() containerizer.Spec { return r.example("first", "") }) // it fills pools and tables
 	all := texts("", reflect.TypeFor[containerizer.Spec]())
 	for i, name := range slices.Sorted(maps.Keys(all)) {

@@ -22,7 +22,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	images "github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/image"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -107,9 +106,8 @@ func withRegistry(t *testing.T, change ...func(*launcher.Config)) *rig {
 	t.Helper()
 	return newRig(t, append([]func(*launcher.Config){func(c *launcher.Config) {
 		folder := filepath.Dir(c.RuntimeDir)
-		c.Images = &images.Config{
-			Folder:  filepath.Join(folder, "images"),
-			Sources: images.Sources{Registry: t.TempDir(), MaxBytes: 1 << 30, MaxFiles: 10000},
+		c.Images = &isolator.ImageSettings{
+			Folder: filepath.Join(folder, "images"), Registry: t.TempDir(), MaxSize: 1 << 30, MaxFiles: 10000,
 		}
 		c.Privileges.FirstID, c.Volumes = firstID, folderPlugin(filepath.Join(folder, "volumes"))
 		c.PrivateVolumes = func(string) bool { return true }
@@ -129,7 +127,7 @@ func (r *rig) addImage(t *testing.T, image string, config v1.Config, layers ...[
 		made, err = mutate.Config(made, config)
 	}
 	if err == nil {
-		err = tarball.WriteToFile(filepath.Join(r.config.Images.Sources.Registry, image+":latest.tar"), name.MustParseReference("any"), made)
+		err = tarball.WriteToFile(filepath.Join(r.config.Images.Registry, image+":latest.tar"), name.MustParseReference("any"), made)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,159 @@
+package image
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// CopyJob is what the store sends to mezzo-fetch to have the layers of an image copied into one folder.
+type CopyJob struct {
+	From   []string // the layers' folders, lowest first
+	To     string   // an existing folder
+	Memory memory.Limit
+}
+
+// Mount makes a container's own view of an image, which it sees at destination, and returns the mount that it needs. Nothing is mounted
+// yet. A container can mount several images, at different destinations. If overlayfs can't be used, Mount calls copyLayers, which must run
+// the job in a separate process.
+func (s *Store) Mount(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
+	own, err := s.newView(container, destination, i)
+	if err != nil {
+		return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
+	}
+	if runtime.GOOS == "windows" {
+		return s.archives(destination, i), nil
+	}
+	overlay, err := s.usesOverlay(own)
+	if err != nil {
+		return isolator.Mount{}, err
+	}
+	var from []string
+	for _, digest := range i.Layers {
+		from = append(from, filepath.Join(LayerFolder(s.config.Folder, digest), Content))
+	}
+	if !overlay {
+		root := filepath.Join(own, "root")
+		if err = os.Mkdir(root, 0o755); err == nil {
+			err = copyLayers(CopyJob{From: from, To: root})
+		}
+		if err != nil {
+			return isolator.Mount{}, fmt.Errorf("copy the image for the container: %w", err)
+		}
+		return isolator.Mount{Destination: destination, Type: "bind", Source: root, Options: []string{"nodev"}}, nil
+	}
+	for _, name := range []string{"upper", "work"} {
+		if err := os.Mkdir(filepath.Join(own, name), 0o755); err != nil {
+			return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
+		}
+	}
+	return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: s.overlayOptions(from, own)}, nil
+}
+
+// newView makes the folder for a container's view of an image. It replaces what an interrupted attempt has left.
+func (s *Store) newView(container, destination string, i *Image) (folder string, err error) {
+	folder = filepath.Join(s.config.Folder, containersFolder, container, shortName(destination))
+	if err := s.discard(folder); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	text, err := json.Marshal(i.Brief())
+	if err == nil {
+		err = os.MkdirAll(folder, 0o700)
+	}
+	if err != nil {
+		return "", err
+	}
+	return folder, os.WriteFile(filepath.Join(folder, usedName), text, 0o600)
+}
+
+// usedName is the file in a view's folder that says which image it shows. It needn't reach the disk, because no container survives a reboot.
+const usedName = "image.json"
+
+// Hold keeps images until a container is removed. It's for containers whose views have no usedName.
+func (s *Store) Hold(container string, images ...*Image) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.users[container] = append(s.users[container], images...)
+}
+
+// Recover keeps the images of known containers, and discards the views of the others. After an error, it's not safe to remove images.
+func (s *Store) Recover(known func(container string) bool) error {
+	root := filepath.Join(s.config.Folder, containersFolder)
+	entries, err := os.ReadDir(root)
+	for _, e := range entries {
+		if known(e.Name()) {
+			err = errors.Join(err, s.holdViews(e.Name()))
+		} else if err := s.discard(filepath.Join(root, e.Name())); err != nil {
+			s.config.Log.Warn("files of earlier containers' images not removed", "error", err)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("find the images that containers use: %w", err)
+	}
+	return nil
+}
+
+func (s *Store) holdViews(container string) error {
+	folder := filepath.Join(s.config.Folder, containersFolder, container)
+	views, err := os.ReadDir(folder)
+	for _, view := range views {
+		text, err := os.ReadFile(filepath.Join(folder, view.Name(), usedName))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if used := (&Image{}); json.Unmarshal(text, used) == nil { // if the file is incomplete, so is the view
+			s.Hold(container, used)
+		}
+	}
+	return err
+}
+
+// archives returns the mount of an image for Windows. Only the isolator that starts the container can unpack its layers.
+func (s *Store) archives(destination string, i *Image) isolator.Mount {
+	m := isolator.Mount{Destination: destination, Type: isolator.WindowsLayers, Source: i.OSVersion}
+	for _, digest := range i.Layers {
+		m.Options = append(m.Options, filepath.Join(LayerFolder(s.config.Folder, digest), Content, Archive))
+	}
+	return m
+}
+
+// overlayOptions returns the mount options for layers (lowest first) and a container's own folder. They may be too long for mount(2); see
+// internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the options. Otherwise, a truncated path could become
+// a layer.
+//
+// With volatile, Linux ignores fsync. Without it, the unmount waits until all tasks' files have reached the disk. Nothing is lost: fsync only
+// matters if the machine crashes, and no container's files survive a reboot.
+func (s *Store) overlayOptions(layers []string, own string) []string {
+	down := slices.Clone(layers)
+	slices.Reverse(down)
+	options := []string{"nodev"}
+	if !s.config.Fsync {
+		options = append(options, "volatile")
+	}
+	return append(options, "upperdir="+filepath.Join(own, "upper"), "lowerdir="+strings.Join(down, ":"), "workdir="+filepath.Join(own, "work"))
+}
+
+// Remove removes what a container has written to its images. They may be removed from then on.
+func (s *Store) Remove(container string) error {
+	root := filepath.Join(s.config.Folder, containersFolder)
+	own := filepath.Join(root, container)
+	if _, err := os.Lstat(own); !errors.Is(err, fs.ErrNotExist) {
+		if err := trash.Remove(root, own); err != nil {
+			return fmt.Errorf("remove the container's files: %w", err)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.users, container)
+	return nil
+}

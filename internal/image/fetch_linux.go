@@ -1,0 +1,11 @@
+package image
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// setApart gives mezzo-fetch the namespaces in which it confines itself.
+func setApart(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS}
+}

@@ -1,0 +1,15 @@
+package image
+
+import (
+	"os/exec"
+	"syscall"
+
+	"golang.org/x/sys/windows"
+
+	"github.com/mezzo-cluster/mezzo/internal/winenv"
+)
+
+// setApart keeps mezzo-fetch from getting a console. It adds the variables that every program needs.
+func setApart(cmd *exec.Cmd) {
+	cmd.Env, cmd.SysProcAttr = append(winenv.System(), cmd.Env...), &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS}
+}

@@ -1,0 +1,252 @@
+package image
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/docker-credential-helpers/client"
+	"github.com/docker/docker-credential-helpers/credentials"
+
+	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
+	"github.com/mezzo-cluster/mezzo/sdk/nss"
+)
+
+// The store runs credential helpers itself, and only those that the agent's docker_config names. mezzo-fetch, which reads a task's credentials,
+// has no code to run one. It also lacks the environment and the memory that helpers need.
+
+// Login is a credential helper's answer for one registry.
+type Login struct {
+	Username, Password, IdentityToken string
+	// Error says why the helper gave no answer. The pull goes on without it, because the image may be public.
+	Error string
+	// Skipped means that credsStore wasn't asked, because the operator doesn't name the registry.
+	Skipped bool
+}
+
+// ReadDockerConfig returns the content of the agent's docker_config.
+func (s Sources) ReadDockerConfig() ([]byte, error) {
+	if s.DockerConfig == "" || strings.HasPrefix(strings.TrimSpace(s.DockerConfig), "{") {
+		return []byte(s.DockerConfig), nil
+	}
+	return os.ReadFile(s.DockerConfig)
+}
+
+// NamesHost reports whether an image's name begins with a registry's host, as in example.com/team/app.
+func NamesHost(image string) bool {
+	host, _, ok := strings.Cut(image, "/")
+	return ok && (strings.ContainsAny(host, ".:") || host == "localhost")
+}
+
+// Mirror returns the mirror of a registry, or "".
+func (s Sources) Mirror(registry string) string {
+	for of, mirror := range s.Mirrors {
+		if endpoint.Canonical(of) == endpoint.Canonical(registry) {
+			return mirror
+		}
+	}
+	return ""
+}
+
+var validHost = regexp.MustCompile(`^[A-Za-z0-9\[][A-Za-z0-9_.:\]-]*$`)
+
+// registries returns the canonical names of the registries that a job may ask.
+func (j Job) registries() []string {
+	registry := cmp.Or(j.Sources.Registry, endpoint.DockerHub)
+	if NamesHost(j.Name) {
+		registry, _, _ = strings.Cut(j.Name, "/")
+	}
+	if j.Appc != nil || filepath.IsAbs(registry) || !validHost.MatchString(registry) { // helpers get the name, and some are shell scripts
+		return nil
+	}
+	if mirror := j.Sources.Mirror(registry); mirror != "" {
+		return []string{endpoint.Canonical(mirror), endpoint.Canonical(registry)}
+	}
+	return []string{endpoint.Canonical(registry)}
+}
+
+// helperConfig is what a config.json says about helpers.
+type helperConfig struct {
+	Store   string            `json:"credsStore"`
+	Helpers map[string]string `json:"credHelpers"`
+	Auths   map[string]any    `json:"auths"`
+}
+
+// ecrHost matches Amazon's registries. The region is strict, because anybody can name an S3 bucket under amazonaws.com.
+var ecrHost = regexp.MustCompile(`^(public\.ecr\.aws|\d{12}\.dkr[.-]ecr(-fips)?\.[a-z]+(-[a-z]+)+-\d+\.(amazonaws\.com(\.cn)?|on\.aws))$`)
+
+// helperFor returns the name of a registry's helper, or "". Some helpers give the machine's token for any host, and tasks choose their
+// registries. So credsStore is skipped unless the operator names the registry.
+func (c helperConfig) helperFor(registry string, s Sources) (name string, skipped bool) {
+	for of, own := range c.Helpers {
+		if endpoint.Canonical(of) == registry {
+			return own, false
+		}
+	}
+	named := slices.Collect(maps.Keys(c.Auths))
+	if registry != endpoint.DockerHub { // it's the default of Registry, so only a login counts
+		named = append(named, s.Registry)
+		for of, mirror := range s.Mirrors {
+			named = append(named, of, mirror)
+		}
+	}
+	listed := slices.ContainsFunc(named, func(entry string) bool {
+		host, _, _ := strings.Cut(endpoint.Canonical(entry), "/")
+		return host == registry
+	})
+	if listed || c.Store == "ecr-login" && ecrHost.MatchString(registry) {
+		return c.Store, false
+	}
+	return "", c.Store != ""
+}
+
+// logins asks the agent's credential helpers for a job, unless the task has its own credentials.
+func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
+	var config helperConfig
+	if job.DockerConfig != "" {
+		return nil
+	}
+	if text, err := job.Sources.ReadDockerConfig(); err != nil || json.Unmarshal(text, &config) != nil {
+		return nil // the pull reads it, too, and reports what is wrong
+	}
+	logins := map[string]Login{}
+	for _, registry := range job.registries() {
+		name, skipped := config.helperFor(registry, job.Sources)
+		if name == "" {
+			logins[registry] = Login{Skipped: skipped}
+			continue
+		}
+		h := &helper{program: "docker-credential-" + name, timeout: job.Sources.StallTimeout, env: s.config.Env}
+		login, err := h.get(ctx, registry)
+		if err != nil && ctx.Err() == nil {
+			// Its output can contain secrets, so tasks don't see it.
+			login.Error = fmt.Sprintf("the credential helper %s in the agent's docker_config %v", h.program, err)
+			s.helperLog.Do(func() {
+				s.config.Log.Warn("credential helper failed", "helper", h.program, "registry", registry, "error", err, "output", h.complaint())
+			})
+		}
+		logins[registry] = login
+	}
+	return logins
+}
+
+// helper is one run of a credential helper. It implements client.Program, whose own implementation has no timeout.
+type helper struct {
+	program        string
+	timeout        time.Duration
+	env            []string
+	cmd            *exec.Cmd
+	stdout, stderr capped
+	failure        error // of the process
+}
+
+// get asks for a registry's credentials. They are empty if the helper has none. Errors continue a sentence about the helper.
+func (h *helper) get(ctx context.Context, registry string) (Login, error) {
+	if registry == endpoint.DockerHub {
+		registry = "https://index.docker.io/v1/" // the name under which docker login stores them
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.timeout)
+	defer cancel()
+	if h.env == nil {
+		h.env = os.Environ()
+	}
+	path, ok := lookPath(h.env, h.program)
+	if !ok {
+		return Login{}, errors.New("isn't in the agent's PATH")
+	}
+	found, err := client.Get(func(args ...string) client.Program {
+		h.cmd = exec.CommandContext(ctx, path, args...) //nolint:gosec // the operator names it
+		return h
+	}, registry)
+	switch {
+	case err == nil && found.Username == "<token>":
+		return Login{IdentityToken: found.Secret}, nil
+	case err == nil:
+		return Login{Username: found.Username, Password: found.Secret}, nil
+	case credentials.IsErrCredentialsNotFound(err):
+		return Login{}, nil
+	case ctx.Err() != nil:
+		return Login{}, fmt.Errorf("didn't answer within %v (fetcher_stall_timeout)", h.timeout)
+	case h.failure == nil || h.stdout.full:
+		return Login{}, errors.New("printed something other than credentials in JSON")
+	}
+	return Login{}, fmt.Errorf("failed: %w (the agent's log has its output)", h.failure)
+}
+
+// lookUpEnv is os.LookupEnv for another environment.
+func lookUpEnv(env []string, name string) (value string, set bool) {
+	for _, v := range env {
+		if key, value, _ := strings.Cut(v, "="); key == name || runtime.GOOS == "windows" && strings.EqualFold(key, name) {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+// lookPath finds a program in the PATH of another environment.
+func lookPath(env []string, program string) (path string, found bool) {
+	folders, _ := lookUpEnv(env, "PATH")
+	for _, folder := range filepath.SplitList(folders) {
+		if path, err := exec.LookPath(filepath.Join(folder, program)); err == nil && filepath.IsAbs(folder) {
+			return path, true
+		}
+	}
+	return "", false
+}
+
+// Input implements client.Program.
+func (h *helper) Input(in io.Reader) { h.cmd.Stdin = in }
+
+// Output implements client.Program.
+func (h *helper) Output() ([]byte, error) {
+	h.cmd.Stdout, h.cmd.Stderr = &h.stdout, &h.stderr
+	h.cmd.WaitDelay = time.Second // it may leave a daemon behind that holds the pipes
+	h.cmd.Env = h.env
+	if _, set := lookUpEnv(h.env, "HOME"); !set { // as under systemd
+		if u, err := nss.Current(); err == nil {
+			h.cmd.Env = append(slices.Clone(h.env), "HOME="+u.HomeDir)
+		}
+	}
+	killAsGroup(h.cmd)
+	if err := h.cmd.Run(); !errors.Is(err, exec.ErrWaitDelay) {
+		h.failure = err
+	}
+	return h.stdout.text.Bytes(), h.failure
+}
+
+// complaint returns what a helper has said about its failure. If it claims to have succeeded, its standard output may be a secret.
+func (h *helper) complaint() string {
+	text := h.stderr.text.String()
+	if h.failure != nil && !h.stdout.full {
+		text += h.stdout.text.String()
+	}
+	return display.Ends(strings.TrimSpace(text), 1024)
+}
+
+// capped is a buffer that refuses to grow beyond any real answer.
+type capped struct {
+	text bytes.Buffer
+	full bool
+}
+
+// Write implements io.Writer.
+func (c *capped) Write(p []byte) (int, error) {
+	if c.full = c.text.Len()+len(p) > 256<<10; c.full {
+		return 0, bytes.ErrTooLarge
+	}
+	return c.text.Write(p)
+}

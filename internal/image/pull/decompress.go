@@ -1,0 +1,59 @@
+//go:build linux || windows
+
+package pull
+
+import (
+	"bufio"
+	"errors"
+	"io"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/mezzo-cluster/mezzo/internal/image/unpack"
+	"github.com/mezzo-cluster/mezzo/internal/memory"
+)
+
+// open returns the content of a layer. It does what the layer's Uncompressed does, with a faster library.
+func (s *source) open(layer v1.Layer, limit memory.Limit, room *unpack.Room) (io.ReadCloser, error) {
+	if !s.remote {
+		return layer.Uncompressed()
+	}
+	compressed, err := layer.Compressed()
+	if err != nil {
+		return nil, err
+	}
+	return newDecompressed(compressed, limit, room)
+}
+
+func newDecompressed(compressed io.ReadCloser, limit memory.Limit, room *unpack.Room) (io.ReadCloser, error) {
+	const buffer = 64 << 10
+	r := bufio.NewReaderSize(room.Limit(compressed), buffer)
+	content, err := limit.Decompress(r)
+	if err != nil {
+		return nil, errors.Join(err, compressed.Close())
+	}
+	return &decompressed{Reader: room.Limit(content), compressed: r, Closer: compressed, limit: limit}, nil
+}
+
+// decompressed also reads what follows the compressed data: its digest is checked at the end.
+type decompressed struct {
+	io.Reader
+	io.Closer
+	compressed io.Reader
+	limit      memory.Limit
+}
+
+// Read implements io.Reader.
+func (d *decompressed) Read(p []byte) (int, error) {
+	n, err := d.Reader.Read(p)
+	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // in a later frame
+		return n, d.limit.Exceeded()
+	}
+	if errors.Is(err, io.EOF) {
+		if _, failed := io.Copy(io.Discard, d.compressed); failed != nil {
+			return n, failed
+		}
+	}
+	return n, err
+}

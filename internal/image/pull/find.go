@@ -1,0 +1,187 @@
+//go:build linux || windows
+
+package pull
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/mezzo-cluster/mezzo/internal/image"
+	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
+)
+
+// find finds an image by its name.
+func (p *puller) find(ctx context.Context) (*source, error) {
+	registry := p.job.Sources.Registry
+	if filepath.IsAbs(registry) && !image.NamesHost(p.job.Name) {
+		return p.findInFolder(registry)
+	}
+	var options []name.Option
+	if registry != "" && !filepath.IsAbs(registry) {
+		options = append(options, name.WithDefaultRegistry(registry))
+	}
+	ref, err := parseName(p.job.Name, options...)
+	if err != nil {
+		return nil, err
+	}
+	if p.job.Digest != "" {
+		ref = ref.Context().Digest(p.job.Digest)
+	}
+	if mirror := p.job.Sources.Mirror(ref.Context().RegistryStr()); mirror != "" {
+		found, err := p.findAtMirror(ctx, ref, mirror)
+		if err == nil || ctx.Err() != nil {
+			return found, err
+		}
+		p.report(fmt.Sprintf("The mirror %s doesn't have image %s, so it's pulled from its registry: %v", mirror, p.job.Name, err))
+	}
+	return p.findAt(ctx, ref, p.job.Digest != "") // a launch can do without a renewed description
+}
+
+// parseName parses an image's name. Each part of it must begin as Docker demands: with .. in it, the name could lead to other images than those
+// that policies allow, or out of the folder with images.
+func parseName(image string, options ...name.Option) (name.Reference, error) {
+	ref, err := name.ParseReference(image, options...)
+	if err != nil {
+		return nil, fmt.Errorf("the image's name is invalid: %w", err)
+	}
+	for part := range strings.SplitSeq(ref.Context().RepositoryStr(), "/") {
+		if part == "" || strings.ContainsAny(part[:1], "._-") {
+			return nil, fmt.Errorf("the image's name is invalid: its part %q doesn't begin with a letter or a digit", part)
+		}
+	}
+	return ref, nil
+}
+
+// findAtMirror looks for the image under the same repository name on another registry.
+func (p *puller) findAtMirror(ctx context.Context, ref name.Reference, mirror string) (*source, error) {
+	separator := ":"
+	if _, ok := ref.(name.Digest); ok {
+		separator = "@"
+	}
+	there, err := name.ParseReference(mirror + "/" + ref.Context().RepositoryStr() + separator + ref.Identifier())
+	if err != nil {
+		return nil, err
+	}
+	return p.findAt(ctx, there, true)
+}
+
+// findAt looks for an image in its registry. Each attempt signs in anew. If the lookup is optional, there are fewer attempts.
+func (p *puller) findAt(ctx context.Context, ref name.Reference, optional bool) (found *source, err error) {
+	registry := ref.Context().RegistryStr()
+	if p.job.Sources.Endpoints().IsInsecure(ctx, registry) {
+		if ref, err = name.ParseReference(ref.Name(), name.Insecure); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := newKeychain(p.job)
+	if err != nil {
+		return nil, err
+	}
+	auth, err := keys.Resolve(ref.Context())
+	if err != nil {
+		return nil, err
+	}
+	if failure := p.job.Logins[endpoint.Canonical(registry)].Error; failure != "" {
+		p.report(fmt.Sprintf("Pulling image %s, although %s", p.job.Name, failure))
+	}
+	tries := p.newAttempts()
+	if optional {
+		tries.most = min(tries.most, 3)
+	}
+	err = tries.do(ctx, func() error {
+		found, err = p.fetchManifest(ctx, ref, auth)
+		return err
+	})
+	if err != nil {
+		return nil, p.explain(registry, err)
+	}
+	return found, nil
+}
+
+func (p *puller) fetchManifest(ctx context.Context, ref name.Reference, auth authn.Authenticator) (*source, error) {
+	session, err := p.signIn(ctx, ref.Context(), auth)
+	if err != nil {
+		return nil, err
+	}
+	found, err := remote.Get(ref, remote.WithContext(ctx), remote.WithTransport(session))
+	if err != nil {
+		return nil, err
+	}
+	if found.MediaType == types.DockerManifestSchema1 || found.MediaType == types.DockerManifestSchema1Signed {
+		return nil, errors.New("its manifest has the format that Docker replaced in 2016 (schema 1): push the image again with a newer docker")
+	}
+	chosen, err := p.imageOf(found)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := chosen.Manifest(); err != nil {
+		return nil, fmt.Errorf("its answer is not a manifest (check the address, and proxies on the way): %w", err)
+	}
+	digest, err := chosen.Digest()
+	if err != nil {
+		return nil, err
+	}
+	return &source{Image: chosen, origin: ref.Context().RegistryStr(), repository: ref.Context().Name(), digest: digest.String(), remote: true}, nil
+}
+
+// imageOf returns the image that a manifest describes, or the one for this machine from an index.
+func (p *puller) imageOf(found *remote.Descriptor) (v1.Image, error) {
+	if !found.MediaType.IsIndex() {
+		return found.Image()
+	}
+	index, err := found.ImageIndex()
+	if err != nil {
+		return nil, err
+	}
+	return inIndex(index, "", p.machine())
+}
+
+// explain says in an error what can be done about it.
+func (p *puller) explain(registry string, err error) error {
+	advice := ""
+	folder := cmp.Or(p.job.Sources.Endpoints().CertsFolder(registry), "its folder") + " (images.certs_dir)"
+	// Errors of TLS come first, because the library may also have tried plain HTTP.
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		err, advice = untrusted, "on the agent, put its CA as ca.crt into "+folder+", or add it to insecure_registries"
+	} else if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
+		err, advice = alert, "if it wants a client certificate, the agent needs client.cert and client.key in "+folder
+	} else if answer, ok := errors.AsType[*transport.Error](err); ok {
+		switch answer.StatusCode {
+		case http.StatusUnauthorized, http.StatusForbidden:
+			advice = "the image doesn't exist, or is private: " + loginAdvice(p.job, registry)
+		case http.StatusNotFound:
+			advice = "check the image's name and tag"
+		}
+		err, advice = errors.New(statusText(answer)), cmp.Or(p.job.Logins[endpoint.Canonical(registry)].Error, advice)
+	}
+	if advice != "" {
+		return fmt.Errorf("registry %s: %w (%s)", registry, err, advice)
+	}
+	return fmt.Errorf("registry %s: %w", registry, err)
+}
+
+// statusText returns the status of a response, with what the registry says about it.
+func statusText(e *transport.Error) string {
+	const longest = 200
+	text := fmt.Sprintf("%d %s", e.StatusCode, http.StatusText(e.StatusCode))
+	for _, d := range e.Errors {
+		if d.Message != "" {
+			return fmt.Sprintf("%s: %.*s", text, longest, d.Message)
+		}
+	}
+	return text
+}

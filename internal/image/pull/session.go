@@ -1,0 +1,165 @@
+//go:build linux || windows
+
+package pull
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+
+	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
+)
+
+// redirectAdvice ends the errors about private addresses.
+const redirectAdvice = "if that's intended, add the address to images.allowed_redirects on the agent"
+
+// session sends the requests for one repository. It follows redirects and resumes blobs, so the library above it sees neither. Each attempt
+// starts at the registry, because both its token and the signed URL of an object store can expire.
+type session struct {
+	*puller
+	registry string
+	signedIn http.RoundTripper // adds credentials to requests for the registry, and to no others
+	scheme   string            // of the registry, unless signedIn takes care of it
+}
+
+// signIn returns the transport for a repository.
+func (p *puller) signIn(ctx context.Context, repository name.Repository, auth authn.Authenticator) (http.RoundTripper, error) {
+	s := &session{puller: p, registry: repository.RegistryStr()}
+	bare := newWire(p, s.registry)
+	if _, err := bare.transport(ctx, s.registry); err != nil { // the library would report a bad certs_dir once for each scheme
+		return nil, err
+	}
+	wire := transport.NewUserAgent(guarded{bare}, "mezzo")
+	scopes := []string{repository.Scope(transport.PullScope)}
+	err := s.usePrivateRealm(ctx, repository.Registry, &tokens{auth: auth, wire: wire, scopes: scopes})
+	if err == nil && s.signedIn == nil {
+		s.signedIn, err = transport.NewWithContext(ctx, repository.Registry, auth, wire, scopes)
+	}
+	if err != nil && strings.Contains(err.Error(), "is a private or link-local address") { // the library's error has no type
+		return nil, fmt.Errorf("%w: %s", err, redirectAdvice)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// This only wraps s in the type that keeps the library from adding its own sign-in and retries.
+	return transport.FromToken(repository.Registry, authn.Anonymous, s, &transport.Challenge{}, nil)
+}
+
+// usePrivateRealm signs in if the registry's token server is at an address in allowed_redirects. The library refuses a private address
+// unless it's the registry's own. So it gets a realm that it never needs to ask, and tokens that come from the real one.
+func (s *session) usePrivateRealm(ctx context.Context, registry name.Registry, t *tokens) (err error) {
+	if len(s.job.Sources.Redirects) == 0 {
+		return nil
+	}
+	if t.challenge, err = transport.Ping(ctx, registry, t.wire); err != nil {
+		return err
+	}
+	realm, err := url.Parse(t.challenge.Parameters["realm"])
+	if err != nil || !strings.EqualFold(t.challenge.Scheme, "bearer") || !s.job.Sources.Endpoints().Allows(s.registry, realm) {
+		return nil //nolint:nilerr // the library reports an invalid realm
+	}
+	if t.server, err = name.NewRegistry(realm.Host); err != nil {
+		return err
+	}
+	first, err := t.AuthorizationContext(ctx)
+	if err != nil {
+		return err
+	}
+	if s.scheme = "https"; t.challenge.Insecure {
+		s.scheme = "http"
+	}
+	unused := &transport.Challenge{Scheme: "bearer", Insecure: t.challenge.Insecure, Parameters: map[string]string{"realm": "https://" + s.registry}}
+	s.signedIn, err = transport.FromToken(registry, t, t.wire, unused, &transport.Token{Token: first.RegistryToken})
+	return err
+}
+
+// tokens gets a new token from a token server whenever it's asked.
+type tokens struct {
+	server    name.Registry
+	challenge *transport.Challenge
+	auth      authn.Authenticator
+	wire      http.RoundTripper
+	scopes    []string
+}
+
+// Authorization implements authn.Authenticator.
+func (t *tokens) Authorization() (*authn.AuthConfig, error) {
+	return t.AuthorizationContext(context.Background())
+}
+
+// AuthorizationContext implements authn.ContextAuthenticator.
+func (t *tokens) AuthorizationContext(ctx context.Context) (*authn.AuthConfig, error) {
+	if own, err := authn.Authorization(ctx, t.auth); err != nil || own.RegistryToken != "" {
+		return own, err
+	}
+	token, err := transport.Exchange(ctx, t.server, t.auth, t.wire, t.scopes, t.challenge)
+	if err != nil {
+		return nil, err
+	}
+	return &authn.AuthConfig{RegistryToken: cmp.Or(token.AccessToken, token.Token)}, nil
+}
+
+// RoundTrip implements http.RoundTripper. Manifests aren't resumed, because a tag can move between attempts: findAt starts over instead.
+func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error) {
+	if path.Base(path.Dir(r.URL.Path)) != "blobs" {
+		return s.send(r, 0)
+	}
+	tries := s.newAttempts()
+	err = tries.do(r.Context(), func() error {
+		response, err = s.send(r, 0) //nolint:bodyclose // the caller does
+		return err
+	})
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return nil, fmt.Errorf("reach the object store of %w", s.explain(s.registry, err))
+	}
+	if err != nil || r.Method != http.MethodGet || response.StatusCode != http.StatusOK {
+		return response, err
+	}
+	response.Body = &blob{session: s, request: r, tries: tries, body: response.Body}
+	if s.describing.Load() { // the wire limits only each attempt
+		response.Body = s.job.Memory.JSON(response.Body)
+	}
+	return response, nil
+}
+
+// send makes one attempt, which asks for the content from an offset on.
+func (s *session) send(r *http.Request, offset int64) (*http.Response, error) {
+	r = r.Clone(r.Context()) // signedIn adds Authorization to it, which the next attempt's redirects must not inherit
+	r.URL.Scheme = cmp.Or(s.scheme, r.URL.Scheme)
+	if offset > 0 {
+		r.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	client := http.Client{Transport: s.signedIn}
+	response, err := client.Do(r) //nolint:gosec // guarded and the wire decide where it may go
+	return response, withoutURL(err)
+}
+
+// guarded keeps a registry that a task has chosen from redirecting the agent to a private address, such as a cloud's metadata service.
+type guarded struct{ *wire }
+
+// RoundTrip implements http.RoundTripper.
+func (g guarded) RoundTrip(r *http.Request) (*http.Response, error) {
+	elsewhere := endpoint.Host(r.URL) != endpoint.Host(&url.URL{Host: g.registry}) // after a redirect, or for a token
+	if elsewhere && endpoint.IsPrivate(r.URL) && !g.job.Sources.Endpoints().Allows(g.registry, r.URL) {
+		return nil, fmt.Errorf("it sends the agent to the private address %.100s: %s", r.URL.Host, redirectAdvice)
+	}
+	return g.wire.RoundTrip(r)
+}
+
+// withoutURL removes the URL that a client adds to its errors. It can be long, and have a signature or a password.
+func withoutURL(err error) error {
+	if outer, ok := errors.AsType[*url.Error](err); ok {
+		return outer.Err
+	}
+	return err
+}
