@@ -94,7 +94,7 @@ func (l *Launcher) chooseRuntime(c *container, plan *merged) (*isolatorState, er
 	if c.parent != nil {
 		theirs := c.parent.recorded().Launcher
 		if plan.launcher != "" && plan.launcher != theirs {
-			return nil, fmt.Errorf("isolator %q starts this container, which can't be nested in one that it hasn't started", plan.launcher)
+			return nil, fmt.Errorf("isolator %q starts this container, which can't be in a task group or nested in a container that it hasn't started", plan.launcher)
 		}
 		plan.launcher = theirs
 	}
