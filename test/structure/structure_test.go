@@ -203,7 +203,7 @@ func TestInitIsSmall(t *testing.T) {
 // Job objects are the business of isolator-windows. The plugin host has one for each plugin, which ends it along with the daemon.
 func TestWindowsDaemonsLinkNoContainerRuntime(t *testing.T) {
 	t.Setenv("GOOS", "windows")
-	daemons := list(t, "../..", "./host/cmd/mezzod")
+	daemons := list(t, "../..", "./host/cmd/mezzod", "./host/cmd/mezzo-agent")
 	forbid(t, daemons, module+"/internal/winjob", module+"/plugins", "github.com/Microsoft/hcsshim")
 	for _, p := range daemons {
 		for _, d := range p.Deps {

@@ -214,7 +214,7 @@ func tryStart(t *testing.T, config settings, withHCS bool) (*rig, error) {
 		return nil, err
 	}
 	r.plugin, _ = h.Plugin("isolator", "hcs")
-	r.Isolator, r.data, r.image = hosttest.NewIsolator(r.plugin, log), r.path("data", "isolator-hcs"), r.store(version(build), layers(build)...)
+	r.IsolatorIsolator, r.data, r.image = hosttest.NewIsolator(r.plugin, log), r.path("data", "isolator-hcs"), r.store(version(build), layers(build)...)
 	_, err := r.Recover(t.Context(), isolator.RecoverRequest{Instance: r.instance})
 	return r, err
 }
