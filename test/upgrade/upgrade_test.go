@@ -162,7 +162,7 @@ func (u *upgrade) upgradeAgent(a *cluster.Agent) {
 func (u *upgrade) replacePlugins() {
 	u.installPlugins(cluster.Suite.Bin)
 	sums := map[string]string{}
-	for _, name := range plugins {
+	for _, name := range append([]string{"isolator-linux"}, plugins...) { // today's agents load that one by themselves
 		sums[name] = cluster.Checksum(u.T, filepath.Join(cluster.Suite.Bin, name))
 	}
 	reload := func(d *cluster.Daemon, address string) {
