@@ -37,8 +37,8 @@ func (r rig) runtime(before int) (found *cluster.Process) {
 func TestRuntimeKilled(t *testing.T) {
 	t.Parallel()
 	r := start(t, cluster.Site{})
-	r.launch(actor("stays", "polite"), actor("ends", "wait", filepath.Join(r.a.Dir, "done")))
-	stays, ends := r.process("stays"), r.process("ends")
+	r.launch(actor("outlives", "polite"), actor("ends", "wait", filepath.Join(r.a.Dir, "done")))
+	stays, ends := r.process("outlives"), r.process("ends")
 	first := r.runtime(0)
 	first.Kill()
 	cluster.Write(t, r.a.Dir, "done", "")
@@ -52,13 +52,13 @@ func TestRuntimeKilled(t *testing.T) {
 	second.Wait()
 	r.runtime(second.PID)
 	r.finish(cluster.Shell("later", "rem"))
-	if session := r.c.Mezzo("exec", "stays", "--", "cmd", "/c", "exit 5"); session.Status != 5 {
+	if session := r.c.Mezzo("exec", "outlives", "--", "cmd", "/c", "exit 5"); session.Status != 5 {
 		t.Error(session)
 	}
 	expect(t, "the other task runs", stays.Running(), true)
-	r.Kill("stays", time.Hour)
-	r.End("stays", "STARTING RUNNING KILLED")
-	contains(t, r.stdout("stays"), "interrupted")
+	r.Kill("outlives", time.Hour)
+	r.End("outlives", "STARTING RUNNING KILLED")
+	contains(t, r.stdout("outlives"), "interrupted")
 }
 
 // Without its runtime, an agent starts, but no task does.
