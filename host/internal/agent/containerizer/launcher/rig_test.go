@@ -54,6 +54,7 @@ type rig struct {
 	store     *store
 	log       bytes.Buffer // read it after close
 	isolators []*fake
+	runtime   *mortal // the built-in one; nil for plain processes
 	l         *launcher.Launcher
 	recovered []containerizer.Recovered
 }
@@ -83,7 +84,11 @@ func (r *rig) start() {
 		config.Isolators = append(config.Isolators, containerizer.IsolatorInstance{Name: f.name, Isolator: f, Launcher: f})
 	}
 	var err error
-	if r.l, err = posix.New(config); err != nil {
+	create := posix.New
+	if r.runtime != nil {
+		create, config.Runtime = launcher.New, containerizer.IsolatorInstance{Name: r.runtime.name, Isolator: r.runtime, Launcher: r.runtime}
+	}
+	if r.l, err = create(config); err != nil {
 		r.t.Fatal(err)
 	}
 	var points []containerizer.Checkpoint

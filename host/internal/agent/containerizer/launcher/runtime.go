@@ -199,11 +199,14 @@ func (l *Launcher) inUse(pid int, but *container) bool {
 func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 	p, i := c.process, c.runtime
 	if i.builtIn {
-		// A process that waits for its release ends with the runtime. So if it has survived that, its command is running.
-		if err := p.start(ctx); err != nil && (c.ctx.Err() != nil || i.down() == nil || !runs(p.pid, p.begun)) {
-			return err
+		// Only the runtime's process that has made the container can release it. If that ends or is replaced during the call, the command
+		// may have run, and even ended. waitOnce asks the next one.
+		reachable := ctx.Err() == nil && i.down() == nil
+		err := p.start(ctx)
+		if replaced := errors.Is(ctx.Err(), context.Canceled); reachable && c.ctx.Err() == nil && (replaced || i.down() != nil) {
+			return nil
 		}
-		return nil
+		return err
 	}
 	note := func(released bool) error {
 		c.mu.Lock()
