@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
@@ -59,9 +60,6 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator.CheckRequest) (result isolator.CheckResult, err error) {
 	v := visit{request: isolator.EnterRequest{Container: request.Container, ID: "check-" + rand.Text(), Identity: request.Identity}}
 	defer v.closeFiles()
-	if v.note, err = c.Recall(ctx); err != nil {
-		return result, err
-	}
 	if !request.Quiet { // the output is dropped unless the task has left the file alone
 		var stderr *os.File
 		err := r.Look(ctx, request.Tenant, func() error {
@@ -73,14 +71,24 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 		}
 		v.files[1], v.files[2] = stderr, stderr
 	}
+	// A decoded note can take a megabyte, so a tenant's checks take turns, as in Look, until their plans are written.
+	done, err := r.blocked.Take(ctx, request.Tenant, looksAtOnce)
+	if err != nil {
+		return result, err
+	}
+	v.planned = sync.OnceFunc(done)
+	defer v.planned()
+	if v.note, err = c.Recall(ctx); err != nil {
+		return result, err
+	}
 	if v.request.Command, err = ProbeAt(v.note.Probes, request.Index); err == nil {
 		result.Exit, err = r.visit(ctx, &v, func(*Container) {})
 	}
 	if err != nil {
 		return isolator.CheckResult{Failure: err.Error()}, nil
 	}
-	if !result.Exit.Known {
-		result.Exit = isolator.ExitOf(int(syscall.SIGKILL))
+	if !result.Exit.Known { // for example, the runtime's next process has removed the status file
+		return result, errors.New("the check's exit status is unknown")
 	}
 	return result, nil
 }

@@ -49,6 +49,7 @@ type visit struct {
 	request isolator.EnterRequest
 	note    *Note       // the container's; nil if it has yet to be recalled
 	files   [3]*os.File // nil for the null device
+	planned func()      // called when the note is no longer needed; may be nil
 }
 
 func (v *visit) closeFiles() { closeFiles(v.files[:]...) }
@@ -60,6 +61,8 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 		return none, err
 	}
 	s.session, s.charged = true, true
+	// removeOrphan mustn't find it: its command would survive it, and during a reload we still serve it. It ends with this process anyway.
+	s.name += " session"
 	status, err := MakeStatus(s.Status)
 	if err != nil {
 		return none, err
@@ -75,6 +78,9 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 	plan, err := v.plan(ctx, s)
 	if err == nil {
 		_, _ = s.socket.Write(initproto.AppendPlan(nil, plan)) // if this fails, mezzo-init has ended
+		if v.note, v.request.Command = nil, (isolator.Command{}); v.planned != nil {
+			v.planned()
+		}
 		err = s.release(ctx)
 	}
 	if err != nil {

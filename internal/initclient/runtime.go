@@ -165,9 +165,10 @@ func (r *Runtime) add(c *Container) {
 // Look calls f, which uses a file system that a container controls. It returns when ctx ends, even if a task keeps a folder locked. Only a few
 // calls with the same key can be waiting, because each takes a thread, and Go ends a program that has too many.
 func (r *Runtime) Look(ctx context.Context, key string, f func() error) error {
-	const atOnce = 4
-	return r.blocked.Await(ctx, key, atOnce, f)
+	return r.blocked.Await(ctx, key, looksAtOnce, f)
 }
+
+const looksAtOnce = 4
 
 // Children returns the containers and sessions that are directly in a container.
 func (r *Runtime) Children(c *Container) (all []*Container) {
@@ -284,7 +285,7 @@ func (r *Runtime) remove(ctx context.Context, c *Container) error {
 	return c.removeFiles()
 }
 
-// removeOrphan ends a container that has no handle, if it has a status file.
+// removeOrphan ends a container that has no handle, if it has a status file. Of a session, it only removes the files; see visit.
 func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) error {
 	c := r.newContainer(known.Instance, known.ID)
 	if _, exists := ReadStatus(c.Status); !exists {
