@@ -43,6 +43,8 @@ const (
 	maxSignals = 64
 	// signalPatience is how long SIGKILL waits for the signals before it.
 	signalPatience = 250 * time.Millisecond
+	// killInterval is how often the built-in runtime gets SIGKILL for a container that doesn't end.
+	killInterval = 30 * time.Second
 )
 
 // signal sends a signal in the background, after those before it. Callers hold the container's mu.
@@ -69,7 +71,7 @@ func (p *process) signal(s isolator.SignalRequest) error {
 	return nil
 }
 
-// kill sends SIGKILL in the background, once. If the runtime refuses that, its Cleanup ends the container.
+// kill sends SIGKILL in the background. If the runtime refuses that, its Cleanup ends the container.
 func (p *process) kill() {
 	p.killing.Do(func() {
 		p.mu.Lock()
@@ -85,6 +87,10 @@ func (p *process) kill() {
 			if err := p.send(isolator.SignalRequest{Signal: int(syscall.SIGKILL)}); err != nil {
 				p.launcher.log(p.c).Error("signal not delivered", "signal", syscall.SIGKILL.String(), "error", err)
 				p.close()
+			}
+			// The runtime keeps killing what holds the container up, but its next process doesn't know that it should.
+			for p.runtime.builtIn && p.session == nil && backoff.Sleep(p.ctx, killInterval) == nil && runs(p.pid, p.begun) {
+				_ = p.send(isolator.SignalRequest{Signal: int(syscall.SIGKILL)})
 			}
 		})
 	})

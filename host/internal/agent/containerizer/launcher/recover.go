@@ -125,7 +125,12 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	for _, u := range unknown {
 		orphans.Go(func() { l.cleanUnknown(i, []isolator.Container{u}) })
 	}
-	orphans.Wait()
+	cleaned := make(chan struct{})
+	l.spawn(func() { orphans.Wait(); close(cleaned) })
+	select {
+	case <-cleaned:
+	case <-ctx.Done(): // the runtime may be down by now
+	}
 	states := make(map[string]*isolator.State, len(all))
 	for n := range all {
 		states[known[n].ID] = &all[n]
