@@ -2,8 +2,10 @@ package plugin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -137,14 +139,22 @@ func (p *Plugin) callTimeout() time.Duration {
 	return k.Timeout
 }
 
+// ErrReloaded is why the context of a pin ends if a reload has waited too long for it.
+var ErrReloaded = errors.New("interrupted by a reload of the plugin")
+
 // Pin keeps the current process from being replaced until release is called, for a series of calls that only make sense together. Make them
 // with the returned context. If the plugin is down, Pin waits for it until ctx ends.
+//
+// All other calls wait while a reload does. So after Options.PinTimeout, a reload ends the pin and cancels its context with ErrReloaded.
 func (p *Plugin) Pin(ctx context.Context) (_ context.Context, release func()) {
 	target, err := p.route.acquire(ctx, true)
 	if err != nil {
 		return ctx, func() {}
 	}
-	return context.WithValue(ctx, p.route, target), func() { p.route.release(target) }
+	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, p.route, target))
+	end := sync.OnceFunc(func() { p.route.release(target) })
+	stop := p.route.onUnpin(func() { cancel(ErrReloaded); end() })
+	return ctx, func() { stop(); cancel(nil); end() }
 }
 
 // Down returns why no process of the plugin runs, or nil if one does.

@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
@@ -53,10 +55,18 @@ func newInstance(ctx context.Context, o Options, s Spec, log *output) (_ *instan
 	if i.contract, err = s.Service(i.description); err != nil {
 		return nil, s.at("binary", err)
 	}
+	if s.Cgroup != nil && isLinuxRuntime(&i.description) {
+		return nil, s.at("cgroup", errors.New("isolator-linux can't have a cgroup: its containers would stay in it, and be killed at each reload; remove cgroup"))
+	}
 	if err := i.configure(ctx, o, s); err != nil {
 		return nil, err
 	}
 	return i, nil
+}
+
+// isLinuxRuntime reports whether a plugin is isolator-linux, and not a site's own with the same name.
+func isLinuxRuntime(d *Description) bool {
+	return d.Name == "linux" && slices.Contains(d.Capabilities, string(isolator.CanHold))
 }
 
 // describedInstance starts a process and asks it to describe itself.

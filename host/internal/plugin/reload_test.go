@@ -182,3 +182,22 @@ func TestReloadOfDownPlugin(t *testing.T) {
 	kill(t, f.List()[0].PID, syscall.SIGKILL)
 	eventually(t, "the new process is restarted", func() bool { return f.List()[0].State == Ready })
 }
+
+// A pin delays a reload only briefly, even if nobody releases it.
+func TestReloadEndsPins(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.Host.options.PinTimeout = time.Millisecond
+	s := spec(t, "authorizer", "good")
+	p := f.start(s)
+	pinned, release := p.Pin(t.Context())
+	defer release()
+	if err := f.Reload(t.Context(), s); err != nil || !errors.Is(context.Cause(pinned), ErrReloaded) {
+		t.Errorf("the reload returned %v, and the pin ended with %v", err, context.Cause(pinned))
+	}
+	later, release := p.Pin(t.Context())
+	defer release()
+	if _, err := authorize(later, p, "alice"); err != nil {
+		t.Errorf("a call with a later pin: %v", err)
+	}
+}

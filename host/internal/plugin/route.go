@@ -12,9 +12,31 @@ type route struct {
 	target  *instance // nil while no process runs
 	held    bool
 	changed chan struct{} // closed at the next change
+	// pins ends when the current pins have to; see Plugin.Pin.
+	pins    context.Context //nolint:containedctx // see above
+	endPins context.CancelFunc
 }
 
-func newRoute() *route { return &route{changed: make(chan struct{})} }
+func newRoute() *route {
+	r := &route{changed: make(chan struct{})}
+	r.pins, r.endPins = context.WithCancel(context.Background())
+	return r
+}
+
+// onUnpin calls f at the next unpin, unless stop is called before.
+func (r *route) onUnpin(f func()) (stop func() bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return context.AfterFunc(r.pins, f)
+}
+
+// unpin ends the current pins.
+func (r *route) unpin() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.endPins()
+	r.pins, r.endPins = context.WithCancel(context.Background())
+}
 
 // acquire returns the process for one call. The caller must release it afterwards. If no process runs, acquire waits
 // for one if wait is true, and returns nil otherwise.

@@ -110,6 +110,7 @@ type Options struct {
 	StartTimeout   time.Duration // until a process is configured; default 30 s
 	StopTimeout    time.Duration // for each step of stopping; default 5 s
 	DrainTimeout   time.Duration // for calls in flight when a plugin is replaced; default 30 s
+	PinTimeout     time.Duration // for pins when a plugin is replaced; default 1 s
 	HealthInterval time.Duration // between health checks; default 5 s
 	HealthTimeout  time.Duration // for a health check; default 5 s. After two failures in a row the process is killed
 
@@ -122,7 +123,7 @@ func (o Options) withDefaults() Options {
 		is time.Duration
 	}{
 		{&o.StartTimeout, 30 * time.Second}, {&o.StopTimeout, 5 * time.Second}, {&o.DrainTimeout, 30 * time.Second},
-		{&o.HealthInterval, 5 * time.Second}, {&o.HealthTimeout, 5 * time.Second},
+		{&o.HealthInterval, 5 * time.Second}, {&o.HealthTimeout, 5 * time.Second}, {&o.PinTimeout, time.Second},
 	} {
 		if *d.to == 0 {
 			*d.to = d.is

@@ -128,7 +128,9 @@ func (p *Plugin) replace(ctx context.Context, s Spec) (err error) {
 	if old != nil {
 		drain, cancel := context.WithTimeout(ctx, p.options.DrainTimeout)
 		defer cancel()
-		if left := p.route.drained(drain, old); left > 0 {
+		unpin := time.AfterFunc(p.options.PinTimeout, p.route.unpin)
+		left := p.route.drained(drain, old)
+		if unpin.Stop(); left > 0 {
 			return fmt.Errorf("%s: reload: %d calls to the current process didn't end in time; it keeps running", s, left)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"runtime"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/isolatorconv"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
@@ -94,9 +96,15 @@ func (i *Isolator) Exec(ctx context.Context, r contract.ExecRequest) (contract.E
 	return isolatorconv.ExitStatusFromProto(response.GetStatus()), i.plugin.Wrap(err)
 }
 
-// Input writes to a command's input, for as long as that takes. If the plugin is killed meanwhile, data can arrive twice.
+// Input writes to a command's input, for as long as that takes. If the plugin is killed meanwhile, data can arrive twice. If the command
+// doesn't read, a reload fails the call: nobody knows how much has arrived, so it can't be repeated.
 func (i *Isolator) Input(ctx context.Context, r contract.InputRequest) error {
+	ctx, release := i.plugin.Pin(ctx)
+	defer release()
 	_, err := i.launcher.Input(ctx, isolatorconv.InputRequestToProto(operation(), r))
+	if err != nil && errors.Is(context.Cause(ctx), plugin.ErrReloaded) {
+		return sdk.Errorf(sdk.FailedPrecondition, "%s: %w; the command may have got only a part of the input", i.plugin, plugin.ErrReloaded)
+	}
 	return i.plugin.Wrap(err)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/linux"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	pluginisolator "github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
@@ -33,7 +34,7 @@ func newAgent(c launcher.Config) (*agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &agent{plugins: plugin.New(plugin.Options{RuntimeDir: sockets, Logger: c.Logger})}
+	a := &agent{plugins: plugin.New(plugin.Options{RuntimeDir: sockets, Logger: c.Logger, PinTimeout: time.Minute})}
 	spec := plugin.Spec{
 		Kind: kind.Isolator, Name: "linux", BuiltIn: true, Binary: filepath.Join(filepath.Dir(c.InitPath), "isolator-linux"),
 		Config: plugin.Values{"init_path": c.InitPath, "runtime_dir": c.RuntimeDir},
@@ -109,5 +110,41 @@ func TestRuntimeEndsDuringLaunch(t *testing.T) {
 	p.resume <- struct{}{}
 	if e := want[containerizer.Failed](r, "crashed"); !strings.Contains(e.Message, "runtime was restarted") || r.read("crashed", "stdout") != "" {
 		t.Errorf("got %+v", e)
+	}
+}
+
+// A reload ends a guest's running check with all its processes, and that doesn't count against the task.
+func TestReloadSkipsRunningCheck(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	s := r.nested("group", "task", "exec tail -f /dev/null")
+	s.Probes = []containerizer.Probe{{Kind: containerizer.ProbeCommand, Command: containerizer.Command{Shell: true, Value: "touch checking; sleep 1000; true"}}}
+	pid := r.launch(r.group("group"), s)
+	r.c.Probe(t.Context(), "task", s.Probes[0])
+	r.awaitFile("task", "checking")
+	a := r.c.(*agent)
+	if err := a.plugins.Reload(t.Context(), a.runtime().Spec()); err != nil {
+		t.Fatal(err)
+	}
+	if e := want[containerizer.Probed](r, "task"); e.Outcome != containerizer.ProbeSkipped {
+		t.Errorf("got %+v", e)
+	}
+	awaitPrograms(t, pid, "mezzo-init tail")
+}
+
+// Containers would stay in the plugin's cgroup, and end with it.
+func TestRuntimeCantHaveCgroup(t *testing.T) {
+	t.Parallel()
+	sockets, err := os.MkdirTemp(filepath.Dir(initPath), "p")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := plugin.Options{RuntimeDir: sockets, Cgroup: "mezzo-test-" + filepath.Base(sockets), Logger: slog.New(slog.DiscardHandler)}
+	h := plugin.New(o)
+	defer cgroup.Clear(o.Cgroup)
+	defer h.Stop()
+	spec := plugin.Spec{Kind: kind.Isolator, Name: "mine", Binary: filepath.Join(filepath.Dir(initPath), "isolator-linux"), Cgroup: &cgroup.Limits{}}
+	if err := h.Start(t.Context(), []plugin.Spec{spec}, plugin.Strict); err == nil || !strings.Contains(err.Error(), "can't have a cgroup") {
+		t.Errorf("got %v", err)
 	}
 }
