@@ -273,7 +273,7 @@ for pipe in pipes:
 	if os.fork() == 0:
 		os.setsid()
 		while True: os.write(pipe, b"x"); os.splice(pipe, full.fileno(), 1)
-with open(f"pipes{os.getpid()}", "w") as f: f.write("".join(os.readlink(f"/proc/"+itoa(pid)+"/fd/{p}") + "\n" for p in pipes))
+with open(f"pipes{os.getpid()}", "w") as f: f.write("".join(os.readlink(f"/proc/self/fd/{p}") + "\n" for p in pipes))
 time.sleep(1000)'`
 
 // The agent has none of the pipes that a task can lock, so it can end, and the next one can kill the task.
