@@ -75,7 +75,7 @@ func (p *ablePlugin) restart() {
 		known = append(known, c.Container)
 	}
 	next, unknown := p.bench.isolator(p.dir, p.instance, known...)
-	p.launcherPlugin = &launcherPlugin{next, isolatorv1.NewLauncherServiceClient(next.conn)}
+	p.launcherPlugin = &launcherPlugin{next, isolatorv1.NewLauncherServiceClient(next.conn), isolatorv1.NewRuntimeServiceClient(next.conn)}
 	for _, c := range unknown {
 		if p.cleanup(c); !slices.Contains(p.sessions, c.GetId()) { // something may be left of those
 			p.bench.errorf("Recover returns a container that nobody has asked for: %v", c)

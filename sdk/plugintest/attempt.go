@@ -17,7 +17,7 @@ func (p *ablePlugin) attempt(c *launched, r *isolatorv1.CheckRequest) *isolatorv
 	ctx, cancel := p.bench.call()
 	defer cancel()
 	r.Container, r.Tenant, r.Network = c.Container, "kit", c.network()
-	stream, err := p.launcher.Check(ctx, r)
+	stream, err := p.runtime.Check(ctx, r)
 	p.must("Check", err)
 	response, err := stream.Recv()
 	p.must("Check", err)

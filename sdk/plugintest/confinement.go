@@ -80,7 +80,7 @@ func checkChangeMount(p *ablePlugin) {
 	for _, step := range [][2]string{{"mount", "mounted\n"}, {"unmount", "missing\n"}} {
 		for range 2 {
 			ctx, cancel := p.bench.call()
-			_, err := p.launcher.ChangeMount(ctx, &isolatorv1.ChangeMountRequest{
+			_, err := p.runtime.ChangeMount(ctx, &isolatorv1.ChangeMountRequest{
 				OperationId: rand.Text(), Container: c.Container, Source: source, Destination: "data", Remove: step[0] == "unmount",
 			})
 			cancel()
@@ -102,7 +102,7 @@ func checkOpenNetwork(p *ablePlugin) {
 	p.create(c)
 	ctx, cancel := p.bench.call()
 	defer cancel()
-	_, err := p.launcher.OpenNetwork(ctx, &isolatorv1.OpenNetworkRequest{Container: c.Container, Network: c.network(), LowPorts: true})
+	_, err := p.runtime.OpenNetwork(ctx, &isolatorv1.OpenNetworkRequest{Container: c.Container, Network: c.network(), LowPorts: true})
 	p.must("OpenNetwork", err)
 	p.start(c)
 	p.prints(c, "0\t2147483647\n0\n0\n")
@@ -114,7 +114,7 @@ func checkUsers(p *ablePlugin) {
 	c := p.inImage(p.plan("echo $(cat /proc/self/uid_map); id -u"))
 	ctx, cancel := p.bench.call()
 	defer cancel()
-	response, err := p.launcher.MapsIDs(ctx, &isolatorv1.MapsIDsRequest{Path: c.sandbox, FirstId: firstID})
+	response, err := p.runtime.MapsIDs(ctx, &isolatorv1.MapsIDsRequest{Path: c.sandbox, FirstId: firstID})
 	if p.must("MapsIDs", err); !response.GetMaps() {
 		p.cleanup(c.Container)
 		p.bench.skip("the file system of temporary folders has no ID-mapped mounts")

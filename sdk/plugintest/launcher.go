@@ -92,6 +92,7 @@ func (p *plugin) contributed() isolator.Contribution {
 type launcherPlugin struct {
 	*isolatorPlugin
 	launcher isolatorv1.LauncherServiceClient
+	runtime  isolatorv1.RuntimeServiceClient
 }
 
 // launched is a container that the plugin has launched.
@@ -110,7 +111,7 @@ func (b *bench) launcher(dir, instance string, known ...*isolatorv1.Container) *
 	if len(unknown) > 0 {
 		b.errorf("Recover returns containers that were cleaned up: %v", unknown)
 	}
-	return &launcherPlugin{p, isolatorv1.NewLauncherServiceClient(p.conn)}
+	return &launcherPlugin{p, isolatorv1.NewLauncherServiceClient(p.conn), isolatorv1.NewRuntimeServiceClient(p.conn)}
 }
 
 // launch prepares and launches a container that runs a shell command after start.

@@ -140,7 +140,7 @@ func checkStates(p *ablePlugin) {
 	p.restart()
 	ctx, cancel := p.bench.call()
 	defer cancel()
-	response, err := p.launcher.State(ctx, &isolatorv1.StateRequest{Containers: []*isolatorv1.Container{ended.Container, runs.Container, held.Container, p.newContainer()}})
+	response, err := p.runtime.State(ctx, &isolatorv1.StateRequest{Containers: []*isolatorv1.Container{ended.Container, runs.Container, held.Container, p.newContainer()}})
 	states := response.GetStates()
 	if p.must("State", err); len(states) != 4 {
 		p.bench.fatalf("State returns %d states for 4 containers", len(states))

@@ -108,7 +108,7 @@ func (p *ablePlugin) enter(c *launched, r *isolatorv1.EnterRequest, input string
 			}
 		})
 	}
-	stream, err := p.launcher.Enter(ctx, r)
+	stream, err := p.runtime.Enter(ctx, r)
 	p.must("Enter", err)
 	late := time.AfterFunc(p.bench.Timeout, cancel)
 	started, err := stream.Recv()
@@ -178,7 +178,7 @@ func checkSessionUser(p *ablePlugin) {
 	p.restart()
 	ctx, cancel := p.bench.call()
 	defer cancel()
-	found, err := p.launcher.Inspect(ctx, &isolatorv1.InspectRequest{Container: c.Container})
+	found, err := p.runtime.Inspect(ctx, &isolatorv1.InspectRequest{Container: c.Container})
 	if memo := string(found.GetInspection().GetMemo()); memo != "memo\xff" {
 		p.bench.fatalf("Inspect returns the memo %q (%v), want that of Launch", memo, err)
 	}

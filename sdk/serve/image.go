@@ -14,7 +14,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// OpenImages implements isolatorv1.LauncherServiceServer. If a message can't be sent, the stream's context ends.
+// OpenImages implements isolatorv1.RuntimeServiceServer. If a message can't be sent, the stream's context ends.
 func (l launcherServer) OpenImages(r *isolatorv1.OpenImagesRequest, stream grpc.ServerStreamingServer[isolatorv1.OpenImagesResponse]) error {
 	store, err := able[isolator.ImageStore](l.s)
 	if err != nil {
@@ -22,10 +22,12 @@ func (l launcherServer) OpenImages(r *isolatorv1.OpenImagesRequest, stream grpc.
 	}
 	return store.OpenImages(stream.Context(), isolatorconv.OpenImagesRequestFromProto(r),
 		func() { _ = stream.Send(&isolatorv1.OpenImagesResponse{}) },
-		func(took time.Duration) { _ = stream.Send(&isolatorv1.OpenImagesResponse{Pulled: durationpb.New(took)}) })
+		func(took time.Duration) {
+			_ = stream.Send(&isolatorv1.OpenImagesResponse{Pulled: durationpb.New(took)})
+		})
 }
 
-// PrepareImage implements isolatorv1.LauncherServiceServer.
+// PrepareImage implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) PrepareImage(r *isolatorv1.PrepareImageRequest, stream grpc.ServerStreamingServer[isolatorv1.PrepareImageResponse]) error {
 	store, err := able[isolator.ImageStore](l.s)
 	if err != nil {
@@ -44,7 +46,7 @@ func (l launcherServer) PrepareImage(r *isolatorv1.PrepareImageRequest, stream g
 	return stream.Send(&isolatorv1.PrepareImageResponse{Image: isolatorconv.PreparedImageToProto(found)})
 }
 
-// ReleaseImages implements isolatorv1.LauncherServiceServer.
+// ReleaseImages implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) ReleaseImages(ctx context.Context, r *isolatorv1.ReleaseImagesRequest) (*isolatorv1.ReleaseImagesResponse, error) {
 	store, err := able[isolator.ImageStore](l.s)
 	if err != nil {
@@ -58,7 +60,7 @@ func (l launcherServer) ReleaseImages(ctx context.Context, r *isolatorv1.Release
 	})
 }
 
-// PruneImages implements isolatorv1.LauncherServiceServer.
+// PruneImages implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) PruneImages(r *isolatorv1.PruneImagesRequest, stream grpc.ServerStreamingServer[isolatorv1.PruneImagesResponse]) error {
 	store, err := able[isolator.ImageStore](l.s)
 	if err != nil {

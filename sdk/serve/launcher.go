@@ -17,6 +17,7 @@ import (
 // launcherServer serves an isolator that is a Launcher.
 type launcherServer struct {
 	isolatorv1.UnimplementedLauncherServiceServer
+	isolatorv1.UnimplementedRuntimeServiceServer
 	s *isolatorServer
 }
 
@@ -116,7 +117,7 @@ func (l launcherServer) Resize(ctx context.Context, r *isolatorv1.ResizeRequest)
 	})
 }
 
-// Enter implements isolatorv1.LauncherServiceServer.
+// Enter implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) Enter(r *isolatorv1.EnterRequest, stream grpc.ServerStreamingServer[isolatorv1.EnterResponse]) error {
 	enterer, err := able[isolator.Enterer](l.s)
 	if err != nil {
@@ -134,7 +135,7 @@ func (l launcherServer) Enter(r *isolatorv1.EnterRequest, stream grpc.ServerStre
 	return stream.Send(&isolatorv1.EnterResponse{Status: isolatorconv.ExitStatusToProto(status)})
 }
 
-// Inspect implements isolatorv1.LauncherServiceServer.
+// Inspect implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) Inspect(ctx context.Context, r *isolatorv1.InspectRequest) (*isolatorv1.InspectResponse, error) {
 	enterer, err := able[isolator.Enterer](l.s)
 	if err != nil {
@@ -145,7 +146,7 @@ func (l launcherServer) Inspect(ctx context.Context, r *isolatorv1.InspectReques
 	return &isolatorv1.InspectResponse{Inspection: isolatorconv.InspectionToProto(found)}, err
 }
 
-// Check implements isolatorv1.LauncherServiceServer.
+// Check implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) Check(r *isolatorv1.CheckRequest, stream grpc.ServerStreamingServer[isolatorv1.CheckResponse]) error {
 	checker, err := able[isolator.Checker](l.s)
 	if err != nil {
@@ -159,7 +160,7 @@ func (l launcherServer) Check(r *isolatorv1.CheckRequest, stream grpc.ServerStre
 	return stream.Send(&isolatorv1.CheckResponse{Result: isolatorconv.CheckResultToProto(result)})
 }
 
-// State implements isolatorv1.LauncherServiceServer.
+// State implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) State(ctx context.Context, r *isolatorv1.StateRequest) (*isolatorv1.StateResponse, error) {
 	stater, err := able[isolator.Stater](l.s)
 	if err != nil {
@@ -169,7 +170,7 @@ func (l launcherServer) State(ctx context.Context, r *isolatorv1.StateRequest) (
 	return &isolatorv1.StateResponse{States: convert.List(states, isolatorconv.StateToProto)}, err
 }
 
-// ChangeMount implements isolatorv1.LauncherServiceServer.
+// ChangeMount implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) ChangeMount(ctx context.Context, r *isolatorv1.ChangeMountRequest) (*isolatorv1.ChangeMountResponse, error) {
 	mounter, err := able[isolator.Mounter](l.s)
 	if err != nil {
@@ -180,7 +181,7 @@ func (l launcherServer) ChangeMount(ctx context.Context, r *isolatorv1.ChangeMou
 	})
 }
 
-// OpenNetwork implements isolatorv1.LauncherServiceServer.
+// OpenNetwork implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) OpenNetwork(ctx context.Context, r *isolatorv1.OpenNetworkRequest) (*isolatorv1.OpenNetworkResponse, error) {
 	opener, err := able[isolator.NetworkOpener](l.s)
 	if err != nil {
@@ -189,7 +190,7 @@ func (l launcherServer) OpenNetwork(ctx context.Context, r *isolatorv1.OpenNetwo
 	return &isolatorv1.OpenNetworkResponse{}, opener.OpenNetwork(ctx, isolatorconv.OpenNetworkRequestFromProto(r))
 }
 
-// MapsIDs implements isolatorv1.LauncherServiceServer.
+// MapsIDs implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) MapsIDs(ctx context.Context, r *isolatorv1.MapsIDsRequest) (*isolatorv1.MapsIDsResponse, error) {
 	mapper, err := able[isolator.IDMapper](l.s)
 	if err != nil {

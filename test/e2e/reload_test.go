@@ -54,7 +54,7 @@ func TestReload(t *testing.T) {
 		f.End(id, "STARTING RUNNING FINISHED")
 	}
 	allSame(t, stay)
-	for dir, plugins := range map[string]int{c.MasterRuntime(): 2, "/run/mezzo/" + a.Instance() + ".plugins": 1} {
+	for dir, plugins := range map[string]int{c.MasterRuntime(): 2, "/run/mezzo/" + a.Instance() + ".plugins": 2} {
 		if left, err := os.ReadDir(dir); err != nil || len(left) != plugins {
 			t.Errorf("%s holds the sockets of %d plugins, and has %v %v", dir, plugins, left, err)
 		}

@@ -51,15 +51,15 @@ func (i *Isolator) State(ctx context.Context, r contract.StateRequest) (states [
 }
 
 // atOnce returns a client that neither waits for the plugin nor repeats calls.
-func (i *Isolator) atOnce() isolatorv1.LauncherServiceClient {
-	return isolatorv1.NewLauncherServiceClient(i.plugin.Conn())
+func (i *Isolator) atOnce() isolatorv1.RuntimeServiceClient {
+	return isolatorv1.NewRuntimeServiceClient(i.plugin.Conn())
 }
 
 // Enter runs a command in a container. The command ends with the plugin's process.
 func (i *Isolator) Enter(ctx context.Context, r contract.EnterRequest, started func(pid int)) (contract.ExitStatus, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := i.launcher.Enter(ctx, isolatorconv.EnterRequestToProto(r))
+	stream, err := i.runtime.Enter(ctx, isolatorconv.EnterRequestToProto(r))
 	var response *isolatorv1.EnterResponse
 	if err == nil {
 		response, err = stream.Recv()
@@ -81,7 +81,7 @@ func (i *Isolator) wrapStream(method string, err error) error {
 
 // Inspect returns the users of a running container.
 func (i *Isolator) Inspect(ctx context.Context, r contract.InspectRequest) (contract.Inspection, error) {
-	response, err := i.launcher.Inspect(ctx, isolatorconv.InspectRequestToProto(r))
+	response, err := i.runtime.Inspect(ctx, isolatorconv.InspectRequestToProto(r))
 	return isolatorconv.InspectionFromProto(response.GetInspection()), i.plugin.Wrap(err)
 }
 
@@ -101,18 +101,18 @@ func (i *Isolator) Check(ctx context.Context, r contract.CheckRequest) (contract
 
 // ChangeMount changes the mounts of a running container.
 func (i *Isolator) ChangeMount(ctx context.Context, r contract.ChangeMountRequest) error {
-	_, err := i.launcher.ChangeMount(ctx, isolatorconv.ChangeMountRequestToProto(operation(), r))
+	_, err := i.runtime.ChangeMount(ctx, isolatorconv.ChangeMountRequestToProto(operation(), r))
 	return i.plugin.Wrap(err)
 }
 
 // OpenNetwork changes the settings of a container's network.
 func (i *Isolator) OpenNetwork(ctx context.Context, r contract.OpenNetworkRequest) error {
-	_, err := i.launcher.OpenNetwork(ctx, isolatorconv.OpenNetworkRequestToProto(r))
+	_, err := i.runtime.OpenNetwork(ctx, isolatorconv.OpenNetworkRequestToProto(r))
 	return i.plugin.Wrap(err)
 }
 
 // MapsIDs reports whether a folder can have an ID-mapped mount.
 func (i *Isolator) MapsIDs(ctx context.Context, r contract.MapsIDsRequest) (bool, error) {
-	response, err := i.launcher.MapsIDs(ctx, isolatorconv.MapsIDsRequestToProto(r))
+	response, err := i.runtime.MapsIDs(ctx, isolatorconv.MapsIDsRequestToProto(r))
 	return response.GetMaps(), i.plugin.Wrap(err)
 }

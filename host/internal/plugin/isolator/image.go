@@ -60,7 +60,7 @@ func (i *Isolator) PrepareImage(ctx context.Context, r contract.PrepareImageRequ
 
 // ReleaseImages removes a container's views of images.
 func (i *Isolator) ReleaseImages(ctx context.Context, r contract.ReleaseImagesRequest) error {
-	_, err := i.launcher.ReleaseImages(ctx, isolatorconv.ReleaseImagesRequestToProto(operation(), r))
+	_, err := i.runtime.ReleaseImages(ctx, isolatorconv.ReleaseImagesRequestToProto(operation(), r))
 	return i.wrap(err)
 }
 

@@ -33,6 +33,7 @@ type Isolator struct {
 	ask    isolatorv1.IsolatorServiceClient
 	// launcher is like client, for plugins that start containers.
 	launcher isolatorv1.LauncherServiceClient
+	runtime  isolatorv1.RuntimeServiceClient
 
 	mu        sync.Mutex
 	judge     func(Facts) error
@@ -50,6 +51,7 @@ func New(p *plugin.Plugin, logger *slog.Logger) *Isolator {
 		client:   isolatorv1.NewIsolatorServiceClient(p.WaitingConn()),
 		ask:      isolatorv1.NewIsolatorServiceClient(p.Conn()),
 		launcher: isolatorv1.NewLauncherServiceClient(p.WaitingConn()),
+		runtime:  isolatorv1.NewRuntimeServiceClient(p.WaitingConn()),
 	}
 	p.OnStart(i.started)
 	return i

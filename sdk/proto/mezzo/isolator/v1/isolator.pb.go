@@ -7938,7 +7938,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06Status\x12 .mezzo.isolator.v1.StatusRequest\x1a!.mezzo.isolator.v1.StatusResponse\x12P\n" +
 	"\aCleanup\x12!.mezzo.isolator.v1.CleanupRequest\x1a\".mezzo.isolator.v1.CleanupResponse2n\n" +
 	"\x12ContributorService\x12X\n" +
-	"\tResources\x12#.mezzo.isolator.v1.ResourcesRequest\x1a$.mezzo.isolator.v1.ResourcesResponse0\x012\xf6\v\n" +
+	"\tResources\x12#.mezzo.isolator.v1.ResourcesRequest\x1a$.mezzo.isolator.v1.ResourcesResponse0\x012\xaa\x04\n" +
 	"\x0fLauncherService\x12M\n" +
 	"\x06Launch\x12 .mezzo.isolator.v1.LaunchRequest\x1a!.mezzo.isolator.v1.LaunchResponse\x12J\n" +
 	"\x05Start\x12\x1f.mezzo.isolator.v1.StartRequest\x1a .mezzo.isolator.v1.StartResponse\x12I\n" +
@@ -7946,7 +7946,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06Signal\x12 .mezzo.isolator.v1.SignalRequest\x1a!.mezzo.isolator.v1.SignalResponse\x12G\n" +
 	"\x04Exec\x12\x1e.mezzo.isolator.v1.ExecRequest\x1a\x1f.mezzo.isolator.v1.ExecResponse\x12J\n" +
 	"\x05Input\x12\x1f.mezzo.isolator.v1.InputRequest\x1a .mezzo.isolator.v1.InputResponse\x12M\n" +
-	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponse\x12L\n" +
+	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponse2\xdc\a\n" +
+	"\x0eRuntimeService\x12L\n" +
 	"\x05Enter\x12\x1f.mezzo.isolator.v1.EnterRequest\x1a .mezzo.isolator.v1.EnterResponse0\x01\x12P\n" +
 	"\aInspect\x12!.mezzo.isolator.v1.InspectRequest\x1a\".mezzo.isolator.v1.InspectResponse\x12L\n" +
 	"\x05Check\x12\x1f.mezzo.isolator.v1.CheckRequest\x1a .mezzo.isolator.v1.CheckResponse0\x01\x12J\n" +
@@ -8218,17 +8219,17 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	60,  // 128: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
 	62,  // 129: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
 	64,  // 130: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
-	66,  // 131: mezzo.isolator.v1.LauncherService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
-	69,  // 132: mezzo.isolator.v1.LauncherService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
-	73,  // 133: mezzo.isolator.v1.LauncherService.Check:input_type -> mezzo.isolator.v1.CheckRequest
-	76,  // 134: mezzo.isolator.v1.LauncherService.State:input_type -> mezzo.isolator.v1.StateRequest
-	79,  // 135: mezzo.isolator.v1.LauncherService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
-	81,  // 136: mezzo.isolator.v1.LauncherService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
-	83,  // 137: mezzo.isolator.v1.LauncherService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
-	85,  // 138: mezzo.isolator.v1.LauncherService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
-	90,  // 139: mezzo.isolator.v1.LauncherService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
-	95,  // 140: mezzo.isolator.v1.LauncherService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
-	97,  // 141: mezzo.isolator.v1.LauncherService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
+	66,  // 131: mezzo.isolator.v1.RuntimeService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
+	69,  // 132: mezzo.isolator.v1.RuntimeService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
+	73,  // 133: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
+	76,  // 134: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
+	79,  // 135: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
+	81,  // 136: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
+	83,  // 137: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
+	85,  // 138: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
+	90,  // 139: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
+	95,  // 140: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
+	97,  // 141: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
 	16,  // 142: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
 	18,  // 143: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
 	20,  // 144: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
@@ -8245,17 +8246,17 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	61,  // 155: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
 	63,  // 156: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
 	65,  // 157: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
-	67,  // 158: mezzo.isolator.v1.LauncherService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
-	70,  // 159: mezzo.isolator.v1.LauncherService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
-	74,  // 160: mezzo.isolator.v1.LauncherService.Check:output_type -> mezzo.isolator.v1.CheckResponse
-	77,  // 161: mezzo.isolator.v1.LauncherService.State:output_type -> mezzo.isolator.v1.StateResponse
-	80,  // 162: mezzo.isolator.v1.LauncherService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
-	82,  // 163: mezzo.isolator.v1.LauncherService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
-	84,  // 164: mezzo.isolator.v1.LauncherService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
-	89,  // 165: mezzo.isolator.v1.LauncherService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
-	92,  // 166: mezzo.isolator.v1.LauncherService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
-	96,  // 167: mezzo.isolator.v1.LauncherService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
-	98,  // 168: mezzo.isolator.v1.LauncherService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
+	67,  // 158: mezzo.isolator.v1.RuntimeService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
+	70,  // 159: mezzo.isolator.v1.RuntimeService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
+	74,  // 160: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
+	77,  // 161: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
+	80,  // 162: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
+	82,  // 163: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
+	84,  // 164: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
+	89,  // 165: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
+	92,  // 166: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
+	96,  // 167: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
+	98,  // 168: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
 	142, // [142:169] is the sub-list for method output_type
 	115, // [115:142] is the sub-list for method input_type
 	115, // [115:115] is the sub-list for extension type_name
@@ -8293,7 +8294,7 @@ func file_mezzo_isolator_v1_isolator_proto_init() {
 			NumEnums:      0,
 			NumMessages:   107,
 			NumExtensions: 0,
-			NumServices:   3,
+			NumServices:   4,
 		},
 		GoTypes:           file_mezzo_isolator_v1_isolator_proto_goTypes,
 		DependencyIndexes: file_mezzo_isolator_v1_isolator_proto_depIdxs,

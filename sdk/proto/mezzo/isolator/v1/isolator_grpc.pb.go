@@ -545,24 +545,13 @@ var ContributorService_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	LauncherService_Launch_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Launch"
-	LauncherService_Start_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Start"
-	LauncherService_Wait_FullMethodName          = "/mezzo.isolator.v1.LauncherService/Wait"
-	LauncherService_Signal_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Signal"
-	LauncherService_Exec_FullMethodName          = "/mezzo.isolator.v1.LauncherService/Exec"
-	LauncherService_Input_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Input"
-	LauncherService_Resize_FullMethodName        = "/mezzo.isolator.v1.LauncherService/Resize"
-	LauncherService_Enter_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Enter"
-	LauncherService_Inspect_FullMethodName       = "/mezzo.isolator.v1.LauncherService/Inspect"
-	LauncherService_Check_FullMethodName         = "/mezzo.isolator.v1.LauncherService/Check"
-	LauncherService_State_FullMethodName         = "/mezzo.isolator.v1.LauncherService/State"
-	LauncherService_ChangeMount_FullMethodName   = "/mezzo.isolator.v1.LauncherService/ChangeMount"
-	LauncherService_OpenNetwork_FullMethodName   = "/mezzo.isolator.v1.LauncherService/OpenNetwork"
-	LauncherService_MapsIDs_FullMethodName       = "/mezzo.isolator.v1.LauncherService/MapsIDs"
-	LauncherService_OpenImages_FullMethodName    = "/mezzo.isolator.v1.LauncherService/OpenImages"
-	LauncherService_PrepareImage_FullMethodName  = "/mezzo.isolator.v1.LauncherService/PrepareImage"
-	LauncherService_ReleaseImages_FullMethodName = "/mezzo.isolator.v1.LauncherService/ReleaseImages"
-	LauncherService_PruneImages_FullMethodName   = "/mezzo.isolator.v1.LauncherService/PruneImages"
+	LauncherService_Launch_FullMethodName = "/mezzo.isolator.v1.LauncherService/Launch"
+	LauncherService_Start_FullMethodName  = "/mezzo.isolator.v1.LauncherService/Start"
+	LauncherService_Wait_FullMethodName   = "/mezzo.isolator.v1.LauncherService/Wait"
+	LauncherService_Signal_FullMethodName = "/mezzo.isolator.v1.LauncherService/Signal"
+	LauncherService_Exec_FullMethodName   = "/mezzo.isolator.v1.LauncherService/Exec"
+	LauncherService_Input_FullMethodName  = "/mezzo.isolator.v1.LauncherService/Input"
+	LauncherService_Resize_FullMethodName = "/mezzo.isolator.v1.LauncherService/Resize"
 )
 
 // LauncherServiceClient is the client API for LauncherService service.
@@ -607,34 +596,6 @@ type LauncherServiceClient interface {
 	Input(ctx context.Context, in *InputRequest, opts ...grpc.CallOption) (*InputResponse, error)
 	// Resize changes the size of a command's terminal. It does nothing if the command has none, or has ended.
 	Resize(ctx context.Context, in *ResizeRequest, opts ...grpc.CallOption) (*ResizeResponse, error)
-	// Enter runs another command in a container (ability enter). It sends one message when the command has started, and one when it has
-	// ended and its output has been written. If the stream ends before that, the launcher kills the command. The call is never repeated.
-	Enter(ctx context.Context, in *EnterRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EnterResponse], error)
-	// Inspect returns what the agent needs to choose another user for such a command (ability enter).
-	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
-	// Check makes one attempt of a check, and sends one message (abilities command-checks and network-checks). If it times out or the stream ends,
-	// the launcher kills its command. An error says nothing about the container's health, and neither does a launcher that doesn't answer.
-	Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CheckResponse], error)
-	// State says how far containers have come (ability state). It's called after Recover, for up to 1,000 containers at a time. One whose
-	// command hasn't started by then must never start it.
-	State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error)
-	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
-	ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error)
-	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
-	OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error)
-	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
-	MapsIDs(ctx context.Context, in *MapsIDsRequest, opts ...grpc.CallOption) (*MapsIDsResponse, error)
-	// OpenImages opens the store of images (ability images), sends one message, and keeps the store open until the stream ends. The agent
-	// calls it at its start, possibly before Recover, and again whenever the stream has ended. In between, the next three calls fail with
-	// UNAVAILABLE. Only the built-in runtime gets these calls, for the containers of all launchers.
-	OpenImages(ctx context.Context, in *OpenImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OpenImagesResponse], error)
-	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. The call comes
-	// before Prepare. If it's repeated, the new view replaces the old one.
-	PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PrepareImageResponse], error)
-	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
-	ReleaseImages(ctx context.Context, in *ReleaseImagesRequest, opts ...grpc.CallOption) (*ReleaseImagesResponse, error)
-	// PruneImages removes the images that no container uses. Then it sends one message.
-	PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PruneImagesResponse], error)
 }
 
 type launcherServiceClient struct {
@@ -724,161 +685,6 @@ func (c *launcherServiceClient) Resize(ctx context.Context, in *ResizeRequest, o
 	return out, nil
 }
 
-func (c *launcherServiceClient) Enter(ctx context.Context, in *EnterRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EnterResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[1], LauncherService_Enter_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[EnterRequest, EnterResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_EnterClient = grpc.ServerStreamingClient[EnterResponse]
-
-func (c *launcherServiceClient) Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(InspectResponse)
-	err := c.cc.Invoke(ctx, LauncherService_Inspect_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *launcherServiceClient) Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CheckResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[2], LauncherService_Check_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[CheckRequest, CheckResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_CheckClient = grpc.ServerStreamingClient[CheckResponse]
-
-func (c *launcherServiceClient) State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(StateResponse)
-	err := c.cc.Invoke(ctx, LauncherService_State_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *launcherServiceClient) ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ChangeMountResponse)
-	err := c.cc.Invoke(ctx, LauncherService_ChangeMount_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *launcherServiceClient) OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(OpenNetworkResponse)
-	err := c.cc.Invoke(ctx, LauncherService_OpenNetwork_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *launcherServiceClient) MapsIDs(ctx context.Context, in *MapsIDsRequest, opts ...grpc.CallOption) (*MapsIDsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(MapsIDsResponse)
-	err := c.cc.Invoke(ctx, LauncherService_MapsIDs_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *launcherServiceClient) OpenImages(ctx context.Context, in *OpenImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OpenImagesResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[3], LauncherService_OpenImages_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[OpenImagesRequest, OpenImagesResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_OpenImagesClient = grpc.ServerStreamingClient[OpenImagesResponse]
-
-func (c *launcherServiceClient) PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PrepareImageResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[4], LauncherService_PrepareImage_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[PrepareImageRequest, PrepareImageResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_PrepareImageClient = grpc.ServerStreamingClient[PrepareImageResponse]
-
-func (c *launcherServiceClient) ReleaseImages(ctx context.Context, in *ReleaseImagesRequest, opts ...grpc.CallOption) (*ReleaseImagesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReleaseImagesResponse)
-	err := c.cc.Invoke(ctx, LauncherService_ReleaseImages_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *launcherServiceClient) PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PruneImagesResponse], error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &LauncherService_ServiceDesc.Streams[5], LauncherService_PruneImages_FullMethodName, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	x := &grpc.GenericClientStream[PruneImagesRequest, PruneImagesResponse]{ClientStream: stream}
-	if err := x.ClientStream.SendMsg(in); err != nil {
-		return nil, err
-	}
-	if err := x.ClientStream.CloseSend(); err != nil {
-		return nil, err
-	}
-	return x, nil
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_PruneImagesClient = grpc.ServerStreamingClient[PruneImagesResponse]
-
 // LauncherServiceServer is the server API for LauncherService service.
 // All implementations must embed UnimplementedLauncherServiceServer
 // for forward compatibility.
@@ -921,34 +727,6 @@ type LauncherServiceServer interface {
 	Input(context.Context, *InputRequest) (*InputResponse, error)
 	// Resize changes the size of a command's terminal. It does nothing if the command has none, or has ended.
 	Resize(context.Context, *ResizeRequest) (*ResizeResponse, error)
-	// Enter runs another command in a container (ability enter). It sends one message when the command has started, and one when it has
-	// ended and its output has been written. If the stream ends before that, the launcher kills the command. The call is never repeated.
-	Enter(*EnterRequest, grpc.ServerStreamingServer[EnterResponse]) error
-	// Inspect returns what the agent needs to choose another user for such a command (ability enter).
-	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
-	// Check makes one attempt of a check, and sends one message (abilities command-checks and network-checks). If it times out or the stream ends,
-	// the launcher kills its command. An error says nothing about the container's health, and neither does a launcher that doesn't answer.
-	Check(*CheckRequest, grpc.ServerStreamingServer[CheckResponse]) error
-	// State says how far containers have come (ability state). It's called after Recover, for up to 1,000 containers at a time. One whose
-	// command hasn't started by then must never start it.
-	State(context.Context, *StateRequest) (*StateResponse, error)
-	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
-	ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error)
-	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
-	OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error)
-	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
-	MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error)
-	// OpenImages opens the store of images (ability images), sends one message, and keeps the store open until the stream ends. The agent
-	// calls it at its start, possibly before Recover, and again whenever the stream has ended. In between, the next three calls fail with
-	// UNAVAILABLE. Only the built-in runtime gets these calls, for the containers of all launchers.
-	OpenImages(*OpenImagesRequest, grpc.ServerStreamingServer[OpenImagesResponse]) error
-	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. The call comes
-	// before Prepare. If it's repeated, the new view replaces the old one.
-	PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PrepareImageResponse]) error
-	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
-	ReleaseImages(context.Context, *ReleaseImagesRequest) (*ReleaseImagesResponse, error)
-	// PruneImages removes the images that no container uses. Then it sends one message.
-	PruneImages(*PruneImagesRequest, grpc.ServerStreamingServer[PruneImagesResponse]) error
 	mustEmbedUnimplementedLauncherServiceServer()
 }
 
@@ -979,39 +757,6 @@ func (UnimplementedLauncherServiceServer) Input(context.Context, *InputRequest) 
 }
 func (UnimplementedLauncherServiceServer) Resize(context.Context, *ResizeRequest) (*ResizeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Resize not implemented")
-}
-func (UnimplementedLauncherServiceServer) Enter(*EnterRequest, grpc.ServerStreamingServer[EnterResponse]) error {
-	return status.Error(codes.Unimplemented, "method Enter not implemented")
-}
-func (UnimplementedLauncherServiceServer) Inspect(context.Context, *InspectRequest) (*InspectResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Inspect not implemented")
-}
-func (UnimplementedLauncherServiceServer) Check(*CheckRequest, grpc.ServerStreamingServer[CheckResponse]) error {
-	return status.Error(codes.Unimplemented, "method Check not implemented")
-}
-func (UnimplementedLauncherServiceServer) State(context.Context, *StateRequest) (*StateResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method State not implemented")
-}
-func (UnimplementedLauncherServiceServer) ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ChangeMount not implemented")
-}
-func (UnimplementedLauncherServiceServer) OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method OpenNetwork not implemented")
-}
-func (UnimplementedLauncherServiceServer) MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method MapsIDs not implemented")
-}
-func (UnimplementedLauncherServiceServer) OpenImages(*OpenImagesRequest, grpc.ServerStreamingServer[OpenImagesResponse]) error {
-	return status.Error(codes.Unimplemented, "method OpenImages not implemented")
-}
-func (UnimplementedLauncherServiceServer) PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PrepareImageResponse]) error {
-	return status.Error(codes.Unimplemented, "method PrepareImage not implemented")
-}
-func (UnimplementedLauncherServiceServer) ReleaseImages(context.Context, *ReleaseImagesRequest) (*ReleaseImagesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReleaseImages not implemented")
-}
-func (UnimplementedLauncherServiceServer) PruneImages(*PruneImagesRequest, grpc.ServerStreamingServer[PruneImagesResponse]) error {
-	return status.Error(codes.Unimplemented, "method PruneImages not implemented")
 }
 func (UnimplementedLauncherServiceServer) mustEmbedUnimplementedLauncherServiceServer() {}
 func (UnimplementedLauncherServiceServer) testEmbeddedByValue()                         {}
@@ -1153,169 +898,6 @@ func _LauncherService_Resize_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _LauncherService_Enter_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(EnterRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(LauncherServiceServer).Enter(m, &grpc.GenericServerStream[EnterRequest, EnterResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_EnterServer = grpc.ServerStreamingServer[EnterResponse]
-
-func _LauncherService_Inspect_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(InspectRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LauncherServiceServer).Inspect(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LauncherService_Inspect_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LauncherServiceServer).Inspect(ctx, req.(*InspectRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LauncherService_Check_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(CheckRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(LauncherServiceServer).Check(m, &grpc.GenericServerStream[CheckRequest, CheckResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_CheckServer = grpc.ServerStreamingServer[CheckResponse]
-
-func _LauncherService_State_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(StateRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LauncherServiceServer).State(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LauncherService_State_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LauncherServiceServer).State(ctx, req.(*StateRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LauncherService_ChangeMount_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ChangeMountRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LauncherServiceServer).ChangeMount(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LauncherService_ChangeMount_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LauncherServiceServer).ChangeMount(ctx, req.(*ChangeMountRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LauncherService_OpenNetwork_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(OpenNetworkRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LauncherServiceServer).OpenNetwork(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LauncherService_OpenNetwork_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LauncherServiceServer).OpenNetwork(ctx, req.(*OpenNetworkRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LauncherService_MapsIDs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(MapsIDsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LauncherServiceServer).MapsIDs(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LauncherService_MapsIDs_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LauncherServiceServer).MapsIDs(ctx, req.(*MapsIDsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LauncherService_OpenImages_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(OpenImagesRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(LauncherServiceServer).OpenImages(m, &grpc.GenericServerStream[OpenImagesRequest, OpenImagesResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_OpenImagesServer = grpc.ServerStreamingServer[OpenImagesResponse]
-
-func _LauncherService_PrepareImage_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(PrepareImageRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(LauncherServiceServer).PrepareImage(m, &grpc.GenericServerStream[PrepareImageRequest, PrepareImageResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_PrepareImageServer = grpc.ServerStreamingServer[PrepareImageResponse]
-
-func _LauncherService_ReleaseImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReleaseImagesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LauncherServiceServer).ReleaseImages(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LauncherService_ReleaseImages_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LauncherServiceServer).ReleaseImages(ctx, req.(*ReleaseImagesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LauncherService_PruneImages_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(PruneImagesRequest)
-	if err := stream.RecvMsg(m); err != nil {
-		return err
-	}
-	return srv.(LauncherServiceServer).PruneImages(m, &grpc.GenericServerStream[PruneImagesRequest, PruneImagesResponse]{ServerStream: stream})
-}
-
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
-type LauncherService_PruneImagesServer = grpc.ServerStreamingServer[PruneImagesResponse]
-
 // LauncherService_ServiceDesc is the grpc.ServiceDesc for LauncherService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1347,30 +929,6 @@ var LauncherService_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Resize",
 			Handler:    _LauncherService_Resize_Handler,
 		},
-		{
-			MethodName: "Inspect",
-			Handler:    _LauncherService_Inspect_Handler,
-		},
-		{
-			MethodName: "State",
-			Handler:    _LauncherService_State_Handler,
-		},
-		{
-			MethodName: "ChangeMount",
-			Handler:    _LauncherService_ChangeMount_Handler,
-		},
-		{
-			MethodName: "OpenNetwork",
-			Handler:    _LauncherService_OpenNetwork_Handler,
-		},
-		{
-			MethodName: "MapsIDs",
-			Handler:    _LauncherService_MapsIDs_Handler,
-		},
-		{
-			MethodName: "ReleaseImages",
-			Handler:    _LauncherService_ReleaseImages_Handler,
-		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -1378,29 +936,542 @@ var LauncherService_ServiceDesc = grpc.ServiceDesc{
 			Handler:       _LauncherService_Wait_Handler,
 			ServerStreams: true,
 		},
+	},
+	Metadata: "mezzo/isolator/v1/isolator.proto",
+}
+
+const (
+	RuntimeService_Enter_FullMethodName         = "/mezzo.isolator.v1.RuntimeService/Enter"
+	RuntimeService_Inspect_FullMethodName       = "/mezzo.isolator.v1.RuntimeService/Inspect"
+	RuntimeService_Check_FullMethodName         = "/mezzo.isolator.v1.RuntimeService/Check"
+	RuntimeService_State_FullMethodName         = "/mezzo.isolator.v1.RuntimeService/State"
+	RuntimeService_ChangeMount_FullMethodName   = "/mezzo.isolator.v1.RuntimeService/ChangeMount"
+	RuntimeService_OpenNetwork_FullMethodName   = "/mezzo.isolator.v1.RuntimeService/OpenNetwork"
+	RuntimeService_MapsIDs_FullMethodName       = "/mezzo.isolator.v1.RuntimeService/MapsIDs"
+	RuntimeService_OpenImages_FullMethodName    = "/mezzo.isolator.v1.RuntimeService/OpenImages"
+	RuntimeService_PrepareImage_FullMethodName  = "/mezzo.isolator.v1.RuntimeService/PrepareImage"
+	RuntimeService_ReleaseImages_FullMethodName = "/mezzo.isolator.v1.RuntimeService/ReleaseImages"
+	RuntimeService_PruneImages_FullMethodName   = "/mezzo.isolator.v1.RuntimeService/PruneImages"
+)
+
+// RuntimeServiceClient is the client API for RuntimeService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// RuntimeService has the calls of a launcher's optional abilities. A launcher serves those whose abilities it declares, and doesn't list
+// the service in its description.
+type RuntimeServiceClient interface {
+	// Enter runs another command in a container (ability enter). It sends one message when the command has started, and one when it has
+	// ended and its output has been written. If the stream ends before that, the launcher kills the command. The call is never repeated.
+	Enter(ctx context.Context, in *EnterRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EnterResponse], error)
+	// Inspect returns what the agent needs to choose another user for such a command (ability enter).
+	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
+	// Check makes one attempt of a check, and sends one message (abilities command-checks and network-checks). If it times out or the stream ends,
+	// the launcher kills its command. An error says nothing about the container's health, and neither does a launcher that doesn't answer.
+	Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CheckResponse], error)
+	// State says how far containers have come (ability state). It's called after Recover, for up to 1,000 containers at a time. One whose
+	// command hasn't started by then must never start it.
+	State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error)
+	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
+	ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error)
+	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
+	OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error)
+	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
+	MapsIDs(ctx context.Context, in *MapsIDsRequest, opts ...grpc.CallOption) (*MapsIDsResponse, error)
+	// OpenImages opens the store of images (ability images), sends one message, and keeps the store open until the stream ends. The agent
+	// calls it at its start, possibly before Recover, and again whenever the stream has ended. In between, the next three calls fail with
+	// UNAVAILABLE. Only the built-in runtime gets these calls, for the containers of all launchers.
+	OpenImages(ctx context.Context, in *OpenImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OpenImagesResponse], error)
+	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. The call comes
+	// before Prepare. If it's repeated, the new view replaces the old one.
+	PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PrepareImageResponse], error)
+	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
+	ReleaseImages(ctx context.Context, in *ReleaseImagesRequest, opts ...grpc.CallOption) (*ReleaseImagesResponse, error)
+	// PruneImages removes the images that no container uses. Then it sends one message.
+	PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PruneImagesResponse], error)
+}
+
+type runtimeServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewRuntimeServiceClient(cc grpc.ClientConnInterface) RuntimeServiceClient {
+	return &runtimeServiceClient{cc}
+}
+
+func (c *runtimeServiceClient) Enter(ctx context.Context, in *EnterRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[EnterResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RuntimeService_ServiceDesc.Streams[0], RuntimeService_Enter_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[EnterRequest, EnterResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_EnterClient = grpc.ServerStreamingClient[EnterResponse]
+
+func (c *runtimeServiceClient) Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(InspectResponse)
+	err := c.cc.Invoke(ctx, RuntimeService_Inspect_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *runtimeServiceClient) Check(ctx context.Context, in *CheckRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CheckResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RuntimeService_ServiceDesc.Streams[1], RuntimeService_Check_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[CheckRequest, CheckResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_CheckClient = grpc.ServerStreamingClient[CheckResponse]
+
+func (c *runtimeServiceClient) State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StateResponse)
+	err := c.cc.Invoke(ctx, RuntimeService_State_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *runtimeServiceClient) ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeMountResponse)
+	err := c.cc.Invoke(ctx, RuntimeService_ChangeMount_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *runtimeServiceClient) OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(OpenNetworkResponse)
+	err := c.cc.Invoke(ctx, RuntimeService_OpenNetwork_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *runtimeServiceClient) MapsIDs(ctx context.Context, in *MapsIDsRequest, opts ...grpc.CallOption) (*MapsIDsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(MapsIDsResponse)
+	err := c.cc.Invoke(ctx, RuntimeService_MapsIDs_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *runtimeServiceClient) OpenImages(ctx context.Context, in *OpenImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[OpenImagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RuntimeService_ServiceDesc.Streams[2], RuntimeService_OpenImages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[OpenImagesRequest, OpenImagesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_OpenImagesClient = grpc.ServerStreamingClient[OpenImagesResponse]
+
+func (c *runtimeServiceClient) PrepareImage(ctx context.Context, in *PrepareImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PrepareImageResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RuntimeService_ServiceDesc.Streams[3], RuntimeService_PrepareImage_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PrepareImageRequest, PrepareImageResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_PrepareImageClient = grpc.ServerStreamingClient[PrepareImageResponse]
+
+func (c *runtimeServiceClient) ReleaseImages(ctx context.Context, in *ReleaseImagesRequest, opts ...grpc.CallOption) (*ReleaseImagesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReleaseImagesResponse)
+	err := c.cc.Invoke(ctx, RuntimeService_ReleaseImages_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *runtimeServiceClient) PruneImages(ctx context.Context, in *PruneImagesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[PruneImagesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RuntimeService_ServiceDesc.Streams[4], RuntimeService_PruneImages_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[PruneImagesRequest, PruneImagesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_PruneImagesClient = grpc.ServerStreamingClient[PruneImagesResponse]
+
+// RuntimeServiceServer is the server API for RuntimeService service.
+// All implementations must embed UnimplementedRuntimeServiceServer
+// for forward compatibility.
+//
+// RuntimeService has the calls of a launcher's optional abilities. A launcher serves those whose abilities it declares, and doesn't list
+// the service in its description.
+type RuntimeServiceServer interface {
+	// Enter runs another command in a container (ability enter). It sends one message when the command has started, and one when it has
+	// ended and its output has been written. If the stream ends before that, the launcher kills the command. The call is never repeated.
+	Enter(*EnterRequest, grpc.ServerStreamingServer[EnterResponse]) error
+	// Inspect returns what the agent needs to choose another user for such a command (ability enter).
+	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
+	// Check makes one attempt of a check, and sends one message (abilities command-checks and network-checks). If it times out or the stream ends,
+	// the launcher kills its command. An error says nothing about the container's health, and neither does a launcher that doesn't answer.
+	Check(*CheckRequest, grpc.ServerStreamingServer[CheckResponse]) error
+	// State says how far containers have come (ability state). It's called after Recover, for up to 1,000 containers at a time. One whose
+	// command hasn't started by then must never start it.
+	State(context.Context, *StateRequest) (*StateResponse, error)
+	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
+	ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error)
+	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
+	OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error)
+	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
+	MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error)
+	// OpenImages opens the store of images (ability images), sends one message, and keeps the store open until the stream ends. The agent
+	// calls it at its start, possibly before Recover, and again whenever the stream has ended. In between, the next three calls fail with
+	// UNAVAILABLE. Only the built-in runtime gets these calls, for the containers of all launchers.
+	OpenImages(*OpenImagesRequest, grpc.ServerStreamingServer[OpenImagesResponse]) error
+	// PrepareImage makes a container's own view of an image. The store keeps both until ReleaseImages, also across restarts. The call comes
+	// before Prepare. If it's repeated, the new view replaces the old one.
+	PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PrepareImageResponse]) error
+	// ReleaseImages removes a container's views, with what it has written to them. It succeeds if there are none.
+	ReleaseImages(context.Context, *ReleaseImagesRequest) (*ReleaseImagesResponse, error)
+	// PruneImages removes the images that no container uses. Then it sends one message.
+	PruneImages(*PruneImagesRequest, grpc.ServerStreamingServer[PruneImagesResponse]) error
+	mustEmbedUnimplementedRuntimeServiceServer()
+}
+
+// UnimplementedRuntimeServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedRuntimeServiceServer struct{}
+
+func (UnimplementedRuntimeServiceServer) Enter(*EnterRequest, grpc.ServerStreamingServer[EnterResponse]) error {
+	return status.Error(codes.Unimplemented, "method Enter not implemented")
+}
+func (UnimplementedRuntimeServiceServer) Inspect(context.Context, *InspectRequest) (*InspectResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Inspect not implemented")
+}
+func (UnimplementedRuntimeServiceServer) Check(*CheckRequest, grpc.ServerStreamingServer[CheckResponse]) error {
+	return status.Error(codes.Unimplemented, "method Check not implemented")
+}
+func (UnimplementedRuntimeServiceServer) State(context.Context, *StateRequest) (*StateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method State not implemented")
+}
+func (UnimplementedRuntimeServiceServer) ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChangeMount not implemented")
+}
+func (UnimplementedRuntimeServiceServer) OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method OpenNetwork not implemented")
+}
+func (UnimplementedRuntimeServiceServer) MapsIDs(context.Context, *MapsIDsRequest) (*MapsIDsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method MapsIDs not implemented")
+}
+func (UnimplementedRuntimeServiceServer) OpenImages(*OpenImagesRequest, grpc.ServerStreamingServer[OpenImagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method OpenImages not implemented")
+}
+func (UnimplementedRuntimeServiceServer) PrepareImage(*PrepareImageRequest, grpc.ServerStreamingServer[PrepareImageResponse]) error {
+	return status.Error(codes.Unimplemented, "method PrepareImage not implemented")
+}
+func (UnimplementedRuntimeServiceServer) ReleaseImages(context.Context, *ReleaseImagesRequest) (*ReleaseImagesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReleaseImages not implemented")
+}
+func (UnimplementedRuntimeServiceServer) PruneImages(*PruneImagesRequest, grpc.ServerStreamingServer[PruneImagesResponse]) error {
+	return status.Error(codes.Unimplemented, "method PruneImages not implemented")
+}
+func (UnimplementedRuntimeServiceServer) mustEmbedUnimplementedRuntimeServiceServer() {}
+func (UnimplementedRuntimeServiceServer) testEmbeddedByValue()                        {}
+
+// UnsafeRuntimeServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to RuntimeServiceServer will
+// result in compilation errors.
+type UnsafeRuntimeServiceServer interface {
+	mustEmbedUnimplementedRuntimeServiceServer()
+}
+
+func RegisterRuntimeServiceServer(s grpc.ServiceRegistrar, srv RuntimeServiceServer) {
+	// If the following call panics, it indicates UnimplementedRuntimeServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&RuntimeService_ServiceDesc, srv)
+}
+
+func _RuntimeService_Enter_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(EnterRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RuntimeServiceServer).Enter(m, &grpc.GenericServerStream[EnterRequest, EnterResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_EnterServer = grpc.ServerStreamingServer[EnterResponse]
+
+func _RuntimeService_Inspect_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InspectRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RuntimeServiceServer).Inspect(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RuntimeService_Inspect_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RuntimeServiceServer).Inspect(ctx, req.(*InspectRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RuntimeService_Check_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(CheckRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RuntimeServiceServer).Check(m, &grpc.GenericServerStream[CheckRequest, CheckResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_CheckServer = grpc.ServerStreamingServer[CheckResponse]
+
+func _RuntimeService_State_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RuntimeServiceServer).State(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RuntimeService_State_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RuntimeServiceServer).State(ctx, req.(*StateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RuntimeService_ChangeMount_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeMountRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RuntimeServiceServer).ChangeMount(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RuntimeService_ChangeMount_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RuntimeServiceServer).ChangeMount(ctx, req.(*ChangeMountRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RuntimeService_OpenNetwork_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OpenNetworkRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RuntimeServiceServer).OpenNetwork(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RuntimeService_OpenNetwork_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RuntimeServiceServer).OpenNetwork(ctx, req.(*OpenNetworkRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RuntimeService_MapsIDs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(MapsIDsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RuntimeServiceServer).MapsIDs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RuntimeService_MapsIDs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RuntimeServiceServer).MapsIDs(ctx, req.(*MapsIDsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RuntimeService_OpenImages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(OpenImagesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RuntimeServiceServer).OpenImages(m, &grpc.GenericServerStream[OpenImagesRequest, OpenImagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_OpenImagesServer = grpc.ServerStreamingServer[OpenImagesResponse]
+
+func _RuntimeService_PrepareImage_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(PrepareImageRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RuntimeServiceServer).PrepareImage(m, &grpc.GenericServerStream[PrepareImageRequest, PrepareImageResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_PrepareImageServer = grpc.ServerStreamingServer[PrepareImageResponse]
+
+func _RuntimeService_ReleaseImages_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReleaseImagesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RuntimeServiceServer).ReleaseImages(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RuntimeService_ReleaseImages_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RuntimeServiceServer).ReleaseImages(ctx, req.(*ReleaseImagesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RuntimeService_PruneImages_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(PruneImagesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RuntimeServiceServer).PruneImages(m, &grpc.GenericServerStream[PruneImagesRequest, PruneImagesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RuntimeService_PruneImagesServer = grpc.ServerStreamingServer[PruneImagesResponse]
+
+// RuntimeService_ServiceDesc is the grpc.ServiceDesc for RuntimeService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var RuntimeService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "mezzo.isolator.v1.RuntimeService",
+	HandlerType: (*RuntimeServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Inspect",
+			Handler:    _RuntimeService_Inspect_Handler,
+		},
+		{
+			MethodName: "State",
+			Handler:    _RuntimeService_State_Handler,
+		},
+		{
+			MethodName: "ChangeMount",
+			Handler:    _RuntimeService_ChangeMount_Handler,
+		},
+		{
+			MethodName: "OpenNetwork",
+			Handler:    _RuntimeService_OpenNetwork_Handler,
+		},
+		{
+			MethodName: "MapsIDs",
+			Handler:    _RuntimeService_MapsIDs_Handler,
+		},
+		{
+			MethodName: "ReleaseImages",
+			Handler:    _RuntimeService_ReleaseImages_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "Enter",
-			Handler:       _LauncherService_Enter_Handler,
+			Handler:       _RuntimeService_Enter_Handler,
 			ServerStreams: true,
 		},
 		{
 			StreamName:    "Check",
-			Handler:       _LauncherService_Check_Handler,
+			Handler:       _RuntimeService_Check_Handler,
 			ServerStreams: true,
 		},
 		{
 			StreamName:    "OpenImages",
-			Handler:       _LauncherService_OpenImages_Handler,
+			Handler:       _RuntimeService_OpenImages_Handler,
 			ServerStreams: true,
 		},
 		{
 			StreamName:    "PrepareImage",
-			Handler:       _LauncherService_PrepareImage_Handler,
+			Handler:       _RuntimeService_PrepareImage_Handler,
 			ServerStreams: true,
 		},
 		{
 			StreamName:    "PruneImages",
-			Handler:       _LauncherService_PruneImages_Handler,
+			Handler:       _RuntimeService_PruneImages_Handler,
 			ServerStreams: true,
 		},
 	},
