@@ -32,6 +32,7 @@ func MakeStatus(name string) (*os.File, error) {
 	return f, nil
 }
 
+// RemoveStatus removes a status file. It succeeds if there is none.
 func RemoveStatus(name string) error {
 	if err := os.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the status file: %w", err)
