@@ -261,10 +261,10 @@ func TestBadVolumeDrivers(t *testing.T) {
 	d := volumedriver.Start(t)
 	hangs := d.Name + "-hangs"
 	volumedriver.Serve(t, hangs, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
-	c := cluster.Start(t, cluster.Site{Isolators: withDrivers("api", "*"), Agent: `  launch_timeout = "9s"`}) // the plugin waits 5 s for a driver
+	c := cluster.Start(t, cluster.Site{Isolators: withDrivers("api", "*"), Agent: `  launch_timeout = "9s"`}) // the plugin waits a minute for a driver
 	f := cluster.Subscribe(t, c)
 	for driver, want := range map[string]string{
-		"absent": `there is no such volume driver on this machine`, hangs: fmt.Sprintf("driver %q doesn't answer", hangs),
+		"absent": `there is no such volume driver on this machine`, hangs: fmt.Sprintf("driver %q: it is not available: not within the launch timeout", hangs),
 	} {
 		f.Launch(cluster.Shell(driver, "true", volume(driver, "data", "data", mesos.Volume_RW)))
 		s := f.AwaitStatus(driver, "ends", func(s *mesos.TaskStatus) bool { return cluster.Terminal(s.GetState()) })
