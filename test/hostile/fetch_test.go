@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -224,6 +225,8 @@ func fetchers(agent int) map[string]string {
 			status, _ := os.ReadFile("/proc/" + pid + "/status") // it may have ended
 			if bytes.HasPrefix(status, []byte("Name:\tmezzo-fetch")) {
 				found[pid] = string(status)
+			} else if runtime, err := strconv.Atoi(pid); err == nil && bytes.HasPrefix(status, []byte("Name:\tisolator-linux")) { // it pulls images
+				maps.Copy(found, fetchers(runtime))
 			}
 		}
 	}
