@@ -97,7 +97,7 @@ func (l *Launcher) restore(id string, r record) (_ *container, err error) {
 	return c, err
 }
 
-// recoverRuntime tells the built-in runtime which containers it has, destroys its others, and returns the states of the former. If the
+// recoverRuntime returns the states of the built-in runtime's containers, and destroys any that have no checkpoint. If the
 // runtime is down, there are none, and it's recovered when it's back.
 func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.State, error) {
 	i, known := l.builtIn, l.known(l.builtIn)
