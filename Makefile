@@ -16,11 +16,12 @@ ifeq ($(origin CC),default)
 export CC = $(subst arm64,aarch64,$(subst amd64,x86_64,$(CROSS)))-linux-gnu-gcc
 endif
 endif
-COMMANDS = mezzo mezzod mezzo-init mezzo-fetch
+COMMANDS = mezzo mezzod mezzo-fetch
+INIT     = ./plugins/isolator-linux/mezzo-init
 PLUGINS  = allocator-drf authorizer-opa oversubscription-slack
 EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
 # What the demo runs. Only a cluster that keeps running has the job scheduler.
-DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-init mezzo-fetch) ./plugins/allocator-drf ./plugins/authorizer-opa ./examples/framework \
+DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-fetch) $(INIT) ./plugins/allocator-drf ./plugins/authorizer-opa ./examples/framework \
            $(if $(filter 1,$(KEEP)),./frameworks/jobs/cmd/mezzo-jobs)
 ifeq ($(SYSTEM),linux)
 DEMO     += ./plugins/isolator-linux ./plugins/isolator-cgroups ./plugins/volume-local
@@ -29,7 +30,7 @@ PLUGINS  += isolator-linux isolator-cgroups isolator-cni isolator-disk isolator-
 EXAMPLES += isolator-process volume-tmpfs
 endif
 # The programs for Windows: those of an agent, and the command line. Masters run on Linux.
-EXE     ?= $(addprefix ./host/cmd/,mezzo mezzod mezzo-agent mezzo-init mezzo-fetch) ./frameworks/jobs/cmd/... ./examples/framework \
+EXE     ?= $(addprefix ./host/cmd/,mezzo mezzod mezzo-agent mezzo-fetch) $(INIT) ./frameworks/jobs/cmd/... ./examples/framework \
            ./plugins/authorizer-opa ./plugins/isolator-windows ./plugins/isolator-hcs
 HAVE_CC  = $$($(GO) env CC) -E -include stdlib.h - </dev/null >/dev/null 2>&1
 PREFIX  ?= /usr/local
@@ -48,7 +49,7 @@ build: programs exe ## build every binary into bin/
 
 .PHONY: programs
 programs: ## build only those for this machine (GOARCH=arm64 builds into bin/arm64/)
-	$(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) ./frameworks/jobs/cmd/... ./examples/... \
+	$(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) $(INIT) ./frameworks/jobs/cmd/... ./examples/... \
 		$(addprefix github.com/mezzo-cluster/mezzo/sdk/examples/,$(EXAMPLES)) $(addprefix ./plugins/,$(PLUGINS))
 ifeq ($(SYSTEM),linux)
 	@if $(HAVE_CC); then \

@@ -75,7 +75,7 @@ if (-not $Image) {
 }
 $env:MEZZO_TEST_IMAGE = $Image
 $env:MEZZO_TEST_ISOLATIONS = if (Get-Service vmms -ErrorAction SilentlyContinue) { 'process hyperv' } else { 'process' }
-$programs = './host/cmd/mezzo', './host/cmd/mezzod', './host/cmd/mezzo-agent', './host/cmd/mezzo-init', './host/cmd/mezzo-fetch',
+$programs = './host/cmd/mezzo', './host/cmd/mezzod', './host/cmd/mezzo-agent', './plugins/isolator-linux/mezzo-init', './host/cmd/mezzo-fetch',
     './frameworks/jobs/cmd/...', './examples/framework', './plugins/authorizer-opa', './plugins/isolator-windows', './plugins/isolator-hcs'
 
 Push-Location $root

@@ -36,7 +36,7 @@ func buildEarlier(t *testing.T) string {
 	}
 	build := exec.Command("sh", "-ec", `tar xf source.tar
 		CGO_ENABLED=0 nice go build -trimpath -buildvcs=false -ldflags '-s -w' -o bin/ ./host/cmd/mezzo ./host/cmd/mezzod \
-			./host/cmd/mezzo-init ./host/cmd/mezzo-fetch ./plugins/allocator-drf ./plugins/isolator-cgroups $(find ./plugins -maxdepth 1 -name isolator-linux)`)
+			./host/cmd/mezzo-fetch ./plugins/allocator-drf ./plugins/isolator-cgroups $(find ./host/cmd ./plugins -name mezzo-init -o -name isolator-linux)`)
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build commit %s: %v\n%s", commit, err, out)

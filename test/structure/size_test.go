@@ -60,7 +60,7 @@ func checkSizes(t *testing.T, path string) {
 // TestWindowsShare checks that the agent stays one program for all systems: files for Windows are less than a tenth of it. Of the
 // daemon's package, which the master uses too, it counts only those.
 func TestWindowsShare(t *testing.T) {
-	agent := regexp.MustCompile(`^(internal/(agent|api/agentapi|api/executorapi|plugin)|cmd/mezzo-fetch|cmd/mezzo-init)/`)
+	agent := regexp.MustCompile(`^(internal/(agent|api/agentapi|api/executorapi|plugin)|cmd/mezzo-fetch)/`)
 	var all, windows int
 	host := os.DirFS("../../host")
 	err := fs.WalkDir(host, ".", func(path string, _ fs.DirEntry, err error) error {

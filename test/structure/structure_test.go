@@ -177,7 +177,7 @@ func TestScaffoldStandsAlone(t *testing.T) {
 
 func TestHostLinksNoPlugins(t *testing.T) {
 	t.Parallel()
-	forbid(t, list(t, "../..", "./host/cmd/mezzod", "./host/cmd/mezzo-init"),
+	forbid(t, list(t, "../..", "./host/cmd/mezzod", "./plugins/isolator-linux/mezzo-init"),
 		module+"/plugins", module+"/host/sim", "github.com/open-policy-agent", "github.com/containerd/cgroups", "github.com/NVIDIA", "github.com/Microsoft/hcsshim")
 }
 
@@ -191,7 +191,7 @@ func TestClientIsSmall(t *testing.T) {
 // mezzo-init is the first process of every container, so every task pays for what it links.
 func TestInitIsSmall(t *testing.T) {
 	t.Parallel()
-	for _, p := range list(t, "../..", "./host/cmd/mezzo-init") {
+	for _, p := range list(t, "../..", "./plugins/isolator-linux/mezzo-init") {
 		for _, d := range p.Deps {
 			if below(d, "net", "net/http", "google.golang.org", "encoding/json", "log/slog") {
 				t.Errorf("%s depends on %s", p.ImportPath, d)
@@ -225,7 +225,7 @@ func TestWindowsDaemonsLinkNoContainerRuntime(t *testing.T) {
 func TestDaemonsLinkNoContainerRuntime(t *testing.T) {
 	t.Parallel()
 	daemons := list(t, "../..", "./host/cmd/mezzod")
-	forbid(t, daemons, module+"/host/internal/agent/containerizer/private", module+"/internal/callfilter", "github.com/elastic/go-seccomp-bpf")
+	forbid(t, daemons, module+"/internal/private", module+"/internal/callfilter", "github.com/elastic/go-seccomp-bpf")
 	calls := regexp.MustCompile(`\b(unix|syscall)\.(Setns|Unshare\(\w+\.CLONE_NEW\w+|Mount|MoveMount|MountSetattr|OpenTree|Fsopen|Fsmount|PivotRoot|Chroot|SYS_SECCOMP|PR_SET_SECCOMP)\b`)
 	for _, p := range daemons {
 		for _, d := range p.Deps {

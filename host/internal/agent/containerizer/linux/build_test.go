@@ -29,7 +29,7 @@ func testMain(m *testing.M) int {
 	defer func() { _ = os.RemoveAll(folder) }()
 	initPath, fetchPath = filepath.Join(folder, "mezzo-init"), filepath.Join(folder, "mezzo-fetch")
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", folder+"/",
-		"github.com/mezzo-cluster/mezzo/host/cmd/mezzo-init", "github.com/mezzo-cluster/mezzo/host/cmd/mezzo-fetch",
+		"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/mezzo-init", "github.com/mezzo-cluster/mezzo/host/cmd/mezzo-fetch",
 		"github.com/mezzo-cluster/mezzo/plugins/isolator-linux")
 	build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
 	if err := build.Run(); err != nil {
@@ -42,11 +42,11 @@ func testMain(m *testing.M) int {
 // TestSources reads the programs' source files, so that the go tool doesn't use cached results after they change.
 func TestSources(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("../../../../cmd/mezzo-[if]*/*.go")
+	files, err := filepath.Glob("../../../../cmd/mezzo-fetch/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
-	more, _ := filepath.Glob("../../../../../plugins/isolator-linux/linux/*.go")
+	more, _ := filepath.Glob("../../../../../plugins/isolator-linux/*/*.go")
 	for _, f := range append(files, more...) {
 		if _, err := os.ReadFile(f); err != nil {
 			t.Error(err)

@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 	}
 	initPath = filepath.Join(folder, "mezzo-init")
 	build := exec.Command("go", "build", "-o", folder+"/",
-		"github.com/mezzo-cluster/mezzo/host/cmd/mezzo-init", "github.com/mezzo-cluster/mezzo/host/cmd/mezzo-fetch")
+		"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/mezzo-init", "github.com/mezzo-cluster/mezzo/host/cmd/mezzo-fetch")
 	build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
 	if err := build.Run(); err != nil {
 		fmt.Fprintln(os.Stderr, "build mezzo-init and mezzo-fetch:", err)
@@ -100,7 +100,7 @@ func TestSources(t *testing.T) {
 	if os.Getenv(childVariable) != "" {
 		return
 	}
-	files, err := filepath.Glob("../../../../cmd/mezzo-init/*.go")
+	files, err := filepath.Glob("../../../../../plugins/isolator-linux/mezzo-init/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}

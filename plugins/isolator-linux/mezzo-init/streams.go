@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/drain"
+	"github.com/mezzo-cluster/mezzo/internal/drain"
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
 )
 
