@@ -166,9 +166,10 @@ func TestAuthorizerKilled(t *testing.T) {
 	p := ready(t, c.Address, "authorizer", 0)
 	back := hide(t, dir, "authorizer-opa")
 	p.send(t, syscall.SIGKILL)
-	cluster.Eventually(t, "the authorizer is down", func() error {
-		if now, err := plugin(c.Address, "authorizer"); err == nil && now.State == "ready" {
-			return errNotYet(now.State)
+	// A failed call isn't enough: until the master has noticed the end, it repeats the decision about the first launch.
+	cluster.Eventually(t, "/health says so", func() error {
+		if err := healthy(c.Address); err == nil || !strings.Contains(err.Error(), `authorizer "opa" is backing off`) {
+			return errNotYet(fmt.Sprint(err))
 		}
 		return nil
 	})
