@@ -157,6 +157,14 @@ func (p *Plugin) Pin(ctx context.Context) (_ context.Context, release func()) {
 	return ctx, func() { stop(); cancel(nil); end() }
 }
 
+// PID returns the ID of the plugin's process, or 0 if none runs.
+func (p *Plugin) PID() int {
+	if current, _ := p.running(); current != nil {
+		return current.process.Load().PID()
+	}
+	return 0
+}
+
 // Down returns why no process of the plugin runs, or nil if one does.
 func (p *Plugin) Down() error {
 	if current, _ := p.running(); current != nil {

@@ -40,7 +40,7 @@ func (i *Isolator) Launch(ctx context.Context, r contract.LaunchRequest) (int, e
 	pid := response.GetPid()
 	// A wrong pid would put the agent or the plugin itself into the container's cgroups.
 	const largest = 1 << 22 // the highest pid on Linux
-	if pid < 0 || pid == 1 || pid > largest && runtime.GOOS != "windows" || int(pid) == os.Getpid() || int(pid) == i.plugin.Status().PID {
+	if pid < 0 || pid == 1 || pid > largest && runtime.GOOS != "windows" || int(pid) == os.Getpid() || int(pid) == i.plugin.PID() {
 		return 0, i.plugin.Bug("it says that the first process of container %s is %d", id, pid)
 	}
 	if h := response.GetHandle(); h != nil {

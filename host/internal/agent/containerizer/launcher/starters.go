@@ -40,6 +40,9 @@ func (m *merged) hiddenFolders(site Privileges, sandbox string) (hidden []string
 
 // hiddenSockets returns the sockets directly in systemd's folder that a container must not see. Each version of systemd has different ones.
 func (m *merged) hiddenSockets(sandbox string) (hidden []string) {
+	if !m.hidesAny() {
+		return nil
+	}
 	entries, _ := os.ReadDir(systemd) // not every machine has it
 	for _, e := range entries {
 		if path := systemd + "/" + e.Name(); e.Type() == fs.ModeSocket && m.hides(path, sandbox, fs.ModeSocket) {
@@ -49,11 +52,13 @@ func (m *merged) hiddenSockets(sandbox string) (hidden []string) {
 	return hidden
 }
 
-// hides reports whether to hide a file from the container. The file must exist and have the given type. Nothing is hidden from a container
-// with an image, which can't see it anyway, or from root, who could get around the cover. A file also stays visible if the sandbox or an
+// hidesAny is false for a container with an image, which can't see the machine's files anyway, and for root, who could get around a cover.
+func (m *merged) hidesAny() bool { return m.owner != nil && len(m.RootFS) == 0 }
+
+// hides reports whether to hide a file from the container. The file must exist and have the given type. It stays visible if the sandbox or an
 // isolator's mount needs it.
 func (m *merged) hides(file, sandbox string, kind fs.FileMode) bool {
-	if m.owner == nil || len(m.RootFS) > 0 {
+	if !m.hidesAny() {
 		return false
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Type() != kind {
