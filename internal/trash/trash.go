@@ -238,12 +238,13 @@ func each(folder *os.Root, f func(fs.DirEntry)) error {
 		return err
 	}
 	defer list.Close() //nolint:errcheck // only read from
-	const atOnce = 1024
+	const atOnce, yieldEvery = 1024, 16
 	for {
 		entries, err := list.ReadDir(atOnce)
-		for _, e := range entries {
-			f(e)
-			runtime.Gosched() // a tenant can cause many long deletions at once, and the agent's other work would wait 10 ms for each
+		for i, e := range entries {
+			if f(e); i%yieldEvery == yieldEvery-1 {
+				runtime.Gosched() // a tenant can cause many long deletions at once, and the agent's other work would wait 10 ms for each
+			}
 		}
 		if errors.Is(err, io.EOF) {
 			return nil
