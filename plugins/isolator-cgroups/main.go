@@ -4,6 +4,7 @@
 package main
 
 import (
+	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cgroups/cgroups"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
@@ -12,6 +13,7 @@ import (
 const version = "0.1.0"
 
 func main() {
+	ram.ReturnWhenIdle()
 	serve.Isolator("cgroups", version, cgroups.New,
 		serve.Doc("Limits containers with control groups, version 1 or 2: cpu, memory, pids and devices."))
 }

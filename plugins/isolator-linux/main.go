@@ -6,6 +6,7 @@ package main
 
 import (
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/linux"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
@@ -13,6 +14,7 @@ import (
 
 func main() {
 	kernel.Reserve()
+	ram.ReturnWhenIdle()
 	serve.Isolator("linux", version.Mezzo(), linux.New, serve.Abilities(linux.Abilities...),
 		serve.Doc("Runs containers in the namespaces of Linux. Agents load it by themselves, so it needs no block."))
 }

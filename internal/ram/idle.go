@@ -1,0 +1,44 @@
+package ram
+
+import (
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+// ReturnWhenIdle gives garbage back to the system whenever the program comes to rest, until stop is called. It's for programs that
+// share a machine with tasks. Go would take minutes, and would still keep room for the heap to double.
+func ReturnWhenIdle() (stop func()) {
+	stopped := make(chan struct{})
+	go func() {
+		var w watcher
+		for tick := time.Tick(time.Second); ; {
+			select {
+			case <-tick:
+				w.look()
+			case <-stopped:
+				return
+			}
+		}
+	}()
+	return func() { close(stopped) }
+}
+
+// watcher remembers how many bytes the program had allocated in all.
+type watcher struct{ atLook, atReturn uint64 }
+
+// look returns the garbage if the program has allocated little since the last look. Collecting takes time in proportion to the live
+// heap, so it waits until the program has allocated half as much since the last return.
+func (w *watcher) look() {
+	const little, worthwhile = 128 << 10, 1 << 20
+	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(samples)
+	allocated, live := samples[0].Value.Uint64(), samples[1].Value.Uint64()
+	if allocated-w.atLook < little && allocated-w.atReturn > max(worthwhile, live/2) {
+		runtime.GC() // a sync.Pool keeps its buffers through one collection
+		debug.FreeOSMemory()
+		w.atReturn = allocated
+	}
+	w.atLook = allocated
+}

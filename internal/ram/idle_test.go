@@ -1,0 +1,45 @@
+package ram
+
+import (
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// held returns how much of the heap the system doesn't have back, and how often it has been collected.
+func held() (bytes uint64, collections uint32) {
+	var s runtime.MemStats
+	runtime.ReadMemStats(&s)
+	return s.HeapSys - s.HeapReleased, s.NumGC
+}
+
+// A busy program is left alone. One that has come to rest returns its garbage, also that in pools, and does so only once.
+func TestReturnWhenIdle(t *testing.T) { //nolint:paralleltest // the heap is the whole program's
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	synctest.Test(t, func(t *testing.T) {
+		const size = 16 << 20
+		pass := func(d time.Duration) { time.Sleep(d); synctest.Wait() }
+		defer ReturnWhenIdle()()
+		var pool sync.Pool
+		_, before := held()
+		for range 3 {
+			pool.Put(new([size]byte))
+			pass(time.Second)
+		}
+		if _, n := held(); n != before {
+			t.Errorf("%d collections while it's busy", n-before)
+		}
+		pass(time.Second)
+		bytes, before := held()
+		if bytes >= size {
+			t.Errorf("it holds %d bytes at rest", bytes)
+		}
+		pass(time.Minute)
+		if _, n := held(); n != before {
+			t.Errorf("%d more collections without new garbage", n-before)
+		}
+	})
+}
