@@ -18,6 +18,8 @@ endif
 endif
 COMMANDS = mezzo mezzod mezzo-fetch
 INIT     = ./plugins/isolator-linux/mezzo-init
+# Every task has a mezzo-init, which is 60 KiB smaller with Go's older collector. This is empty for a Go that doesn't have it.
+INITENV  = $(shell GOEXPERIMENT=nogreenteagc $(GO) env GOEXPERIMENT >/dev/null 2>&1 && echo GOEXPERIMENT=nogreenteagc)
 PLUGINS  = allocator-drf authorizer-opa oversubscription-slack
 EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
 # What the demo runs. Only a cluster that keeps running has the job scheduler.
@@ -49,8 +51,9 @@ build: programs exe ## build every binary into bin/
 
 .PHONY: programs
 programs: ## build only those for this machine (GOARCH=arm64 builds into bin/arm64/)
-	$(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) $(INIT) ./frameworks/jobs/cmd/... ./examples/... \
+	$(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(addprefix ./host/cmd/,$(COMMANDS)) ./frameworks/jobs/cmd/... ./examples/... \
 		$(addprefix github.com/mezzo-cluster/mezzo/sdk/examples/,$(EXAMPLES)) $(addprefix ./plugins/,$(PLUGINS))
+	$(INITENV) $(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o $(BIN)/ $(INIT)
 ifeq ($(SYSTEM),linux)
 	@if $(HAVE_CC); then \
 		echo "$(GO) build -o $(BIN)/isolator-gpu ./plugins/isolator-gpu"; \

@@ -9,6 +9,9 @@ const RecordLen = 16
 // mezzo-init was killed.
 const StatusLen = 7 * RecordLen
 
+// ieee is a copy, because for the original, package crc32 would build 8 KiB of faster tables in every mezzo-init.
+var ieee = *crc32.IEEETable
+
 // Kind is the type of a record in a status file.
 type Kind byte
 
@@ -36,7 +39,7 @@ func AppendRecord(dst []byte, kind Kind, value uint32) []byte {
 	dst = append(dst, 'M', 'Z', StatusVersion, byte(kind), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
 	b := dst[start:]
 	putUint32(b[8:], value)
-	putUint32(b[12:], crc32.ChecksumIEEE(b[:12]))
+	putUint32(b[12:], crc32.Checksum(b[:12], &ieee))
 	return dst
 }
 
@@ -63,7 +66,7 @@ func ParseStatus(b []byte) Status {
 			s.Released, s.Newer = true, true
 			break
 		}
-		if getUint32(b[12:]) != crc32.ChecksumIEEE(b[:12]) {
+		if getUint32(b[12:]) != crc32.Checksum(b[:12], &ieee) {
 			break
 		}
 		value := getUint32(b[8:])

@@ -17,7 +17,7 @@ func held() (bytes uint64, collections uint32) {
 }
 
 // A busy program is left alone. One that has come to rest returns its garbage, also that in pools, and does so only once.
-func TestReturnWhenIdle(t *testing.T) { //nolint:paralleltest // the heap is the whole program's
+func TestReturnWhenIdle(t *testing.T) { // not parallel: the heap is the whole program's
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	synctest.Test(t, func(t *testing.T) {
 		const size = 16 << 20
