@@ -43,6 +43,7 @@ func abilityChecks() []check {
 		{"privileged containers", isolator.CanBePrivileged, checkPrivileged, "Only a privileged container with its own root filesystem can write to /proc/sys."},
 		{"read-only root", isolator.CanProtectRoot, checkReadOnlyRoot, "A read-only root filesystem can only be written in the image's folders and in mounts."},
 		{"the machine's processes", isolator.CanShareMachinePID, checkMachinePID, "A container is in the machine's PID namespace only if Launch says so. Its processes still end with it."},
+		{"images", isolator.CanStoreImages, checkImages, "The open store pulls an image if it gets memory for that. It keeps the image and a container's view until ReleaseImages, also after a restart. Then PruneImages removes it."},
 	} {
 		all = append(all, check{name: c.name, says: c.says, read: "docs/reference/wire.md#optional-abilities", run: func(b *bench) {
 			p := &ablePlugin{dir: b.dataDir()}

@@ -108,6 +108,7 @@ var badPlugins = []badPlugin{
 	{"isolator", "pretends", "privileged containers", `want "closed`},
 	{"isolator", "pretends", "read-only root", `want "read-only`},
 	{"isolator", "pretends", "the machine's processes", `want "own`},
+	{"isolator", "pretends", "images", "PrepareImage before OpenImages returns <nil>"},
 
 	{"volume", "moves", "mount and unmount", "a second Mount returns"},
 	{"volume", "shares", "mount and unmount", "two volumes have the same path"},

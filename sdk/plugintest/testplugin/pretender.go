@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -19,7 +20,7 @@ var pretended = []isolator.Ability{
 	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanMount,
 	isolator.CanOpenNetworks, isolator.CanMapUsers, isolator.CanLimit, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
 	isolator.CanMountVolumes, isolator.CanRotate, isolator.CanHold, isolator.CanDenyRoot, isolator.CanBePrivileged, isolator.CanProtectRoot,
-	isolator.CanShareMachinePID,
+	isolator.CanShareMachinePID, isolator.CanStoreImages,
 }
 
 // pretender runs commands as plain processes. It declares all abilities, and its calls succeed, but they do nothing.
@@ -115,3 +116,14 @@ func (pretender) Usage(context.Context, isolator.UsageRequest) (map[string]isola
 func (pretender) ChangeMount(context.Context, isolator.ChangeMountRequest) error { return nil }
 func (pretender) OpenNetwork(context.Context, isolator.OpenNetworkRequest) error { return nil }
 func (pretender) MapsIDs(context.Context, isolator.MapsIDsRequest) (bool, error) { return true, nil }
+
+func (pretender) OpenImages(context.Context, isolator.OpenImagesRequest, func(), func(time.Duration)) error {
+	return nil
+}
+
+func (pretender) PrepareImage(context.Context, isolator.PrepareImageRequest, func(string)) (isolator.PreparedImage, error) {
+	return isolator.PreparedImage{}, nil
+}
+
+func (pretender) ReleaseImages(context.Context, isolator.ReleaseImagesRequest) error { return nil }
+func (pretender) PruneImages(context.Context, isolator.PruneImagesRequest) error     { return nil }
