@@ -260,7 +260,14 @@ func (i *Isolator) Cleanup(ctx context.Context, r contract.CleanupRequest) error
 	i.mu.Lock()
 	i.known.end(r.Container.ID)
 	i.mu.Unlock()
-	if err := i.cleanup(ctx, i.client, r); err != nil {
+	if i.plugin.Spec().BuiltIn { // it waits for processes that are stuck, and its next process can go on with that
+		var release func()
+		ctx, release = i.plugin.Pin(ctx)
+		defer release()
+	}
+	if err := i.cleanup(ctx, i.client, r); err != nil && errors.Is(context.Cause(ctx), plugin.ErrReloaded) {
+		return sdk.Errorf(sdk.Unavailable, "%s: %w", i.plugin, plugin.ErrReloaded)
+	} else if err != nil {
 		return err
 	}
 	i.mu.Lock()

@@ -381,3 +381,22 @@ func TestRecoveredContainersCount(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// All calls wait while a reload does, so it doesn't wait for the built-in runtime to clean up a container that is stuck.
+func TestReloadInterruptsCleanup(t *testing.T) {
+	t.Parallel()
+	f := start(t, "good")
+	f.spec.BuiltIn, f.spec.Config = true, config(`{"pause": "3600000000000"}`)
+	reload := func() {
+		if err := f.host.Reload(t.Context(), f.spec); err != nil {
+			t.Fatal(err)
+		}
+	}
+	reload()
+	cleaned := make(chan error, 1)
+	go func() { cleaned <- f.Cleanup(t.Context(), contract.CleanupRequest{Container: container("stuck")}) }()
+	f.eventually("a reload has interrupted the call", func() bool { reload(); return len(cleaned) > 0 })
+	if err := <-cleaned; sdk.CodeOf(err) != sdk.Unavailable {
+		t.Errorf("Cleanup: got %v, want an error that makes the agent repeat it", err)
+	}
+}
