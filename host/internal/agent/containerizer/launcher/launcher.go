@@ -126,7 +126,6 @@ func (c *Config) complete() error {
 	if err := c.Privileges.check(); err != nil {
 		return err
 	}
-	c.Privileges.profiles = &profiles{}
 	if c.Runtime.Launcher == nil {
 		return errors.New("there is no container runtime")
 	}

@@ -42,8 +42,6 @@ type Privileges struct {
 	// machine's ID for root in these namespaces.
 	UserNamespaces bool
 	FirstID        uint32
-
-	profiles *profiles
 }
 
 // check returns an error if no task could run with these settings.

@@ -21,22 +21,7 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 	if asked.Unconfined || name == "" && (len(m.RootFS) == 0 || asked.Privileged) {
 		return "", nil
 	}
-	key := profileKey{name: name, bounding: m.profileCapabilities(asked, has)}
-	path, err := profilePath(site.SeccompDir, name)
-	if err == nil && name != "" {
-		var info os.FileInfo
-		if info, err = os.Stat(path); err == nil {
-			key.modified = info.ModTime()
-		}
-	}
-	var text string
-	if err == nil {
-		text, err = site.profiles.get(key, func() (string, error) { return profileText(path, key.bounding) })
-	}
-	if err != nil {
-		return "", fmt.Errorf("seccomp profile %q: %w", name, err)
-	}
-	return text, nil
+	return profileText(site.SeccompDir, name, m.profileCapabilities(asked, has))
 }
 
 // profileCapabilities returns the capabilities that select a profile's rules. That's the bounding set, unless an ordinary user merely inherits it
@@ -52,35 +37,27 @@ func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilityS
 	return has.Bounding & (has.Effective | usual)
 }
 
-// profilePath returns the path of a profile, or nothing for the built-in one.
-func profilePath(folder, name string) (string, error) {
-	switch {
-	case name == "":
-		return "", nil
-	case folder == "":
-		return "", errors.New("this agent has no profiles: seccomp_config_dir is not set")
-	case filepath.Base(name) != name || !filepath.IsLocal(name):
-		return "", errors.New("the name must be that of a file in seccomp_config_dir")
-	}
-	return filepath.Join(folder, name), nil
-}
-
-// profileText returns the profile in a file, or the built-in one, for commands with these capabilities.
-func profileText(path string, bounding uint64) (string, error) {
-	profile, err := readProfile(path, bounding)
+// profileText returns a profile as JSON, for commands with these capabilities. Without a name, that's the built-in one.
+func profileText(folder, name string, bounding uint64) (string, error) {
+	profile, err := readProfile(folder, name, bounding)
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("seccomp profile %q: %w", name, err)
 	}
 	text, err := json.Marshal(profile)
 	return string(text), err
 }
 
-func readProfile(path string, bounding uint64) (*specs.LinuxSeccomp, error) {
+func readProfile(folder, name string, bounding uint64) (*specs.LinuxSeccomp, error) {
 	spec := &specs.Spec{Process: &specs.Process{Capabilities: &specs.LinuxCapabilities{Bounding: kernel.CapabilityNames(bounding)}}}
-	if path == "" {
+	switch {
+	case name == "":
 		return seccomp.GetDefaultProfile(spec)
+	case folder == "":
+		return nil, errors.New("this agent has no profiles: seccomp_config_dir is not set")
+	case filepath.Base(name) != name || !filepath.IsLocal(name):
+		return nil, errors.New("the name must be that of a file in seccomp_config_dir")
 	}
-	text, err := os.ReadFile(path)
+	text, err := os.ReadFile(filepath.Join(folder, name))
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +70,6 @@ func readProfile(path string, bounding uint64) (*specs.LinuxSeccomp, error) {
 
 // CheckProfile returns an error if tasks can't use a profile. Without a name, that's the built-in one.
 func CheckProfile(folder, name string) error {
-	path, err := profilePath(folder, name)
-	if err == nil {
-		_, err = profileText(path, 0)
-	}
-	if err != nil {
-		return fmt.Errorf("seccomp profile %q: %w", name, err)
-	}
-	return nil
+	_, err := profileText(folder, name, 0)
+	return err
 }

@@ -15,12 +15,12 @@ import (
 func TestProfileNames(t *testing.T) {
 	t.Parallel()
 	for name, says := range map[string]string{"../x": "must be that of a file", "missing": "no such file", "x/y": "must be that of a file"} {
-		_, err := newMerged().seccomp(Privileges{SeccompDir: t.TempDir(), profiles: &profiles{}}, containerizer.Linux{SeccompProfile: name}, nil)
+		_, err := newMerged().seccomp(Privileges{SeccompDir: t.TempDir()}, containerizer.Linux{SeccompProfile: name}, nil)
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := newMerged().seccomp(Privileges{profiles: &profiles{}}, containerizer.Linux{SeccompProfile: "x"}, nil); err == nil || !strings.Contains(err.Error(), "seccomp_config_dir") {
+	if _, err := newMerged().seccomp(Privileges{}, containerizer.Linux{SeccompProfile: "x"}, nil); err == nil || !strings.Contains(err.Error(), "seccomp_config_dir") {
 		t.Errorf("without a folder: %v", err)
 	}
 }
