@@ -72,10 +72,7 @@ func Open(c Config) (*Set, error) {
 	}
 	s := &Set{
 		config: c, sockets: map[string]*socket{}, tooLong: tooLong(c.newFolder(keyOf(""))),
-		listener: listener{
-			address: &net.UnixAddr{Net: "unix", Name: c.Folder}, next: make(chan accepted), done: make(chan struct{}),
-			log: c.Log, unread: map[string]int{},
-		},
+		listener: listener{address: &net.UnixAddr{Net: "unix", Name: c.Folder}, next: make(chan accepted), done: make(chan struct{})},
 	}
 	if s.tooLong {
 		c.Log.Warn("all executors share one socket, which any task can block: use a shorter runtime_dir", "folder", c.Folder)

@@ -3,7 +3,6 @@
 package relay
 
 import (
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -146,61 +145,28 @@ func TestLongFolder(t *testing.T) {
 	}
 }
 
-// The kernel keeps what a client hasn't read even after the agent has closed the connection. So a principal can have only so many such
-// connections, and only a small buffer in each.
-func TestUnreadConnections(t *testing.T) {
+// The kernel charges the agent for what a client hasn't read, so each connection has only a small buffer.
+func TestUnreadDataIsLimited(t *testing.T) {
 	t.Parallel()
 	s := openIn(t, "all")
-	dial := func(principal string) net.Conn {
-		t.Helper()
-		path, err := s.Socket(principal)
-		if err != nil {
-			t.Fatal(err)
-		}
-		client, err := net.Dial("unix", path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = client.Close() })
-		return client
-	}
-	answer := func(principal string) {
-		t.Helper()
-		conn, err := s.Listener().Accept()
-		if err != nil || conn.RemoteAddr().String() != keyOf(principal)+":0" {
-			t.Fatalf("the next connection isn't from %s: %v", principal, err)
-		}
-		defer conn.Close()
-		raw, _ := conn.(syscall.Conn).SyscallConn()
-		_ = raw.Control(func(fd uintptr) {
-			if n, err := syscall.Write(int(fd), make([]byte, 1<<20)); err != nil || n > 64<<10 {
-				t.Fatalf("the connection holds %d bytes: %v", n, err)
-			}
-		})
-	}
-	var clients []net.Conn
-	for range mostUnread {
-		clients = append(clients, dial("mallory"))
-		answer("mallory")
-	}
-	// The socket may have been waiting for its next connection before the last one was closed. That one waits in the listener.
-	dial("mallory")
-	dial("mallory")
-	for late, others := 0, 0; others < 20; {
-		dial("shop")
-		for host := ""; host != keyOf("shop"); {
-			conn, _ := s.Listener().Accept()
-			if host, _, _ = net.SplitHostPort(conn.RemoteAddr().String()); host != keyOf("shop") {
-				late++
-			}
-			_ = conn.Close()
-		}
-		if others++; late > 1 {
-			t.Fatal("the principal can still connect")
-		}
-	}
-	if _, err := io.ReadAll(clients[0]); err != nil {
+	path, err := s.Socket("shop")
+	if err != nil {
 		t.Fatal(err)
 	}
-	answer("mallory")
+	client, err := net.Dial("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	conn, err := s.Listener().Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	raw, _ := conn.(syscall.Conn).SyscallConn()
+	_ = raw.Control(func(fd uintptr) {
+		if n, err := syscall.Write(int(fd), make([]byte, 1<<20)); err != nil || n > 64<<10 {
+			t.Errorf("the connection holds %d bytes: %v", n, err)
+		}
+	})
 }
