@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
-// tryOverlay returns an error if overlayfs can't have its files in a folder, as on NFS or on another overlay.
-func tryOverlay(folder string) (err error) {
+// TryOverlay returns an error if overlayfs can't have its files in a folder, as on NFS or on another overlay. It needs root.
+func TryOverlay(folder string) (err error) {
 	dir, err := os.MkdirTemp(folder, "overlay-")
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ func TestTryingOverlayKeepsTheAgentsMounts(t *testing.T) { //nolint:paralleltest
 		t.Fatal(err)
 	}
 	for range 30 {
-		_ = tryOverlay(t.TempDir()) // whether it works doesn't matter
+		_ = TryOverlay(t.TempDir()) // whether it works doesn't matter
 		if now, err := os.Readlink("/proc/self/ns/mnt"); now != before {
 			t.Fatalf("the process has moved from %s to %s (%v)", before, now, err)
 		}

@@ -10,7 +10,8 @@ import (
 
 var errLinux = errors.New("images need Linux")
 
-func tryOverlay(string) error { return errLinux }
+// TryOverlay fails, because overlays need Linux.
+func TryOverlay(string) error { return errLinux }
 
 func syncDisk(string) error { return errLinux }
 

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-func tryOverlay(string) error { return errors.ErrUnsupported }
+// TryOverlay fails, because overlays need Linux.
+func TryOverlay(string) error { return errors.ErrUnsupported }
 
 // syncDisk has nothing to do: each layer is one file, which was synced when it was written.
 func syncDisk(string) error { return nil }

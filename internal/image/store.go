@@ -139,7 +139,7 @@ func (s *Store) usesOverlay(folder string) (bool, error) {
 	if s.chosen || s.config.Backend == "copy" || runtime.GOOS == "windows" {
 		return s.overlay, nil
 	}
-	err := tryOverlay(folder)
+	err := TryOverlay(folder)
 	switch {
 	case err == nil:
 	case errors.Is(err, syscall.ENOSPC):

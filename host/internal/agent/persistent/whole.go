@@ -43,7 +43,7 @@ func (s *Store) openWhole(disk string, mounted bool) (string, error) {
 	}
 	own := filepath.Join(root, ownFolder)
 	if !isFolder(own) {
-		switch has, err := hasFiles(root); {
+		switch has, err := HasFiles(root); {
 		case err != nil:
 			return "", err
 		case has && !isFolder(own): // another launch may have made it meanwhile
@@ -76,8 +76,8 @@ func isFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// hasFiles reports whether a folder has more in it than a new file system.
-func hasFiles(path string) (bool, error) {
+// HasFiles reports whether a folder has more in it than a new file system.
+func HasFiles(path string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err

@@ -1,7 +1,9 @@
-//go:build !linux && !windows
+//go:build !windows
 
 package runstore
 
-// BootID returns an empty id, because this system has none. So a reboot looks like a restart of the agent, which finds
-// that its containers are gone.
-func BootID() (string, error) { return "", nil }
+import "github.com/mezzo-cluster/mezzo/internal/proc"
+
+// BootID returns an id that changes only when the machine reboots. If the system has none, it's empty. A reboot then looks like a restart of
+// the agent, which finds that its containers are gone.
+func BootID() (string, error) { return proc.BootID() }

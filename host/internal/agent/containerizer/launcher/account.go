@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// maxGroups limits the groups that an image can give to a user.
+// maxGroups limits the groups that an image can give to a user. The agent looks up each of them in the machine's directory; see checkUnused.
 const maxGroups = 1000
 
 // userLists are the files /etc/passwd and /etc/group of an image. A missing file is empty.

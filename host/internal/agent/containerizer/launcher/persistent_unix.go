@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/persistent"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -42,13 +43,8 @@ func (l *Launcher) handOver(sandbox string, all []attachment) error {
 
 // isUnused reports whether a folder has no more in it than a new file system.
 func isUnused(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close() //nolint:errcheck // only read
-	names, _ := f.Readdirnames(2)
-	return len(names) == 0 || slices.Equal(names, []string{"lost+found"})
+	has, err := persistent.HasFiles(path)
+	return err == nil && !has
 }
 
 // shareWithGroup lets a nested container write to the folders that it shares with its parent, whatever its user.
