@@ -83,6 +83,9 @@ type Spec struct {
 	Principal string
 	// The container has no command, and only holds nested ones. It runs until it gets any signal (ability nesting).
 	Idle bool
+	// In Prepare for the container of a task group: the image of its first task, by which a launcher can claim the group. It
+	// isn't pulled yet, so it only has Name and DefaultRegistry.
+	FirstImage *Image
 }
 
 // Network is a network that a task asked for.

@@ -3,7 +3,9 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -113,4 +115,21 @@ func TestRuntimesTaskGroups(t *testing.T) {
 		t.Errorf("a task that needs a runtime in an ordinary group: %v", s)
 	}
 	awaitNoRuntimeState(t, a)
+}
+
+// Without labels, a group runs in the runtime that the image of its first task has.
+func TestRuntimesGroupByImage(t *testing.T) {
+	t.Parallel()
+	crun, err := exec.LookPath("crun")
+	if err != nil {
+		t.Fatalf("%v: run make deps", err)
+	}
+	c := cluster.Start(t, cluster.Site{Allocator: quickOffers, Isolators: withRuntimes(t, map[string]string{"all": fmt.Sprintf("path = %q\nimages = [\"*\"]", crun)})})
+	f, image := cluster.Subscribe(t, c), inImage(shellImage(t))
+	f.LaunchGroup(cluster.DefaultExecutor("pod"), cluster.Shell("first", inOtherRuntime, image), cluster.Shell("second", inOtherRuntime, image))
+	f.End("first", "STARTING RUNNING FINISHED")
+	f.End("second", "STARTING RUNNING FINISHED")
+	f.LaunchGroup(cluster.DefaultExecutor("plain"), cluster.Shell("ordinary", "! "+inOtherRuntime))
+	f.End("ordinary", "STARTING RUNNING FINISHED")
+	awaitNoRuntimeState(t, c.Agents[0])
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -39,6 +40,7 @@ type described struct {
 	inherited    int    // the same for its first task; see chargeFirstTask
 
 	first   *mesos.TaskInfo // describes its container, with secrets, until that is launched
+	image   string          // of its first group's first task, until then
 	allowed bool            // to be launched
 	queue   []*group        // the tasks that wait for it, oldest first
 	used    bool            // it has reported on a task
@@ -261,6 +263,9 @@ func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 	}
 	_ = taskinfo.GiveSecrets(ti, t.secrets) // it worked when the task arrived
 	e.first, t.first = runas.Executor(ti), true
+	if i := image(cmp.Or(ti.GetContainer(), a.cfg.DefaultContainer)); i != nil && x.atomic {
+		e.image = i.Name
+	}
 	e.role, e.user = t.facts.role(), runas.Task(e.first, x.user, a.cfg.TaskUser)
 	for e.custom && len(e.tokenKey) < 32 {
 		part := a.randomUUID()
@@ -289,6 +294,7 @@ func (a *Agent) launchExecutor(e *executor) {
 	a.recordExecutor(e)
 	s := a.spec(c, ti)
 	s.Resources, s.Limits, s.Idle = e.sized.resources, e.sized.limits, !e.custom
+	s.FirstImage, e.image = e.image, ""
 	if e.custom {
 		token := TokenClaims{Framework: e.framework.id, Executor: e.id, Container: c.id}.Sign(e.tokenKey)
 		s.Socket = a.cfg.ExecutorSocket

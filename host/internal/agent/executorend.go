@@ -204,7 +204,7 @@ func (a *Agent) finishExecutor(e *executor, status *mesos.TaskStatus) {
 		}
 	}
 	a.closeStream(e)
-	e.first, e.queue = nil, nil
+	e.first, e.image, e.queue = nil, "", nil
 	a.sendWithheld(e)
 	a.eachLiveTask(e.tasks, func(t *task) { a.abandon(t, proto.CloneOf(status)) })
 	a.budget.Then(func() {

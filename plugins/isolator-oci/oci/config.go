@@ -89,18 +89,23 @@ func (c Config) choose(s isolator.Spec) (string, error) {
 		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %.100q, but this agent only has %s",
 			c.Label, byLabel, strings.Join(slices.Sorted(maps.Keys(c.Runtimes)), ", "))
 	}
-	if s.Image == nil {
-		return byLabel, nil
+	for _, image := range []*isolator.Image{s.Image, s.FirstImage} {
+		if image == nil {
+			continue
+		}
+		names := namesOf(image)
+		loosely := func(pattern, name string) bool { return mayMatch(pattern, name, image.DefaultRegistry) }
+		// Exact matches come first, because a loose match could choose a weaker runtime.
+		switch name := cmp.Or(c.byImage(names, matches), c.byImage(names, loosely)); {
+		case name == "":
+		case labelled && byLabel != name:
+			return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %q, but on this agent the image %s always runs with %q",
+				c.Label, byLabel, image.Name, name)
+		default:
+			return name, nil
+		}
 	}
-	names := namesOf(s.Image)
-	loosely := func(pattern, image string) bool { return mayMatch(pattern, image, s.Image.DefaultRegistry) }
-	// Exact matches come first, because a loose match could choose a weaker runtime.
-	name := cmp.Or(c.byImage(names, matches), c.byImage(names, loosely), byLabel)
-	if labelled && byLabel != name {
-		return "", sdk.Errorf(sdk.FailedPrecondition, "the task's label %s asks for the runtime %q, but on this agent the image %s always runs with %q",
-			c.Label, byLabel, s.Image.Name, name)
-	}
-	return name, nil
+	return byLabel, nil
 }
 
 // byImage returns the first runtime that has a pattern for one of an image's names, or "".

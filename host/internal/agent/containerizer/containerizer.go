@@ -200,6 +200,8 @@ type Spec struct {
 	Debug bool
 	// Idle is for a container without a command, which only holds nested ones. It runs until it's destroyed or gets a signal.
 	Idle bool
+	// FirstImage is the name of the image of a task group's first task. Isolators can choose the group's runtime by it.
+	FirstImage string
 	// Stdin lets clients write to the command's standard input, which is empty otherwise.
 	Stdin bool
 	// Terminal runs the command in a terminal, which clients can always write to; nil for none.

@@ -80,6 +80,7 @@ func SpecToProto(x isolator.Spec) *v1.Spec {
 		Input:        x.Input,
 		Principal:    x.Principal,
 		Idle:         x.Idle,
+		FirstImage:   convert.ToOptional(x.FirstImage, ImageToProto),
 	}
 }
 
@@ -108,6 +109,7 @@ func SpecFromProto(p *v1.Spec) (x isolator.Spec, err error) {
 		Input:        p.GetInput(),
 		Principal:    p.GetPrincipal(),
 		Idle:         p.GetIdle(),
+		FirstImage:   convert.FromOptional(p.GetFirstImage(), ImageFromProto),
 	}
 	if x.Resources, err = resourceconv.FromProto(p.GetResources()); err != nil {
 		return x, fmt.Errorf("resources: %w", err)

@@ -42,9 +42,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	if startsInRoot(&c.spec, found) {
 		found.WorkingDir = "/"
 	}
-	if registry := l.config.Images.Registry; !filepath.IsAbs(registry) {
-		found.DefaultRegistry = registry
-	}
+	found.DefaultRegistry = l.defaultRegistry()
 	if c.spec.ImageCheck {
 		plan.healthCheck = view.HealthCheck
 	}
@@ -60,6 +58,22 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	defer c.mu.Unlock()
 	c.record.Image, c.record.StopSignal = recordOf(view), signal // they're saved before the command starts
 	return nil
+}
+
+// defaultRegistry returns the host for names that have none, or "" if images come from a folder.
+func (l *Launcher) defaultRegistry() string {
+	if registry := l.config.Images.Registry; !filepath.IsAbs(registry) {
+		return registry
+	}
+	return ""
+}
+
+// firstImage describes the image of a group's first task. It returns nil if there is none, or the task can't use it.
+func (l *Launcher) firstImage(name string) *isolator.Image {
+	if name == "" || len(name) > maxImageText || l.images == nil {
+		return nil
+	}
+	return &isolator.Image{Name: name, DefaultRegistry: l.defaultRegistry()}
 }
 
 func recordOf(view isolator.PreparedImage) *imageRecord {

@@ -118,7 +118,9 @@ func (l *Launcher) prepareIsolators(ctx context.Context, c *container, plan *mer
 		part := isolator.Plan{CgroupPaths: covers[i.Name], Passive: true}
 		if part.CgroupPaths == nil {
 			var err error
-			if part, err = i.prepare(ctx, c, plan.isolatorSpec(c, c.forIsolator(l.config.Instance, i))); err != nil {
+			spec := plan.isolatorSpec(c, c.forIsolator(l.config.Instance, i))
+			spec.FirstImage = l.firstImage(c.spec.FirstImage)
+			if part, err = i.prepare(ctx, c, spec); err != nil {
 				return i.named(err)
 			}
 		}

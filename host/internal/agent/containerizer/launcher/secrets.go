@@ -72,7 +72,7 @@ func (c *container) trimSpec() {
 	s := &c.spec
 	s.Command, s.Probes, s.Volumes, s.LocalVolumes = containerizer.Command{}, nil, nil, nil
 	s.Labels, s.URIs, s.Rlimits, s.Networks, s.Hostname, s.Linux = nil, nil, nil, nil, "", containerizer.Linux{}
-	s.Resources, s.Limits, s.User = resource.Resources{}, nil, ""
+	s.Resources, s.Limits, s.User, s.FirstImage = resource.Resources{}, nil, "", ""
 	if s.Image != nil || len(s.ImageVolumes) > 0 {
 		s.Image, s.ImageVolumes = &containerizer.Image{}, nil // removeImageFiles has to know that there was one
 	}

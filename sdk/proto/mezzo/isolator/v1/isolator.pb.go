@@ -226,7 +226,10 @@ type Spec struct {
 	// The principal of the framework. Empty if it has none.
 	Principal string `protobuf:"bytes,23,opt,name=principal,proto3" json:"principal,omitempty"`
 	// The container has no command, and only holds nested ones. It runs until it gets any signal (ability nesting).
-	Idle          bool `protobuf:"varint,24,opt,name=idle,proto3" json:"idle,omitempty"`
+	Idle bool `protobuf:"varint,24,opt,name=idle,proto3" json:"idle,omitempty"`
+	// In Prepare for the container of a task group: the image of its first task, by which a launcher can claim the group. It
+	// isn't pulled yet, so it only has `name` and `default_registry`.
+	FirstImage    *Image `protobuf:"bytes,25,opt,name=first_image,json=firstImage,proto3,oneof" json:"first_image,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +430,13 @@ func (x *Spec) GetIdle() bool {
 		return x.Idle
 	}
 	return false
+}
+
+func (x *Spec) GetFirstImage() *Image {
+	if x != nil {
+		return x.FirstImage
+	}
+	return nil
 }
 
 // Network is a network that a task asked for.
@@ -7280,7 +7290,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06plugin\x18\x01 \x01(\tR\x06plugin\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12%\n" +
 	"\x0ehandle_version\x18\x03 \x01(\rR\rhandleVersion\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xd6\a\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xa6\b\n" +
 	"\x04Spec\x12:\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x1c\n" +
 	"\tframework\x18\x02 \x01(\tR\tframework\x12\x1a\n" +
@@ -7306,12 +7316,15 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\fimage_writes\x18\x15 \x03(\tR\vimageWrites\x12\x14\n" +
 	"\x05input\x18\x16 \x01(\bR\x05input\x12\x1c\n" +
 	"\tprincipal\x18\x17 \x01(\tR\tprincipal\x12\x12\n" +
-	"\x04idle\x18\x18 \x01(\bR\x04idle\x1a9\n" +
+	"\x04idle\x18\x18 \x01(\bR\x04idle\x12>\n" +
+	"\vfirst_image\x18\x19 \x01(\v2\x18.mezzo.isolator.v1.ImageH\x02R\n" +
+	"firstImage\x88\x01\x01\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\b\n" +
 	"\x06_imageB\v\n" +
-	"\t_terminal\"\x84\x02\n" +
+	"\t_terminalB\x0e\n" +
+	"\f_first_image\"\x84\x02\n" +
 	"\aNetwork\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x16\n" +
@@ -8098,170 +8111,171 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	5,   // 7: mezzo.isolator.v1.Spec.volumes:type_name -> mezzo.isolator.v1.Volume
 	6,   // 8: mezzo.isolator.v1.Spec.image:type_name -> mezzo.isolator.v1.Image
 	7,   // 9: mezzo.isolator.v1.Spec.terminal:type_name -> mezzo.isolator.v1.Terminal
-	100, // 10: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
-	4,   // 11: mezzo.isolator.v1.Network.ports:type_name -> mezzo.isolator.v1.PortMapping
-	101, // 12: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
-	102, // 13: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
-	1,   // 14: mezzo.isolator.v1.Plan.handle:type_name -> mezzo.isolator.v1.Handle
-	9,   // 15: mezzo.isolator.v1.Plan.mounts:type_name -> mezzo.isolator.v1.Mount
-	10,  // 16: mezzo.isolator.v1.Plan.devices:type_name -> mezzo.isolator.v1.Device
-	11,  // 17: mezzo.isolator.v1.Plan.namespaces:type_name -> mezzo.isolator.v1.Namespace
-	12,  // 18: mezzo.isolator.v1.Plan.rlimits:type_name -> mezzo.isolator.v1.Rlimit
-	13,  // 19: mezzo.isolator.v1.Plan.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	14,  // 20: mezzo.isolator.v1.Plan.hooks:type_name -> mezzo.isolator.v1.Hook
-	9,   // 21: mezzo.isolator.v1.Plan.rootfs:type_name -> mezzo.isolator.v1.Mount
-	40,  // 22: mezzo.isolator.v1.Plan.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
-	0,   // 23: mezzo.isolator.v1.RecoverRequest.containers:type_name -> mezzo.isolator.v1.Container
-	0,   // 24: mezzo.isolator.v1.RecoverResponse.unknown:type_name -> mezzo.isolator.v1.Container
-	2,   // 25: mezzo.isolator.v1.PrepareRequest.spec:type_name -> mezzo.isolator.v1.Spec
-	8,   // 26: mezzo.isolator.v1.PrepareResponse.plan:type_name -> mezzo.isolator.v1.Plan
-	0,   // 27: mezzo.isolator.v1.IsolateRequest.container:type_name -> mezzo.isolator.v1.Container
-	8,   // 28: mezzo.isolator.v1.IsolateRequest.plan:type_name -> mezzo.isolator.v1.Plan
-	0,   // 29: mezzo.isolator.v1.WatchRequest.container:type_name -> mezzo.isolator.v1.Container
-	23,  // 30: mezzo.isolator.v1.WatchResponse.limitation:type_name -> mezzo.isolator.v1.Limitation
-	107, // 31: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
-	0,   // 32: mezzo.isolator.v1.UpdateRequest.container:type_name -> mezzo.isolator.v1.Container
-	107, // 33: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
-	108, // 34: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
-	5,   // 35: mezzo.isolator.v1.UpdateRequest.volumes:type_name -> mezzo.isolator.v1.Volume
-	0,   // 36: mezzo.isolator.v1.UsageRequest.containers:type_name -> mezzo.isolator.v1.Container
-	103, // 37: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
-	109, // 38: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
-	36,  // 39: mezzo.isolator.v1.Usage.gpus:type_name -> mezzo.isolator.v1.GPUUsage
-	32,  // 40: mezzo.isolator.v1.Usage.block_io:type_name -> mezzo.isolator.v1.DeviceIO
-	34,  // 41: mezzo.isolator.v1.Usage.perf:type_name -> mezzo.isolator.v1.PerfSample
-	30,  // 42: mezzo.isolator.v1.Usage.pressure:type_name -> mezzo.isolator.v1.Pressure
-	29,  // 43: mezzo.isolator.v1.Usage.volumes:type_name -> mezzo.isolator.v1.VolumeUsage
-	31,  // 44: mezzo.isolator.v1.Pressure.some:type_name -> mezzo.isolator.v1.Stall
-	31,  // 45: mezzo.isolator.v1.Pressure.full:type_name -> mezzo.isolator.v1.Stall
-	33,  // 46: mezzo.isolator.v1.DeviceIO.counts:type_name -> mezzo.isolator.v1.IOCount
-	109, // 47: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
-	35,  // 48: mezzo.isolator.v1.PerfSample.counts:type_name -> mezzo.isolator.v1.PerfCount
-	0,   // 49: mezzo.isolator.v1.StatusRequest.containers:type_name -> mezzo.isolator.v1.Container
-	104, // 50: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
-	40,  // 51: mezzo.isolator.v1.Status.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
-	0,   // 52: mezzo.isolator.v1.CleanupRequest.container:type_name -> mezzo.isolator.v1.Container
-	45,  // 53: mezzo.isolator.v1.ResourcesResponse.contribution:type_name -> mezzo.isolator.v1.Contribution
-	107, // 54: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
-	107, // 55: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
-	2,   // 56: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
-	8,   // 57: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
-	51,  // 58: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
-	47,  // 59: mezzo.isolator.v1.LaunchRequest.command:type_name -> mezzo.isolator.v1.Command
-	47,  // 60: mezzo.isolator.v1.LaunchRequest.checks:type_name -> mezzo.isolator.v1.Command
-	48,  // 61: mezzo.isolator.v1.LaunchRequest.volumes:type_name -> mezzo.isolator.v1.TaskMount
-	49,  // 62: mezzo.isolator.v1.LaunchRequest.rotation:type_name -> mezzo.isolator.v1.Rotation
-	9,   // 63: mezzo.isolator.v1.TaskMount.mount:type_name -> mezzo.isolator.v1.Mount
-	13,  // 64: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	50,  // 65: mezzo.isolator.v1.Confinement.users:type_name -> mezzo.isolator.v1.Users
-	1,   // 66: mezzo.isolator.v1.LaunchResponse.handle:type_name -> mezzo.isolator.v1.Handle
-	0,   // 67: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 68: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
-	56,  // 69: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 70: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 71: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,   // 72: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	56,  // 73: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 74: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 75: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,   // 76: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	0,   // 77: mezzo.isolator.v1.EnterRequest.container:type_name -> mezzo.isolator.v1.Container
-	47,  // 78: mezzo.isolator.v1.EnterRequest.command:type_name -> mezzo.isolator.v1.Command
-	7,   // 79: mezzo.isolator.v1.EnterRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	68,  // 80: mezzo.isolator.v1.EnterRequest.identity:type_name -> mezzo.isolator.v1.Identity
-	56,  // 81: mezzo.isolator.v1.EnterResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	13,  // 82: mezzo.isolator.v1.Identity.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	0,   // 83: mezzo.isolator.v1.InspectRequest.container:type_name -> mezzo.isolator.v1.Container
-	71,  // 84: mezzo.isolator.v1.InspectResponse.inspection:type_name -> mezzo.isolator.v1.Inspection
-	0,   // 85: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
-	68,  // 86: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
-	72,  // 87: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	110, // 88: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
-	75,  // 89: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
-	56,  // 90: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 91: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
-	78,  // 92: mezzo.isolator.v1.StateResponse.states:type_name -> mezzo.isolator.v1.State
-	56,  // 93: mezzo.isolator.v1.State.exit:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 94: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 95: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
-	72,  // 96: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	86,  // 97: mezzo.isolator.v1.OpenImagesRequest.settings:type_name -> mezzo.isolator.v1.ImageSettings
-	88,  // 98: mezzo.isolator.v1.OpenImagesRequest.held:type_name -> mezzo.isolator.v1.HeldImage
-	105, // 99: mezzo.isolator.v1.ImageSettings.mirrors:type_name -> mezzo.isolator.v1.ImageSettings.MirrorsEntry
-	87,  // 100: mezzo.isolator.v1.ImageSettings.allowed_redirects:type_name -> mezzo.isolator.v1.ImageRedirects
-	110, // 101: mezzo.isolator.v1.ImageSettings.timeout:type_name -> google.protobuf.Duration
-	110, // 102: mezzo.isolator.v1.ImageSettings.stall_timeout:type_name -> google.protobuf.Duration
-	110, // 103: mezzo.isolator.v1.OpenImagesResponse.pulled:type_name -> google.protobuf.Duration
-	91,  // 104: mezzo.isolator.v1.PrepareImageRequest.appc:type_name -> mezzo.isolator.v1.AppcImage
-	106, // 105: mezzo.isolator.v1.AppcImage.labels:type_name -> mezzo.isolator.v1.AppcImage.LabelsEntry
-	93,  // 106: mezzo.isolator.v1.PrepareImageResponse.image:type_name -> mezzo.isolator.v1.PreparedImage
-	9,   // 107: mezzo.isolator.v1.PreparedImage.mount:type_name -> mezzo.isolator.v1.Mount
-	6,   // 108: mezzo.isolator.v1.PreparedImage.image:type_name -> mezzo.isolator.v1.Image
-	94,  // 109: mezzo.isolator.v1.PreparedImage.health_check:type_name -> mezzo.isolator.v1.ImageCheck
-	110, // 110: mezzo.isolator.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	110, // 111: mezzo.isolator.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	110, // 112: mezzo.isolator.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	28,  // 113: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
-	39,  // 114: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
-	15,  // 115: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
-	17,  // 116: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
-	19,  // 117: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
-	21,  // 118: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
-	24,  // 119: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
-	26,  // 120: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
-	37,  // 121: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
-	41,  // 122: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
-	43,  // 123: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
-	46,  // 124: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
-	53,  // 125: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
-	55,  // 126: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
-	58,  // 127: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
-	60,  // 128: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
-	62,  // 129: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
-	64,  // 130: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
-	66,  // 131: mezzo.isolator.v1.RuntimeService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
-	69,  // 132: mezzo.isolator.v1.RuntimeService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
-	73,  // 133: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
-	76,  // 134: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
-	79,  // 135: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
-	81,  // 136: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
-	83,  // 137: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
-	85,  // 138: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
-	90,  // 139: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
-	95,  // 140: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
-	97,  // 141: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
-	16,  // 142: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
-	18,  // 143: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
-	20,  // 144: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
-	22,  // 145: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
-	25,  // 146: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
-	27,  // 147: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
-	38,  // 148: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
-	42,  // 149: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
-	44,  // 150: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
-	52,  // 151: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
-	54,  // 152: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
-	57,  // 153: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
-	59,  // 154: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
-	61,  // 155: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
-	63,  // 156: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
-	65,  // 157: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
-	67,  // 158: mezzo.isolator.v1.RuntimeService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
-	70,  // 159: mezzo.isolator.v1.RuntimeService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
-	74,  // 160: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
-	77,  // 161: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
-	80,  // 162: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
-	82,  // 163: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
-	84,  // 164: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
-	89,  // 165: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
-	92,  // 166: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
-	96,  // 167: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
-	98,  // 168: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
-	142, // [142:169] is the sub-list for method output_type
-	115, // [115:142] is the sub-list for method input_type
-	115, // [115:115] is the sub-list for extension type_name
-	115, // [115:115] is the sub-list for extension extendee
-	0,   // [0:115] is the sub-list for field type_name
+	6,   // 10: mezzo.isolator.v1.Spec.first_image:type_name -> mezzo.isolator.v1.Image
+	100, // 11: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
+	4,   // 12: mezzo.isolator.v1.Network.ports:type_name -> mezzo.isolator.v1.PortMapping
+	101, // 13: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
+	102, // 14: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
+	1,   // 15: mezzo.isolator.v1.Plan.handle:type_name -> mezzo.isolator.v1.Handle
+	9,   // 16: mezzo.isolator.v1.Plan.mounts:type_name -> mezzo.isolator.v1.Mount
+	10,  // 17: mezzo.isolator.v1.Plan.devices:type_name -> mezzo.isolator.v1.Device
+	11,  // 18: mezzo.isolator.v1.Plan.namespaces:type_name -> mezzo.isolator.v1.Namespace
+	12,  // 19: mezzo.isolator.v1.Plan.rlimits:type_name -> mezzo.isolator.v1.Rlimit
+	13,  // 20: mezzo.isolator.v1.Plan.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	14,  // 21: mezzo.isolator.v1.Plan.hooks:type_name -> mezzo.isolator.v1.Hook
+	9,   // 22: mezzo.isolator.v1.Plan.rootfs:type_name -> mezzo.isolator.v1.Mount
+	40,  // 23: mezzo.isolator.v1.Plan.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
+	0,   // 24: mezzo.isolator.v1.RecoverRequest.containers:type_name -> mezzo.isolator.v1.Container
+	0,   // 25: mezzo.isolator.v1.RecoverResponse.unknown:type_name -> mezzo.isolator.v1.Container
+	2,   // 26: mezzo.isolator.v1.PrepareRequest.spec:type_name -> mezzo.isolator.v1.Spec
+	8,   // 27: mezzo.isolator.v1.PrepareResponse.plan:type_name -> mezzo.isolator.v1.Plan
+	0,   // 28: mezzo.isolator.v1.IsolateRequest.container:type_name -> mezzo.isolator.v1.Container
+	8,   // 29: mezzo.isolator.v1.IsolateRequest.plan:type_name -> mezzo.isolator.v1.Plan
+	0,   // 30: mezzo.isolator.v1.WatchRequest.container:type_name -> mezzo.isolator.v1.Container
+	23,  // 31: mezzo.isolator.v1.WatchResponse.limitation:type_name -> mezzo.isolator.v1.Limitation
+	107, // 32: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
+	0,   // 33: mezzo.isolator.v1.UpdateRequest.container:type_name -> mezzo.isolator.v1.Container
+	107, // 34: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
+	108, // 35: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
+	5,   // 36: mezzo.isolator.v1.UpdateRequest.volumes:type_name -> mezzo.isolator.v1.Volume
+	0,   // 37: mezzo.isolator.v1.UsageRequest.containers:type_name -> mezzo.isolator.v1.Container
+	103, // 38: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
+	109, // 39: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
+	36,  // 40: mezzo.isolator.v1.Usage.gpus:type_name -> mezzo.isolator.v1.GPUUsage
+	32,  // 41: mezzo.isolator.v1.Usage.block_io:type_name -> mezzo.isolator.v1.DeviceIO
+	34,  // 42: mezzo.isolator.v1.Usage.perf:type_name -> mezzo.isolator.v1.PerfSample
+	30,  // 43: mezzo.isolator.v1.Usage.pressure:type_name -> mezzo.isolator.v1.Pressure
+	29,  // 44: mezzo.isolator.v1.Usage.volumes:type_name -> mezzo.isolator.v1.VolumeUsage
+	31,  // 45: mezzo.isolator.v1.Pressure.some:type_name -> mezzo.isolator.v1.Stall
+	31,  // 46: mezzo.isolator.v1.Pressure.full:type_name -> mezzo.isolator.v1.Stall
+	33,  // 47: mezzo.isolator.v1.DeviceIO.counts:type_name -> mezzo.isolator.v1.IOCount
+	109, // 48: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
+	35,  // 49: mezzo.isolator.v1.PerfSample.counts:type_name -> mezzo.isolator.v1.PerfCount
+	0,   // 50: mezzo.isolator.v1.StatusRequest.containers:type_name -> mezzo.isolator.v1.Container
+	104, // 51: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
+	40,  // 52: mezzo.isolator.v1.Status.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
+	0,   // 53: mezzo.isolator.v1.CleanupRequest.container:type_name -> mezzo.isolator.v1.Container
+	45,  // 54: mezzo.isolator.v1.ResourcesResponse.contribution:type_name -> mezzo.isolator.v1.Contribution
+	107, // 55: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
+	107, // 56: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
+	2,   // 57: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
+	8,   // 58: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
+	51,  // 59: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
+	47,  // 60: mezzo.isolator.v1.LaunchRequest.command:type_name -> mezzo.isolator.v1.Command
+	47,  // 61: mezzo.isolator.v1.LaunchRequest.checks:type_name -> mezzo.isolator.v1.Command
+	48,  // 62: mezzo.isolator.v1.LaunchRequest.volumes:type_name -> mezzo.isolator.v1.TaskMount
+	49,  // 63: mezzo.isolator.v1.LaunchRequest.rotation:type_name -> mezzo.isolator.v1.Rotation
+	9,   // 64: mezzo.isolator.v1.TaskMount.mount:type_name -> mezzo.isolator.v1.Mount
+	13,  // 65: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	50,  // 66: mezzo.isolator.v1.Confinement.users:type_name -> mezzo.isolator.v1.Users
+	1,   // 67: mezzo.isolator.v1.LaunchResponse.handle:type_name -> mezzo.isolator.v1.Handle
+	0,   // 68: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 69: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
+	56,  // 70: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 71: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 72: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 73: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	56,  // 74: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 75: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 76: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 77: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	0,   // 78: mezzo.isolator.v1.EnterRequest.container:type_name -> mezzo.isolator.v1.Container
+	47,  // 79: mezzo.isolator.v1.EnterRequest.command:type_name -> mezzo.isolator.v1.Command
+	7,   // 80: mezzo.isolator.v1.EnterRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	68,  // 81: mezzo.isolator.v1.EnterRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	56,  // 82: mezzo.isolator.v1.EnterResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	13,  // 83: mezzo.isolator.v1.Identity.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	0,   // 84: mezzo.isolator.v1.InspectRequest.container:type_name -> mezzo.isolator.v1.Container
+	71,  // 85: mezzo.isolator.v1.InspectResponse.inspection:type_name -> mezzo.isolator.v1.Inspection
+	0,   // 86: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
+	68,  // 87: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	72,  // 88: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	110, // 89: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
+	75,  // 90: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
+	56,  // 91: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 92: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
+	78,  // 93: mezzo.isolator.v1.StateResponse.states:type_name -> mezzo.isolator.v1.State
+	56,  // 94: mezzo.isolator.v1.State.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 95: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 96: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
+	72,  // 97: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	86,  // 98: mezzo.isolator.v1.OpenImagesRequest.settings:type_name -> mezzo.isolator.v1.ImageSettings
+	88,  // 99: mezzo.isolator.v1.OpenImagesRequest.held:type_name -> mezzo.isolator.v1.HeldImage
+	105, // 100: mezzo.isolator.v1.ImageSettings.mirrors:type_name -> mezzo.isolator.v1.ImageSettings.MirrorsEntry
+	87,  // 101: mezzo.isolator.v1.ImageSettings.allowed_redirects:type_name -> mezzo.isolator.v1.ImageRedirects
+	110, // 102: mezzo.isolator.v1.ImageSettings.timeout:type_name -> google.protobuf.Duration
+	110, // 103: mezzo.isolator.v1.ImageSettings.stall_timeout:type_name -> google.protobuf.Duration
+	110, // 104: mezzo.isolator.v1.OpenImagesResponse.pulled:type_name -> google.protobuf.Duration
+	91,  // 105: mezzo.isolator.v1.PrepareImageRequest.appc:type_name -> mezzo.isolator.v1.AppcImage
+	106, // 106: mezzo.isolator.v1.AppcImage.labels:type_name -> mezzo.isolator.v1.AppcImage.LabelsEntry
+	93,  // 107: mezzo.isolator.v1.PrepareImageResponse.image:type_name -> mezzo.isolator.v1.PreparedImage
+	9,   // 108: mezzo.isolator.v1.PreparedImage.mount:type_name -> mezzo.isolator.v1.Mount
+	6,   // 109: mezzo.isolator.v1.PreparedImage.image:type_name -> mezzo.isolator.v1.Image
+	94,  // 110: mezzo.isolator.v1.PreparedImage.health_check:type_name -> mezzo.isolator.v1.ImageCheck
+	110, // 111: mezzo.isolator.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	110, // 112: mezzo.isolator.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	110, // 113: mezzo.isolator.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	28,  // 114: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
+	39,  // 115: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
+	15,  // 116: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
+	17,  // 117: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
+	19,  // 118: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
+	21,  // 119: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
+	24,  // 120: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
+	26,  // 121: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
+	37,  // 122: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
+	41,  // 123: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
+	43,  // 124: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
+	46,  // 125: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
+	53,  // 126: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
+	55,  // 127: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
+	58,  // 128: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
+	60,  // 129: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
+	62,  // 130: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
+	64,  // 131: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
+	66,  // 132: mezzo.isolator.v1.RuntimeService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
+	69,  // 133: mezzo.isolator.v1.RuntimeService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
+	73,  // 134: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
+	76,  // 135: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
+	79,  // 136: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
+	81,  // 137: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
+	83,  // 138: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
+	85,  // 139: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
+	90,  // 140: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
+	95,  // 141: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
+	97,  // 142: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
+	16,  // 143: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
+	18,  // 144: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
+	20,  // 145: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
+	22,  // 146: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
+	25,  // 147: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
+	27,  // 148: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
+	38,  // 149: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
+	42,  // 150: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
+	44,  // 151: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
+	52,  // 152: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
+	54,  // 153: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
+	57,  // 154: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
+	59,  // 155: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
+	61,  // 156: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
+	63,  // 157: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
+	65,  // 158: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
+	67,  // 159: mezzo.isolator.v1.RuntimeService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
+	70,  // 160: mezzo.isolator.v1.RuntimeService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
+	74,  // 161: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
+	77,  // 162: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
+	80,  // 163: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
+	82,  // 164: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
+	84,  // 165: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
+	89,  // 166: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
+	92,  // 167: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
+	96,  // 168: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
+	98,  // 169: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
+	143, // [143:170] is the sub-list for method output_type
+	116, // [116:143] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_isolator_v1_isolator_proto_init() }
