@@ -96,3 +96,33 @@ func TestDoctor(t *testing.T) {
 	f.Launch(cluster.Shell("after", "true"))
 	f.End("after", "STARTING RUNNING FINISHED")
 }
+
+// Both doctor and validate report the programs that an agent needs although no block names them.
+func TestRuntimeProgramsChecked(t *testing.T) {
+	t.Parallel()
+	bin, plugins := t.TempDir(), t.TempDir()
+	install := func(name, folder string) {
+		if out, err := exec.CommandContext(t.Context(), "cp", filepath.Join(cluster.Suite.Bin, name), folder).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	run := func(launcher string, args ...string) cluster.Result {
+		file := cluster.Write(t, t.TempDir(), "agent.hcl", fmt.Sprintf("agent {\n masters = [\"127.0.0.1:1\"]\n listen = \"127.0.0.1:5051\"\n work_dir = %q\n plugin_dir = %q\n %s\n}\n",
+			filepath.Join(bin, "work"), plugins, launcher))
+		cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "mezzod"), append(args, file)...)
+		out, _ := cmd.CombinedOutput()
+		return cluster.Result{Stderr: string(out), Status: cmd.ProcessState.ExitCode()}
+	}
+	install("mezzod", bin)
+	noInit, noPlugin := "there is no program "+filepath.Join(bin, "mezzo-init"), "there is no plugin program "+filepath.Join(plugins, "isolator-linux")
+	mustSay(t, run("", "config", "validate"), 1, noInit, noPlugin)
+	mustSay(t, run("", "doctor"), 1, noInit, noPlugin, "$ make install")
+	mustSay(t, run("", "config", "validate", "--offline"), 0)
+	mustSay(t, run(`launcher = "windows"`, "config", "validate"), 0)
+	install("mezzo-init", bin)
+	install("mezzo-fetch", bin)
+	mustSay(t, run(`launcher = "posix"`, "config", "validate"), 0)
+	mustSay(t, run("", "config", "validate"), 1, noPlugin)
+	install("isolator-linux", plugins)
+	mustSay(t, run("", "config", "validate"), 0)
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,8 @@ func newConfig(o *cli.Options) *cobra.Command {
 		Long: `Checks a configuration file, or all *.hcl files in a folder, without starting a daemon. It checks
 the syntax, all values, certificates and credentials. It also starts each plugin to check the
 plugin's config block; authorizer-opa, for example, compiles the policies. Errors and warnings
-include line numbers.
+include line numbers. For an agent, the programs that run tasks must be installed: mezzo-init, mezzo-fetch
+and, on Windows or as root on Linux, the container runtime's plugin.
 
 Plugins need a checksum, in their block or in the lock file, unless the file has both a master and an agent block.
 
@@ -37,7 +39,7 @@ descriptions in the lock file, so it can't find errors that only a plugin knows 
 			} else {
 				var more []string
 				more, checked, err = daemon.Validate(cmd.Context(), settings)
-				warnings = append(warnings, more...)
+				warnings, err = append(warnings, more...), errors.Join(err, daemon.CheckRuntime(settings))
 			}
 			for _, w := range warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)

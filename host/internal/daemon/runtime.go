@@ -1,6 +1,9 @@
 package daemon
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -17,17 +20,51 @@ func usesLinux(launcher string) bool {
 	return runtime.GOOS == "linux" && isRoot() && (launcher == "linux" || launcher == "")
 }
 
-// builtInPlugins returns the plugins that the agent loads without a block: the container runtime, if it needs one.
-func (a *agentDaemon) builtInPlugins() []plugin.Spec {
-	if !usesLinux(a.conf.Launcher) && runtime.GOOS != "windows" {
+// loadsRuntime reports whether an agent with this setting for its launcher has a plugin as its runtime.
+func loadsRuntime(launcher string) bool { return usesLinux(launcher) || runtime.GOOS == "windows" }
+
+// runtimeProgram returns the path of that plugin: in the folder of mezzod, or else in plugin_dir.
+func runtimeProgram(folder string, conf *config.Agent) string {
+	const name = "isolator-" + runtime.GOOS
+	if _, err := os.Stat(config.Program(folder, name)); err != nil && conf.PluginDir != "" {
+		folder = conf.PluginDir
+	}
+	return config.Program(folder, name)
+}
+
+// CheckRuntime returns an error if an agent that this user starts on this machine would lack a program to run tasks with. It accepts
+// a configuration without an agent, or with the launcher of another system.
+func CheckRuntime(s *config.Settings) error {
+	if s.Agent == nil || !slices.Contains([]string{"", "posix", runtime.GOOS}, s.Agent.Launcher) {
 		return nil
 	}
-	const program = "isolator-" + runtime.GOOS
-	self, _ := os.Executable() // newContainerizer reports the error
-	s := plugin.Spec{Kind: kind.Isolator, Name: runtime.GOOS, BuiltIn: true, Binary: config.Program(filepath.Dir(self), program)}
-	if _, err := os.Stat(s.Binary); err != nil && a.conf.PluginDir != "" {
-		s.Binary = config.Program(a.conf.PluginDir, program)
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find mezzo-init: %w", err)
 	}
+	need := func(what, path string) error {
+		_, err := os.Stat(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("there is no %s %s, so the agent can't run tasks; install it there, or reinstall Mezzo", what, path)
+		}
+		return err
+	}
+	for _, name := range []string{"mezzo-init", "mezzo-fetch"} {
+		err = errors.Join(err, need("program", config.Program(filepath.Dir(self), name)))
+	}
+	if loadsRuntime(s.Agent.Launcher) {
+		err = errors.Join(err, need("plugin program", runtimeProgram(filepath.Dir(self), s.Agent)))
+	}
+	return err
+}
+
+// builtInPlugins returns the plugins that the agent loads without a block: the container runtime, if it needs one.
+func (a *agentDaemon) builtInPlugins() []plugin.Spec {
+	if !loadsRuntime(a.conf.Launcher) {
+		return nil
+	}
+	self, _ := os.Executable() // newContainerizer reports the error
+	s := plugin.Spec{Kind: kind.Isolator, Name: runtime.GOOS, BuiltIn: true, Binary: runtimeProgram(filepath.Dir(self), a.conf)}
 	for slices.ContainsFunc(a.Settings.Of(kind.Isolator), func(p config.Plugin) bool { return p.Name == s.Name }) {
 		s.Name += "-built-in" // a site's own isolator has the name
 	}

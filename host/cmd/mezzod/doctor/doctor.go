@@ -68,6 +68,9 @@ func checkConfiguration(ctx context.Context, file string, s *config.Settings) []
 		}
 		found = append(found, failure(fix, "%v", err))
 	}
+	if err := daemon.CheckRuntime(s); err != nil {
+		found = append(found, failure("make install    # in a checkout; or reinstall the package", "%v", err))
+	}
 	return orOK(found, "%s is valid; plugins checked: %d", file, plugins)
 }
 
