@@ -173,7 +173,7 @@ func (c *Container) Wait(ctx context.Context) (code int, err error) {
 	}
 	end := r.GetWaitContainer()
 	if end == nil || end.ExitStatus == nil {
-		return 0, errors.New("the command has no exit status; its task may have ended")
+		return 0, errors.New("the command has no exit status; its task may have ended, or the agent's container runtime was reloaded or has crashed")
 	}
 	if end.GetExitStatus() != 0 && c.onWindows(ctx) {
 		return int(uint32(end.GetExitStatus())), nil //nolint:gosec // the same 32 bits

@@ -108,6 +108,9 @@ func TestRuntimeMissing(t *testing.T) {
 	if s := f.Await("refused", mesos.TaskState_TASK_FAILED); !strings.Contains(s.GetMessage(), "there is no plugin program "+filepath.Join(dir, "isolator-linux")) {
 		t.Errorf("the task has failed with %q", s.GetMessage())
 	}
+	if r := c.Mezzo("plugin", "list", "--agent", c.Agents[0].Address); strings.Count(r.Stdout, `isolator "linux":`) != 1 {
+		t.Errorf("the error should name the plugin once: %v", r)
+	}
 	if _, err := os.Stat(mark); err == nil || healthy(c.Agents[0].Address) == nil {
 		t.Errorf("the command has run (%v), or the agent is healthy", err)
 	}

@@ -77,7 +77,7 @@ func problems(p plugin.Status) []string {
 		all = append(all, "warning: "+w)
 	}
 	if p.LastError != "" {
-		all = append(all, "restarted: "+cli.FirstLine(p.LastError))
+		all = append(all, "restarted: "+strings.TrimSuffix(cli.FirstLine(p.LastError), "; it printed:"))
 	}
 	return all
 }
@@ -155,7 +155,7 @@ func newPluginReload(o *cli.Options) *cobra.Command {
 		Use: "reload KIND NAME", Short: "Restart a plugin with its current program and configuration", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `Makes the master, or an agent, read its configuration file again and restart one plugin with it. The new process starts next
 to the old one and takes over when it is ready. If it fails, the old process continues, and the command shows the reason.
-Tasks aren't affected.`,
+Tasks aren't affected, but a reload or crash of their runtime, such as isolator linux, ends 'mezzo exec' sessions.`,
 		Example: "  mezzo plugin reload allocator drf\n  mezzo plugin reload --agent node1 isolator cgroups",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			c, err := o.Client()

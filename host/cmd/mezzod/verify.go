@@ -168,6 +168,7 @@ func verified(o *cli.Options, w io.Writer, binary string, results []plugintest.R
 		}
 	}
 	err := o.Print(w, cli.Rows{
+		Notes:  unchecked(results),
 		Header: []string{"plugin", "passed", "failed", "skipped"},
 		Cells:  [][]string{{binary, fmt.Sprint(passed), fmt.Sprint(failed), fmt.Sprint(skipped)}},
 		Value:  map[string]any{"plugin": binary, "passed": passed, "failed": failed, "skipped": skipped, "checks": results},
@@ -176,4 +177,23 @@ func verified(o *cli.Options, w io.Writer, binary string, results []plugintest.R
 		return cli.ExitError(cli.ExitFailed)
 	}
 	return err
+}
+
+// unchecked returns a note for each reason why checks that apply to the plugin were skipped.
+func unchecked(results []plugintest.Result) (notes []string) {
+	for _, why := range []struct{ mark, advice string }{
+		{"--label", "The plugin claimed no container. Pass the label that it looks for, and a file with its block: --label KEY=VALUE --config FILE."},
+		{"root on Linux", "They need root on Linux."},
+	} {
+		n := 0
+		for _, r := range results {
+			if strings.Contains(r.Skipped, why.mark) {
+				n++
+			}
+		}
+		if n > 0 {
+			notes = append(notes, fmt.Sprintf("\nAbilities that the plugin declares were NOT checked (skipped checks: %d).\n%s", n, why.advice))
+		}
+	}
+	return notes
 }

@@ -60,8 +60,8 @@ func (h *Host) Start(ctx context.Context, specs []Spec, mode Mode) (err error) {
 	started.Wait()
 	var fatal []error
 	for i, s := range specs {
-		if mode == Strict && !s.BuiltIn || ctx.Err() != nil {
-			fatal = append(fatal, errs[i])
+		if errs[i] != nil && (mode == Strict && !s.BuiltIn || ctx.Err() != nil) {
+			fatal = append(fatal, fmt.Errorf("%s: %w", s, errs[i]))
 		}
 	}
 	if err := errors.Join(fatal...); err != nil {

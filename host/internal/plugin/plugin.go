@@ -104,7 +104,7 @@ func (p *Plugin) start(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", spec, err)
+		return err
 	}
 	p.install(i, eventStarted)
 	return nil
