@@ -11,26 +11,28 @@ type Ability string
 
 // Abilities that come with an interface.
 const (
-	// CanInput needs [Attacher]. Commands can have input and terminals.
+	// CanInput is for `mezzo attach`, input and terminals. It needs [Attacher].
 	CanInput Ability = "input"
-	// CanEnter needs [Enterer], and [Attacher] for Resize.
+	// CanEnter is for `mezzo exec`. It needs [Enterer], and [Attacher] for Resize.
 	CanEnter Ability = "enter"
-	// CanCheckCommands needs [Checker].
+	// CanCheckCommands is for checks that run a command. It needs [Checker].
 	CanCheckCommands Ability = "command-checks"
-	// CanCheckNetworks needs [Checker]. Without it, the agent's built-in runtime connects from the network of the first process.
+	// CanCheckNetworks is for TCP and HTTP checks. It needs [Checker]. Without it, the agent's built-in runtime connects
+	// from the network of the first process.
 	CanCheckNetworks Ability = "network-checks"
-	// CanTellState needs [Stater].
+	// CanTellState is for telling, after a restart, how far each container has come. It needs [Stater].
 	CanTellState Ability = "state"
-	// CanMount needs [Mounter].
+	// CanMount is for changing the mounts of a running container. It needs [Mounter].
 	CanMount Ability = "mounting"
-	// CanOpenNetworks needs [NetworkOpener]. Without it, the built-in runtime does that for the first process.
+	// CanOpenNetworks is for letting all users in a container's network ping and use low ports. It needs [NetworkOpener].
+	// Without it, the built-in runtime does that for the first process.
 	CanOpenNetworks Ability = "networks"
-	// CanMapUsers needs [IDMapper]. See Confinement.Users.
+	// CanMapUsers is for user namespaces. It needs [IDMapper]. See Confinement.Users.
 	CanMapUsers Ability = "user-namespaces"
 	// CanLimit needs [Updater] and [UsageReader]. The launcher limits and measures its containers without another isolator.
 	CanLimit Ability = "limits"
-	// CanStoreImages needs [ImageStore]. The agent uses that of its built-in runtime for all containers, and other launchers get
-	// Spec.RootFS and Spec.Image.
+	// CanStoreImages is for pulling and keeping images. It needs [ImageStore]. The agent uses that of its built-in runtime for all
+	// containers, and other launchers get Spec.RootFS and Spec.Image.
 	CanStoreImages Ability = "images"
 )
 
@@ -39,23 +41,24 @@ const (
 	// CanNest is for task groups and nested containers. See Container.Parent, Spec.Idle and Confinement.PIDNamespace. A nested container
 	// always has the launcher of its parent, and ends with it.
 	CanNest Ability = "nesting"
-	// CanGiveGrace is for SignalRequest.Grace.
+	// CanGiveGrace is for a grace period for all of a task's processes. See SignalRequest.Grace.
 	CanGiveGrace Ability = "grace"
-	// CanKeepSecrets is for LaunchRequest.Command, and with CanMountVolumes for volumes of the type [SecretMount].
+	// CanKeepSecrets is for secrets: LaunchRequest.Command, kept off the disk, and with CanMountVolumes, volumes of the type [SecretMount].
 	CanKeepSecrets Ability = "secrets"
-	// CanMountVolumes is for LaunchRequest.Volumes and Confinement.HiddenInVolumes.
+	// CanMountVolumes is for mounting a task's volumes. See LaunchRequest.Volumes and Confinement.HiddenInVolumes.
 	CanMountVolumes Ability = "volumes"
-	// CanRotate is for LaunchRequest.Rotation.
+	// CanRotate is for rotating the files with a task's output. See LaunchRequest.Rotation.
 	CanRotate Ability = "rotation"
-	// CanHold is for LaunchRequest.Hold. Without it, the agent starts a process for that beside each container.
+	// CanHold is for holding the agent's port while the agent is down. See LaunchRequest.Hold.
+	// Without it, the agent starts a process for that beside each container.
 	CanHold Ability = "hold"
-	// CanDenyRoot is for Confinement.NoRoot. Without it, the agent reduces the bounding set instead.
+	// CanDenyRoot is for root without capabilities. See Confinement.NoRoot. Without it, the agent reduces the bounding set instead.
 	CanDenyRoot Ability = "no-root"
-	// CanBePrivileged is for Confinement.Privileged.
+	// CanBePrivileged is for privileged containers. See Confinement.Privileged.
 	CanBePrivileged Ability = "privileged"
-	// CanProtectRoot is for Confinement.ReadOnlyRoot.
+	// CanProtectRoot is for a read-only root filesystem. See Confinement.ReadOnlyRoot.
 	CanProtectRoot Ability = "read-only-root"
-	// CanShareMachinePID is for [MachinePID].
+	// CanShareMachinePID is for containers that see the machine's processes. See [MachinePID].
 	CanShareMachinePID Ability = "machine-pid"
 )
 

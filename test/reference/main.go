@@ -21,6 +21,7 @@ const (
 	pagesDir     = "docs/reference"
 	binDir       = "bin"
 	pluginsDir   = "plugins"
+	abilityFile  = "sdk/isolator/ability.go"
 	podFileDir   = "cli"
 	meaningsFile = "host/internal/api/metrics/meanings.txt"
 )
@@ -35,6 +36,7 @@ var pages = map[string]func() parts{
 	"job-file.md":        jobFile,
 	"commands.md":        commands,
 	"metrics.md":         metrics,
+	"wire.md":            abilities,
 }
 
 func main() {
