@@ -81,10 +81,10 @@ func measureLaunch(ctx context.Context, c *cluster, tasks int, user string) ([]f
 	}
 	return []figure{
 		{"tasks_per_second", "1/s", rate, "150"},
-		{"accept_to_running_ms", "ms", quantilesOf(running), "p50 3, p99 10"},
+		{"accept_to_running_ms", "ms", quantilesOf(running), ""},
 		{"accept_to_finished_ms", "ms", quantilesOf(finished), "p50 25"},
 		{"fork_exec_per_second", "1/s", forks, ""},
-		{"launches_per_fork_exec", "", rate / forks, "0.4"},
+		{"launches_per_fork_exec", "", rate / forks, ""},
 		{"cpu_ms_per_task", "ms", (after - before) * 1000 / float64(tasks), ""},
 	}, nil
 }
