@@ -174,6 +174,14 @@ lint: ## run gofmt and buf lint, and golangci-lint, ruff and mypy on new code
 fmt: ## format the Go files
 	git ls-files '*.go' | xargs gofmt -w
 
+.PHONY: get tidy
+get: ## add or upgrade a dependency (MODULE=path@version)
+	scripts/modules get $(or $(MODULE),$(error name the dependency: make get MODULE=path@version))
+
+tidy: ## tidy go.mod and sdk/go.mod
+	go -C sdk mod tidy
+	scripts/modules mod tidy
+
 generate: ## generate Go from the .proto files
 	scripts/tool buf generate
 

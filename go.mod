@@ -2,8 +2,6 @@ module github.com/mezzo-cluster/mezzo
 
 go 1.26.0
 
-replace github.com/mezzo-cluster/mezzo/sdk => ./sdk
-
 require (
 	cyphar.com/go-pathrs v0.2.5 // indirect
 	github.com/Azure/go-ansiterm v0.0.0-20250102033503-faa5f7b0171c // indirect
@@ -95,7 +93,7 @@ require (
 	github.com/jedib0t/go-pretty/v6 v6.8.3
 	github.com/jlaffaye/ftp v0.2.4
 	github.com/klauspost/compress v1.20.1
-	github.com/mezzo-cluster/mezzo/sdk v0.0.0
+	github.com/mezzo-cluster/mezzo/sdk v0.1.0
 	github.com/mitchellh/go-wordwrap v1.0.1
 	github.com/moby/profiles/seccomp v0.3.0
 	github.com/moby/sys/capability v0.4.0

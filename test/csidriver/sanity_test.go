@@ -25,7 +25,7 @@ func TestSanity(t *testing.T) {
 	defer stop()
 	cmd := exec.CommandContext(t.Context(), "go", "tool", "-modfile=test/csidriver/sanity.mod", "csi-sanity",
 		"-csi.endpoint", "unix://"+socket, "-csi.mountdir", filepath.Join(dir, "mount"), "-csi.stagingdir", filepath.Join(dir, "staging"))
-	cmd.Dir, cmd.Env = "../..", append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir, cmd.Env = "../..", append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off") // -modfile doesn't work in a workspace
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
