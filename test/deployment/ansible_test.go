@@ -15,14 +15,14 @@ func TestAnsible(t *testing.T) {
 	s.start("bin/mezzo run --name survivor -- 'exec sleep 10000'")
 	s.await("bin/mezzo ps | grep 'survivor.*RUNNING'")
 	s.run(`ln -sfn $MEZZO_RELEASES/1.1.0 dist; mkdir ~/cluster/group_vars ~/policies
-		cp $(realpath bin)/../configs/policies/{authz.rego,data.json} ~/policies
+		cp $(realpath bin)/../configs/policies/* ~/policies; rm ~/policies/*_test.rego
 		echo "{mezzo_principals: [web], mezzo_policies: $HOME/policies, mezzo_agent_settings: {gc_delay: 1h}}" >~/cluster/group_vars/all.yml
 		chmod 644 ~/cluster/secrets/tls/*/key.pem`) // as after a checkout from Git
 	s.follow("Upgrade or change it")
 	s.await("bin/mezzo ps | grep 'survivor.*RUNNING'")
 	s.run("bin/mezzo run --principal web --secret-file ~/cluster/secrets/web.secret --role eng/web --user nobody -- true")
 	for number := 1; number <= 5; number++ {
-		s.expect(s.on(number, "test ! -e /etc/mezzo/policies/authz_test.rego; /proc/$(pgrep -xo mezzod)/exe version"), `v1\.1\.0`, 1)
+		s.expect(s.on(number, "test ! -e /etc/mezzo/policies/main_test.rego; /proc/$(pgrep -xo mezzod)/exe version"), `v1\.1\.0`, 1)
 		s.expect(s.on(number, "stat -c 'mode %a' /etc/mezzo/tls/key.pem"), "mode 600", 1)
 	}
 

@@ -72,7 +72,7 @@ func TestWindowsZip(t *testing.T) {
 		t.Fatal(err)
 	}
 	programs := regexp.MustCompile(`mezzo[\w-]*\.exe`).FindAllString(string(script), -1)
-	for _, name := range append(programs, "mezzo.exe", "mezzo-fetch.exe", "authorizer-opa.exe", "isolator-windows.exe", "isolator-hcs.exe", "agent.hcl", "policies/authz.rego") {
+	for _, name := range append(programs, "mezzo.exe", "mezzo-fetch.exe", "authorizer-opa.exe", "isolator-windows.exe", "isolator-hcs.exe", "agent.hcl", "policies/main.rego") {
 		if _, err := fs.Stat(archive, "mezzo/"+name); err != nil {
 			t.Error(err)
 		}

@@ -33,11 +33,7 @@ func TestPolicyChanges(t *testing.T) {
 	f := cluster.Subscribe(t, c)
 	f.Launch(cluster.Shell("forbidden-not-yet", "exit 0"))
 	f.End("forbidden-not-yet", "STARTING RUNNING FINISHED")
-	// The shipped policies' tests do not go with the new policy.
-	if err := os.Remove(filepath.Join(c.Site.Policies, "authz_test.rego")); err != nil {
-		t.Fatal(err)
-	}
-	cluster.Write(t, c.Site.Policies, "authz.rego", denyNamed)
+	cluster.Write(t, c.Site.Policies, "names.rego", strings.Replace(denyNamed, "default allow := true", "", 1))
 	cluster.Eventually(t, "the new policy is in force", func() error {
 		id := fmt.Sprintf("forbidden-soon-%d", time.Now().UnixNano())
 		f.Launch(cluster.Shell(id, "exit 0"))
@@ -52,7 +48,7 @@ func TestPolicyChanges(t *testing.T) {
 		t.Errorf("%s: %s", s.GetReason(), s.GetMessage())
 	}
 	f.End("permitted", "STARTING RUNNING FINISHED")
-	cluster.Write(t, c.Site.Policies, "authz.rego", "package mezzo.authz\n\nallow if {\n\tno_such_function(input)\n}\n")
+	cluster.Write(t, c.Site.Policies, "names.rego", "package mezzo.authz\n\nallow if {\n\tno_such_function(input)\n}\n")
 	cluster.Eventually(t, "the mistake is logged", func() error {
 		if !strings.Contains(c.Master.Output(), "no_such_function") {
 			return errNotYet("nothing is")

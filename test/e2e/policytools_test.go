@@ -71,7 +71,7 @@ func TestPolicyTools(t *testing.T) {
 	}
 	saysAll(t, policy("test", "--config", config), 0, "TESTS", "      0       0  ")
 	saysAll(t, policy("check", "--strict", "--config", config), 0, "0 errors, 0 warnings.")
-	saysAll(t, policy("coverage", "--min", "100", "--config", config), 0, "authz.rego", "100.0%")
+	saysAll(t, policy("coverage", "--min", "100", "--config", config), 0, "tasks.rego", "100.0%")
 
 	clumsy := t.TempDir()
 	cluster.Write(t, clumsy, "p.rego", clumsyPolicy)

@@ -74,16 +74,19 @@ func actionTable() string {
 }
 
 func TestReferenceHasAllKeysOfATeam(t *testing.T) {
-	page, policy := readFile(t, referencePage), readFile(t, "../../../configs/policies/authz.rego")
+	page, policy := readFile(t, referencePage), ""
+	if err := walk(shipped, func(_ string, data []byte) { policy += string(data) }); err != nil {
+		t.Fatal(err)
+	}
 	keys := regexp.MustCompile(`(?:data\.teams\[[\w.]+\]\.|[ (]team\.|list_of\("|object\.get\(team, ")(\w+)`).FindAllStringSubmatch(policy, -1)
 	if len(keys) == 0 {
-		t.Fatal("found no keys in authz.rego")
+		t.Fatal("found no keys in the shipped policies")
 	}
 	_, table, _ := strings.Cut(page, "\n| key of a team |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	for _, key := range keys {
 		if !strings.Contains(table, "\n| `"+key[1]+"` |") {
-			t.Errorf("authz.rego reads a team's %q, but docs/reference/policy-input.md doesn't list it", key[1])
+			t.Errorf("the shipped policy reads a team's %q, but docs/reference/policy-input.md doesn't list it", key[1])
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (a *Authorizer) suite(o authorizer.TestOptions) (*suite, error) {
 		return nil, failedPrecondition(fmt.Errorf("read policy data: %w", err))
 	}
 	s := &suite{modules: files.ParsedModules(), runner: tester.NewRunner()}
-	s.runner.SetStore(store).SetModules(s.modules).Filter(o.Run).CapturePrintOutput(true)
+	s.runner.SetStore(store).Filter(o.Run).CapturePrintOutput(true)
 	return s, nil
 }
 
@@ -139,12 +139,14 @@ func (s *suite) policies() map[string]*ast.Module {
 // run runs the tests and calls each with their results, in no particular order. The error is about the
 // policies, or ctx's.
 func (s *suite) run(ctx context.Context, each func(*tester.Result)) error {
-	results, err := s.runner.RunTests(ctx, nil)
-	if err != nil {
-		return failedPrecondition(fmt.Errorf("compile policies: %w", err))
-	}
-	for r := range results {
-		each(r)
+	for _, modules := range testRuns(s.modules) {
+		results, err := s.runner.SetCompiler(nil).SetModules(modules).RunTests(ctx, nil) // a compiler keeps its modules
+		if err != nil {
+			return failedPrecondition(fmt.Errorf("compile policies: %w", err))
+		}
+		for r := range results {
+			each(r)
+		}
 	}
 	return ctx.Err()
 }

@@ -223,7 +223,7 @@ func TestExplain(t *testing.T) {
 	}
 	answer, lines := explain(authorizer.RegisterFramework, authorizer.RoleKind, map[string]any{"name": "eng/website"})
 	for _, want := range []string{
-		"authz.rego:", "doesn't match\n    line ", `within(input.object.name, role)`, `input.object.name is "eng/website"`, `role is "eng/web"`,
+		"frameworks.rego:", "doesn't match\n    line ", `within(input.object.name, role)`, `input.object.name is "eng/website"`, `role is "eng/web"`,
 		"\n    within at ", "\n        line ", "is false by default", `data.admins is ["operator"]`, `input.action is "register_framework"`,
 	} {
 		if answer.Decisions[0].Allowed || !strings.Contains(lines, want) {
