@@ -19,6 +19,10 @@ func newPluginLock(o *cli.Options) *cobra.Command {
 start plugins with these checksums. Run it again after you add or upgrade a plugin, and review the
 diff.
 
+For a plugin with a source, it checks the vendor's signature and pins a checksum for each platform, without
+fetching a program. It refuses a pinned version whose programs have changed. Other plugins are started to describe
+themselves. If you're root, they run without privileges, unless their block has a sha256.
+
 The lock file for cluster.hcl is cluster.lock.json. For a folder, it's mezzo.lock.json inside that
 folder. The lock file also describes each plugin, so 'mezzo config validate --offline' can check a
 configuration without the plugins.`,
@@ -28,6 +32,7 @@ configuration without the plugins.`,
 			if err != nil {
 				return err
 			}
+			settings.KeepPins(a[0])
 			lock, err := admin.Lock(cmd.Context(), settings)
 			if err != nil {
 				return err
@@ -38,7 +43,13 @@ configuration without the plugins.`,
 			r := cli.Rows{Header: []string{"kind", "name", "version", "sha256"}, Empty: "This configuration has no plugins.", Value: &lock}
 			for _, key := range slices.Sorted(maps.Keys(lock.Plugins)) {
 				kind, name, _ := strings.Cut(key, " ")
-				r.Cells = append(r.Cells, []string{kind, name, lock.Plugins[key].Version, lock.Plugins[key].SHA256})
+				locked := lock.Plugins[key]
+				if locked.Platforms == nil {
+					r.Cells = append(r.Cells, []string{kind, name, locked.Version, locked.SHA256})
+				}
+				for _, platform := range slices.Sorted(maps.Keys(locked.Platforms)) {
+					r.Cells = append(r.Cells, []string{kind, name, locked.Version, locked.Platforms[platform] + " (" + platform + ")"})
+				}
 			}
 			return o.Print(cmd.OutOrStdout(), r)
 		},

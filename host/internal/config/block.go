@@ -44,6 +44,7 @@ func Blocks() []Block {
 	}
 	add("plugin", &plugin, plugin.fields())
 	add("cgroup", cgroup, cgroup.fields())
+	add("registry", &agent.Images, agent.Images.registryFields())
 	add("log", (*telemetry.LogConfig)(&log), log.fields())
 	add("tracing", tracing, tracing.fields())
 	return all

@@ -13,12 +13,16 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/artifact"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// lockFormat is the version of the lock file's format. Any change needs a new version, even an addition. Files with
-// another version are rejected.
-const lockFormat = 1
+// The versions of the lock file's format. Any change needs a new version, even an addition. Files with another version are rejected.
+// A file gets the lowest one that it can, so that earlier releases read it.
+const (
+	lockFormat        = 1
+	lockFormatSources = 2 // adds Locked.Platforms
+)
 
 // Lock is the content of a lock file, which `mezzo plugin lock` writes next to a configuration. It has the checksum of
 // each plugin, for plugin blocks without one. It also has the plugins' descriptions, so that their config blocks can be
@@ -31,8 +35,9 @@ type Lock struct {
 
 // Locked describes a plugin as it was when the lock file was written.
 type Locked struct {
-	// SHA256 is the program's checksum in lower-case hexadecimal.
-	SHA256 string `json:"sha256"`
+	// SHA256 is the program's checksum in lower-case hexadecimal. A plugin with a source has one for each of its Platforms instead.
+	SHA256    string            `json:"sha256,omitempty"`
+	Platforms map[string]string `json:"platforms,omitempty"`
 	// Name and Version are from the plugin's own description.
 	Name    string `json:"name"`
 	Version string `json:"version"`
@@ -98,7 +103,11 @@ func unmarshal(data []byte, v any) error {
 // check returns an error if the entry is invalid.
 func (l *Locked) check() error {
 	p := Plugin{SHA256: l.SHA256}
-	if err := p.checkSHA256(); err != nil {
+	check := p.checkSHA256
+	if l.Platforms != nil && l.SHA256 == "" {
+		check = func() error { return artifact.CheckPlatforms(l.Platforms) }
+	}
+	if err := check(); err != nil {
 		return err
 	}
 	l.SHA256 = p.SHA256
@@ -124,6 +133,11 @@ func LockKey(kind, name string) string { return kind + " " + name }
 // bytes.
 func (l *Lock) Write(path string) (string, error) {
 	l.Format = lockFormat
+	for _, locked := range l.Plugins {
+		if locked.Platforms != nil {
+			l.Format = lockFormatSources
+		}
+	}
 	data, err := marshal(l)
 	if err != nil {
 		return "", fmt.Errorf("encode lock file: %w", err)
@@ -159,8 +173,8 @@ func readLock(path string) (l Lock, err error) {
 	if err := json.Unmarshal(data, &version); err != nil {
 		return l, err
 	}
-	if version.Format != lockFormat {
-		return l, fmt.Errorf("it has format %d, but this release needs format %d", version.Format, lockFormat)
+	if version.Format != lockFormat && version.Format != lockFormatSources {
+		return l, fmt.Errorf("it has format %d, but this release needs format %d or %d", version.Format, lockFormat, lockFormatSources)
 	}
 	if err := unmarshal(data, &l); err != nil {
 		return l, err
@@ -186,7 +200,7 @@ func (s *Settings) pin(path string) (err error) {
 		p := &s.Plugins[i]
 		locked, ok := s.lock.Plugins[LockKey(p.Kind, p.Name)]
 		switch {
-		case !ok || p.SHA256 == locked.SHA256:
+		case !ok || p.Source != "" || locked.SHA256 == "" || p.SHA256 == locked.SHA256:
 		case p.SHA256 == "":
 			p.SHA256 = locked.SHA256
 		default:
@@ -198,16 +212,30 @@ func (s *Settings) pin(path string) (err error) {
 	return newError(diags, sources)
 }
 
+// KeepPins reads the lock file, if it's valid, into settings from LoadUnlocked. Only SourceOf uses it, so that a new lock file doesn't
+// follow a tag that has moved.
+func (s *Settings) KeepPins(path string) {
+	if lock, err := readLock(path); err == nil {
+		s.lock = lock
+	}
+}
+
 // Locked returns the lock file's entry for a plugin. Without one, it returns an *[Error] at the plugin's block.
 func (s *Settings) Locked(kind, name string) (Locked, error) {
-	if locked, ok := s.lock.Plugins[LockKey(kind, name)]; ok {
-		return locked, nil
-	}
+	locked, ok := s.lock.Plugins[LockKey(kind, name)]
 	for _, p := range s.Plugins {
-		if p.Kind == kind && p.Name == name {
+		switch {
+		case p.Kind != kind || p.Name != name:
+		case p.Source != "" && (locked.Platforms == nil || locked.Version != p.Version):
+			return Locked{}, newError(hcl.Diagnostics{mistake(p.config.places["version"], "Version not locked",
+				"It isn't in the lock file %s. Run %s.", s.lockFile, s.lockCommand)}, p.config.sources)
+		case p.Source == "" && locked.SHA256 == "":
 			return Locked{}, newError(hcl.Diagnostics{mistake(p.at, "Plugin not locked",
 				"It isn't in the lock file %s. Run %s on a machine that has the plugin.", s.lockFile, s.lockCommand)}, p.config.sources)
 		}
+	}
+	if ok {
+		return locked, nil
 	}
 	return Locked{}, fmt.Errorf("there is no plugin %q %q", kind, name)
 }

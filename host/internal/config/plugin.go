@@ -25,6 +25,17 @@ type Plugin struct {
 	//
 	// It's in lower-case hexadecimal, or empty.
 	SHA256 string
+	// Source is where the daemon fetches the program, in place of `binary`: a repository such as "registry.example.com/acme/hook-site", or a
+	// folder that `mezzo plugin publish` or `copy` has filled. Its last part, or the block's name, must be the plugin's name. See
+	// docs/publish.md.
+	Source string
+	// Version is the exact version to fetch from `source`.
+	Version string
+	// TrustedKeys are public keys of minisign, or the contents of their files. The daemon only runs versions from `source` that one of them
+	// has signed.
+	TrustedKeys []string
+	// Registry says how to reach the registry of Source. If it's nil, the agent's images block does.
+	Registry *Images
 	// User is the user that runs the plugin, by name or number. By default, it's the daemon's. With "dynamic", the plugin gets a user ID
 	// that no account, task or other plugin has. Plugins of two daemons on one machine can get the same ID only if their runtime_dir
 	// differs. Isolators and volume plugins need root.
@@ -68,7 +79,7 @@ var (
 func newPlugin() Plugin { return Plugin{TLS: "auto"} }
 
 func (p *Plugin) fields() []field {
-	return []field{
+	return append([]field{
 		path("binary", &p.Binary),
 		text("sha256", &p.SHA256).and(p.checkSHA256),
 		text("user", &p.User),
@@ -77,7 +88,7 @@ func (p *Plugin) fields() []field {
 		texts("env", &p.Env).and(p.checkEnv),
 		texts("drivers", &p.Drivers).and(p.checkDrivers),
 		oneOf("tls", &p.TLS, "auto", "off"),
-	}
+	}, p.sourceFields()...)
 }
 
 func (p *Plugin) checkSHA256() error {
@@ -138,7 +149,7 @@ func (r *reader) plugin(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnostics
 	p := newPlugin()
 	p.Kind, p.Name, p.at = block.Labels[0], block.Labels[1], block.DefRange
 	diags := r.checkLabels(p, block)
-	content, bad := decode(block.Body, eval, p.fields(), hcl.BlockHeaderSchema{Type: "config"}, hcl.BlockHeaderSchema{Type: "cgroup"})
+	content, bad := decode(block.Body, eval, p.fields(), []hcl.BlockHeaderSchema{{Type: "config"}, {Type: "cgroup"}, {Type: "registry"}}...)
 	diags = append(diags, bad...)
 	diags = append(diags, r.checkUnique(p, content)...)
 	p.config = pluginConfig{at: block.DefRange, eval: eval, sources: r.sources, places: map[string]hcl.Range{}}
@@ -151,12 +162,16 @@ func (r *reader) plugin(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnostics
 			continue
 		}
 		p.config.places[inner.Type] = inner.DefRange
-		if inner.Type == "cgroup" {
+		switch inner.Type {
+		case "cgroup":
 			diags = append(diags, p.cgroup(inner, eval)...)
-			continue
+		case "registry":
+			diags = append(diags, p.registry(inner, eval)...)
+		default:
+			p.config.body, p.config.at = inner.Body, inner.DefRange
 		}
-		p.config.body, p.config.at = inner.Body, inner.DefRange
 	}
+	diags = append(diags, p.checkSource()...)
 	r.settings.Plugins = append(r.settings.Plugins, p)
 	return diags
 }

@@ -18,6 +18,9 @@ func Inspect(ctx context.Context, o Options, s Spec) (_ *Description, err error)
 		return nil, err
 	}
 	defer done()
+	if s, err = o.fetch(ctx, s); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, o.StartTimeout)
 	defer cancel()
 	i, err := describedInstance(ctx, o, s, newOutput(o.Logger))

@@ -40,6 +40,9 @@ type instance struct {
 // newInstance starts and configures a process. The process does nothing else yet, so it can run next to the plugin's
 // current one.
 func newInstance(ctx context.Context, o Options, s Spec, log *output) (_ *instance, err error) {
+	if s, err = o.fetch(ctx, s); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, o.StartTimeout)
 	defer cancel()
 	i, err := describedInstance(ctx, o, s, log)

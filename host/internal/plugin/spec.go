@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -45,6 +46,10 @@ type Spec struct {
 	// SHA256 is the program's checksum in lower-case hexadecimal. It may be empty unless Options.RequireChecksum is
 	// set.
 	SHA256 string
+	// Source is where the program comes from, or nil if it's local. Version is the version to run. Binary and SHA256 are empty until
+	// [Host.Fetch] has set them.
+	Source  *artifact.Source
+	Version string
 	// User and Group are who runs it. Empty means the host's own.
 	User  string
 	Group string

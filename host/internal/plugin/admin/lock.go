@@ -4,9 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
+	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
 // ValidateOffline checks the plugins' config blocks against the lock file, without the plugins. It can't find errors
@@ -31,8 +37,8 @@ func ValidateOffline(s *config.Settings) (checked int, err error) {
 	return len(specs), errors.Join(errs...)
 }
 
-// Lock starts each plugin in a configuration and returns the plugins' descriptions for the lock file. If a
-// plugin block has a checksum, the program must match it.
+// Lock returns the descriptions of a configuration's plugins for the lock file. For a plugin with a source, that is what its vendor has
+// signed. Other plugins are started. If a plugin block has a checksum, the program must match it.
 func Lock(ctx context.Context, s *config.Settings) (config.Lock, error) {
 	specs, err := AllSpecs(s)
 	if err != nil {
@@ -40,7 +46,7 @@ func Lock(ctx context.Context, s *config.Settings) (config.Lock, error) {
 	}
 	lock := config.Lock{Plugins: map[string]config.Locked{}}
 	for _, spec := range specs {
-		d, err := plugin.Inspect(ctx, plugin.Options{}, spec)
+		d, platforms, err := describe(ctx, spec)
 		if err == nil {
 			_, err = spec.Service(*d)
 		}
@@ -51,8 +57,56 @@ func Lock(ctx context.Context, s *config.Settings) (config.Lock, error) {
 			return lock, fmt.Errorf("%s: %w", spec, err)
 		}
 		lock.Plugins[config.LockKey(spec.Kind, spec.Name)] = config.Locked{
-			SHA256: d.SHA256, Name: d.Name, Version: d.Version, Services: d.Services, Capabilities: d.Capabilities, Schema: d.Schema,
+			SHA256: d.SHA256, Platforms: platforms, Name: d.Name, Version: d.Version, Services: d.Services, Capabilities: d.Capabilities, Schema: d.Schema,
 		}
 	}
 	return lock, nil
+}
+
+// describe returns a plugin's description. If the plugin has a source, it also returns the checksum for each platform.
+func describe(ctx context.Context, spec plugin.Spec) (d *plugin.Description, platforms map[string]string, err error) {
+	if spec.Source == nil {
+		d, err = inspect(ctx, spec)
+		return d, nil, err
+	}
+	st, err := spec.Source.Statement(ctx, spec.Version)
+	if err != nil {
+		return nil, nil, fmt.Errorf("fetch %w", err)
+	}
+	d = &plugin.Description{
+		Name: st.Name, Version: st.Version, Kinds: st.Kinds, Services: st.Services, Capabilities: st.Capabilities, Schema: &pluginv1.Block{},
+	}
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(st.Schema, d.Schema); err != nil {
+		return nil, nil, fmt.Errorf("read its schema: %w", err)
+	}
+	return d, st.Platforms, nil
+}
+
+// inspect asks a local program to describe itself. Unless a checksum in its block vouches for it, root runs it as a dynamic user.
+func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error) {
+	info, err := os.Stat(spec.Binary)
+	if spec.SHA256 != "" || !process.HasDynamicUsers() {
+		return plugin.Inspect(ctx, plugin.Options{}, spec)
+	}
+	spec.User, spec.Group = process.Dynamic, ""
+	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
+		return plugin.Inspect(ctx, plugin.Options{}, spec) // it explains what is wrong with the file
+	}
+	if info.Mode()&0o005 != 0o005 || info.Mode()&(os.ModeSetuid|os.ModeSetgid) != 0 { // that user can't run it, or wouldn't stay that user
+		dir, err := os.MkdirTemp("", "mezzo-lock-")
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(dir) //nolint:errcheck // it's temporary
+		content, err := os.ReadFile(spec.Binary)
+		spec.Binary = filepath.Join(dir, filepath.Base(spec.Binary))
+		if err = errors.Join(err, os.WriteFile(spec.Binary, content, 0o600), os.Chmod(spec.Binary, 0o755)); err != nil { //nolint:gosec // a program
+			return nil, err
+		}
+	}
+	d, err := plugin.Inspect(ctx, plugin.Options{}, spec)
+	if err != nil {
+		return nil, fmt.Errorf("%w\nLocking runs it without privileges. If it needs them and you trust it, set sha256 in its block", err)
+	}
+	return d, nil
 }

@@ -26,13 +26,32 @@ func Specs(s *config.Settings, dir string, kinds ...string) ([]plugin.Spec, erro
 	var specs []plugin.Spec
 	for _, kind := range kinds {
 		for _, p := range s.Of(kind) {
-			specs = append(specs, plugin.Spec{
+			spec := plugin.Spec{
 				Kind: p.Kind, Name: p.Name, Binary: p.Path(dir), SHA256: p.SHA256, User: p.User, Group: p.Group,
 				Timeout: p.Timeout, Env: p.Env, Drivers: p.DriverNames(), Plain: p.TLS == "off", Cgroup: cgroupLimits(p), Config: p,
-			})
+			}
+			if err := setSource(&spec, s, p); err != nil {
+				return nil, err
+			}
+			specs = append(specs, spec)
 		}
 	}
 	return specs, nil
+}
+
+// setSource gives a spec its plugin's source, if there is one. Commands such as `mezzo config validate` can use what the daemon has cached.
+func setSource(spec *plugin.Spec, s *config.Settings, p config.Plugin) (err error) {
+	if spec.Source, err = s.SourceOf(p); spec.Source == nil {
+		return err
+	}
+	spec.Binary, spec.Version = "", p.Version
+	if s.Master != nil {
+		spec.Source.Caches = append(spec.Source.Caches, plugin.Cache(filepath.Join(s.Master.DataDir, "plugins")))
+	}
+	if s.Agent != nil {
+		spec.Source.Caches = append(spec.Source.Caches, plugin.Cache(filepath.Join(s.Agent.WorkDir, "plugins")))
+	}
+	return nil
 }
 
 // cgroupLimits returns the limits of a plugin's cgroup, or nil if it has none.

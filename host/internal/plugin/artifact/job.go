@@ -1,0 +1,76 @@
+package artifact
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// Registry says how to reach registries. The fields are those of an agent's images block.
+type Registry struct {
+	Mirrors      map[string]string
+	Insecure     []string
+	CertsDir     string
+	Redirects    map[string][]string
+	Attempts     int
+	DockerConfig string
+}
+
+// Job is what `mezzo-fetch plugin` reads from its standard input, as JSON. It exits when that is closed. Errors go to its standard error.
+type Job struct {
+	Repository, Version string
+	Registry            Registry
+	// Read is the file to write to standard output.
+	Read string
+	// Push is a folder whose files become the version, if Read is empty.
+	Push string
+}
+
+// ExitNotFound is the exit status of mezzo-fetch for ErrNotFound.
+const ExitNotFound = 3
+
+// run has mezzo-fetch do the job, and passes its output to receive.
+func (j Job) run(ctx context.Context, receive func(io.Reader) error) error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find mezzo-fetch: %w", err)
+	}
+	running, kill := context.WithCancel(ctx)
+	defer kill()
+	var complaint bytes.Buffer
+	cmd := exec.CommandContext(running, filepath.Join(filepath.Dir(self), "mezzo-fetch"), "plugin") //nolint:gosec // our own program
+	cmd.Stderr, cmd.WaitDelay = &complaint, time.Second
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err = errors.Join(inErr, outErr); err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return fmt.Errorf("start mezzo-fetch: %w", err)
+	}
+	if err = json.NewEncoder(in).Encode(j); err == nil {
+		err = receive(out)
+	}
+	if err != nil {
+		kill()
+	}
+	switch exit := cmd.Wait(); {
+	case err != nil || exit == nil:
+		return err
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case cmd.ProcessState.ExitCode() == ExitNotFound:
+		return ErrNotFound
+	case complaint.Len() == 0:
+		return fmt.Errorf("run mezzo-fetch: %w", exit)
+	}
+	return errors.New(strings.TrimSpace(complaint.String()))
+}

@@ -1,0 +1,122 @@
+package artifact
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+)
+
+// Source is a plugin block's source, with what the operator expects of it.
+type Source struct {
+	Place
+	// Kind and Name are the labels of the block.
+	Kind, Name string
+	// Keys are the trusted public keys.
+	Keys []string
+	// Version is the block's version. Pins are its checksums in the lock file, by platform, or nil.
+	Version string
+	Pins    map[string]string
+	// Caches are more caches to look in. They aren't changed.
+	Caches []string
+}
+
+// Program is a verified program for this machine.
+type Program struct{ Path, SHA256 string }
+
+// Statement returns the verified statement of a version, from the source itself.
+func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
+	_, st, err := s.verified(ctx, s.Place, version)
+	return st, s.about(version, err)
+}
+
+// Get returns the program of a version. It asks the source only if no cache has a copy that passes the same checks as a download.
+func (s *Source) Get(ctx context.Context, cache, version string) (Program, error) {
+	for _, dir := range append([]string{cache}, s.Caches...) {
+		if program, err := s.cached(ctx, s.in(dir), version); err == nil {
+			return program, nil
+		}
+	}
+	program, err := s.download(ctx, s.in(cache), version)
+	return program, s.about(version, err)
+}
+
+// Prune removes the plugin's versions from a cache, except the block's and those in keep.
+func (s *Source) Prune(cache string, keep ...string) error {
+	dir := s.in(cache).Address
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if e.Name() != s.Version && !slices.Contains(keep, e.Name()) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	return err
+}
+
+// in returns the plugin's folder in a cache.
+func (s *Source) in(cache string) Place {
+	return Place{Address: filepath.Join(cache, s.Kind+"-"+s.Name), folder: true}
+}
+
+func (s *Source) verified(ctx context.Context, from Place, version string) (signed, *Statement, error) {
+	files, err := from.statement(ctx, version)
+	if err == nil {
+		err = files.verify(s.Keys)
+	}
+	if err != nil {
+		return files, nil, err
+	}
+	st, err := files.parse(version)
+	if err != nil {
+		return files, nil, err
+	}
+	// One plugin can have several blocks, so the source may name it instead.
+	last := path.Base(filepath.ToSlash(s.Address))
+	if !slices.Contains(st.Kinds, s.Kind) || !slices.Contains([]string{s.Kind + "-" + s.Name, s.Kind + "-" + last, last}, s.Kind+"-"+st.Name) {
+		return files, nil, fmt.Errorf("it's another plugin: %q, of the kinds %q; the block's name or the last part of its source must be that name", st.Name, st.Kinds)
+	}
+	if version == s.Version && s.Pins != nil && !maps.Equal(s.Pins, st.Platforms) {
+		return files, nil, errors.New("the tag has moved: its programs aren't those in the lock file; " +
+			"if you trust the change, remove the plugin from the lock file and run `mezzo plugin lock FILE`")
+	}
+	return files, st, nil
+}
+
+// machine is the platform of this program.
+const machine = runtime.GOOS + "/" + runtime.GOARCH
+
+func (s *Source) cached(ctx context.Context, cache Place, version string) (Program, error) {
+	_, st, err := s.verified(ctx, cache, version)
+	if err != nil {
+		return Program{}, err
+	}
+	platform, err := st.choose(machine)
+	if err != nil {
+		return Program{}, err
+	}
+	return cache.program(st, platform), cache.readProgram(ctx, st, platform, io.Discard)
+}
+
+func (s *Source) download(ctx context.Context, cache Place, version string) (Program, error) {
+	files, st, err := s.verified(ctx, s.Place, version)
+	if err != nil {
+		return Program{}, err
+	}
+	platform, err := st.choose(machine)
+	if err != nil {
+		return Program{}, err
+	}
+	return cache.program(st, platform), cache.store(files, st, []string{platform}, func(platform string, w io.Writer) error {
+		return s.readProgram(ctx, st, platform, w)
+	})
+}

@@ -1,0 +1,140 @@
+// Package artifact reads and writes published plugins. A version of a plugin is a few files: a statement, minisign's signature of it, and a
+// program for each platform. They're in a folder named after the version, or are the layers of a tag in an OCI registry.
+//
+// Only the statement is signed. It has the plugin's name and version and the programs' checksums, so its signature is of no use for anything
+// else. mezzo-fetch talks to registries, and nothing that it delivers is trusted. This package may import minisign and the plugin protocol.
+package artifact
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"aead.dev/minisign"
+)
+
+// The files of a version, besides its programs.
+const (
+	StatementFile = "plugin.json"
+	SignatureFile = StatementFile + ".minisig"
+)
+
+// Any is the platform of scripts. Others look like linux/amd64.
+const Any = "any"
+
+// Format marks a Statement, so that nothing else that a vendor has signed passes for one.
+const Format = "mezzo-plugin/1"
+
+// Statement is what a vendor signs. Readers ignore fields that they don't know.
+type Statement struct {
+	Format  string   `json:"format"`
+	Kinds   []string `json:"kinds"`
+	Name    string   `json:"name"`
+	Version string   `json:"version"`
+	// Platforms has the SHA-256 of each platform's program.
+	Platforms    map[string]string `json:"platforms"`
+	Doc          string            `json:"doc,omitempty"`
+	Services     []string          `json:"services"`
+	Capabilities []string          `json:"capabilities,omitempty"`
+	// Schema describes the config block, as in the lock file.
+	Schema json.RawMessage `json:"schema"`
+}
+
+// Callers check the lengths: a pattern with a count takes a kilobyte of memory for each character.
+var (
+	versionPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.+-]*$`)
+	platformPattern = regexp.MustCompile(`^(any|[a-z0-9]+/[a-z0-9]+)$`)
+)
+
+// CheckVersion returns an error unless a version can be the name of a folder and of a tag.
+func CheckVersion(version string) error {
+	if len(version) > 128 || !versionPattern.MatchString(version) {
+		return fmt.Errorf(`%.140q is not an exact version such as "1.2.0", with at most 128 letters, digits, ".", "+" and "-"`, version)
+	}
+	return nil
+}
+
+// CheckPlatforms returns an error unless there are platforms, and each has a SHA-256 in lower-case hexadecimal.
+func CheckPlatforms(platforms map[string]string) error {
+	if len(platforms) == 0 {
+		return errors.New("it has no platforms")
+	}
+	for platform, sum := range platforms {
+		if !platformPattern.MatchString(platform) {
+			return fmt.Errorf("%.40q is not a platform such as linux/amd64", platform)
+		}
+		if len(sum) != 64 || strings.Trim(sum, "0123456789abcdef") != "" {
+			return fmt.Errorf("the checksum for %s doesn't have 64 hexadecimal digits", platform)
+		}
+	}
+	return nil
+}
+
+// ProgramFile returns the name of a platform's program among the files of a version.
+func ProgramFile(platform string) string {
+	if strings.HasPrefix(platform, "windows/") {
+		platform += ".exe"
+	}
+	return strings.ReplaceAll(platform, "/", "-")
+}
+
+// ParseKey parses a public key: the content of minisign's file, or its second line.
+func ParseKey(text string) (key minisign.PublicKey, err error) {
+	if key.UnmarshalText([]byte(strings.TrimSpace(text))) != nil { // don't quote it: it may be the secret key
+		return key, errors.New(`a trusted key must be a public key of minisign: the line that begins with "RW" in the vendor's .pub file`)
+	}
+	return key, nil
+}
+
+// signed is a statement as it's stored, with its signature.
+type signed struct{ text, signature []byte }
+
+// verify returns an error unless one of the keys has signed the statement.
+func (s signed) verify(keys []string) error {
+	var signature minisign.Signature
+	if err := signature.UnmarshalText(s.signature); err != nil {
+		return fmt.Errorf("wrong signature: %s is not in minisign's format", SignatureFile)
+	}
+	failure := fmt.Errorf("wrong signature: it's signed with the key %016X, which isn't in trusted_keys", signature.KeyID)
+	for _, text := range keys {
+		key, err := ParseKey(text)
+		switch {
+		case err != nil:
+			return err
+		case minisign.Verify(key, s.text, s.signature):
+			return nil
+		case key.ID() == signature.KeyID:
+			failure = fmt.Errorf("wrong signature: %s isn't what the key %016X has signed", StatementFile, key.ID())
+		}
+	}
+	return failure
+}
+
+// parse decodes the statement, which must be that of a version. It doesn't verify it.
+func (s signed) parse(version string) (*Statement, error) {
+	var st Statement
+	if err := json.Unmarshal(s.text, &st); err != nil {
+		return nil, fmt.Errorf("read %s: %w", StatementFile, err)
+	}
+	if st.Format != Format {
+		return nil, fmt.Errorf("%s has the format %.40q, but this release needs %q", StatementFile, st.Format, Format)
+	}
+	if st.Version != version {
+		return nil, fmt.Errorf("the tag has moved: it has version %.140q", st.Version)
+	}
+	return &st, CheckPlatforms(st.Platforms)
+}
+
+// choose returns the platform whose program runs on a machine.
+func (st *Statement) choose(machine string) (string, error) {
+	for _, platform := range []string{machine, Any} {
+		if _, ok := st.Platforms[platform]; ok {
+			return platform, nil
+		}
+	}
+	return "", fmt.Errorf("there is no build for %s, only for %s", machine, strings.Join(slices.Sorted(maps.Keys(st.Platforms)), ", "))
+}

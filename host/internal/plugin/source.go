@@ -1,0 +1,46 @@
+package plugin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// Cache returns the folder in which a host with this Options.DataDir keeps the programs of plugins with a source.
+func Cache(dataDir string) string { return filepath.Join(dataDir, ".programs") }
+
+// Fetch returns a spec with the Binary and SHA256 of the verified program for s.Version. It downloads the program unless it's cached.
+// A spec that has a Binary comes back unchanged. Starting a plugin does this, too.
+func (h *Host) Fetch(ctx context.Context, s Spec) (Spec, error) { return h.options.fetch(ctx, s) }
+
+// Prune removes a plugin's cached programs, except those of the configured version and of the versions in keep.
+func (h *Host) Prune(s Spec, keep ...string) error { return h.options.prune(s, keep...) }
+
+func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
+	switch {
+	case s.Source == nil || s.Binary != "":
+		return s, nil
+	case o.DataDir == "":
+		return s, errors.New("there is no folder for its program")
+	case o.RequireChecksum && s.Version == s.Source.Version && s.Source.Pins == nil:
+		return s, s.at("version", fmt.Errorf("version %s isn't in the lock file: run `mezzo plugin lock FILE`", s.Version))
+	}
+	if err := os.MkdirAll(o.DataDir, 0o711); err != nil { //nolint:gosec // plugins run as other users
+		return s, err
+	}
+	program, err := s.Source.Get(ctx, Cache(o.DataDir), s.Version)
+	if err != nil {
+		return s, fmt.Errorf("fetch %w", err)
+	}
+	s.Binary, s.SHA256 = program.Path, program.SHA256
+	return s, nil
+}
+
+func (o Options) prune(s Spec, keep ...string) error {
+	if s.Source == nil {
+		return nil
+	}
+	return s.Source.Prune(Cache(o.DataDir), keep...)
+}
