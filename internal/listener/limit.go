@@ -1,7 +1,7 @@
 // Package listener has what all of Mezzo's servers need below their protocols: a cap on connections, in total and for each address, the
 // server's half of a TLS handshake, TLS with a shared key, and a way to keep others off a port.
 // Limits on requests are the business of package admit and of http.Server. The package imports only
-// the standard library, x/sys, internal/ownfolder and internal/spawn.
+// the standard library, x/sys, internal/ownfolder, internal/reread and internal/spawn.
 package listener
 
 import (

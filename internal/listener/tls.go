@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/reread"
 )
 
 const (
@@ -35,6 +37,19 @@ type TLS struct {
 	since   time.Time
 	logged  map[string]bool // by client and reason, since then
 	skipped int
+}
+
+// FollowTLS returns a TLS that takes Config and Chains from load, and calls that again when the files change.
+func FollowTLS(log *slog.Logger, load func() (*TLS, error), files ...string) (*TLS, error) {
+	current, err := reread.New(log, load, files...)
+	if err != nil {
+		return nil, err
+	}
+	t := &TLS{Log: log, Config: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return current.Get().Config, nil }}}
+	if current.Get().Chains != nil {
+		t.Chains = func(shown []*x509.Certificate) ([][]*x509.Certificate, error) { return current.Get().Chains(shown) }
+	}
+	return t, nil
 }
 
 // Handshake secures a connection, which must have a deadline.

@@ -43,6 +43,8 @@ type Config struct {
 	Masters []string
 	// Principal and Secret are for HTTP basic authentication. They may be empty.
 	Principal, Secret string
+	// CurrentSecret returns the secret for a request, in place of Secret. It may be nil.
+	CurrentSecret func() string
 	// Token returns the bearer token for a request. It may be nil.
 	Token func() string
 	// TLS has the settings for HTTPS. Addresses without a scheme use HTTPS if it's set, or if any of Masters begins with
@@ -54,11 +56,11 @@ type Config struct {
 
 // Client connects to the leading master of a cluster. It is safe for concurrent use.
 type Client struct {
-	http              *http.Client
-	scheme            string
-	principal, secret string
-	bearer            func() string
-	masters           []*url.URL
+	http           *http.Client
+	scheme         string
+	principal      string
+	secret, bearer func() string
+	masters        []*url.URL
 
 	mu        sync.Mutex
 	leader    *url.URL
@@ -69,6 +71,9 @@ type Client struct {
 func New(c Config) (*Client, error) {
 	if c.Dial == nil {
 		c.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	}
+	if c.CurrentSecret == nil {
+		c.CurrentSecret = func() string { return c.Secret }
 	}
 	transport := &http.Transport{
 		DialContext:         c.Dial,
@@ -81,7 +86,7 @@ func New(c Config) (*Client, error) {
 	client := &Client{
 		http:      &http.Client{Transport: transport, CheckRedirect: stay},
 		scheme:    "http",
-		principal: c.Principal, secret: c.Secret, bearer: c.Token,
+		principal: c.Principal, secret: c.CurrentSecret, bearer: c.Token,
 	}
 	if c.TLS != nil || slices.ContainsFunc(c.Masters, isHTTPS) {
 		client.scheme = "https"
@@ -204,7 +209,7 @@ func (c *Client) Send(ctx context.Context, u *url.URL, req Request) (*http.Respo
 	case c.bearer != nil:
 		r.Header.Set("Authorization", "Bearer "+c.bearer())
 	case c.principal != "":
-		r.SetBasicAuth(c.principal, c.secret)
+		r.SetBasicAuth(c.principal, c.secret())
 	}
 	resp, err := c.http.Do(r)
 	if err != nil {

@@ -80,14 +80,14 @@ func TestTeams(t *testing.T) {
 	}
 }
 
-// Alice's secret is changed and Bob leaves the group, while Carol stays.
+// Alice's secret is changed and Bob leaves the group, while Carol stays. The team's own secret changes, too. Nothing is restarted.
 func TestEventStreamsEndWithTheirCredentials(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	credentials := func(alicesSecret, bobsGroup string) string {
-		return cluster.Write(t, dir, "credentials", fmt.Sprintf(`{"credentials": [{"principal": "web", "secret": "secret"},
-			{"principal": "alice", "secret": %q, "groups": ["shop"]}, {"principal": "bob", "secret": "secret", "groups": [%q]},
-			{"principal": "carol", "secret": "secret", "groups": ["shop"]}]}`, alicesSecret, bobsGroup))
+	credentials := func(secret, bobsGroup string) string {
+		return cluster.Write(t, dir, "credentials", fmt.Sprintf(`{"credentials": [{"principal": "web", "secret": %[1]q},
+			{"principal": "alice", "secret": %[1]q, "groups": ["shop"]}, {"principal": "bob", "secret": "secret", "groups": [%[2]q]},
+			{"principal": "carol", "secret": "secret", "groups": ["shop"]}]}`, secret, bobsGroup))
 	}
 	c := newCluster(t, cluster.Site{NoAuthorizer: true, Master: fmt.Sprintf(`authentication "basic" { credentials_file = %q }`, credentials("secret", "shop"))})
 	t.Cleanup(func() {
@@ -113,9 +113,8 @@ func TestEventStreamsEndWithTheirCredentials(t *testing.T) {
 	}
 	carol, alice, bob := send("carol", "GET", "/v2/events", ""), send("alice", "GET", "/v2/events", ""), send("bob", "GET", "/v2/events", "")
 
-	c.Master.End(syscall.SIGTERM)
 	credentials("another", "none")
-	c.Master.Start()
+	cluster.Write(t, dir, "web", "another\n")
 	if _, err := io.Copy(io.Discard, io.MultiReader(alice, bob)); err != nil {
 		t.Fatalf("the streams don't end: %v", err)
 	}
@@ -125,6 +124,12 @@ func TestEventStreamsEndWithTheirCredentials(t *testing.T) {
 			t.Fatal("a member's stream has ended")
 		}
 	}
+	cluster.Eventually(t, "the master ends the team's stream, and it subscribes with its new secret", func() error {
+		if n := strings.Count(s.Output(), "msg=subscribed"); n < 2 {
+			return fmt.Errorf("it has subscribed %d times", n)
+		}
+		return nil
+	})
 }
 
 func TestBadRequests(t *testing.T) {

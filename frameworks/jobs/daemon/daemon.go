@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/listener"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/ram"
+	"github.com/mezzo-cluster/mezzo/internal/reread"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -126,11 +126,11 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 
 func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.Team, error) {
 	if t.Principal != "" {
-		secret, err := os.ReadFile(t.SecretFile)
+		secret, err := reread.Secret(log, t.SecretFile)
 		if err != nil {
 			return nil, fmt.Errorf("read secret_file: %w", err)
 		}
-		login.Principal, login.Secret = t.Principal, strings.TrimRight(string(secret), "\r\n")
+		login.Principal, login.CurrentSecret = t.Principal, secret.Get
 	}
 	masters, err := leader.New(login)
 	team := &api.Team{
@@ -167,11 +167,14 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		return nil
 	})
 	if c.CertFile != "" {
-		certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+		secure, err := listener.FollowTLS(log, func() (*listener.TLS, error) {
+			certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+			return &listener.TLS{Config: &tls.Config{Certificates: []tls.Certificate{certificate}}}, err
+		}, c.CertFile, c.KeyFile)
 		if err != nil {
 			return fmt.Errorf("read cert_file and key_file: %w", err)
 		}
-		l = (&listener.TLS{Config: &tls.Config{Certificates: []tls.Certificate{certificate}}, Log: log}).Listener(l)
+		l = secure.Listener(l)
 	}
 	server := &http.Server{
 		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"runtime"
 	"slices"
@@ -97,7 +98,7 @@ func (f *failover) startSearching(ctx context.Context) error {
 	dialing := make(chan struct{}, mostDialing)
 	add := func(to *crowd.Crowd, n int, when func(link.Dial) link.Dial) error {
 		r, err := f.registration(n)
-		finder, dialErr := transport.NewFinder(&f.agent)
+		finder, dialErr := transport.NewFinder(&f.agent, slog.Default())
 		if err := cmp.Or(err, dialErr); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/json"
@@ -9,9 +10,11 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/password"
+	"github.com/mezzo-cluster/mezzo/internal/reread"
 )
 
 // Authenticator finds out who sent a request.
@@ -33,7 +36,7 @@ func (NoAuthentication) Challenge(string) string { return "" }
 
 // Basic is HTTP basic authentication with a list of principals and secrets. It is safe for concurrent use.
 type Basic struct {
-	secrets map[string]secret // by principal
+	secrets *reread.Value[map[string]secret] // by principal
 	guesses *guesses
 }
 
@@ -54,8 +57,16 @@ type credentialsFile struct {
 }
 
 // LoadBasic reads a JSON file `{"credentials": [{"principal": ..., "secret": ...}]}`. Its errors never contain a
-// secret. Clients who send too many wrong secrets have to wait, and are logged.
+// secret. It follows changes to the file. Clients who send too many wrong secrets have to wait, and are logged.
 func LoadBasic(path string, log *slog.Logger) (*Basic, error) {
+	secrets, err := reread.New(log, func() (map[string]secret, error) { return readSecrets(path) }, path)
+	if err != nil {
+		return nil, err
+	}
+	return &Basic{secrets: secrets, guesses: newGuesses(log)}, nil
+}
+
+func readSecrets(path string) (map[string]secret, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read credentials: %w", err)
@@ -67,7 +78,7 @@ func LoadBasic(path string, log *slog.Logger) (*Basic, error) {
 	if len(file.Credentials) == 0 {
 		return nil, fmt.Errorf("parse credentials %s: the list is empty", path)
 	}
-	b := &Basic{secrets: map[string]secret{}, guesses: newGuesses(log)}
+	secrets := map[string]secret{}
 	for i, c := range file.Credentials {
 		if c.Principal == "" || c.Secret == "" {
 			return nil, fmt.Errorf("parse credentials %s: entry %d has no principal or no secret", path, i+1)
@@ -75,12 +86,12 @@ func LoadBasic(path string, log *slog.Logger) (*Basic, error) {
 		if strings.Contains(c.Principal, ":") {
 			return nil, fmt.Errorf("parse credentials %s: principal %q contains a colon, which basic authentication doesn't support", path, c.Principal)
 		}
-		if _, twice := b.secrets[c.Principal]; twice {
+		if _, twice := secrets[c.Principal]; twice {
 			return nil, fmt.Errorf("parse credentials %s: principal %q is listed twice", path, c.Principal)
 		}
-		b.secrets[c.Principal] = secret{sha256.Sum256([]byte(c.Secret)), len(c.Secret) >= password.Long, c.Groups}
+		secrets[c.Principal] = secret{sha256.Sum256([]byte(c.Secret)), len(c.Secret) >= password.Long, c.Groups}
 	}
-	return b, nil
+	return secrets, nil
 }
 
 var errBadCredentials = errors.New("wrong principal or secret")
@@ -92,16 +103,18 @@ func (b *Basic) Authenticate(r *http.Request) (Principal, error) {
 	if !ok {
 		return Anonymous, ErrNoCredentials
 	}
-	want, known := b.secrets[name]
+	want, known := b.secrets.Get()[name]
 	got := sha256.Sum256([]byte(given))
 	right := subtle.ConstantTimeCompare(want.hash[:], got[:]) == 1 && known
-	if right && want.long {
-		return Principal{Name: name, Groups: want.groups}, nil
+	if !right || !want.long {
+		if err := b.guesses.check(guesserOf(r.RemoteAddr, name), right); err != nil {
+			return Anonymous, err
+		}
 	}
-	if err := b.guesses.check(guesserOf(r.RemoteAddr, name), right); err != nil {
-		return Anonymous, err
-	}
-	return Principal{Name: name, Groups: want.groups}, nil
+	return Principal{Name: name, Groups: want.groups, Revoked: func(context.Context) bool {
+		now := b.secrets.Get()[name]
+		return now.hash != want.hash || slices.ContainsFunc(want.groups, func(group string) bool { return !slices.Contains(now.groups, group) })
+	}}, nil
 }
 
 // Challenge implements Authenticator.

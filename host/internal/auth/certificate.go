@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"math/big"
@@ -11,9 +12,9 @@ import (
 // Certificates authenticates clients by their TLS certificates. The principal is the common name, or else the first URI,
 // e-mail address or host name. The organizations are its groups.
 type Certificates struct {
-	// CAs sign the certificates of clients. The listener must verify certificates with them. It may trust others, too, such as
+	// CAs returns those that sign the certificates of clients. The listener must verify certificates with them. It may trust others, too, such as
 	// the CA of agents.
-	CAs []*x509.Certificate
+	CAs func() []*x509.Certificate
 	// Revoked lists the serial numbers of the certificates to refuse. Denying one in a policy isn't enough: its holder would still
 	// share the principal's limits.
 	Revoked []*big.Int
@@ -25,13 +26,16 @@ func (c Certificates) Authenticate(r *http.Request) (Principal, error) {
 		return Anonymous, ErrNoCredentials
 	}
 	for _, chain := range r.TLS.VerifiedChains {
-		if !slices.ContainsFunc(c.CAs, chain[len(chain)-1].Equal) {
+		untrusted := func(context.Context) bool { return !slices.ContainsFunc(c.CAs(), chain[len(chain)-1].Equal) }
+		if untrusted(r.Context()) {
 			continue
 		}
 		if slices.ContainsFunc(c.Revoked, func(serial *big.Int) bool { return serial.Cmp(chain[0].SerialNumber) == 0 }) {
 			return Anonymous, errors.New("the certificate has been revoked")
 		}
-		return holder(chain), nil
+		who := holder(chain)
+		who.Revoked = untrusted
+		return who, nil
 	}
 	return Anonymous, errors.New("the certificate isn't from a CA for clients")
 }

@@ -270,7 +270,7 @@ func (a *agentDaemon) agentInfo() (_ *mesos.AgentInfo, ip string, err error) {
 
 // drive starts the event loop and the connection to the master.
 func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
-	find, err := transport.NewFinder(a.conf)
+	find, err := transport.NewFinder(a.conf, a.Log)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthenticator "github.com/mezzo-cluster/mezzo/host/internal/plugin/authenticator"
+	"github.com/mezzo-cluster/mezzo/internal/reread"
 )
 
 // signInTypes are what the sign-in page offers for each scheme.
@@ -62,8 +62,8 @@ func authenticator(c *config.Authentication, plugins *plugin.Host, log *slog.Log
 		}
 		return auth.FromPlugin(pluginauthenticator.New(p), log), nil
 	case "certificate":
-		cas, err := tlsconfig.ReadCAs(c.CAFile)
-		return auth.Certificates{CAs: cas, Revoked: c.RevokedSerials}, c.At("ca_file", err)
+		cas, err := reread.New(log, func() ([]*x509.Certificate, error) { return tlsconfig.ReadCAs(c.CAFile) }, c.CAFile)
+		return auth.Certificates{CAs: cas.Get, Revoked: c.RevokedSerials}, c.At("ca_file", err)
 	}
 	basic, err := auth.LoadBasic(c.CredentialsFile, log)
 	return basic, c.At("credentials_file", err)
@@ -78,7 +78,7 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Auth
 		}
 	}
 	tokens := &bearer.JWT{Issuer: c.Issuer, Audience: c.Audience, PrincipalClaim: c.PrincipalClaim, GroupsClaim: c.GroupsClaim}
-	var secret []byte
+	client := bearer.Client{Scopes: c.Scopes, Roots: roots}
 	switch {
 	case c.KeyFile != "":
 		tokens.Keys, err = bearer.SharedKey(c.KeyFile, log)
@@ -90,11 +90,13 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Auth
 		tokens.Keys, err = bearer.KeyURL(c.JWKSURL, roots, log)
 		return tokens, c.At("jwks_url", err)
 	case c.ClientSecretFile != "":
-		if secret, err = os.ReadFile(c.ClientSecretFile); err != nil {
+		secret, err := reread.Secret(log, c.ClientSecretFile)
+		if err != nil {
 			return nil, c.At("client_secret_file", err)
 		}
+		client.Secret = func() string { return strings.TrimSpace(secret.Get()) }
 	}
-	p, err := bearer.NewProvider(*tokens, bearer.Client{Secret: strings.TrimSpace(string(secret)), Scopes: c.Scopes, Roots: roots}, log)
+	p, err := bearer.NewProvider(*tokens, client, log)
 	return p, c.At("issuer", err)
 }
 

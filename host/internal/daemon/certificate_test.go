@@ -73,7 +73,6 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-// New files don't end the warnings, because the daemon still uses the old certificate.
 func TestRunningDaemonWarnsOfExpiry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -86,14 +85,16 @@ func TestRunningDaemonWarnsOfExpiry(t *testing.T) {
 		if out.String() != "" {
 			t.Fatalf("35 days before the certificate expires, the log says %s", out)
 		}
-		if err := os.Rename(tlsOf(t, "agent1").CertFile, files.CertFile); err != nil {
-			t.Fatal(err)
-		}
 		time.Sleep(40 * day)
-		for _, want := range []string{"agent.hcl:7:5: cert_file: the certificate expires in 20 days", "the certificate expired on", "restart the daemon"} {
+		for _, want := range []string{"agent.hcl:7:5: cert_file: the certificate expires in 20 days", "the certificate expired on", "renew it"} {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("the log lacks %q: %s", want, out)
 			}
+		}
+		before := out.String()
+		copyFiles(t, tlsconfig.Files(tlsOf(t, "agent1")), tlsconfig.Files(files))
+		if time.Sleep(2 * day); out.String() != before {
+			t.Errorf("the warnings go on after the renewal: %s", out)
 		}
 	})
 }

@@ -31,8 +31,8 @@ type Provider struct {
 
 // Client is how the daemon talks to a provider.
 type Client struct {
-	// Secret is empty for a public client.
-	Secret string
+	// Secret returns the current secret. It is nil for a public client.
+	Secret func() string
 	Scopes []string
 	// Roots is nil for the machine's CAs.
 	Roots *x509.CertPool
@@ -83,9 +83,11 @@ func (p *Provider) flow(ctx context.Context, callback string) (*oauth2.Config, e
 	if _, err := p.Keys.current(ctx, refreshAfter); err != nil {
 		return nil, err
 	}
-	return &oauth2.Config{
-		ClientID: p.Audience, ClientSecret: p.client.Secret, Scopes: p.client.Scopes, Endpoint: *p.endpoint.Load(), RedirectURL: callback,
-	}, nil
+	flow := &oauth2.Config{ClientID: p.Audience, Scopes: p.client.Scopes, Endpoint: *p.endpoint.Load(), RedirectURL: callback}
+	if p.client.Secret != nil {
+		flow.ClientSecret = p.client.Secret()
+	}
+	return flow, nil
 }
 
 // SignInURL returns where to send a browser. The provider sends it back to callback, with a code.

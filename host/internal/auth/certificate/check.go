@@ -60,8 +60,8 @@ func Check(f Files, u Use, now time.Time) []Problem {
 	return append(problems, dates...)
 }
 
-// Expiry reads the files, and returns a function that gives the problems with their dates at a later time. That function ignores changes to
-// the files, as a running daemon does. Expiry leaves out files that it can't read, which Check reports.
+// Expiry reads the files, and returns a function that gives the problems with their dates at some time.
+// It leaves out files that it can't read, which Check reports.
 func Expiry(f Files) func(now time.Time) []Problem {
 	chain, _ := readCertificates(f.Cert)
 	cas, _ := readCertificates(f.CA)

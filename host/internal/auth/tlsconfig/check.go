@@ -64,20 +64,20 @@ func (s Daemon) Watch(ctx context.Context, log *slog.Logger) {
 		log.Warn("certificate problem", "problem", withoutExcerpt(problem))
 	}
 	if s.TLS != nil && !s.TLS.Joined() {
-		go s.warnOfExpiry(ctx, certificate.Expiry(s.files()), log)
+		go s.warnOfExpiry(ctx, log)
 	}
 }
 
 // warnOfExpiry logs the problems once a day. Open connections outlast their certificates, so an operator might otherwise
 // notice nothing until a master restarts and no agent can come back.
-func (s Daemon) warnOfExpiry(ctx context.Context, problems func(time.Time) []certificate.Problem, log *slog.Logger) {
+func (s Daemon) warnOfExpiry(ctx context.Context, log *slog.Logger) {
 	for daily := time.Tick(24 * time.Hour); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-daily:
-			for _, p := range problems(now) {
-				log.Warn("certificate problem", "problem", withoutExcerpt(s.TLS.At(p.File, p.Err)), "help", "renew it, and restart the daemon")
+			for _, p := range certificate.Expiry(s.files())(now) {
+				log.Warn("certificate problem", "problem", withoutExcerpt(s.TLS.At(p.File, p.Err)), "help", "renew it")
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
@@ -53,10 +54,24 @@ func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 
 // ForAgents returns the handshake for agents, with the settings of Mutual, or nil without a tls block. It logs failures.
 // With the masters' key, which may be nil, agents can resume sessions that they began with other masters.
-// Unless joined is nil, it also accepts the agents that have joined with a token.
+// Unless joined is nil, it also accepts the agents that have joined with a token. It follows changes to the files.
 func ForAgents(c *config.TLS, key *peer.Key, joined *join.Authority, log *slog.Logger) (link.Handshake, error) {
+	if c == nil {
+		return nil, nil
+	}
+	secure, err := listener.FollowTLS(log, func() (*listener.TLS, error) { return forAgents(c, key, joined) }, Files(c)...)
+	if err != nil {
+		return nil, err
+	}
+	return secure.Handshake, nil
+}
+
+// Files returns the files that Mutual reads.
+func Files(c *config.TLS) []string { return []string{c.CertFile, c.KeyFile, c.CAFile} }
+
+func forAgents(c *config.TLS, key *peer.Key, joined *join.Authority) (*listener.TLS, error) {
 	conf, cas, err := Mutual(c)
-	if conf == nil || err != nil {
+	if err != nil {
 		return nil, err
 	}
 	if joined != nil {
@@ -81,20 +96,29 @@ func ForAgents(c *config.TLS, key *peer.Key, joined *join.Authority, log *slog.L
 	if key != nil {
 		conf.SetSessionTicketKeys(ticketKeys(key, cas))
 	}
-	return (&listener.TLS{Config: conf, Log: log}).Handshake, nil
+	return &listener.TLS{Config: conf}, nil
 }
 
 // ForHTTP returns the TLS of the HTTP listener, or nil without a tls block. It asks clients for certificates only if it has a use for
-// them, because browsers prompt the user for one.
+// them, because browsers prompt the user for one. It follows changes to the files.
 func ForHTTP(c *config.TLS, auth []*config.Authentication, log *slog.Logger) (*listener.TLS, error) {
+	if c == nil {
+		return nil, nil
+	}
+	files := Files(c)
+	auth = slices.DeleteFunc(slices.Clone(auth), func(a *config.Authentication) bool { return a.Scheme != "certificate" })
+	for _, a := range auth {
+		files = append(files, a.CAFile)
+	}
+	return listener.FollowTLS(log, func() (*listener.TLS, error) { return forHTTP(c, auth) }, files...)
+}
+
+func forHTTP(c *config.TLS, certificates []*config.Authentication) (*listener.TLS, error) {
 	conf, cas, err := Mutual(c)
-	if conf == nil || err != nil {
+	if err != nil {
 		return nil, err
 	}
-	for _, a := range auth {
-		if a.Scheme != "certificate" {
-			continue
-		}
+	for _, a := range certificates {
 		more, err := ReadCAs(a.CAFile)
 		if err != nil {
 			return nil, a.At("ca_file", err)
@@ -112,7 +136,7 @@ func ForHTTP(c *config.TLS, auth []*config.Authentication, log *slog.Logger) (*l
 		}
 		return err
 	}
-	return &listener.TLS{Config: conf, Log: log, Chains: clients.Verify}, nil
+	return &listener.TLS{Config: conf, Chains: clients.Verify}, nil
 }
 
 // ReadCAs returns the certificates in a PEM file.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/reread"
 )
 
 const (
@@ -38,7 +40,7 @@ const (
 type Finder struct {
 	http   *http.Client
 	scheme string
-	tls    *tls.Config // nil without a tls block
+	tls    *reread.Value[secured] // nil without a tls block
 	// insecure allows TCP without TLS.
 	insecure bool
 	masters  int // how many are configured
@@ -56,22 +58,44 @@ type Finder struct {
 	patience time.Duration
 }
 
-// NewFinder reads the agent's certificates, if it has any.
-func NewFinder(c *config.Agent) (*Finder, error) {
-	conf, _, err := tlsconfig.Mutual(c.TLS)
+// secured has an agent's TLS settings: for a master's listener for agents, and for its HTTP API.
+type secured struct {
+	link *tls.Config
+	api  *http.Transport
+}
+
+// NewFinder reads the agent's certificates, if it has any, and follows changes to them.
+func NewFinder(c *config.Agent, log *slog.Logger) (_ *Finder, err error) {
+	f := &Finder{scheme: "http", insecure: c.Insecure, masters: len(c.Masters), held: heldTime, patience: findTimeout}
+	if c.TLS == nil {
+		f.http = &http.Client{Transport: toAPI(nil)}
+		return f, nil
+	}
+	f.tls, err = reread.New(log, func() (secured, error) {
+		conf, _, err := tlsconfig.Mutual(c.TLS)
+		if err != nil {
+			return secured{}, err
+		}
+		link := conf.Clone()
+		link.ClientSessionCache = &lastSession{} // a session would go on with the previous certificate
+		return secured{link, toAPI(conf)}, nil
+	}, tlsconfig.Files(c.TLS)...)
 	if err != nil {
 		return nil, err
 	}
-	f := &Finder{scheme: "http", insecure: c.Insecure, masters: len(c.Masters), held: heldTime, patience: findTimeout}
-	transport := &http.Transport{DisableKeepAlives: true, TLSHandshakeTimeout: maxPatience, DialContext: dialMaster}
-	if conf != nil {
-		f.scheme, transport.TLSClientConfig = "https", conf
-		f.tls = conf.Clone()
-		f.tls.ClientSessionCache = &lastSession{}
-	}
-	f.http = &http.Client{Transport: transport}
+	f.scheme, f.http = "https", &http.Client{Transport: latest{f.tls}}
 	return f, nil
 }
+
+func toAPI(conf *tls.Config) *http.Transport {
+	return &http.Transport{DisableKeepAlives: true, TLSHandshakeTimeout: maxPatience, DialContext: dialMaster, TLSClientConfig: conf}
+}
+
+// latest sends each request with the current certificates.
+type latest struct{ *reread.Value[secured] }
+
+// RoundTrip implements http.RoundTripper.
+func (l latest) RoundTrip(r *http.Request) (*http.Response, error) { return l.Get().api.RoundTrip(r) }
 
 // Dial asks a master for the address of the leader's listener for agents, and connects to it. master is the address of
 // its HTTP API.
@@ -132,7 +156,7 @@ func (f *Finder) Connect(ctx context.Context, address string) (net.Conn, error) 
 		return connectSocket(ctx, path)
 	}
 	if f.tls != nil {
-		return dialTLS(ctx, f.tls, address)
+		return dialTLS(ctx, f.tls.Get().link, address)
 	}
 	if !f.insecure {
 		return nil, fmt.Errorf("the master's agent_listen %s is a TCP address: add a tls block to the agent, or set insecure = true to connect without TLS", address)

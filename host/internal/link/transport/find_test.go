@@ -18,7 +18,7 @@ func connection(t *testing.T, c *config.Agent, told string) error {
 	t.Helper()
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(told)) }))
 	defer master.Close()
-	f, err := NewFinder(c)
+	f, err := NewFinder(c, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestAgentSaysWhatIsWrongWithAMaster(t *testing.T) {
 		http.StatusServiceUnavailable: "FailedPrecondition", http.StatusNotFound: "port 5050", http.StatusBadRequest: "needs a tls block",
 	} {
 		master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
-		f, err := NewFinder(&config.Agent{})
+		f, err := NewFinder(&config.Agent{}, slog.Default())
 		if err != nil {
 			t.Fatal(err)
 		}

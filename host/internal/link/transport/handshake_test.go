@@ -44,7 +44,7 @@ func TestRefusedAgentLearnsWhy(t *testing.T) {
 	go func() { _ = server.Serve(l) }()
 	defer server.Stop()
 	connect := func(c *config.TLS) error {
-		f, err := NewFinder(&config.Agent{TLS: c})
+		f, err := NewFinder(&config.Agent{TLS: c}, slog.Default())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"time"
 
@@ -26,7 +27,7 @@ func ReachMaster(ctx context.Context, c *config.Agent, master string) (skew time
 		}
 		return skew, err
 	}
-	f, err := NewFinder(c)
+	f, err := NewFinder(c, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return 0, err
 	}

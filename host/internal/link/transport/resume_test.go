@@ -61,7 +61,7 @@ func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 			CAFile: filepath.Join(dir, certificate.CAFile),
 		}
 	}
-	f, err := NewFinder(&config.Agent{TLS: files("agent1")})
+	f, err := NewFinder(&config.Agent{TLS: files("agent1")}, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer raw.Close()
-		if _, err := startTLS(t.Context(), f.tls, raw, name+":5053"); err != nil {
+		if _, err := startTLS(t.Context(), f.tls.Get().link, raw, name+":5053"); err != nil {
 			return false, err
 		}
 		s := <-g.states

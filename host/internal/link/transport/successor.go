@@ -183,5 +183,5 @@ func (k *knocker) knock(ctx context.Context) (conn net.Conn, err error) {
 		return nil, errors.Join(errors.New("this master isn't the leader"), conn.Close())
 	}
 	_ = conn.SetReadDeadline(time.Time{})
-	return startTLS(ctx, k.tls, conn, k.address)
+	return startTLS(ctx, k.tls.Get().link, conn, k.address)
 }

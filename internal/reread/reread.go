@@ -1,0 +1,85 @@
+// Package reread keeps what was read from files up to date, such as credentials and certificates. It imports only the standard library.
+package reread
+
+import (
+	"crypto/sha256"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// every is the shortest time between two looks at the files.
+const every = time.Second
+
+// Value is the result of loading some files. It is safe for concurrent use.
+type Value[T any] struct {
+	load    func() (T, error)
+	files   []string
+	log     *slog.Logger
+	current atomic.Pointer[T]
+
+	mu     sync.Mutex
+	looked time.Time
+	seen   [sha256.Size]byte // tools that copy files keep their times, so it's the contents that count
+}
+
+// New calls load, which reads the files, and returns its error.
+func New[T any](log *slog.Logger, load func() (T, error), files ...string) (*Value[T], error) {
+	v := &Value[T]{load: load, files: files, log: log, looked: time.Now(), seen: checksum(files)}
+	first, err := load()
+	if err != nil {
+		return nil, err
+	}
+	v.current.Store(&first)
+	return v, nil
+}
+
+// Secret follows a file with a secret. Final line breaks aren't part of it.
+func Secret(log *slog.Logger, file string) (*Value[string], error) {
+	return New(log, func() (string, error) {
+		data, err := os.ReadFile(file)
+		return strings.TrimRight(string(data), "\r\n"), err
+	}, file)
+}
+
+// Get returns the value, and first loads it again if the files have changed. If that fails, it logs why, and returns the previous value.
+// While one caller reads the files, others don't wait.
+func (v *Value[T]) Get() T {
+	if v.mu.TryLock() {
+		defer v.mu.Unlock()
+		if time.Since(v.looked) >= every {
+			v.look()
+		}
+	}
+	return *v.current.Load()
+}
+
+func (v *Value[T]) look() {
+	v.looked = time.Now()
+	now := checksum(v.files) // before load, so that a change in between is noticed the next time
+	if now == v.seen {
+		return
+	}
+	v.seen = now
+	next, err := v.load()
+	if err != nil {
+		v.log.Warn("changed files rejected; still using the previous ones", "files", v.files, "error", err)
+		return
+	}
+	v.current.Store(&next)
+	v.log.Info("changed files loaded", "files", v.files)
+}
+
+// checksum covers the files' contents. One that can't be read counts as empty.
+func checksum(files []string) [sha256.Size]byte {
+	var all []byte
+	for _, file := range files {
+		data, _ := os.ReadFile(file)
+		one := sha256.Sum256(data)
+		all = append(all, one[:]...)
+	}
+	return sha256.Sum256(all)
+}
