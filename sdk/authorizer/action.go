@@ -3,7 +3,7 @@ package authorizer
 import "slices"
 
 // Action is what a subject wants to do. The names are Mesos's, except for kill_task and those about local
-// volumes, which Mesos doesn't have.
+// volumes and plugins, which Mesos doesn't have.
 type Action string
 
 // The actions.
@@ -65,6 +65,7 @@ const (
 	ViewLocalVolume              Action = "view_local_volume"
 	GrowLocalVolume              Action = "grow_local_volume"
 	DeleteLocalVolume            Action = "delete_local_volume"
+	ChangePluginVersion          Action = "change_plugin_version"
 )
 
 // ActionInfo documents an action.
@@ -146,4 +147,5 @@ var actions = []ActionInfo{
 	{ViewLocalVolume, LocalVolumeKind, "see a local volume: the agent's /volumes"},
 	{GrowLocalVolume, LocalVolumeKind, "make a local volume larger: /volumes/grow"},
 	{DeleteLocalVolume, LocalVolumeKind, "delete a local volume and its data: /volumes/delete"},
+	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version; a rollout also needs it for the version that it may go back to"},
 }

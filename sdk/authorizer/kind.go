@@ -19,6 +19,7 @@ const (
 	ResourceProviderKind Kind = "resource_provider"
 	ClusterKind          Kind = "cluster"
 	LocalVolumeKind      Kind = "local_volume"
+	PluginKind           Kind = "plugin"
 )
 
 // FieldType is the type of a documented field.
@@ -163,6 +164,12 @@ var kinds = []KindInfo{
 	{ClusterKind, "the master or agent itself; it has no fields", nil},
 	{LocalVolumeKind, "a volume that a plugin keeps on an agent's machine", []FieldInfo{
 		text("name", "DRIVER/NAME, as in the volumes of a task"),
+		text("agent_id", "the agent it is on"),
+	}},
+	{PluginKind, "a version of a plugin that an agent is asked to run", []FieldInfo{
+		text("kind", "the plugin's kind, such as isolator"),
+		text("name", "its name in the agent's configuration"),
+		text("version", "the version to run"),
 		text("agent_id", "the agent it is on"),
 	}},
 }
