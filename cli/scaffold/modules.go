@@ -1,14 +1,16 @@
 package scaffold
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 
 	"golang.org/x/mod/modfile"
 	"golang.org/x/mod/module"
-	"golang.org/x/mod/semver"
 )
 
 // hostModule and sdkModule are released together: a release has the tags vX.Y.Z and sdk/vX.Y.Z on the same commit.
@@ -20,25 +22,10 @@ const (
 // goVersion is the minimum version of Go for the SDK of this build.
 const goVersion = "1.26.0"
 
-// between matches what `git describe` appends to the tag of an earlier release.
-var between = regexp.MustCompile(`-[0-9]+-g[0-9a-f]+(-dirty)?$|-dirty$`)
-
-// isRelease reports whether version belongs to a release, so that an SDK with the same version exists.
-func isRelease(version string) bool {
-	return semver.IsValid(version) && semver.Canonical(version) == version && !module.IsPseudoVersion(version) && !between.MatchString(version)
-}
-
 // modules returns the plugin's go.mod. With the SDK of a checkout, it also returns a go.sum and requires everything
-// that the SDK requires, so that the plugin builds without downloads. With a released SDK, `go mod tidy` does this.
+// that the SDK requires, so that the plugin builds without downloads. With a released SDK, Fetch does this.
 func (o *Options) modules() (map[string][]byte, error) {
-	f, version := &modfile.File{}, o.Version
-	if !isRelease(version) {
-		if o.SDK == "" {
-			return nil, fmt.Errorf("this build (%s) is not a release, so there is no published SDK for it: "+
-				"pass --sdk DIR with the sdk folder of your checkout of Mezzo", version)
-		}
-		version = "v0.0.0"
-	}
+	f := &modfile.File{}
 	needs := &sdkSource{goVersion: goVersion}
 	if o.SDK != "" {
 		var err error
@@ -52,7 +39,7 @@ func (o *Options) modules() (map[string][]byte, error) {
 	if err := f.AddGoStmt(needs.goVersion); err != nil {
 		return nil, fmt.Errorf("--sdk %s: %w", o.SDK, err)
 	}
-	requires := []*modfile.Require{{Mod: module.Version{Path: sdkModule, Version: version}}}
+	requires := []*modfile.Require{{Mod: module.Version{Path: sdkModule, Version: o.Version}}}
 	for _, m := range needs.requires {
 		requires = append(requires, &modfile.Require{Mod: m, Indirect: true})
 	}
@@ -70,8 +57,43 @@ func (o *Options) modules() (map[string][]byte, error) {
 		return nil, fmt.Errorf("write go.mod: %w", err)
 	}
 	files["go.mod"] = text
+	if inWorkspace(o.Dir) {
+		files["go.work"] = []byte("// Keeps this module out of the workspace above it.\ngo " + needs.goVersion + "\n\nuse .\n")
+	}
 	return files, nil
 }
+
+// inWorkspace reports whether a folder above dir has a go.work, as a checkout of Mezzo does. Go builds only the modules that it lists.
+func inWorkspace(dir string) bool {
+	dir, err := filepath.Abs(dir)
+	for err == nil && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		if _, err := os.Stat(filepath.Join(dir, "go.work")); err == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Fetch downloads the released SDK and completes the plugin's go.mod and go.sum. Its error says how to go on.
+func (p *Plugin) Fetch(ctx context.Context) error {
+	tidy := exec.CommandContext(ctx, "go", "mod", "tidy")
+	tidy.Dir = p.Dir
+	out, err := tidy.CombinedOutput()
+	if err != nil {
+		// The cause comes last. Go repeats it for each package.
+		cause := bytes.TrimSpace(out[max(0, bytes.LastIndex(out, []byte("\ngo: "))):])
+		return fmt.Errorf("fetch the SDK with `go mod tidy`: %w\n%s\n"+fetchHelp, err, cause, goVersion, p.Dir, sdkModule)
+	}
+	p.Files = append(p.Files, "go.sum")
+	slices.Sort(p.Files)
+	return nil
+}
+
+const fetchHelp = `The plugin was created, but needs Go %s and the SDK to build. Check your network and GOPROXY, and set GOPRIVATE
+for a private repository. If this version of Mezzo isn't released, use the SDK in a FOLDER instead: sdk in a checkout,
+or /usr/share/mezzo/sdk from a package. Pass it as --sdk, or run this in %s:
+  go mod edit -replace %s=FOLDER`
 
 // sdkSource describes the SDK's source in a checkout.
 type sdkSource struct {

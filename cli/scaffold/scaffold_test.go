@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 // checkout is the SDK's source in this repository.
@@ -109,21 +111,34 @@ func TestReleased(t *testing.T) {
 	}
 }
 
-func TestNoRelease(t *testing.T) {
+// Mezzo and new plugins require the SDK with the source's version, and `go install` accepts the module.
+func TestSDKVersion(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{
-		"", "devel", "549dd4b", "549dd4b-dirty", "v0.3.0-5-gabc1234", "v0.3.0-5-gabc1234-dirty", "v0.3.0-dirty", "v1.0.0-rc.1-2-gabc1234",
-		"v0.0.0-20261121094710-abcdefabcdef", "v0.3.1-0.20261121094710-abcdefabcdef+dirty", "v1", "v1.2", "1.2.3", "sdk/v1.2.3",
-	} {
-		dir := filepath.Join(t.TempDir(), "new")
-		_, err := New(Options{Kind: "allocator", Name: "mine", Dir: dir, Version: version})
-		if err == nil || !strings.Contains(err.Error(), "--sdk DIR") {
-			t.Errorf("%q counts as a release: %v", version, err)
-		}
-		if _, err := os.Stat(dir); err == nil {
-			t.Errorf("%q: the folder is there", version)
+	dir := filepath.Join(t.TempDir(), "new")
+	mustNew(t, Options{Kind: "allocator", Name: "mine", Dir: dir})
+	for _, name := range []string{filepath.Join(dir, "go.mod"), "../../go.mod", "../../go.work"} {
+		if want := sdkModule + " " + version.Source; !slices.ContainsFunc([]string{"\n", " =>"}, func(end string) bool { return strings.Contains(read(t, name), want+end) }) {
+			t.Errorf("%s doesn't name %s", name, want)
 		}
 	}
+	for _, name := range []string{"../../go.mod", checkout + "/go.mod"} {
+		f, err := modfile.Parse(name, []byte(read(t, name)), nil)
+		if err != nil || len(f.Replace)+len(f.Exclude) > 0 {
+			t.Errorf("%s must have no replace or exclude, or go install refuses it: %v", name, err)
+		}
+	}
+}
+
+// Go finds the packages of a plugin that was created below a go.work, such as in a checkout.
+func TestInWorkspace(t *testing.T) {
+	t.Parallel()
+	top := t.TempDir()
+	if err := os.WriteFile(filepath.Join(top, "go.work"), []byte("go "+goVersion+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(top, "new")
+	mustNew(t, Options{Kind: "hook", Name: "mine", Dir: dir, SDK: checkout})
+	goTool(t, dir, []string{"GOWORK=", "GOPROXY=off"}, "list", "-deps", ".")
 }
 
 func TestCheckoutsSDK(t *testing.T) {

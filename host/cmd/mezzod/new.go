@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/cli/scaffold"
-	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 const newHelp = `Writes a small, working plugin to start from: a Go module with tests, a README, and a configuration to try it with. Its
@@ -25,10 +25,11 @@ plugin lends a fixed share of the agent.
 NAME can have lower-case letters, digits and dashes. The program is called KIND-NAME, and daemons look for it under that name
 in plugin_dir.
 
-The module uses the SDK of this release. If you built mezzo from a checkout, pass the checkout's sdk folder as --sdk.`
+The module uses the SDK of this release, which Go downloads. To use a copy instead, pass its folder as --sdk: sdk in a
+checkout, or /usr/share/mezzo/sdk from a package.`
 
 func newPluginNew(o *cli.Options) *cobra.Command {
-	s := scaffold.Options{Version: version.Mezzo()}
+	var s scaffold.Options
 	cmd := &cobra.Command{
 		Use: "new KIND NAME", Short: "Create a plugin to start from", Args: cli.Args(cobra.ExactArgs(2)), Long: newHelp,
 		Example: `  mezzo plugin new allocator mine
@@ -45,6 +46,11 @@ func newPluginNew(o *cli.Options) *cobra.Command {
 			p, err := scaffold.New(s)
 			if err != nil {
 				return err
+			}
+			if !p.Local {
+				if err := p.Fetch(cmd.Context()); err != nil {
+					cmd.PrintErrf("mezzo: warning: %v\n\n", err)
+				}
 			}
 			if o.Output == "json" {
 				return o.Print(cmd.OutOrStdout(), cli.Rows{Value: p})
@@ -66,7 +72,7 @@ func printNew(w io.Writer, p *scaffold.Plugin) error {
 		fmt.Fprintf(&b, "  %s\n", filepath.Join(p.Dir, f))
 	}
 	fmt.Fprintf(&b, "\nTo build it, test it, and run a cluster with it on this machine:\n\n  cd %s\n", p.Dir)
-	if !p.Local {
+	if !slices.Contains(p.Files, "go.sum") {
 		b.WriteString("  go mod tidy\n")
 	}
 	fmt.Fprintf(&b, "  go build -o bin/%[1]s .\n  go test ./...\n  mezzo plugin verify --config local.hcl bin/%[1]s\n  mezzo local local.hcl\n", p.Program)
