@@ -1,7 +1,10 @@
 # Mezzo's targets. A bare `make` lists them.
 
 GO      ?= go
-VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --always --dirty 2>/dev/null || echo devel)
+SOURCE  := $(shell sed -n 's/^const Source = "\(.*\)"/\1/p' internal/version/version.go)
+# v0.1.0-dev.12.gabc1234 before the source's version has a tag, v0.1.0 at the tag or without git, and v0.1.0-3-gabc1234 after it.
+VERSION ?= $(shell git describe --tags --match $(SOURCE) --dirty 2>/dev/null || \
+             { n=$$(git rev-list --count HEAD 2>/dev/null) && echo $(SOURCE)-dev.$$n.g$$(git describe --always --exclude '*' --dirty=.dirty); } || echo $(SOURCE))
 LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/internal/version.version=$(VERSION)
 # The tag leaves out gRPC's debug pages, whose templates would make the linker keep all exported methods. That costs the daemons memory.
 FLAGS    = -trimpath -tags grpcnotrace
@@ -97,11 +100,14 @@ uninstall: ## remove everything that install installed, except /etc/mezzo
 	cd '$(DESTDIR)$(PREFIX)' && rm -f bin/mezzo \
 		share/bash-completion/completions/mezzo share/fish/vendor_completions.d/mezzo.fish share/zsh/site-functions/_mezzo
 
-.PHONY: packages deployments
-packages: DIST ?= dist
-packages: programs libmesos ## build a deb, an rpm, an image, a zip for Windows, an SBOM and checksums into dist/ (GOARCH=arm64 for Arm)
-	$(if $(CROSS),env -u CC $(MAKE) programs GOARCH=,$(MAKE) exe)
-	@VERSION='$(VERSION)' DIST='$(DIST)' PLUGINS='$(PLUGINS) $(notdir $(wildcard $(BIN)/isolator-gpu))' BIN=$(BIN) scripts/packages
+.PHONY: packages linux-packages deployments
+packages: $(if $(CROSS),,exe) ## build the packages for Linux, and a zip for Windows
+	@$(MAKE) --no-print-directory linux-packages WINDOWS=$(if $(CROSS),,bin/windows)
+
+linux-packages: DIST ?= dist
+linux-packages: programs libmesos ## build a deb, an rpm, an image, an SBOM and checksums into dist/ (GOARCH=arm64 for Arm)
+	$(if $(CROSS),env -u CC $(MAKE) programs GOARCH=)
+	@VERSION='$(VERSION)' DIST='$(DIST)' WINDOWS='$(WINDOWS)' PLUGINS='$(PLUGINS) $(notdir $(wildcard $(BIN)/isolator-gpu))' BIN=$(BIN) scripts/packages
 
 deployments: ## test the packages, the Ansible role and the cloud-init files on Debian machines (needs root)
 	@scripts/deployments

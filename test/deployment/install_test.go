@@ -1,0 +1,117 @@
+//go:build deployment
+
+package deployment
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/internal/version"
+)
+
+// publish puts the work tree into a repository with the tags of a release, and makes git use that for Mezzo's URL. Go gets a new module cache,
+// because this release isn't the real one. It takes other modules from the machine's cache.
+const publish = `export GOCACHE=$2 GOPROXY=file://$3/cache/download GOSUMDB=off GOPRIVATE=github.com/mezzo-cluster/mezzo
+	export GOMODCACHE=~/modules GOBIN=$4 GOFLAGS="$GOFLAGS -modcacherw" CGO_ENABLED=0
+	git config --global url."file://$HOME/origin".insteadOf https://github.com/mezzo-cluster/mezzo
+	git init -q --bare ~/origin
+	origin() { git -C "$repository" -c user.name=test -c user.email=test@example.com --git-dir ~/origin --work-tree . "$@"; }
+	repository=$5
+	origin add --all; origin commit -qm release; origin tag "$6"; origin tag "sdk/$6"
+	mkdir ~/empty; cd ~/empty`
+
+// localCluster runs a task and a job without any configuration.
+const localCluster = `cd "$(mktemp -d)"
+	systemd-run --unit trial --same-dir --setenv HOME=$HOME "$(command -v mezzo)" local
+	mezzo wait || { journalctl -o cat -u trial; exit 1; }
+	mezzo run -- 'echo task $((6 * 7))'`
+
+// What `go install` installs from a git URL runs a cluster on a machine that has nothing else, and creates a plugin with the SDK from that URL.
+func TestInstallWithGo(t *testing.T) {
+	s := newSite(t)
+	repository, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	caches := strings.Fields(s.run(`HOME=$2 go env GOCACHE GOMODCACHE`, os.Getenv("HOME")))
+	programs := filepath.Join(os.Getenv("MEZZO_RELEASES"), "go")
+	t.Cleanup(func() { _ = os.RemoveAll(programs) })
+	s.run(publish, caches[0], caches[1], programs, repository, version.Source)
+	guide, err := os.ReadFile("../../docs/install.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	command := regexp.MustCompile(`(?m)^\S* ?go install .*`).Find(guide)
+	if command == nil {
+		t.Fatal("the guide has no go install")
+	}
+	s.run(string(command))
+	s.expect(s.run("export PATH=$GOBIN:$PATH; mezzo --version"), "^mezzo "+regexp.QuoteMeta(version.Source)+" ", 1)
+
+	t.Run("plugin", func(t *testing.T) {
+		s := &site{t, s.home}
+		s.expect(s.run("mezzo plugin new hook mine"), "go mod tidy", 0)
+		s.run("(cd hook-mine; grep -q 'mezzo/sdk " + version.Source + " h1:' go.sum; GOPROXY=off go build -o bin/hook-mine .; mezzo plugin verify --config local.hcl bin/hook-mine)")
+
+		// Without the tag, the command says what else to do, and that works.
+		advice := s.run(`git -C ~/origin tag -d sdk/$2; rm -r ~/modules/cache/vcs ~/modules/{,cache/download/}github.com/mezzo-cluster
+			mezzo plugin new hook other`, version.Source)
+		s.expect(advice, "unknown revision sdk/"+version.Source, 1)
+		edit := regexp.MustCompile(`go mod edit .*`).FindString(advice)
+		s.run("(cd hook-other; " + strings.ReplaceAll(edit, "FOLDER", repository+"/sdk") + "; go mod tidy; go list -deps .)")
+	})
+	t.Run("cluster", func(t *testing.T) {
+		s := &site{t, s.home}
+		s.boot("go")
+		s.expect(s.on(1, "export PATH=/releases/go:$PATH\n"+localCluster), "task 42", 1)
+	})
+}
+
+// The deb runs a cluster on a machine without a checkout, and has the files that the guides use.
+func TestInstallDeb(t *testing.T) {
+	s := newSite(t)
+	s.boot("deb")
+	s.on(1, "dpkg --install /releases/checkout/*.deb")
+	s.expect(s.on(1, "mezzo --version; echo v$(dpkg-query -W -f '${Version}' mezzo)"), regexp.QuoteMeta(version.Source), 2)
+	s.on(1, "cd /usr/share/mezzo; ls -d "+strings.Join(filesInGuides(t), " "))
+	s.expect(s.on(1, localCluster), "task 42", 1)
+	s.on(1, `cd /usr/share/mezzo
+		mezzo pod run -q examples/pod.hcl
+		mezzo job plan configs/web.hcl
+		mezzo plugin new hook mine --dir ~/mine --sdk sdk
+		systemctl stop trial
+		systemctl start mezzo-master mezzo-agent
+		mezzo wait
+		mezzo run -- true`)
+}
+
+// filesInGuides returns the files and folders of the repository that the guides and the commands' help name, except Mezzo's own source.
+func filesInGuides(t *testing.T) (files []string) {
+	t.Helper()
+	source := []string{"bin", "cli", "data", "dist", "docs", "host", "internal", "libmesos", "plugins", "scripts", "test", "tools", "windows"}
+	pages, _ := filepath.Glob("../../docs/*.md")
+	name := regexp.MustCompile(`(?:[\s(\x60"'<=]|\$MEZZO/)(?:\.\./)*(\w+(?:/[\w.-]*\w)+)`)
+	for _, page := range append(pages, "../../README.md", "../../docs/reference/commands.md") {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slices.Contains([]string{"architecture.md", "benchmarks.md"}, filepath.Base(page)) {
+			continue
+		}
+		for _, m := range name.FindAllStringSubmatch(string(text), -1) {
+			top, _, _ := strings.Cut(m[1], "/")
+			if _, err := os.Stat("../../" + m[1]); err == nil && !slices.Contains(source, top) {
+				files = append(files, m[1])
+			}
+		}
+	}
+	if !slices.Contains(files, "configs/networks/bridge.conflist") {
+		t.Fatalf("found only %v in the guides", files)
+	}
+	return files
+}
