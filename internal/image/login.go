@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"os"
 	"os/exec"
@@ -27,7 +28,7 @@ import (
 )
 
 // The store runs credential helpers itself, and only those that the agent's docker_config names. mezzo-fetch, which reads a task's credentials,
-// has no code to run one. It also lacks the environment and the memory that helpers need.
+// runs none for an image. It also lacks the environment and the memory that helpers need.
 
 // Login is a credential helper's answer for one registry.
 type Login struct {
@@ -112,6 +113,11 @@ func (c helperConfig) helperFor(registry string, s Sources) (name string, skippe
 		return c.Store, false
 	}
 	return "", c.Store != ""
+}
+
+// Logins asks the credential helpers in job.Sources, for a job without a store.
+func Logins(ctx context.Context, job Job, log *slog.Logger) map[string]Login {
+	return (&Store{config: Config{Log: log}}).logins(ctx, job)
 }
 
 // logins asks the agent's credential helpers for a job, unless the task has its own credentials.

@@ -1,7 +1,7 @@
 // Command mezzo-fetch fetches a task's URIs into its sandbox. The agent starts it before the task, as package fetcher
 // describes. It reads what strangers have written, so it first gives up all that it doesn't need: it runs as the task's
 // user, sees no other sandbox, and is limited in its memory. With a third argument, it works on container images instead, as
-// package image describes.
+// package image describes. As `mezzo-fetch plugin`, it moves published plugins, as package artifact describes.
 package main
 
 import (
@@ -22,6 +22,9 @@ func main() {
 	if len(os.Args) > 2 {
 		serveImage(os.Args[2])
 		return
+	}
+	if len(os.Args) == 2 && os.Args[1] == "plugin" {
+		os.Exit(servePlugin())
 	}
 	var job fetcher.Job
 	if err := json.NewDecoder(os.Stdin).Decode(&job); err != nil {

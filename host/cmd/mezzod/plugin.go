@@ -23,6 +23,7 @@ import (
 func newPlugin(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{Use: "plugin", Short: "Create, check, inspect and reload plugins", GroupID: "check"}
 	cmd.AddCommand(newPluginNew(o), newPluginList(o), newPluginInspect(o), newPluginVerify(o), newPluginLock(o), newPluginReload(o))
+	cmd.AddCommand(newPluginKeygen(o), newPluginPublish(o), newPluginCopy(o))
 	return cmd
 }
 

@@ -24,8 +24,23 @@ func (s Settings) CertsFolder(registry string) string {
 	return filepath.Join(s.CertsDir, name)
 }
 
+// Load returns settings that have read the certificates of some registries, for a process that is about to give up its privileges.
+func (s Settings) Load(registries ...string) (_ Settings, err error) {
+	loaded := map[string]*tls.Config{}
+	for _, registry := range registries {
+		if loaded[Canonical(registry)], err = s.tlsConfig(registry); err != nil {
+			return s, fmt.Errorf("read the certificates for %s from certs_dir: %w", registry, err)
+		}
+	}
+	s.loaded = loaded
+	return s, nil
+}
+
 // tlsConfig reads a registry's folder. Each NAME.crt adds to the system's CAs, and each NAME.cert with its NAME.key is a client certificate.
 func (s Settings) tlsConfig(registry string) (*tls.Config, error) {
+	if config, ok := s.loaded[Canonical(registry)]; ok {
+		return config.Clone(), nil
+	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	folder := s.CertsFolder(registry)
 	if folder == "" {

@@ -4,6 +4,7 @@ package endpoint
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -23,6 +24,8 @@ type Settings struct {
 	CertsDir string
 	// Redirects has, by registry, the private addresses that it may name in redirects and as its token server.
 	Redirects map[string][]string
+
+	loaded map[string]*tls.Config // by registry; see Load
 }
 
 // Transport returns the transport for requests to host during a pull from registry. Both are a name or an address with an optional port. They

@@ -3,13 +3,9 @@
 package pull
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"path/filepath"
 	"strings"
 
@@ -17,7 +13,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/mezzo-cluster/mezzo/internal/image"
@@ -148,40 +143,4 @@ func (p *puller) imageOf(found *remote.Descriptor) (v1.Image, error) {
 		return nil, err
 	}
 	return inIndex(index, "", p.machine())
-}
-
-// explain says in an error what can be done about it.
-func (p *puller) explain(registry string, err error) error {
-	advice := ""
-	folder := cmp.Or(p.job.Sources.Endpoints().CertsFolder(registry), "its folder") + " (images.certs_dir)"
-	// Errors of TLS come first, because the library may also have tried plain HTTP.
-	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		err, advice = untrusted, "on the agent, put its CA as ca.crt into "+folder+", or add it to insecure_registries"
-	} else if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
-		err, advice = alert, "if it wants a client certificate, the agent needs client.cert and client.key in "+folder
-	} else if answer, ok := errors.AsType[*transport.Error](err); ok {
-		switch answer.StatusCode {
-		case http.StatusUnauthorized, http.StatusForbidden:
-			advice = "the image doesn't exist, or is private: " + loginAdvice(p.job, registry)
-		case http.StatusNotFound:
-			advice = "check the image's name and tag"
-		}
-		err, advice = errors.New(statusText(answer)), cmp.Or(p.job.Logins[endpoint.Canonical(registry)].Error, advice)
-	}
-	if advice != "" {
-		return fmt.Errorf("registry %s: %w (%s)", registry, err, advice)
-	}
-	return fmt.Errorf("registry %s: %w", registry, err)
-}
-
-// statusText returns the status of a response, with what the registry says about it.
-func statusText(e *transport.Error) string {
-	const longest = 200
-	text := fmt.Sprintf("%d %s", e.StatusCode, http.StatusText(e.StatusCode))
-	for _, d := range e.Errors {
-		if d.Message != "" {
-			return fmt.Sprintf("%s: %.*s", text, longest, d.Message)
-		}
-	}
-	return text
 }

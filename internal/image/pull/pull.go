@@ -11,12 +11,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/containerd/platforms"
@@ -88,22 +86,6 @@ type source struct {
 	digest     string
 	remote     bool
 	layers     sync.Map // the results of layer, by digest
-}
-
-type puller struct {
-	job        image.Job
-	report     func(string)
-	room       *unpack.Room
-	downloaded atomic.Int64 // bytes
-	total      atomic.Int64 // bytes to download; 0 if that's unknown
-	describing atomic.Bool  // responses are JSON, such as manifests, and are kept in memory
-
-	answered sync.Map // the servers that have answered, by scheme and host
-
-	acis int // appc images that were fetched
-
-	mu   sync.Mutex
-	held []*os.File // locks on layers in the store
 }
 
 // missing returns the layers that have to be fetched.

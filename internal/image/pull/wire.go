@@ -1,8 +1,7 @@
-//go:build linux || windows
-
 package pull
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +55,7 @@ func (w *wire) transport(ctx context.Context, host string) (http.RoundTripper, e
 	if known, ok := w.transports.Load(host); ok {
 		return known.(http.RoundTripper), nil //nolint:forcetypeassert // stored below
 	}
-	t, err := w.job.Sources.Endpoints().Transport(ctx, w.registry, host)
+	t, err := cmp.Or(w.loaded, new(w.job.Sources.Endpoints())).Transport(ctx, w.registry, host)
 	if err == nil {
 		w.transports.Store(host, t)
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -69,6 +71,7 @@ func describe(ctx context.Context, spec plugin.Spec) (d *plugin.Description, pla
 		d, err = inspect(ctx, spec)
 		return d, nil, err
 	}
+	spec.Source.Registry.DockerConfig = cmp.Or(spec.Source.Registry.DockerConfig, artifact.OwnCredentials())
 	st, err := spec.Source.Statement(ctx, spec.Version)
 	if err != nil {
 		return nil, nil, fmt.Errorf("fetch %w", err)
@@ -97,7 +100,7 @@ func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error)
 		if err != nil {
 			return nil, err
 		}
-		defer os.RemoveAll(dir) //nolint:errcheck // it's temporary
+		defer os.RemoveAll(dir)
 		content, err := os.ReadFile(spec.Binary)
 		spec.Binary = filepath.Join(dir, filepath.Base(spec.Binary))
 		if err = errors.Join(err, os.WriteFile(spec.Binary, content, 0o600), os.Chmod(spec.Binary, 0o755)); err != nil { //nolint:gosec // a program

@@ -34,8 +34,11 @@ type Job struct {
 	Push string
 }
 
-// ExitNotFound is the exit status of mezzo-fetch for ErrNotFound.
-const ExitNotFound = 3
+// The exit statuses of mezzo-fetch for ErrNotFound and ErrExists.
+const (
+	ExitNotFound = 3
+	ExitExists   = 4
+)
 
 // run has mezzo-fetch do the job, and passes its output to receive.
 func (j Job) run(ctx context.Context, receive func(io.Reader) error) error {
@@ -69,6 +72,8 @@ func (j Job) run(ctx context.Context, receive func(io.Reader) error) error {
 		return context.Cause(ctx)
 	case cmd.ProcessState.ExitCode() == ExitNotFound:
 		return ErrNotFound
+	case cmd.ProcessState.ExitCode() == ExitExists:
+		return ErrExists
 	case complaint.Len() == 0:
 		return fmt.Errorf("run mezzo-fetch: %w", exit)
 	}

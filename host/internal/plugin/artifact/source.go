@@ -92,15 +92,15 @@ func (s *Source) verified(ctx context.Context, from Place, version string) (sign
 	return files, st, nil
 }
 
-// machine is the platform of this program.
-const machine = runtime.GOOS + "/" + runtime.GOARCH
+// Machine is the platform of this program.
+const Machine = runtime.GOOS + "/" + runtime.GOARCH
 
 func (s *Source) cached(ctx context.Context, cache Place, version string) (Program, error) {
 	_, st, err := s.verified(ctx, cache, version)
 	if err != nil {
 		return Program{}, err
 	}
-	platform, err := st.choose(machine)
+	platform, err := st.choose(Machine)
 	if err != nil {
 		return Program{}, err
 	}
@@ -112,7 +112,7 @@ func (s *Source) download(ctx context.Context, cache Place, version string) (Pro
 	if err != nil {
 		return Program{}, err
 	}
-	platform, err := st.choose(machine)
+	platform, err := st.choose(Machine)
 	if err != nil {
 		return Program{}, err
 	}
