@@ -32,6 +32,7 @@ const (
 	FieldBool    FieldType = "bool"
 	FieldStrings FieldType = "list of string"
 	FieldMap     FieldType = "map of string"
+	FieldNumbers FieldType = "map of number"
 	FieldObject  FieldType = "object" // its fields are those of FieldInfo.Kind
 )
 
@@ -65,6 +66,9 @@ func KindByName(k Kind) (KindInfo, bool) {
 func text(name, doc string) FieldInfo   { return FieldInfo{Name: name, Type: FieldString, Doc: doc} }
 func texts(name, doc string) FieldInfo  { return FieldInfo{Name: name, Type: FieldStrings, Doc: doc} }
 func labels(name, doc string) FieldInfo { return FieldInfo{Name: name, Type: FieldMap, Doc: doc} }
+func numbers(name, doc string) FieldInfo {
+	return FieldInfo{Name: name, Type: FieldNumbers, Doc: doc}
+}
 func object(name string, k Kind, doc string) FieldInfo {
 	return FieldInfo{Name: name, Type: FieldObject, Kind: k, Doc: doc}
 }
@@ -97,6 +101,9 @@ var kinds = []KindInfo{
 		texts("networks", "the networks it's connected to; host is the agent's own"),
 		texts("resources", "the names of the resources it uses, such as gpus"),
 		texts("limits", "the names of the resources whose limit is above its request: cpus and mem"),
+		numbers("amounts", "how much of each resource it requests, together with its executor: cpus, gpus, mem and disk in MB, the number of ports, and custom resources"),
+		numbers("limit_amounts", "the same, but with its limits in place of the requests; unlimited is 1e15"),
+		numbers("group_amounts", "what all tasks of its group request, together with their executor; only for run_task of a task group"),
 		texts("capabilities", "the Linux capabilities it asks for, such as CAP_NET_RAW"),
 		text("seccomp_profile", "the name of the seccomp profile it asks for, or unconfined for none; not set for the agent's default"),
 		texts("privileges", "privileged if its container gets all rights of root; agent_ipc and agent_pid if it shares these namespaces of the agent; own_cgroups for a nested container that a client launches outside of its parent's limits"),
@@ -131,6 +138,7 @@ var kinds = []KindInfo{
 	}},
 	{ResourceKind, "a resource that an operation uses", []FieldInfo{
 		text("name", "the resource's name, such as cpus"),
+		{Name: "amount", Type: FieldNumber, Doc: "how much of it, in the units of a task's amounts; for resize_volume, the new size"},
 		text("role", "the role it is or will be reserved for; * if none"),
 		text("parent_role", "the role of the reservation that this one refines; * if none"),
 		text("principal", "the principal that reserved it"),

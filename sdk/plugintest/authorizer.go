@@ -128,6 +128,8 @@ func fields(kind authorizer.Kind, value string, depth int) map[string]any {
 			out[f.Name] = []any{value, "other"}
 		case authorizer.FieldMap:
 			out[f.Name] = map[string]any{"key": value}
+		case authorizer.FieldNumbers:
+			out[f.Name] = map[string]any{"cpus": float64(len(value))}
 		case authorizer.FieldObject:
 			out[f.Name] = fields(f.Kind, value, depth+1)
 		}

@@ -133,6 +133,12 @@ func setField(fields map[string]any, kind contract.Kind, set string) error {
 		switch {
 		case f.Type == contract.FieldMap && !last:
 			return put(fields, step, strings.Join(steps[i+1:], "."), value) // label keys can contain dots
+		case f.Type == contract.FieldNumbers && !last:
+			n, err := strconv.ParseFloat(value, 64)
+			if err != nil {
+				return fmt.Errorf("--set %s: %q is not a number", set, value)
+			}
+			return put(fields, step, strings.Join(steps[i+1:], "."), n)
 		case f.Type == contract.FieldObject && !last:
 			inner, ok := fields[step].(map[string]any)
 			if !ok {
@@ -152,7 +158,7 @@ func setField(fields map[string]any, kind contract.Kind, set string) error {
 	return nil
 }
 
-func put(fields map[string]any, name, key, value string) error {
+func put(fields map[string]any, name, key string, value any) error {
 	m, ok := fields[name].(map[string]any)
 	if !ok {
 		m = map[string]any{}
@@ -175,7 +181,7 @@ func parseField(f contract.FieldInfo, value string) (any, error) {
 			out = append(out, s)
 		}
 		return out, nil
-	case contract.FieldMap, contract.FieldObject:
+	case contract.FieldMap, contract.FieldNumbers, contract.FieldObject:
 		return nil, fmt.Errorf("%s has type %s; set one of its fields with %s.NAME=VALUE", f.Name, f.Type, f.Name)
 	}
 	return value, nil
@@ -240,11 +246,11 @@ func fits(t contract.FieldType, value any) bool {
 		return t == contract.FieldStrings && !slices.ContainsFunc(v, func(x any) bool { return !isText(x) })
 	case map[string]any:
 		for _, x := range v {
-			if !isText(x) {
+			if _, isNumber := x.(float64); t == contract.FieldMap && !isText(x) || t == contract.FieldNumbers && !isNumber {
 				return false
 			}
 		}
-		return t == contract.FieldMap
+		return t == contract.FieldMap || t == contract.FieldNumbers
 	}
 	return false
 }

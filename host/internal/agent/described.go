@@ -259,7 +259,7 @@ func (a *Agent) startExecutor(x *arrival, first *linkv1.RunTask) *executor {
 	}
 	c := a.addContainer(e, nil)
 	if e.allowed = !a.cfg.AuthorizeTasks; !e.allowed {
-		a.authorize(c.id, f, first, encode(runas.Judged(ti)), e.trusts)
+		a.authorize(c.id, f, first, encode(runas.Judged(ti)), e.trusts, x.amounts)
 	}
 	_ = taskinfo.GiveSecrets(ti, t.secrets) // it worked when the task arrived
 	e.first, t.first = runas.Executor(ti), true

@@ -78,6 +78,8 @@ type Authorize struct {
 	Caller []byte
 	// Trusts are the ways to run the task that the master allows.
 	Trusts runas.Trusts
+	// Group is what the task's group requests in all, or nil. It must not be changed.
+	Group map[string]float64
 }
 
 // Launch starts a container. ContainerEvents report what happens to it.

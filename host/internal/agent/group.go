@@ -61,6 +61,7 @@ type arrival struct {
 	user      string            // the framework's, when the master authorized the launch
 	infos     []*mesos.TaskInfo // of group.tasks
 	proofs    [][]byte          // for the shrunk forms of infos; see linkv1.Shrunk
+	amounts   taskinfo.Amounts  // of a task group, for the authorizer
 	info      *mesos.ExecutorInfo
 	fresh     bool  // the master counts a new executor
 	repeated  bool  // tasks were left out, because the agent has their ids
@@ -83,6 +84,9 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 		a.refuseArrival(x, status)
 		return
 	}
+	if g.atomic && a.cfg.AuthorizeTasks {
+		x.amounts = taskinfo.AmountsOf(x.info, infos...)
+	}
 	if x.fresh {
 		g.executor = a.startExecutor(x, runs[0])
 	}
@@ -99,7 +103,7 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 			t.question = a.randomID()
 			a.undecided[t.question] = g
 			g.undecided++
-			a.authorize(t.question, f, runs[0], t.info, t.trusts)
+			a.authorize(t.question, f, runs[0], t.info, t.trusts, x.amounts)
 		}
 	})
 	a.unsettle(g.executor)

@@ -62,7 +62,7 @@ func (a *Agent) runTask(m *linkv1.RunTask) {
 	c := a.addContainer(t.executor, t)
 	if a.cfg.AuthorizeTasks {
 		t.question = c.id
-		a.authorize(t.question, f, m, t.info, t.trusts)
+		a.authorize(t.question, f, m, t.info, t.trusts, nil)
 		return
 	}
 	a.launch(c, ti)

@@ -21,13 +21,13 @@ type sharedBytes struct {
 }
 
 // authorize asks whether a task or an executor of a launch may run. The answer has the same id.
-func (a *Agent) authorize(id string, f *framework, run *linkv1.RunTask, task []byte, trusts runas.Trusts) {
+func (a *Agent) authorize(id string, f *framework, run *linkv1.RunTask, task []byte, trusts runas.Trusts, group map[string]float64) {
 	description := sharedBytes{&run.FrameworkInfo[0], len(run.FrameworkInfo)} // not empty: it has the framework's ID
 	a.questions[id] = &question{principal: f.principal, description: description, size: questionBytes + len(task) + len(run.Caller)}
 	if a.askedWith[description]++; a.askedWith[description] == 1 {
 		a.charge(f, description.size)
 	}
-	a.emit(Authorize{Container: id, Principal: f.principal, Framework: run.FrameworkInfo, Task: task, Caller: run.Caller, Trusts: trusts})
+	a.emit(Authorize{Container: id, Principal: f.principal, Framework: run.FrameworkInfo, Task: task, Caller: run.Caller, Trusts: trusts, Group: group})
 }
 
 // abandonQuestion charges for a question whose task or executor has ended, unless it has been answered.

@@ -272,7 +272,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 		got := fieldMap(o)
 		if task, ok := o.(*Task); ok { // only a launch has user_scope, and it has no state
 			launch := *task
-			launch.State = ""
+			launch.State, launch.Group = "", map[string]float64{"cpus": 1}
 			maps.Copy(got, fieldMap(&launch))
 		}
 		for _, field := range info.Fields {

@@ -34,6 +34,8 @@ func (r *Resource) Field(name string) authorizer.Value {
 	switch name {
 	case "name":
 		return text(r.Name)
+	case "amount":
+		return authorizer.NumberValue(r.Scalar.Float() + float64(r.Ranges.Cardinality()) + float64(len(r.Set)))
 	case "role":
 		return text(r.ReservationRole())
 	case "parent_role":
@@ -67,7 +69,7 @@ func (r *Resource) Field(name string) authorizer.Value {
 
 // Each implements authorizer.FieldSource.
 func (r *Resource) Each(yield func(string, authorizer.Value) bool) {
-	each(r, []string{"name", "role", "parent_role", "principal", "labels", "volume_id", "volume_principal", "resize", "agent_id", "framework"}, yield)
+	each(r, []string{"name", "amount", "role", "parent_role", "principal", "labels", "volume_id", "volume_principal", "resize", "agent_id", "framework"}, yield)
 }
 
 // Provider is a resource provider, for policies.

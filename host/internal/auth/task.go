@@ -21,6 +21,8 @@ type Task struct {
 	Trust containerizer.Trust
 	// AgentAttributes are set only when a launch is authorized.
 	AgentAttributes []resource.Attribute
+	// Group is what the task's group requests in all. It's set only when the launch of a group is authorized.
+	Group taskinfo.Amounts
 	// Info returns the task's description. It is called at most once, and only if a policy needs it.
 	Info      func() *mesos.TaskInfo
 	Framework *Framework
@@ -66,6 +68,12 @@ func (t *Task) Field(name string) authorizer.Value {
 		return resources(t.info())
 	case "limits":
 		return limits(t.info())
+	case "amounts":
+		return amounts(taskinfo.AmountsOf(t.info().GetExecutor(), t.info()))
+	case "limit_amounts":
+		return amounts(taskinfo.LimitsOf(t.info()))
+	case "group_amounts":
+		return amounts(t.Group)
 	case "capabilities":
 		return capabilities(t.info(), t.Trust)
 	case "seccomp_profile":
@@ -194,6 +202,18 @@ func resources(info *mesos.TaskInfo) authorizer.Value {
 	return list(slices.Compact(names))
 }
 
+// amounts returns an object of numbers, or nothing if it's empty.
+func amounts(all taskinfo.Amounts) authorizer.Value {
+	if len(all) == 0 {
+		return authorizer.Value{}
+	}
+	fields := make(map[string]any, len(all))
+	for name, n := range all {
+		fields[name] = n
+	}
+	return authorizer.ValueOf(fields)
+}
+
 // limits returns the names of the resources whose limit is above the task's request. Only cpus and mem can have a limit.
 func limits(info *mesos.TaskInfo) authorizer.Value {
 	var names []string
@@ -222,6 +242,7 @@ func (t *Task) Each(yield func(string, authorizer.Value) bool) {
 	each(t, []string{
 		"id", "name", "user", "user_scope", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "volume_roles",
 		"host_paths", "networks", "resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
+		"amounts", "limit_amounts", "group_amounts",
 	}, yield)
 }
 

@@ -30,6 +30,8 @@ func (l *Log) Decided(r authorizer.Request, answer authorizer.Answer) {
 		l.add(r.Subject.Principal, func() []byte {
 			in := input(r.Subject, r.Action)
 			in["kind"], in["object"] = r.Objects[i].Kind, r.Objects[i].Fields
+			method, _ := r.Objects[i].Fields["method"].(string)
+			in["access"] = r.Action.Access(method)
 			return l.encode(answer.Revision, in, object{"allowed": d.Allowed, "reason": fmt.Sprintf("%.1000s", d.Reason)})
 		})
 	}
@@ -186,7 +188,7 @@ func has(kind authorizer.Kind, path []string) bool {
 	info, _ := authorizer.KindByName(kind)
 	for _, f := range info.Fields {
 		if f.Name == path[0] {
-			return len(path) == 1 || f.Type == authorizer.FieldMap && len(path) == 2 || has(f.Kind, path[1:])
+			return len(path) == 1 || (f.Type == authorizer.FieldMap || f.Type == authorizer.FieldNumbers) && len(path) == 2 || has(f.Kind, path[1:])
 		}
 	}
 	return false

@@ -85,6 +85,7 @@ func input(subject *ast.Term, action authorizer.Action, kind authorizer.Kind, ob
 	items := [][2]*ast.Term{
 		{ast.StringTerm("subject"), subject},
 		{ast.StringTerm("action"), ast.StringTerm(string(action))},
+		{ast.StringTerm("access"), accessTerm(action, object)},
 		{ast.StringTerm("kind"), ast.StringTerm(string(kind))},
 	}
 	if object != nil {

@@ -57,6 +57,9 @@ func (p *policy) partial(ctx context.Context, s authorizer.Subject, name authori
 			left, err = nil, &panicError{x}
 		}
 	}()
+	if name == authorizer.GetEndpointWithPath && p.readsAccess {
+		return p.partialEndpoint(ctx, subjectTerm(s))
+	}
 	return p.filter.Partial(ctx, rego.EvalParsedInput(input(subjectTerm(s), name, kind, nil)))
 }
 

@@ -39,6 +39,8 @@ type policy struct {
 	shortcuts *lru.Cache[[sha256.Size]byte, *authorizer.Predicate]
 	// launchFields are those of a task that decisions about its launch depend on. It's nil if they may depend on anything.
 	launchFields []string
+	// readsAccess is set if the rules may read input.access.
+	readsAccess bool
 }
 
 // load reads and compiles the policies and data in the given files and directories.
@@ -85,6 +87,7 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	if p.deterministic && p.inexact == nil {
 		p.launchFields = launchFields(compiler, p.entry)
 	}
+	p.readsAccess = readsAccess(compiler)
 	return p.prepare(ctx, compiler, filtering)
 }
 

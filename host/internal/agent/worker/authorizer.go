@@ -86,7 +86,7 @@ func (p *Authorizer) askOnce(ctx context.Context, q agent.Authorize) (runas.Trus
 	}
 	ctx = p.Tracer.Resume(ctx, telemetry.SpanKey{Framework: framework.GetId().GetValue(), Task: task.GetTaskId().GetValue()})
 	object := taskObject(framework, task, p.TaskUser)
-	object.AgentAttributes = p.Attributes
+	object.AgentAttributes, object.Group = p.Attributes, q.Group
 	// Without authentication, anybody could use the framework's principal, so ignore it.
 	who := auth.Anonymous
 	if p.Authenticates {

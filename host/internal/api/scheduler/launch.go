@@ -10,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -55,7 +56,7 @@ func trustAll(accept *scheduler.Call_Accept) map[*mesos.TaskInfo]runas.Trusts {
 
 // launches returns the tasks and executors that an ACCEPT launches. They share a cache, so they aren't safe for concurrent use.
 func launches(describe func(*mesos.TaskInfo) *auth.Task, accept *scheduler.Call_Accept) (parts launchParts) {
-	cache := &launchCache{describe: describe}
+	cache := &launchCache{describe: describe, accept: accept}
 	eachLaunch(accept, func(op, index int, info *mesos.TaskInfo, group *mesos.ExecutorInfo) {
 		task := &launchPart{cache: cache, info: info, group: group, op: op, index: index}
 		described := task.task()
@@ -121,6 +122,8 @@ type launchCache struct {
 	describe func(*mesos.TaskInfo) *auth.Task
 	last     *launchPart
 	task     *auth.Task
+	accept   *scheduler.Call_Accept
+	group    taskinfo.Amounts // of last's group, or nil
 }
 
 func (p *launchPart) task() *auth.Task {
@@ -129,7 +132,13 @@ func (p *launchPart) task() *auth.Task {
 		if p.isExecutor {
 			info = runas.Judged(info)
 		}
+		if p.group == nil {
+			p.cache.group = nil
+		} else if p.cache.last == nil || p.cache.last.op != p.op {
+			p.cache.group = taskinfo.AmountsOf(p.group, p.cache.accept.GetOperations()[p.op].GetLaunchGroup().GetTaskGroup().GetTasks()...)
+		}
 		p.cache.last, p.cache.task = p, p.cache.describe(info)
+		p.cache.task.Group = p.cache.group
 	}
 	return p.cache.task
 }

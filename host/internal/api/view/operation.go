@@ -49,7 +49,13 @@ func Permissions(op *mesos.Offer_Operation, agent string, f *auth.Framework) []P
 	case mesos.Offer_Operation_DESTROY:
 		need(authorizer.DestroyVolume, from)
 	case mesos.Offer_Operation_GROW_VOLUME, mesos.Offer_Operation_SHRINK_VOLUME:
-		need(authorizer.ResizeVolume, slices.Collect(c.From.PersistentVolumes().All()))
+		volumes := slices.Collect(c.From.PersistentVolumes().All()) // there is one
+		for i := range volumes {
+			for resized := range c.To.PersistentVolumes().All() {
+				volumes[i].Scalar = resized.Scalar
+			}
+		}
+		need(authorizer.ResizeVolume, volumes)
 	case mesos.Offer_Operation_CREATE_DISK:
 		need(diskAction("create", op.GetCreateDisk().GetTargetType()), from)
 	case mesos.Offer_Operation_DESTROY_DISK:

@@ -1,0 +1,57 @@
+package taskinfo
+
+import (
+	"math"
+	"strings"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// Amounts has quantities of resources by name, for policies. Ranges and sets count their members.
+type Amounts map[string]float64
+
+// Unlimited is the largest amount. It stands for infinity, which JSON can't express.
+const Unlimited = 1e15
+
+// Round returns a quantity in thousandths, as a task gets it, and at most Unlimited. Masters and agents refuse those that become 0 here
+// because they are invalid.
+func Round(v float64) float64 {
+	if math.IsNaN(v) || v < 0 {
+		return 0
+	}
+	return min(math.Round(v*1000)/1000, Unlimited)
+}
+
+// AmountsOf returns what tasks request together with their executor, which may be nil.
+func AmountsOf(executor *mesos.ExecutorInfo, tasks ...*mesos.TaskInfo) Amounts {
+	a := Amounts{}
+	a.add(executor.GetResources())
+	for _, t := range tasks {
+		a.add(t.GetResources())
+	}
+	return a
+}
+
+// LimitsOf returns the amounts of a task and its executor, with the task's limits in place of its requests.
+func LimitsOf(task *mesos.TaskInfo) Amounts {
+	a := AmountsOf(nil, task)
+	for name, limit := range task.GetLimits() {
+		name = strings.ToValidUTF8(name, "\uFFFD")
+		a[name] = max(a[name], Round(limit.GetValue()))
+	}
+	a.add(task.GetExecutor().GetResources())
+	return a
+}
+
+func (a Amounts) add(resources []*mesos.Resource) {
+	for _, r := range resources {
+		n := Round(r.GetScalar().GetValue()) + float64(len(r.GetSet().GetItem()))
+		for _, span := range r.GetRanges().GetRange() {
+			if span.GetEnd() >= span.GetBegin() {
+				n += float64(span.GetEnd()-span.GetBegin()) + 1
+			}
+		}
+		name := strings.ToValidUTF8(r.GetName(), "\uFFFD")
+		a[name] = Round(a[name] + n)
+	}
+}
