@@ -13,7 +13,7 @@ import (
 )
 
 func newConfig(o *cli.Options) *cobra.Command {
-	cmd := &cobra.Command{Use: "config", Short: "Check configuration files", GroupID: "check"}
+	cmd := &cobra.Command{Use: "config", Short: "Check and show configuration files", GroupID: "check"}
 	offline := false
 	validate := &cobra.Command{
 		Use: "validate FILE", Short: "Check a configuration without starting it", Args: cli.Args(cobra.ExactArgs(1)),
@@ -54,6 +54,6 @@ descriptions in the lock file, so it can't find errors that only a plugin knows 
 		},
 	}
 	validate.Flags().BoolVar(&offline, "offline", false, "don't start plugins; check their config blocks against the lock file")
-	cmd.AddCommand(validate)
+	cmd.AddCommand(validate, newConfigShow(o))
 	return cmd
 }

@@ -11,9 +11,9 @@ import (
 func main() { cli.Main(newRoot()) }
 
 func newRoot() *cobra.Command {
-	return cli.NewRoot(
+	return addVariableFlags(cli.NewRoot(
 		newPod, newStatus, newWait,
 		newLocal, newMaster, newRegistry, newAgent,
-		newConfig, newDoctor, newTLS, newPlugin, newPolicy, newLogLevel, newProfile, newMigrate,
-	)
+		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newLogLevel, newProfile, newMigrate,
+	))
 }

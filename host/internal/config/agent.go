@@ -37,7 +37,7 @@ func (a *Agent) ownFields() []field {
 		path("resource_provider_config_dir", &a.ResourceProviderConfigDir),
 		path("plugin_dir", &a.PluginDir),
 		boolean("insecure", &a.Insecure),
-		text("join_token", (*string)(&a.JoinToken)),
+		text("join_token", (*string)(&a.JoinToken)).secret(&a.JoinToken),
 		path("join_token_file", &a.JoinTokenFile),
 		text("resources", &a.Resources).and(func() error {
 			_, err := resource.Parse(a.Resources, "*")
@@ -51,7 +51,7 @@ func (a *Agent) ownFields() []field {
 			_, err := resource.Parse("cpus:1", a.DefaultRole)
 			return example(err, `"eng/web"`)
 		}),
-		textMap("executor_environment_variables", &a.ExecutorEnvironmentVariables),
+		secretMap("executor_environment_variables", &a.ExecutorEnvironmentVariables),
 		duration("executor_shutdown_grace_period", &a.ExecutorShutdownGracePeriod),
 		boolean("authenticate_http_executors", &a.AuthenticateHTTPExecutors),
 		boolean("http_executor_domain_sockets", &a.HTTPExecutorDomainSockets),

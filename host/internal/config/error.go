@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
+
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 )
 
 // Diagnostic is one error and its position.
@@ -98,7 +100,8 @@ func newMaskedError(diags hcl.Diagnostics, sources map[string][]byte, sensitive 
 		if d.Severity != hcl.DiagError {
 			continue
 		}
-		out := Diagnostic{Summary: d.Summary, Detail: d.Detail, Width: 1}
+		out := Diagnostic{Width: 1}
+		out.Summary, out.Detail = hclfile.Explain(d)
 		if d.Subject != nil {
 			place(&out, *d.Subject, sources)
 			for _, r := range sensitive {

@@ -26,6 +26,27 @@ type field struct {
 	// to points to where the value is stored. kind says what is accepted, if the type of to doesn't. Both are for [Blocks].
 	to   any
 	kind string
+	// masked returns the value without its secrets, for [Settings.Effective]. It's nil if there are none.
+	masked func() any
+}
+
+// secret shows a value as its String method does.
+func (f field) secret(value fmt.Stringer) field {
+	f.masked = func() any { return value.String() }
+	return f
+}
+
+// secretMap is a map of strings whose keys can be shown, but not its values.
+func secretMap(name string, to *map[string]string) field {
+	f := textMap(name, to)
+	f.masked = func() any {
+		keys := map[string]string{}
+		for key := range *to {
+			keys[key] = hidden
+		}
+		return keys
+	}
+	return f
 }
 
 func (f field) as(kind string) field {

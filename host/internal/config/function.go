@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"unicode/utf8"
 
-	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 	"github.com/zclconf/go-cty/cty/function/stdlib"
@@ -16,18 +15,11 @@ import (
 // maxFile is the maximum size of a configuration file, and of a file that the function `file` reads, in bytes.
 const maxFile = 1 << 20
 
-// evalContext returns the functions that a file in the folder can use. There are no variables, so every value is known
-// as soon as the file is read.
-func evalContext(folder string) *hcl.EvalContext {
-	functions := map[string]function.Function{
-		"env":     envFunction(),
-		"file":    fileFunction(folder),
-		"abspath": abspathFunction(folder),
-	}
-	for name, f := range standardFunctions() {
-		functions[name] = f
-	}
-	return &hcl.EvalContext{Functions: functions}
+// functions returns the functions that a file in the folder can use.
+func functions(folder string) map[string]function.Function {
+	all := standardFunctions()
+	all["env"], all["file"], all["abspath"] = envFunction(), fileFunction(folder), abspathFunction(folder)
+	return all
 }
 
 func standardFunctions() map[string]function.Function {
@@ -128,7 +120,7 @@ func readText(path string) ([]byte, error) {
 	case len(text) > maxFile:
 		return nil, fmt.Errorf("%s is longer than %d bytes", path, maxFile)
 	case !utf8.Valid(text):
-		return nil, fmt.Errorf("%s is not UTF-8 text", path)
+		return nil, fmt.Errorf("%s is not UTF-8 text; save it as UTF-8", path)
 	}
 	return text, nil
 }

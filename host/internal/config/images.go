@@ -92,7 +92,7 @@ func (i *Images) fields() []field {
 		path("certs_dir", &i.CertsDir),
 		redirects("allowed_redirects", &i.AllowedRedirects),
 		count("download_attempts", &i.DownloadAttempts, 1),
-		text("docker_config", (*string)(&i.DockerConfig)).and(func() error {
+		text("docker_config", (*string)(&i.DockerConfig)).secret(&i.DockerConfig).and(func() error {
 			if s := strings.TrimSpace(string(i.DockerConfig)); !strings.HasPrefix(s, "{") && !filepath.IsAbs(s) {
 				return fmt.Errorf("must be the absolute path of a file such as \"/root/.docker/config.json\", or its content")
 			}

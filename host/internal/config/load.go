@@ -9,10 +9,13 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 )
 
-// Load reads a file, or all *.hcl files in a folder in the order of their names. If a plugin block has no checksum,
-// Load takes it from the lock file, see [Lock]. An invalid configuration returns an *[Error].
+// Load reads a file, or all *.hcl files in a folder in the order of their names. Later files override earlier ones. Variables get
+// their values from [hclfile.OfProcess]. If a plugin block has no checksum, Load takes it from the lock file, see [Lock]. An invalid
+// configuration returns an *[Error].
 func Load(path string) (*Settings, error) {
 	s, err := LoadUnlocked(path)
 	if err != nil {
@@ -73,76 +76,87 @@ type reader struct {
 	settings *Settings
 	sources  map[string][]byte
 	diags    hcl.Diagnostics
-	// seen has the position of each block that is only allowed once.
+	// body has the valid blocks of all files. incomplete is set if a file has a syntax error.
+	body       hclsyntax.Body
+	incomplete bool
+	// seen has the position of each top-level block, by blockName.
 	seen map[string]hcl.Range
 }
 
-var fileSchema = &hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{
+var fileSchema = &hcl.BodySchema{Blocks: append(hclfile.Blocks(), []hcl.BlockHeaderSchema{
 	{Type: "master"}, {Type: "agent"}, {Type: "log"}, {Type: "tracing"}, {Type: "plugin", LabelNames: []string{"kind", "name"}},
-}}
+}...)}
 
+// CheckSyntax returns an *[Error] if a file isn't HCL.
+func CheckSyntax(file string, source []byte) error {
+	_, diags := hclfile.Parse(file, source)
+	return newError(diags, map[string][]byte{file: source})
+}
+
+// read parses a file, and adds its blocks to those of earlier files.
 func (r *reader) read(file string, source []byte) {
 	r.sources[file] = source
-	parsed, diags := hclsyntax.ParseConfig(source, file, hcl.InitialPos)
+	body, diags := hclfile.Parse(file, source)
 	if diags.HasErrors() {
-		r.diags = append(r.diags, firstSyntaxError(diags)...)
+		r.diags, r.incomplete = append(r.diags, diags...), true
 		return
 	}
-	content, diags := parsed.Body.Content(fileSchema)
+	content, diags := body.Content(fileSchema)
 	r.diags = append(r.diags, diags...)
-	eval := evalContext(filepath.Dir(file))
-	for _, block := range content.Blocks {
-		r.block(block, eval)
+	valid, seen := map[hcl.Body]bool{}, map[string]int{}
+	for _, b := range content.Blocks {
+		valid[b.Body] = true
+	}
+	for _, b := range body.Blocks {
+		switch name := blockName(b.Type, b.Labels); {
+		case !valid[b.Body]:
+		case seen[name] > 0 && b.Type != "locals":
+			r.diags = append(r.diags, mistake(b.DefRange(), "Duplicate block", "%s is already defined at %s:%d.", name, file, seen[name]))
+		default:
+			seen[name], r.body.Blocks = b.TypeRange.Start.Line, append(r.body.Blocks, b)
+		}
 	}
 }
 
-func (r *reader) block(block *hcl.Block, eval *hcl.EvalContext) {
-	var diags hcl.Diagnostics
+// evaluate applies later files to earlier ones, gives variables and locals their values, and decodes the blocks.
+func (r *reader) evaluate() {
+	if r.incomplete {
+		return
+	}
 	s := r.settings
-	switch block.Type {
+	overrideAll(&r.body)
+	scope, _, diags := hclfile.Evaluate(&r.body, hclfile.OfProcess(), hclfile.Options{Functions: functions(filepath.Dir(s.Files[0])), Flag: "--var"})
+	if r.diags = append(r.diags, diags...); diags.HasErrors() {
+		return
+	}
+	s.body, s.scope, s.Warnings, r.seen = &hclsyntax.Body{Blocks: r.body.Blocks}, scope, scope.Warnings, map[string]hcl.Range{}
+	for _, b := range r.body.Blocks {
+		r.seen[blockName(b.Type, b.Labels)] = b.DefRange()
+		r.diags = append(r.diags, r.block(b.AsHCLBlock(), scope.Context)...)
+	}
+}
+
+func (r *reader) block(block *hcl.Block, eval *hcl.EvalContext) (diags hcl.Diagnostics) {
+	switch s := r.settings; block.Type {
 	case "master":
-		if r.once("master", block) {
-			s.Master, diags = decodeMaster(block, eval, r.sources)
-		}
+		s.Master, diags = decodeMaster(block, eval, r.sources)
 	case "agent":
-		if r.once("agent", block) {
-			s.Agent, diags = decodeAgent(block, eval, r.sources)
-		}
+		s.Agent, diags = decodeAgent(block, eval, r.sources)
 	case "log":
-		if r.once("log", block) {
-			_, diags = decode(block.Body, eval, s.Log.fields())
-		}
+		_, diags = decode(block.Body, eval, s.Log.fields())
 	case "tracing":
-		if r.once("tracing", block) {
-			s.Tracing = newTracing()
-			_, diags = decode(block.Body, eval, s.Tracing.fields())
-		}
+		s.Tracing = newTracing()
+		_, diags = decode(block.Body, eval, s.Tracing.fields())
 	case "plugin":
-		if r.once(fmt.Sprintf("plugin %q %q", block.Labels[0], block.Labels[1]), block) {
-			diags = r.plugin(block, eval)
-		}
+		diags = hintAtConfig(block, r.plugin(block, eval))
 	}
-	r.diags = append(r.diags, diags...)
+	return diags
 }
 
-// once reports a second block of the same name.
-func (r *reader) once(name string, block *hcl.Block) bool {
-	if r.seen == nil {
-		r.seen = map[string]hcl.Range{}
-	}
-	if first, ok := r.seen[name]; ok {
-		r.diags = append(r.diags, mistake(block.DefRange, "Duplicate block", "%s is already defined at %s:%d.",
-			name, first.Filename, first.Start.Line))
-		return false
-	}
-	r.seen[name] = block.DefRange
-	return true
-}
-
-// finish checks the configuration as a whole.
+// finish decodes the files that were read, and checks the configuration as a whole.
 func (r *reader) finish() {
 	s := r.settings
-	if r.diags.HasErrors() {
+	if r.evaluate(); r.diags.HasErrors() {
 		return
 	}
 	if s.Master == nil && s.Agent == nil {
@@ -169,6 +183,9 @@ func (r *reader) finish() {
 	s.Warnings = append(s.Warnings, s.secretWarnings()...)
 	if s.Master != nil {
 		s.Warnings = append(s.Warnings, prefixWarnings(s.Master.Authentication)...)
+	}
+	if a := inner(s.body, "agent").Attributes["resources"]; a != nil {
+		s.Warnings = append(s.Warnings, resourceWarnings(s.Agent.Resources, a.SrcRange)...)
 	}
 	if s.Agent != nil {
 		s.Warnings = append(s.Warnings, prefixWarnings(s.Agent.Authentication)...)

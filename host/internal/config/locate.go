@@ -16,8 +16,8 @@ type position struct {
 }
 
 // locate follows a path into the config block. If a part of the path doesn't exist, it stops there.
-func (p Plugin) locate(path []*pluginv1.Step) hcl.Range {
-	here := position{body: p.config.body, at: p.config.at}
+func (p Plugin) locate(schema *pluginv1.Block, path []*pluginv1.Step) hcl.Range {
+	here := position{body: overridden(p.config.body, schema), at: p.config.at}
 	for _, step := range path {
 		next, ok := here.step(step)
 		if !ok {

@@ -55,7 +55,7 @@ func (t *Tracing) fields() []field {
 			t.Endpoint = u.String()
 			return nil
 		}).must(),
-		textMap("headers", &t.Headers),
+		secretMap("headers", &t.Headers),
 		count("sample_one_in", &t.SampleOneIn, 0),
 	}
 }

@@ -25,11 +25,7 @@ func (p Plugin) JSON(schema *pluginv1.Block) ([]byte, error) {
 // decode reads the config block. Its errors are in the decoder.
 func (p Plugin) decode(schema *pluginv1.Block) (*blockDecoder, map[string]any) {
 	d := &blockDecoder{eval: p.config.eval}
-	body := p.config.body
-	if body == nil {
-		body = hcl.EmptyBody()
-	}
-	return d, d.block(body, schema, p.config.at)
+	return d, d.block(overridden(p.config.body, schema), schema, p.config.at)
 }
 
 // At adds a position to an error about an attribute or block of the plugin block, such as "cgroup". If the block
@@ -160,7 +156,7 @@ func (p Plugin) Explain(schema *pluginv1.Block, diagnostics []*pluginv1.Diagnost
 	secret, _ := p.decode(schema)
 	var diags hcl.Diagnostics
 	for _, d := range diagnostics {
-		said := mistake(p.locate(d.GetPath()), d.GetSummary(), "%s", d.GetDetail())
+		said := mistake(p.locate(schema, d.GetPath()), d.GetSummary(), "%s", d.GetDetail())
 		if d.GetSeverity() == pluginv1.Severity_SEVERITY_WARNING {
 			warnings = append(warnings, newMaskedError(hcl.Diagnostics{said}, p.config.sources, secret.sensitive).Error())
 			continue

@@ -133,7 +133,7 @@ func TestPluginJSONMistakes(t *testing.T) {
 		"two of single":     {"config {\n single { name = \"a\" }\n single { name = \"b\" }\n}", "8:2: Too many blocks"},
 		"a label twice":     {"config {\n labelled \"z\" { name = \"a\" }\n labelled \"z\" { name = \"b\" }\n}", `8:11: Duplicate block: labelled "z" is already defined.`},
 		"no label":          {"config {\n labelled { name = \"a\" }\n}", "Missing zone for labelled"},
-		"a variable":        {"config {\n text = name\n}", "7:9: Variables not allowed"},
+		"a variable":        {"config {\n text = name\n}", "7:9: Unknown variable"},
 		"a secret":          {"config {\n secret = \"hunter2\"\n}", "7:11: Invalid value for secret: It is not a valid string. The value is a secret and isn't shown."},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3,6 +3,10 @@ package config
 import (
 	"runtime"
 	"time"
+
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 )
 
 // Settings is a configuration read from a file or a folder.
@@ -22,6 +26,9 @@ type Settings struct {
 	// Warnings should be logged at every start. An example is a listener that `insecure` leaves unprotected.
 	Warnings []string
 
+	// body has the blocks of all files, with overrides applied. scope has the variables and locals.
+	body  *hclsyntax.Body
+	scope *hclfile.Scope
 	// lock is empty without a lock file. lockFile is its path, and lockCommand the command that writes it.
 	lock                  Lock
 	lockFile, lockCommand string

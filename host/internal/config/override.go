@@ -1,0 +1,107 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
+)
+
+// blockName returns a block's type and labels as they are written.
+func blockName(kind string, labels []string) string {
+	for _, label := range labels {
+		kind += fmt.Sprintf(" %q", label)
+	}
+	return kind
+}
+
+// override merges the blocks that have the same name, but are in different files. The result has the place of the first one, and the
+// attributes of the last one that sets them. Blocks inside it are only collected, so call override on them, too.
+//
+// A second block in one file stays a block of its own, for the decoder to accept or reject. If isList says that the blocks are a list,
+// those of the last file replace all others.
+func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool) (out hclsyntax.Blocks) {
+	groups := map[string]hclsyntax.Blocks{}
+	for _, b := range blocks {
+		name := blockName(b.Type, b.Labels)
+		groups[name] = append(groups[name], b)
+	}
+	for _, b := range blocks {
+		group := groups[blockName(b.Type, b.Labels)]
+		first, last := group[0], group[len(group)-1]
+		switch {
+		case sameFile(first, last):
+			out = append(out, b)
+		case b != first: // it was handled with the first
+		case isList(group):
+			out = append(out, group[slices.IndexFunc(group, func(o *hclsyntax.Block) bool { return sameFile(o, last) }):]...)
+		default:
+			out = append(out, merge(group)...)
+		}
+	}
+	return out
+}
+
+func sameFile(a, b *hclsyntax.Block) bool { return a.TypeRange.Filename == b.TypeRange.Filename }
+
+// merge returns the first blocks of all files as one, followed by the other blocks. It changes none of them.
+func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
+	merged, body := *group[0], *group[0].Body
+	merged.Body, body.Attributes = &body, maps.Clone(body.Attributes)
+	out := hclsyntax.Blocks{&merged}
+	for i, b := range group[1:] {
+		if sameFile(b, group[i]) {
+			out = append(out, b)
+			continue
+		}
+		body.Blocks = slices.Concat(body.Blocks, b.Body.Blocks)
+		for name, a := range b.Body.Attributes {
+			if literal, ok := a.Expr.(*hclsyntax.LiteralValueExpr); ok && literal.Val.IsNull() && body.Attributes[name] != nil {
+				delete(body.Attributes, name)
+			} else {
+				body.Attributes[name] = a
+			}
+		}
+	}
+	return out
+}
+
+// overrideAll applies override at every depth, except in the config blocks of plugins, which need a schema for that.
+func overrideAll(body *hclsyntax.Body) {
+	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // hclfile merges those
+	locals := slices.DeleteFunc(slices.Clone(body.Blocks), func(b *hclsyntax.Block) bool { return !isLocals(b) })
+	body.Blocks = append(locals, override(slices.DeleteFunc(body.Blocks, isLocals), func(group hclsyntax.Blocks) bool {
+		// A scheme can have several authentication blocks, and then nothing says which one a later block means.
+		return group[0].Type == "authentication" && len(merge(group)) > 1
+	})...)
+	for _, b := range body.Blocks {
+		if b.Type != "config" {
+			overrideAll(b.Body)
+		}
+	}
+}
+
+// overridden returns a plugin's config block with override applied at every depth.
+func overridden(body hcl.Body, schema *pluginv1.Block) *hclsyntax.Body {
+	written, ok := body.(*hclsyntax.Body)
+	if !ok {
+		return &hclsyntax.Body{}
+	}
+	types := map[string]*pluginv1.BlockType{}
+	for _, t := range schema.GetBlocks() {
+		types[t.GetName()] = t
+	}
+	out := *written
+	out.Blocks = override(written.Blocks, func(group hclsyntax.Blocks) bool {
+		return types[group[0].Type].GetNesting() == pluginv1.Nesting_NESTING_LIST
+	})
+	for i, b := range out.Blocks {
+		inner := *b
+		inner.Body, out.Blocks[i] = overridden(b.Body, types[b.Type].GetBlock()), &inner
+	}
+	return &out
+}
