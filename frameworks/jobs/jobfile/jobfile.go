@@ -1,4 +1,4 @@
-// Package jobfile reads jobs in HCL. Only clients use it: the scheduler never evaluates HCL. It imports package job.
+// Package jobfile reads jobs in HCL. Only clients use it: the scheduler never evaluates HCL. It imports packages job and hclfile.
 package jobfile
 
 import (
@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
@@ -15,6 +14,7 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 )
 
 // File is a file whose variables have no values yet.
@@ -28,17 +28,20 @@ type File struct {
 	Source []byte
 
 	name string
+	body hcl.Body
 	// dir is where the function file looks. It's empty for files that mustn't read others.
 	dir string
 }
 
-// Variable is a setting of a file. Its value is a string, which is converted where it's used.
+// Variable is a setting of a file. It has what installers ask; package hclfile finds the value.
 type Variable struct {
 	Name string `hcl:"name,label"`
 	// Description says what the variable means.
 	Description string `hcl:"description,optional"`
 	// Default is the value without `--set`. If there is none, the variable must be set.
-	Default *string `hcl:"default,optional"`
+	Default *hcl.Attribute `hcl:"default,optional"`
+	// Type is such as `number` or `list(string)`.
+	Type *hcl.Attribute `hcl:"type,optional"`
 }
 
 // Open reads one of the user's own files. It can include others from its folder and below.
@@ -65,7 +68,7 @@ func Read(name string, r io.Reader) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Source: source, name: name}
+	f := &File{Source: source, name: name, body: body}
 	return f, explain(gohcl.DecodeBody(body, nil, f))
 }
 
@@ -80,17 +83,25 @@ func ReadAtMost(r io.Reader, limit int) ([]byte, error) {
 
 // Jobs returns the normalized jobs, for some values of the variables.
 func (f *File) Jobs(values map[string]string) ([]job.Spec, error) {
-	variables, err := f.bind(values)
-	if err != nil {
+	return f.JobsWith(hclfile.Inputs{Values: values})
+}
+
+// JobsWith is like Jobs, but can also take values from files and the environment.
+func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
+	scope, _, problems := hclfile.Evaluate(f.body, in, hclfile.Options{Flag: "--set", Strings: true, Check: checkSize, Functions: map[string]function.Function{
+		"file": function.New(&function.Spec{Params: []function.Parameter{{Name: "path", Type: cty.String}}, Type: function.StaticReturnType(cty.String), Impl: f.include}),
+	}})
+	if err := explain(problems); err != nil {
 		return nil, err
+	}
+	if len(scope.Warnings) > 0 {
+		return nil, errors.New(scope.Warnings[0])
 	}
 	var content struct {
 		Jobs []job.Spec `hcl:"job,block"`
 	}
-	scope := &hcl.EvalContext{Variables: map[string]cty.Value{"var": cty.ObjectVal(variables)}, Functions: map[string]function.Function{
-		"file": function.New(&function.Spec{Params: []function.Parameter{{Name: "path", Type: cty.String}}, Type: function.StaticReturnType(cty.String), Impl: f.include}),
-	}}
-	if err := explain(gohcl.DecodeBody(f.Rest, scope, &content)); err != nil {
+	_, rest, _ := f.Rest.PartialContent(&hcl.BodySchema{Blocks: hclfile.Blocks()}) // Evaluate has checked them
+	if err := explain(gohcl.DecodeBody(rest, scope.Context, &content)); err != nil {
 		return nil, err
 	}
 	if len(content.Jobs) == 0 {
@@ -107,29 +118,6 @@ func (f *File) Jobs(values map[string]string) ([]job.Spec, error) {
 		}
 	}
 	return content.Jobs, nil
-}
-
-func (f *File) bind(values map[string]string) (map[string]cty.Value, error) {
-	var names []string
-	variables := map[string]cty.Value{}
-	for _, v := range f.Variables {
-		value, given := values[v.Name]
-		if !given && v.Default == nil {
-			return nil, fmt.Errorf("%s needs --set %s=VALUE: %s", f.name, v.Name, v.Description)
-		} else if !given {
-			value = *v.Default
-		}
-		if len(value) > job.MaxSize {
-			return nil, fmt.Errorf("%s: variable %q is longer than a job can be", f.name, v.Name)
-		}
-		names, variables[v.Name] = append(names, v.Name), cty.StringVal(value)
-	}
-	for name := range values {
-		if !slices.Contains(names, name) {
-			return nil, fmt.Errorf("%s has no variable %q, only %q", f.name, name, names)
-		}
-	}
-	return variables, nil
 }
 
 func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
@@ -149,13 +137,14 @@ func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 func explain(problems hcl.Diagnostics) error {
 	var all []error
 	for _, d := range problems {
+		d.Summary, d.Detail = hclfile.Explain(d)
 		switch {
 		case d.Detail == "Unsuitable value: value must be known": // follows from another
-			continue
-		case d.Summary == "Unknown variable":
-			d.Detail += " For a variable of the shell, write $NAME or $${NAME}."
+		case d.Subject == nil:
+			all = append(all, errors.New(d.Summary+": "+d.Detail))
+		default:
+			all = append(all, d)
 		}
-		all = append(all, d)
 	}
 	if len(all) == 0 {
 		all = problems.Errs()

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 )
 
 func read(text string) ([]job.Spec, error) {
@@ -26,9 +28,24 @@ func withSetting(line string) string {
 	return "job \"a\" {\ntask { command = \"x\" }\n" + line + "\n}\n"
 }
 
+// doubling returns locals that each use the one before twice.
+func doubling(format string) string {
+	text := "locals {\nl0 = \"x\"\n"
+	for i := range 40 {
+		text += fmt.Sprintf("l%d = %s\n", i+1, fmt.Sprintf(format, i))
+	}
+	return text + "}\n"
+}
+
 var bad = [][2]string{
 	{"", "no job"},
 	{`variable "x" {}`, "--set x=VALUE"},
+	{withSetting("update { drain = 5s }"), `write "5s"`},
+	{withCommand("var.x"), `no variable "x"`},
+	{"variable \"x\" {\ntype = number\ndefault = \"1e99999999\"\n}", "too many digits"},
+	{`variable "x" { type = set(number) }`, "sets"},
+	{doubling(`"${local.l%d}${local.l%[1]d}"`), "longer than a job"},
+	{doubling(`[local.l%d, local.l%[1]d]`), "longer than a job"},
 	{withSetting("cuont = 3"), `test.hcl:3,1-6: Unsupported argument`},
 	{withSetting("count = 10001"), "between 0 and 10000"},
 	{withSetting(`count = "1e99999999"`), "whole number"},
@@ -60,6 +77,24 @@ func TestBadFiles(t *testing.T) {
 	for _, c := range bad {
 		if _, err := read(c[0]); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%.100q: got %v, want %q", c[0], err, c[1])
+		}
+	}
+}
+
+// A variable without a type is a string. Only JobsWith can read the environment, so a package can't.
+func TestVariablesAndLocals(t *testing.T) {
+	t.Setenv("MEZZO_VAR_n", "3")
+	f, err := Read("test.hcl", strings.NewReader(`variable "n" { default = 2 }
+		locals { word = var.n == "2" ? "two" : "other" }
+		`+withCommand(`"echo ${local.word} ${var.n}"`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, in := range map[string]hclfile.Inputs{
+		"echo two 2": {}, "echo other 3": {Environment: true}, "echo other many": {Environment: true, Values: map[string]string{"n": "many"}},
+	} {
+		if jobs, err := f.JobsWith(in); err != nil || jobs[0].Task.Command != want {
+			t.Errorf("got %+v, %v; want %q", jobs, err, want)
 		}
 	}
 }

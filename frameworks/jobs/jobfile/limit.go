@@ -2,11 +2,16 @@ package jobfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 )
 
 // With these limits, and without loops and arithmetic, no file takes much time or memory.
@@ -23,22 +28,22 @@ func parse(name string, source []byte) (hcl.Body, error) {
 	if err := checkTokens(tokens); err != nil {
 		return nil, err
 	}
-	file, problems := hclsyntax.ParseConfig(source, name, hcl.InitialPos)
+	body, problems := hclfile.Parse(name, source)
 	if problems.HasErrors() {
 		return nil, explain(problems)
 	}
 	references := 0
-	return file.Body, explain(hclsyntax.VisitAll(file.Body.(*hclsyntax.Body), func(n hclsyntax.Node) hcl.Diagnostics {
+	return body, explain(hclsyntax.VisitAll(body, func(n hclsyntax.Node) hcl.Diagnostics {
 		switch n.(type) {
 		case *hclsyntax.ScopeTraversalExpr, *hclsyntax.FunctionCallExpr:
-			if v, ok := n.(*hclsyntax.ScopeTraversalExpr); !ok || v.Traversal.RootName() == "var" {
+			if v, ok := n.(*hclsyntax.ScopeTraversalExpr); !ok || v.Traversal.RootName() == "var" || v.Traversal.RootName() == "local" {
 				references++
 			}
 		}
 		if references <= maxReferences && isCheap(n) {
 			return nil
 		}
-		detail := fmt.Sprintf("A job file can't have loops, arithmetic, or more than %d uses of variables and files.", maxReferences)
+		detail := fmt.Sprintf("A job file can't have loops, arithmetic, sets, or more than %d uses of variables and files.", maxReferences)
 		return hcl.Diagnostics{{Severity: hcl.DiagError, Summary: "Unsupported expression", Detail: detail, Subject: n.Range().Ptr()}}
 	}))
 }
@@ -48,6 +53,8 @@ func isCheap(n hclsyntax.Node) bool {
 	switch e := n.(type) {
 	case *hclsyntax.ForExpr, *hclsyntax.SplatExpr, *hclsyntax.IndexExpr, *hclsyntax.RelativeTraversalExpr:
 		return false
+	case *hclsyntax.FunctionCallExpr:
+		return e.Name != "set" // a set formats its numbers before checkSize sees them
 	case *hclsyntax.BinaryOpExpr:
 		return slices.Contains([]*hclsyntax.Operation{hclsyntax.OpEqual, hclsyntax.OpNotEqual, hclsyntax.OpLogicalAnd, hclsyntax.OpLogicalOr}, e.Op)
 	case *hclsyntax.UnaryOpExpr:
@@ -55,6 +62,32 @@ func isCheap(n hclsyntax.Node) bool {
 		return literal || e.Op != hclsyntax.OpNegate
 	}
 	return true
+}
+
+// checkSize limits a variable or local, because each local could double the one before it.
+func checkSize(value cty.Value) error {
+	const perElement, maxExponent = 16, 256
+	size := -perElement
+	return cty.Walk(value, func(path cty.Path, v cty.Value) (bool, error) {
+		size += perElement * max(1, len(path))
+		switch {
+		case v.IsNull():
+		case v.Type() == cty.String:
+			size += len(v.AsString())
+		case v.Type() == cty.Number:
+			if e := v.AsBigFloat().MantExp(nil); max(e, -e) > maxExponent {
+				return false, errors.New("the number has too many digits")
+			}
+		case v.Type().IsObjectType() || v.Type().IsMapType():
+			for key := range v.AsValueMap() {
+				size += len(key)
+			}
+		}
+		if size > job.MaxSize {
+			return false, errors.New("it's longer than a job can be")
+		}
+		return true, nil
+	})
 }
 
 // checkTokens refuses what would make the parser recurse deeply.

@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/catalog"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -28,7 +29,7 @@ type installer struct {
 }
 
 func (a *app) newInstall() *cobra.Command {
-	i := &installer{app: a, values: settings{}}
+	i := &installer{app: a, values: settings{hclfile.Inputs{Values: map[string]string{}}}}
 	c := command("install [NAME]", "Run a packaged job from a catalog",
 		"mezzo install                 # list the packages\nmezzo install hello           # asks for the settings\nmezzo install hello --set count=3 --yes", i.run)
 	f := c.Flags()
@@ -52,11 +53,11 @@ func (i *installer) run(ctx context.Context, args []string) error {
 		return nil
 	}
 	if !i.defaults && term.IsTerminal(os.Stdin.Fd()) {
-		if err := i.ask(ctx, f.Variables); err != nil {
+		if err := i.ask(ctx, f); err != nil {
 			return err
 		}
 	}
-	jobs, err := f.Jobs(i.values)
+	jobs, err := f.Jobs(i.values.Values)
 	if err != nil {
 		return err
 	}
@@ -101,14 +102,14 @@ func rename(jobs []job.Spec, name string) {
 	}
 }
 
-func (i *installer) ask(ctx context.Context, variables []jobfile.Variable) error {
+func (i *installer) ask(ctx context.Context, f *jobfile.File) error {
 	lines, read := bufio.NewScanner(os.Stdin), make(chan bool, 1)
-	for _, v := range variables {
+	for _, v := range f.Variables {
 		question := fmt.Sprintf("%s (%s)", v.Description, v.Name)
 		if v.Default != nil {
-			question += " [" + *v.Default + "]"
+			question += " [" + strings.Trim(string(v.Default.Expr.Range().SliceBytes(f.Source)), `"`) + "]"
 		}
-		for _, done := i.values[v.Name]; !done; {
+		for _, done := i.values.Values[v.Name]; !done; {
 			fmt.Fprint(os.Stderr, printable(question), ": ")
 			go func() { read <- lines.Scan() }()
 			select {
@@ -120,7 +121,7 @@ func (i *installer) ask(ctx context.Context, variables []jobfile.Variable) error
 				}
 			}
 			if done = v.Default != nil; strings.TrimSpace(lines.Text()) != "" {
-				i.values[v.Name], done = lines.Text(), true
+				i.values.Values[v.Name], done = lines.Text(), true
 			}
 		}
 	}

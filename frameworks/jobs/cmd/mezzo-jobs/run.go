@@ -6,29 +6,30 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 )
 
 // settings has the values of variables.
-type settings map[string]string
+type settings struct{ hclfile.Inputs }
 
-func (s settings) addFlag(c *cobra.Command) *cobra.Command {
-	c.Flags().Func("set", "give a variable a value, as `NAME=VALUE`; can be repeated", func(text string) error {
-		name, value, ok := strings.Cut(text, "=")
-		if s[name] = value; !ok {
-			return errors.New("want NAME=VALUE")
-		}
-		return nil
-	})
+func (s *settings) addFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().Func("set", "give a variable a value, as `NAME=VALUE`; can be repeated", s.Set)
 	return c
 }
 
-func (s settings) read(path string) ([]job.Spec, error) {
+// addFileFlags is for the user's own files, which unlike packages can take values from the environment.
+func (s *settings) addFileFlags(c *cobra.Command) *cobra.Command {
+	s.Environment = true
+	s.AddFlags(c.Flags())
+	return s.addFlag(c)
+}
+
+func (s *settings) read(path string) ([]job.Spec, error) {
 	open := jobfile.Open
 	if path == "-" {
 		open = func(string) (*jobfile.File, error) { return jobfile.Read("stdin", os.Stdin) }
@@ -37,7 +38,7 @@ func (s settings) read(path string) ([]job.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.Jobs(s)
+	return f.JobsWith(s.Inputs)
 }
 
 func (a *app) newRun() *cobra.Command {
@@ -51,7 +52,7 @@ func (a *app) newRun() *cobra.Command {
 			return a.submit(ctx, job.Submission{Jobs: jobs})
 		})
 	c.Long = c.Short + ". Waits until services are deployed and batch jobs have ended,\nand exits with 1 if one fails. Jobs that haven't changed stay as they are. The file - is stdin."
-	return a.waiting(values.addFlag(c))
+	return a.waiting(values.addFileFlags(c))
 }
 
 func (a *app) newPlan() *cobra.Command {
@@ -73,7 +74,7 @@ func (a *app) newPlan() *cobra.Command {
 			return err
 		})
 	c.Long = c.Short + ". Changes nothing. Exits with 1 if something\nwouldn't fit. It doesn't consider policies and quotas."
-	return values.addFlag(c)
+	return values.addFileFlags(c)
 }
 
 func printPlans(plans []job.Plan) {

@@ -9,12 +9,14 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/journal"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
@@ -45,6 +47,13 @@ func (a *app) newScheduler() *cobra.Command {
 		command("members", "List the schedulers", "mezzo job scheduler members", a.members),
 		command("backup FILE", "Save all jobs and secrets", "mezzo job scheduler backup jobs.json", a.backup),
 		command("restore CONFIG FILE", "Fill an empty data_dir from a backup", "mezzo job scheduler restore /etc/mezzo/jobs.hcl jobs.json", restore))
+	for _, sub := range append(c.Commands(), c) {
+		if strings.Contains(sub.Use, "CONFIG") {
+			var in hclfile.Inputs
+			in.AddFlags(sub.Flags())
+			sub.PreRunE = func(*cobra.Command, []string) error { return in.Export() }
+		}
+	}
 	return c
 }
 
