@@ -17,7 +17,7 @@ deny contains "your team may not reserve resources; an administrator can allow i
 	input.action == "reserve_resources"
 	input.subject.authenticated
 	not admin
-	not data.teams[input.subject.principal].reserve
+	not data.teams[input.subject.principal].reserve == true
 }
 
 # The role eng/web is also offered what is reserved for eng, which may be another team's. By refining that reservation, a team could keep the
@@ -55,7 +55,7 @@ deny contains "your team may not shrink volumes; an administrator can do it, or 
 	input.object.resize == "shrink"
 	input.subject.authenticated
 	not admin
-	not data.teams[input.subject.principal].shrink
+	not data.teams[input.subject.principal].shrink == true
 }
 
 # The role eng/web is also offered the persistent volumes of eng, which may be another team's.

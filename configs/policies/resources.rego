@@ -7,7 +7,7 @@ deny contains "your team may not use GPUs; an administrator can allow it with \"
 	input.subject.authenticated
 	"gpus" in input.object.resources
 	not admin
-	not data.teams[input.subject.principal].gpus
+	not data.teams[input.subject.principal].gpus == true
 }
 
 # Quotas don't count limits above a task's request. A task with a higher limit for mem can fill its machine, and get other tasks killed. So a team

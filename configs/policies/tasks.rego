@@ -22,7 +22,7 @@ own_user if input.object.user in users
 own_user if {
 	input.object.user_scope == "container"
 	team := data.teams[input.subject.principal]
-	object.get(team, "user_namespaces", true)
+	object.get(team, "user_namespaces", true) == true
 }
 
 # This is the reason that users see if a task has the wrong user.
