@@ -1,5 +1,5 @@
 // Command reference rewrites the generated parts of the pages in docs/reference. `make reference` runs it, and its test fails if a
-// page is stale.
+// page is stale. It also writes the schemas for policies, whose test is with authorizer-opa.
 //
 // A part is the text between the lines <!-- generated: NAME --> and <!-- end generated -->. Settings are described by the comments
 // or tags of their fields. Commands and metrics come from the programs in bin/. No shipped program links this one.
@@ -13,12 +13,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/policyschema"
 )
 
 // Where things are, from the top of the repository. The generator finds all other sources through its imports.
 const (
 	module       = "github.com/mezzo-cluster/mezzo"
 	pagesDir     = "docs/reference"
+	schemasDir   = "configs/schemas"
 	binDir       = "bin"
 	pluginsDir   = "plugins"
 	abilityFile  = "sdk/isolator/ability.go"
@@ -40,6 +43,12 @@ var pages = map[string]func() parts{
 }
 
 func main() {
+	for name, schema := range map[string]*policyschema.Schema{"input.json": policyschema.Input(), "data.json": policyschema.Data()} {
+		if err := os.WriteFile(filepath.Join(schemasDir, name), schema.JSON(), 0o644); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(pages)) {
 		if err := try(func() { check(os.WriteFile(filepath.Join(pagesDir, name), []byte(generate(name)), 0o644)) }); err != nil {
 			fmt.Fprintf(os.Stderr, "generate %s: %v\n", name, err)

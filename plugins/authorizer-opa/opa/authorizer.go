@@ -74,7 +74,7 @@ func New(ctx context.Context, h sdk.Host, c Config) (_ *Authorizer, err error) {
 		return nil, err
 	}
 	p := a.current.Load()
-	for _, w := range p.warnings {
+	for _, w := range p.warnings() {
 		h.Warn(errors.New(w), source)
 	}
 	a.log.Info("policies loaded", "policies", cmp.Or(c.Policies, source), "revision", p.revision)
@@ -129,7 +129,7 @@ func (a *Authorizer) reload(ctx context.Context) {
 	default:
 		a.current.Store(p)
 		a.replaceProblem("")
-		for _, w := range p.warnings {
+		for _, w := range p.warnings() {
 			a.log.Warn("warning about the policies", "warning", w)
 		}
 		a.log.Info("policies reloaded", "revision", p.revision)

@@ -17,7 +17,7 @@ import (
 )
 
 // Check implements authorizer.PolicyTools. It reports errors and strict-mode errors of OPA's compiler (the
-// latter as warnings), missing entry rules, names that no request has, rules and data that have no effect, and
+// latter as warnings), missing entry rules, what doesn't fit the schemas, rules and data that have no effect, and
 // conditions that keep Filter from returning a predicate.
 func (a *Authorizer) Check(ctx context.Context, r authorizer.CheckRequest) ([]authorizer.Finding, error) {
 	paths, err := a.paths(r.Paths)
@@ -32,7 +32,9 @@ func (a *Authorizer) Check(ctx context.Context, r authorizer.CheckRequest) ([]au
 	out := compile(modules)
 	policies := maps.Clone(modules)
 	maps.DeleteFunc(policies, func(name string, _ *ast.Module) bool { return strings.HasSuffix(name, testSuffix) })
-	out = append(out, lint(policies)...)
+	for _, t := range nondeterministic(policies) {
+		out = append(out, warning("not_steady", t.Location, "%s can return a different result each time, so answers can't be cached", t))
+	}
 	if a.config.Bundle != nil {
 		out = append(out, unbundledData(paths)...)
 	}
@@ -41,6 +43,7 @@ func (a *Authorizer) Check(ctx context.Context, r authorizer.CheckRequest) ([]au
 		if err != nil {
 			out = append(out, findings(err)...)
 		} else {
+			out = append(out, p.findings...)
 			out = append(out, unusedDenyRules(policies, a.config.Package)...)
 			out = append(out, p.residuals(ctx, principals(policies, files.Documents))...)
 		}

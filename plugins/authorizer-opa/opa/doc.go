@@ -18,5 +18,5 @@
 // The package also implements authorizer.PolicyTools, which run tests, check policies, measure test
 // coverage and explain decisions. Each call loads the policies it needs.
 //
-// The package imports OPA, fsnotify and the SDK.
+// The package imports OPA, fsnotify, the SDK and policyschema.
 package opa

@@ -3,7 +3,10 @@ package opa
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
+	"io/fs"
 	"os"
+	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -39,6 +42,25 @@ func TestFirstPolicyOfTheGuide(t *testing.T) {
 	}
 }
 
+// The manual's other rules can be added to the shipped policies, and pass `mezzo policy check --strict`.
+func TestRulesOfTheManualHaveNoFindings(t *testing.T) {
+	t.Parallel()
+	dir := copyOfShipped(t)
+	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
+		pages, _ := fs.Glob(os.DirFS("../../.."), pattern) // the pattern is valid
+		for _, page := range pages {
+			for i, block := range regoBlocks(t, page) {
+				if !strings.HasPrefix(block, "package ") {
+					write(t, dir, fmt.Sprintf("%s-%d.rego", path.Base(page), i), "package mezzo.authz\n"+block)
+				}
+			}
+		}
+	}
+	if found, err := tools(t, dir).Check(t.Context(), authorizer.CheckRequest{}); err != nil || len(found) > 0 {
+		t.Errorf("got findings\n%serror %v", said(found), err)
+	}
+}
+
 // Each rule denies what the guide says it does, and no other action.
 func TestDenyRulesOfTheGuide(t *testing.T) {
 	t.Parallel()
@@ -53,6 +75,7 @@ func TestDenyRulesOfTheGuide(t *testing.T) {
 		{allowed: `{"capabilities": ["CAP_CHOWN"]}`, denied: `{"capabilities": ["CAP_CHOWN", "CAP_NET_RAW"]}`, exempt: "network"},
 		{allowed: `{"labels": {"runtime": "runsc"}}`, denied: `{}`, exempt: "platform"},
 		{allowed: `{"user": "root", "image": "debian"}`, denied: `{"user": "root", "images": ["debian"]}`},
+		{allowed: `{"limit_amounts": {"cpus": 4}}`, denied: `{"limit_amounts": {"cpus": 4.5}}`},
 	}
 	rules := regoBlocks(t, "docs/policies.md")[2:]
 	if len(rules) != len(cases) {

@@ -1,59 +1,83 @@
 package opa
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"github.com/open-policy-agent/opa/v1/ast"
+	"github.com/open-policy-agent/opa/v1/storage"
 
+	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/policyschema"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// lint finds names that no request has, and calls that prevent caching.
-func lint(policies map[string]*ast.Module) []authorizer.Finding {
-	var out []authorizer.Finding
-	for _, m := range policies {
-		l := &linter{module: m}
-		ast.WalkExprs(m, func(e *ast.Expr) bool {
-			if e.IsCall() {
-				l.call(e.Operator(), e.Operands())
-			}
-			return false
-		})
-		ast.WalkTerms(m, func(t *ast.Term) bool {
-			if c, ok := t.Value.(ast.Call); ok {
-				if operator, ok := c[0].Value.(ast.Ref); ok {
-					l.call(operator, c[1:])
-				}
-			}
-			return false
-		})
-		ast.WalkRefs(m, func(ref ast.Ref) bool {
-			l.fields(ref)
-			return false
-		})
-		out = append(out, l.findings...)
+// linter checks compiled policies against the schemas. With a wrong name, type or value, an `allow` never allows anything or, worse,
+// a `deny` never denies anything. OPA's own type checker knows neither enums nor actions, accepts != between any types, and doesn't
+// follow arguments into functions. The linter reports only what it can tell for sure; everything else is an unknown value.
+type linter struct {
+	compiler *ast.Compiler
+	input    *policyschema.Schema
+	// shipped is set if the policies are based on the shipped ones. Others can lay out their data as they like.
+	shipped bool
+	data    *policyschema.Schema
+	// read has the keys that rules may look up in the data, and present those that it has. A key in both is a site's own.
+	read, present map[string]bool
+	outcomes      map[string]outcome
+}
+
+// outcome is what the linter knows about one definition of a rule.
+type outcome struct {
+	value    value
+	findings []authorizer.Finding
+}
+
+// lint sets the policy's findings. Whatever goes wrong here, policies that compile still load.
+func (p *policy) lint(ctx context.Context, c *ast.Compiler) {
+	incomplete := func(why any) {
+		p.findings = append(p.findings, warning("not_checked", nil, "the policies couldn't be checked against the schemas: %v", why))
 	}
-	for _, t := range nondeterministic(policies) {
-		out = append(out, warning("not_steady", t.Location,
-			"%s can return a different result each time, so answers can't be cached", t))
+	defer func() {
+		if r := recover(); r != nil {
+			incomplete(r)
+		}
+	}()
+	root, err := storage.ReadOne(ctx, p.store, storage.Path{})
+	if err != nil {
+		incomplete(err)
+		return
 	}
-	return out
+	l := &linter{
+		compiler: c, input: policyschema.Input(), data: policyschema.Data(), shipped: len(rules(c.Modules, p.entry, "listed_admin")) > 0,
+		read: map[string]bool{}, present: map[string]bool{}, outcomes: map[string]outcome{},
+	}
+	textsOf(root, l.present)
+	for _, m := range c.Modules {
+		l.present[fieldName(m.Package.Path[1:2])] = true
+	}
+	for name, m := range c.Modules {
+		if name == verdictFile {
+			continue
+		}
+		for _, r := range branches(m.Rules) {
+			p.findings = append(p.findings, l.rule(r, nil).findings...)
+		}
+	}
+	d := &dataChecker{linter: l, roots: p.paths}
+	d.check(root, l.data, nil)
+	p.findings = sorted(append(p.findings, d.findings...))
 }
 
 // maxWarnings limits how many warnings loading a policy causes. Check reports all of them.
 const maxWarnings = 20
 
-// unknownNames returns warnings about names that no request has. With such a name, an `allow` never allows
-// anything or, worse, a `deny` never denies anything.
-func unknownNames(policies map[string]*ast.Module) []string {
-	var out []string
-	for _, f := range sorted(lint(policies)) {
-		if strings.HasPrefix(f.Code, "unknown_") && len(out) < maxWarnings {
-			out = append(out, fmt.Sprintf("%s:%d: %s", f.Location.File, f.Location.Line, f.Message))
-		}
+// warnings returns the first findings as text.
+func (p *policy) warnings() (out []string) {
+	for _, f := range p.findings[:min(len(p.findings), maxWarnings)] {
+		at := strings.TrimSuffix(fmt.Sprintf("%s:%d", f.Location.File, f.Location.Line), ":0")
+		out = append(out, strings.TrimPrefix(at+": "+f.Message, ": "))
 	}
 	return out
 }
@@ -62,143 +86,184 @@ func warning(code string, at *ast.Location, format string, args ...any) authoriz
 	return authorizer.Finding{Severity: authorizer.SeverityWarning, Code: code, Location: location(at), Message: fmt.Sprintf(format, args...)}
 }
 
-// linter collects the findings in one module.
-type linter struct {
-	module   *ast.Module
-	findings []authorizer.Finding
+// branches returns the rules, and each `else` as a rule of its own.
+func branches(rules []*ast.Rule) (all []*ast.Rule) {
+	for _, r := range rules {
+		for ; r != nil; r = r.Else {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
-var comparisons = []string{ast.Equality.Name, ast.Equal.Name, ast.Assign.Name, ast.NotEqual.Name, ast.Member.Name}
-
-// call checks comparisons with input.action and input.kind for unknown actions and kinds.
-func (l *linter) call(operator ast.Ref, operands []*ast.Term) {
-	if len(operands) != 2 || !slices.Contains(comparisons, operator.String()) {
-		return
+// rule checks a definition. args are those of a call, or nil.
+func (l *linter) rule(r *ast.Rule, args []value) outcome {
+	key := fmt.Sprintf("%p %v", r, args)
+	if known, ok := l.outcomes[key]; ok {
+		return known
 	}
-	for i, t := range operands {
-		ref, ok := t.Value.(ast.Ref)
-		if !ok {
-			continue
-		}
-		switch other := operands[1-i]; ref.String() {
-		case "input.action":
-			l.names("action", other, actionNames())
-		case "input.kind":
-			l.names("kind", other, kindNames())
+	var out outcome
+	s := &scope{linter: l, vars: map[ast.Var]value{}, findings: &out.findings, at: r.Location}
+	for i, arg := range r.Head.Args {
+		if name, ok := arg.Value.(ast.Var); ok && i < len(args) {
+			s.vars[name] = args[i]
 		}
 	}
-}
-
-// names checks a string, the strings in a list or set, or those in a constant of the module.
-func (l *linter) names(what string, t *ast.Term, known []string) {
-	switch v := t.Value.(type) {
-	case ast.String:
-		if !slices.Contains(known, string(v)) {
-			l.findings = append(l.findings, warning("unknown_"+what, t.Location, "there is no %s %q%s", what, string(v), meant(string(v), known)))
-		}
-	case ast.Set:
-		v.Foreach(func(x *ast.Term) { l.names(what, x, known) })
-	case *ast.Array:
-		v.Foreach(func(x *ast.Term) { l.names(what, x, known) })
-	case ast.Var:
-		for _, r := range l.module.Rules {
-			if r.Head.Name == v && len(r.Head.Args) == 0 && r.Head.Value != nil && r.Head.Value.IsGround() {
-				l.names(what, r.Head.Value, known)
-			}
-		}
+	ast.WalkExprs(r.Body, func(e *ast.Expr) bool {
+		name := e.Operator().String()
+		s.testsTypes = s.testsTypes || strings.HasPrefix(name, "is_") || name == ast.TypeNameBuiltin.Name
+		return false
+	})
+	s.body(r.Body)
+	switch {
+	case !r.Head.Ref().IsGround():
+	case r.Head.Value != nil:
+		out.value = s.resolve(r.Head.Value)
+	case r.Head.Key != nil:
+		out.value = collection(setType, s.resolve(r.Head.Key))
 	}
-}
-
-// fields checks references to the input for unknown fields.
-func (l *linter) fields(ref ast.Ref) {
-	if !ref.HasPrefix(ast.InputRootRef) || len(ref) < 2 {
-		return
-	}
-	name, members := "input", inputFields()
-	for _, step := range ref[1:] {
-		key, ok := step.Value.(ast.String)
-		if !ok || members == nil {
-			return
-		}
-		next, ok := members[string(key)]
-		if !ok {
-			known := make([]string, 0, len(members))
-			for k := range members {
-				known = append(known, k)
-			}
-			slices.Sort(known)
-			l.findings = append(l.findings, warning("unknown_field", step.Location, "%s never has a field %q%s", name, string(key), meant(string(key), known)))
-			return
-		}
-		name, members = name+"."+string(key), next.members()
-	}
-}
-
-// member describes a field of the input.
-type member struct {
-	// kinds are the kinds of object the field can be. It's empty if the field isn't one of the documented
-	// objects.
-	kinds []authorizer.Kind
-	// fixed are the field's own fields if kinds is empty.
-	fixed map[string]member
-}
-
-// members returns the field's own fields, or nil if they aren't known.
-func (m member) members() map[string]member {
-	if len(m.kinds) == 0 {
-		return m.fixed
-	}
-	out := map[string]member{}
-	for _, k := range m.kinds {
-		info, _ := authorizer.KindByName(k)
-		for _, f := range info.Fields {
-			x := out[f.Name]
-			if f.Type == authorizer.FieldObject {
-				x.kinds = append(x.kinds, f.Kind)
-			}
-			out[f.Name] = x
-		}
-	}
+	l.outcomes[key] = out
 	return out
 }
 
-func inputFields() map[string]member {
+// scope is the state of the linter in a body.
+type scope struct {
+	*linter
+	vars map[ast.Var]value
+	// object is the schema of input.object if the conditions so far allow only some actions.
+	object *policyschema.Schema
+	// testsTypes is set if the rule has a condition such as is_string, so it expects values of several types.
+	testsTypes bool
+	at         *ast.Location // of the current expression
+	findings   *[]authorizer.Finding
+}
+
+// report adds a finding about a term, or about the current expression if t is nil.
+func (s *scope) report(code string, t *ast.Term, format string, args ...any) {
+	at := s.at
+	if t != nil && t.Location != nil && t.Location.File != "" {
+		at = t.Location
+	}
+	if code != wrongType || !s.testsTypes {
+		*s.findings = append(*s.findings, warning(code, at, format, args...))
+	}
+}
+
+// inner returns the scope of a nested body.
+func (s *scope) inner() *scope {
+	inner := *s
+	inner.vars = maps.Clone(s.vars)
+	return &inner
+}
+
+// body checks expressions. The compiler has put them in the order of evaluation, and has moved nested calls out of them.
+func (s *scope) body(b ast.Body) {
+	for _, e := range b {
+		if len(e.With) > 0 {
+			continue // it has another input or other data
+		}
+		if at := place(e); at != nil {
+			s.at = at
+		}
+		switch x := e.Terms.(type) {
+		case *ast.Term:
+			s.resolve(x)
+		case []*ast.Term:
+			s.call(e)
+		case *ast.Every:
+			inner, domain := s.inner(), s.resolve(x.Domain)
+			inner.bind(x.Key, domain.keys())
+			inner.bind(x.Value, s.elements(domain))
+			inner.body(x.Body)
+		default:
+			ast.WalkBodies(e, func(b ast.Body) bool { s.inner().body(b); return true })
+		}
+	}
+}
+
+// bind gives a value to a variable that has none, and reports whether t is such a variable.
+func (s *scope) bind(t *ast.Term, v value) bool {
+	if t == nil {
+		return false
+	}
+	name, ok := t.Value.(ast.Var)
+	if _, bound := s.vars[name]; !ok || bound {
+		return false
+	}
+	s.vars[name] = v
+	return true
+}
+
+func (s *scope) call(e *ast.Expr) {
+	terms := e.Operands()
+	args := make([]value, len(terms))
+	for i, t := range terms {
+		args[i] = s.resolve(t)
+	}
+	name, arity := e.Operator().String(), s.compiler.GetArity(e.Operator())
+	if arity < 0 || arity > len(args) {
+		return
+	}
+	if e.IsEquality() && (s.bind(terms[0], args[1]) || s.bind(terms[1], args[0])) {
+		return
+	}
+	var result value
+	if b, ok := ast.BuiltinMap[name]; ok {
+		result = s.builtin(b, args[:arity])
+	} else {
+		result = s.function(s.compiler.GetRulesExact(e.Operator()), args[:arity])
+	}
+	switch {
+	case len(args) > arity:
+		if !s.bind(terms[arity], result) {
+			s.compare(result, args[arity], true)
+		}
+	case e.Negated:
+	case e.IsEquality():
+		s.narrow(args[0], args[1])
+		s.narrow(args[1], args[0])
+	case name == ast.Member.Name:
+		s.narrow(args[0], args[1].elements())
+	}
+}
+
+// function returns the result of a call, or the value of a rule. A function can have a definition for each type of argument, so
+// its findings count only if every definition has some.
+func (s *scope) function(rules []*ast.Rule, args []value) value {
+	var values []value
+	var findings []authorizer.Finding
+	fits := len(args) == 0
+	for _, r := range branches(rules) {
+		out := s.rule(r, args)
+		values, findings = append(values, out.value), append(findings, out.findings...)
+		fits = fits || len(out.findings) == 0 && !r.Default
+	}
+	for _, f := range findings {
+		if len(args) > 0 && (f.Code == unknownValue || !fits && (f.Code != wrongType || !s.testsTypes)) {
+			*s.findings = append(*s.findings, f)
+		}
+	}
+	return merge(values...)
+}
+
+// narrow notes which kinds of object remain after a condition that the field equals one of some constants.
+func (s *scope) narrow(field, among value) {
+	if among.schema != nil || field.schema != s.input.Properties["action"] && field.schema != s.input.Properties["kind"] {
+		return
+	}
 	var kinds []authorizer.Kind
-	for _, k := range authorizer.Kinds() {
-		kinds = append(kinds, k.Kind)
-	}
-	return map[string]member{
-		"subject": {fixed: map[string]member{"principal": {}, "authenticated": {}, "groups": {}, "claims": {}}},
-		"action":  {}, "kind": {}, "object": {kinds: kinds},
-	}
-}
-
-func actionNames() []string {
-	var out []string
-	for _, a := range authorizer.Actions() {
-		out = append(out, string(a.Action))
-	}
-	return out
-}
-
-func kindNames() []string {
-	var out []string
-	for _, k := range authorizer.Kinds() {
-		out = append(out, string(k.Kind))
-	}
-	return out
-}
-
-// meant returns `; did you mean "x"?` with the known name that is most similar to wrong, or "" if none is.
-func meant(wrong string, known []string) string {
-	best, distance := "", 4
-	for _, k := range known {
-		if d := levenshtein.Distance(strings.ToLower(wrong), k, nil); d < distance && d < len(k) {
-			best, distance = k, d
+	for _, c := range among.constants {
+		name, _ := c.Value.(ast.String)
+		kind := authorizer.Kind(name)
+		if action, ok := authorizer.ActionByName(string(name)); ok {
+			kind = action.Object
 		}
+		if _, ok := authorizer.KindByName(kind); !ok {
+			return
+		}
+		kinds = append(kinds, kind)
 	}
-	if best == "" {
-		return ""
+	if slices.Sort(kinds); len(kinds) > 0 {
+		s.object = policyschema.ObjectOf(slices.Compact(kinds)...)
 	}
-	return fmt.Sprintf("; did you mean %q?", best)
 }

@@ -150,8 +150,11 @@ func TestUnknownNamesCauseWarnings(t *testing.T) {
 		}
 	}
 	p, err := load(t.Context(), []string{shipped}, "mezzo.authz", time.Now())
-	if err != nil || len(p.warnings) > 0 {
-		t.Errorf("shipped policies: got warnings %v, error %v", p.warnings, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := p.warnings(); got != nil {
+		t.Errorf("shipped policies: got warnings %v", got)
 	}
 }
 

@@ -25,8 +25,10 @@ type policy struct {
 	// deterministic is false if answers can change even though the policy doesn't.
 	deterministic bool
 	entry         string
-	// warnings are problems that don't keep the policy from compiling.
-	warnings []string
+	// findings are problems that don't keep the policy from compiling.
+	findings []authorizer.Finding
+	// paths are the files and folders that it was read from. A bundle has none.
+	paths []string
 	// inexact explains why partial evaluation could allow something that the policy denies. It's nil if that can't happen.
 	inexact error
 	store   storage.Store
@@ -57,7 +59,7 @@ func load(ctx context.Context, paths []string, entry string, now time.Time) (*po
 	if err != nil {
 		return nil, fmt.Errorf("read policy data: %w", err)
 	}
-	p := &policy{revision: revision, loaded: now, entry: entry, store: store}
+	p := &policy{revision: revision, loaded: now, entry: entry, store: store, paths: paths}
 	if err := p.compile(ctx, files.ParsedModules()); err != nil {
 		return nil, err
 	}
@@ -69,7 +71,7 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	if err := checkEntry(modules, p.entry); err != nil {
 		return err
 	}
-	p.warnings, p.deterministic = unknownNames(modules), len(nondeterministic(modules)) == 0
+	p.deterministic = len(nondeterministic(modules)) == 0
 	p.inexact = cmp.Or(ambiguous(modules, p.entry), usesWith(modules))
 	if p.deterministic && p.inexact == nil && len(rules(modules, p.entry, "reason")) == 0 {
 		p.shortcuts, _ = lru.New[[sha256.Size]byte, *authorizer.Predicate](maxShortcuts) // the size is valid
@@ -88,6 +90,7 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 		p.launchFields = launchFields(compiler, p.entry)
 	}
 	p.readsAccess = readsAccess(compiler)
+	p.lint(ctx, compiler)
 	return p.prepare(ctx, compiler, filtering)
 }
 

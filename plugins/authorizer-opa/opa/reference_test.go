@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/policyschema"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -87,6 +88,9 @@ func TestReferenceHasAllKeysOfATeam(t *testing.T) {
 	for _, key := range keys {
 		if !strings.Contains(table, "\n| `"+key[1]+"` |") {
 			t.Errorf("the shipped policy reads a team's %q, but docs/reference/policy-input.md doesn't list it", key[1])
+		}
+		if policyschema.Data().Properties["teams"].Elements().Properties[key[1]] == nil {
+			t.Errorf("the shipped policy reads a team's %q, but the schema doesn't have it", key[1])
 		}
 	}
 }

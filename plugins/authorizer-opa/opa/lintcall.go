@@ -1,0 +1,152 @@
+package opa
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/open-policy-agent/opa/v1/ast"
+	"github.com/open-policy-agent/opa/v1/types"
+
+	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/policyschema"
+)
+
+// Codes of findings.
+const (
+	wrongType    = "wrong_type"
+	unknownValue = "unknown_value"
+)
+
+// typeNames has the types as messages call them.
+var typeNames = map[string]string{
+	policyschema.String: "a string", policyschema.Number: "a number", policyschema.Boolean: "a boolean",
+	policyschema.Array: "a list", policyschema.Object: "an object", setType: "a set", "null": "null",
+}
+
+// builtin checks a call of one of OPA's functions, and returns its result.
+func (s *scope) builtin(b *ast.Builtin, args []value) value {
+	for i, arg := range args {
+		if want := b.Decl.FuncArgs().Arg(i); arg.schema != nil && want != nil && !accepts(want, arg.schema.Type) {
+			s.report(wrongType, nil, "%s is %s, but %s needs %s there, so it always fails%s",
+				arg.name, typeNames[arg.schema.Type], cmp.Or(b.Infix, b.Name), types.Sprint(want), arg.advice())
+			return value{}
+		}
+	}
+	switch b.Name {
+	case ast.Equality.Name, ast.Equal.Name:
+		s.compare(args[0], args[1], true)
+	case ast.NotEqual.Name:
+		if !args[0].isBlank() && !args[1].isBlank() { // that's how people test whether a field exists
+			s.compare(args[0], args[1], true)
+		}
+	case ast.LessThan.Name, ast.LessThanEq.Name, ast.GreaterThan.Name, ast.GreaterThanEq.Name:
+		s.compare(args[0], args[1], false)
+	case ast.Member.Name:
+		s.compare(args[0], s.elements(args[1]), true)
+	case ast.And.Name, ast.Minus.Name:
+		s.compare(args[0].elements(), args[1].elements(), true)
+	case ast.StartsWith.Name:
+		s.part(args[0], args[1], strings.HasPrefix)
+	case ast.EndsWith.Name:
+		s.part(args[0], args[1], strings.HasSuffix)
+	case ast.Contains.Name:
+		s.part(args[0], args[1], strings.Contains)
+	case ast.ObjectGet.Name:
+		return merge(s.get(args[0], args[1]), args[2])
+	}
+	switch result := b.Decl.Result().(type) {
+	case types.String, types.Number, types.Boolean:
+		return value{schema: &policyschema.Schema{Type: result.String()}, name: "the result of " + cmp.Or(b.Infix, b.Name)}
+	}
+	return value{}
+}
+
+// accepts reports whether a parameter takes values of a type.
+func accepts(parameter types.Type, typ string) bool {
+	switch p := parameter.(type) {
+	case types.Any:
+		return len(p) == 0 || slices.ContainsFunc(p, func(t types.Type) bool { return accepts(t, typ) })
+	case *types.Array:
+		return typ == policyschema.Array
+	case *types.Set:
+		return typ == setType
+	case *types.Object:
+		return typ == policyschema.Object
+	case types.String, types.Number, types.Boolean, types.Null:
+		return typ == p.String()
+	}
+	return true
+}
+
+// get is object.get without the default. The key can be a path.
+func (s *scope) get(v, key value) value {
+	if key.schema != nil || len(key.constants) != 1 || !slices.Equal(key.types(), []string{policyschema.Array}) {
+		return s.lookUp(v, key)
+	}
+	for _, step := range key.elements().constants {
+		v = s.lookUp(v, s.resolve(step))
+	}
+	return v
+}
+
+// isBlank reports whether a value is null or the empty string.
+func (v value) isBlank() bool {
+	return v.schema == nil && len(v.constants) == 1 && (v.constants[0].Equal(ast.NullTerm()) || v.constants[0].Equal(ast.StringTerm("")))
+}
+
+// advice says what to do about a value of the wrong type.
+func (v value) advice() string {
+	if v.schema.Type == policyschema.Array {
+		return "; use `in` or `some … in` for its elements" + v.hint
+	}
+	return v.hint
+}
+
+// compare checks a comparison. If it's about equality, the constants must also be values that the other side can have.
+func (s *scope) compare(a, b value, equality bool) {
+	if a.schema == nil {
+		a, b = b, a
+	}
+	ours, theirs := a.types(), b.types()
+	switch {
+	case a.schema == nil:
+	case ours != nil && theirs != nil && !slices.ContainsFunc(theirs, func(t string) bool { return slices.Contains(ours, t) }):
+		s.report(wrongType, nil, "%s is %s, so comparing it with %s always has the same result%s", a.name, typeNames[ours[0]], typeNames[theirs[0]], a.advice())
+	case !equality:
+	case a.schema.Type == policyschema.Array || a.schema.Type == setType:
+		s.compare(a.elements(), b.elements(), true)
+	case a.schema.Type == policyschema.String && b.schema == nil:
+		for _, c := range b.constants {
+			if text, ok := c.Value.(ast.String); ok && !slices.ContainsFunc(a.constants, c.Equal) {
+				s.constant(a, string(text), c)
+			}
+		}
+	}
+}
+
+// constant checks a string that v is compared with.
+func (s *scope) constant(v value, text string, t *ast.Term) {
+	enum := v.schema.Enum
+	switch near := nearMiss(text, v.schema.Examples); {
+	case near != "":
+		s.report(unknownValue, t, "%s is compared with the unusual name %q%s", v.name, text, suggest(near))
+	case enum == nil || slices.Contains(enum, text):
+	case v.name == "input.action" || v.name == "input.kind":
+		what := strings.TrimPrefix(v.name, "input.")
+		s.report("unknown_"+what, t, "there is no %s %q%s", what, text, meant(text, enum))
+	default:
+		s.report(unknownValue, t, "%s is never %q%s", v.name, text, meant(text, enum))
+	}
+}
+
+// part checks a call such as startswith(v, part).
+func (s *scope) part(v, part value, has func(s, part string) bool) {
+	if v.schema == nil || v.schema.Enum == nil || v.constants != nil || part.schema != nil {
+		return
+	}
+	for _, c := range part.constants {
+		if text, ok := c.Value.(ast.String); ok && !slices.ContainsFunc(v.schema.Enum, func(x string) bool { return has(x, string(text)) }) {
+			s.report(unknownValue, c, "no value of %s matches %s", v.name, text)
+		}
+	}
+}

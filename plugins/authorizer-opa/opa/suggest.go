@@ -1,0 +1,57 @@
+package opa
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/agext/levenshtein"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+func actionNames() []string {
+	var out []string
+	for _, a := range authorizer.Actions() {
+		out = append(out, string(a.Action))
+	}
+	return out
+}
+
+func suggest(name string) string { return fmt.Sprintf("; did you mean %q?", name) }
+
+// meant returns `; did you mean "x"?` with the known name that is most similar to wrong, or "" if none is.
+func meant(wrong string, known []string) string {
+	best, distance := "", 4
+	wrong = strings.ToLower(wrong)
+	for _, k := range known {
+		d := levenshtein.Distance(wrong, strings.ToLower(k), nil)
+		if strings.HasSuffix(strings.ToLower(k), "_"+wrong) { // NET_RAW for CAP_NET_RAW
+			d = min(d, 3)
+		}
+		if d < distance && d < len(k) {
+			best, distance = k, d
+		}
+	}
+	if best == "" {
+		return ""
+	}
+	return suggest(best)
+}
+
+// nearMiss returns the known name that name is probably a misspelling of, or "". It's stricter than meant, because it's for places where
+// other names are valid, too: tpus isn't a mistake for cpus.
+func nearMiss(name string, known []string) string {
+	if name == "" || slices.Contains(known, name) {
+		return ""
+	}
+	name = strings.ToLower(name)
+	letters := func(s string) []byte { return slices.Sorted(slices.Values([]byte(s))) }
+	for _, k := range known {
+		d := levenshtein.Distance(name, k, nil)
+		if name[0] == k[0] && (d <= 1 || d == 2 && (len(k) > 6 || slices.Equal(letters(name), letters(k)))) || name == "memory" && k == "mem" {
+			return k
+		}
+	}
+	return ""
+}

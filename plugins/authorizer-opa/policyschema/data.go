@@ -1,0 +1,30 @@
+package policyschema
+
+// Data returns the schema of the shipped policies' data.json. A site can add keys of its own, at the top and in teams.
+func Data() *Schema {
+	profiles := list("the seccomp profiles that it may ask for, or unconfined")
+	profiles.Items.Examples = []string{"unconfined"}
+	team := &Schema{Type: Object, Description: "a team", Properties: map[string]*Schema{
+		"roles":            list("the roles that it may use, with those below them"),
+		"users":            list("the users of the machine that its tasks may run as; never root"),
+		"user_namespaces":  flag("whether it may run images as any user in a user namespace; true by default"),
+		"viewer_groups":    list("the groups whose members may see its frameworks, tasks and files"),
+		"images":           list("the only images that it may use; an entry that ends with a slash is a prefix. Without this key, it may use any"),
+		"networks":         list("the only networks that it may use; host is the agent's own. Without this key, it may use any"),
+		"volumes":          list("the prefixes of the volumes that it may mount, as DRIVER/NAME"),
+		"volume_options":   list("the options and CSI secrets that it may pass to volume drivers, as KEY=VALUE"),
+		"volume_roles":     list("the roles above its own whose persistent volumes it may use"),
+		"host_paths":       list("the folders of the machine that it may mount, with anything in them"),
+		"gpus":             flag("whether it may use GPUs; false by default"),
+		"limits":           list("the resources whose limit may be above the request; cpus by default", limitNames...),
+		"reserve":          flag("whether it may reserve resources for its roles; false by default"),
+		"shrink":           flag("whether it may shrink its persistent volumes; false by default"),
+		"capabilities":     list("the Linux capabilities that it may ask for", capabilities()...),
+		"seccomp_profiles": profiles,
+	}}
+	return &Schema{Draft: draft, Title: "The data.json of Mezzo's shipped policies", Type: Object, Properties: map[string]*Schema{
+		"admins":       list("the principals who may do everything"),
+		"admin_groups": list("the groups whose members may do everything"),
+		"teams":        {Type: Object, Description: "the teams, by their principals", Additional: team},
+	}}
+}
