@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/artifact"
+	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/image/pull"
 )

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/artifact"
 )
 
 const publishHelp = `Signs a version of a plugin, and pushes it to a repository in an OCI registry, with the credentials from 'docker login'. If

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -118,8 +119,8 @@ func blockOf(binary, file string) (plugin.Spec, error) {
 	}
 	var others []string
 	for _, s := range specs {
-		others = append(others, fmt.Sprintf("%s %q is %s", s.Kind, s.Name, s.Binary))
-		if s.Binary == binary {
+		others = append(others, fmt.Sprintf("%s %q is %s", s.Kind, s.Name, cmp.Or(s.Binary, "any file named "+s.Kind+"-"+s.Name)))
+		if s.Binary == binary || s.Source != nil && filepath.Base(binary) == s.Kind+"-"+s.Name {
 			return s, nil
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/artifact"
+	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 

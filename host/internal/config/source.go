@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/artifact"
+	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 )
 
 func (p *Plugin) sourceFields() []field {

@@ -31,8 +31,16 @@ type Source struct {
 // Program is a verified program for this machine.
 type Program struct{ Path, SHA256 string }
 
-// Statement returns the verified statement of a version, from the source itself.
+// Statement returns the verified statement of a version. A pinned one comes from Caches if possible: upgrading Mezzo writes the lock file
+// again, and that must work while the registry is down.
 func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
+	if version == s.Version && s.Pins != nil {
+		for _, dir := range s.Caches {
+			if _, st, err := s.verified(ctx, s.in(dir), version); err == nil {
+				return st, nil
+			}
+		}
+	}
 	_, st, err := s.verified(ctx, s.Place, version)
 	return st, s.about(version, err)
 }
