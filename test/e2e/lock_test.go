@@ -119,8 +119,8 @@ func TestPluginLockAgainstBlocks(t *testing.T) {
 	for _, args := range [][]string{{"config", "validate", config}, {"config", "validate", "--offline", config}, {"master", config}} {
 		mustSay(t, cluster.Command(t, "mezzo", args...), 1, "master-changed.hcl:", "Two checksums", before, "`mezzo plugin lock "+config+"`")
 	}
-	cluster.Write(t, c.Dir, "master-changed.lock.json", `{"format": 2}`)
-	mustSay(t, cluster.Command(t, "mezzo", "master", config), 1, "master-changed.lock.json", "it has format 2", "`mezzo plugin lock "+config+"`")
+	cluster.Write(t, c.Dir, "master-changed.lock.json", `{"format": 99}`)
+	mustSay(t, cluster.Command(t, "mezzo", "master", config), 1, "master-changed.lock.json", "it has format 99", "`mezzo plugin lock "+config+"`")
 	locks(t, config)
 	if r := cluster.Command(t, "mezzo", "config", "validate", config); r.Status != 0 {
 		t.Errorf("after the remedy: %s", r)

@@ -21,6 +21,7 @@ import (
 type pluginStatus struct {
 	Kind     string `json:"kind"`
 	Name     string `json:"name"`
+	Version  string `json:"version"`
 	State    string `json:"state"`
 	PID      int    `json:"pid"`
 	Restarts int    `json:"restarts"`
