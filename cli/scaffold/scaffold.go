@@ -1,7 +1,7 @@
 // Package scaffold creates a new plugin: a small Go module that compiles and passes the conformance tests. Its files
 // come from templates/.
 //
-// It must not import other packages of the host except version, and only host/cmd/mezzod may import it.
+// It must not import other packages of the host, and only host/cmd/mezzod may import it.
 package scaffold
 
 import (
@@ -16,8 +16,6 @@ import (
 	"strings"
 
 	"golang.org/x/mod/module"
-
-	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 // Options describe the plugin to create.
@@ -32,7 +30,7 @@ type Options struct {
 	Module string
 	// SDK is a folder with the SDK's source. If it is empty, the plugin uses the released SDK with Version.
 	SDK string
-	// Version is the SDK's version. The default is that of this source code.
+	// Version is the SDK's version.
 	Version string
 }
 
@@ -142,7 +140,7 @@ func (o *Options) complete() error {
 	if o.Dir == "" {
 		o.Dir = o.Kind + "-" + o.Name
 	}
-	o.Dir, o.Version = filepath.Clean(o.Dir), cmp.Or(o.Version, version.Source)
+	o.Dir = filepath.Clean(o.Dir)
 	if o.Module == "" {
 		o.Module = "example.com/" + o.Kind + "-" + o.Name
 	}

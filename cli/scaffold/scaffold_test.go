@@ -1,6 +1,7 @@
 package scaffold
 
 import (
+	"cmp"
 	"go/format"
 	"maps"
 	"os"
@@ -19,6 +20,7 @@ const checkout = "../../sdk"
 
 func mustNew(t *testing.T, o Options) *Plugin {
 	t.Helper()
+	o.Version = cmp.Or(o.Version, version.Source)
 	p, err := New(o)
 	if err != nil {
 		t.Fatal(err)
@@ -186,7 +188,7 @@ func TestRefusals(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	good := Options{Kind: "allocator", Name: "mine", Dir: filepath.Join(root, "new"), SDK: checkout}
+	good := Options{Kind: "allocator", Name: "mine", Dir: filepath.Join(root, "new"), SDK: checkout, Version: version.Source}
 	for want, change := range map[string]func(*Options){
 		`unknown kind "disk"; the kinds are allocator, authenticator, authorizer, hook, isolator, logger, oversubscription, secret, volume`: func(o *Options) { o.Kind = "disk" },
 		`did you mean "my-plugin"?`:                  func(o *Options) { o.Name = "My_Plugin" },

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/cli/scaffold"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 const newHelp = `Writes a small, working plugin to start from: a Go module with tests, a README, and a configuration to try it with. Its
@@ -29,7 +30,7 @@ The module uses the SDK of this release, which Go downloads. To use a copy inste
 checkout, or /usr/share/mezzo/sdk from a package.`
 
 func newPluginNew(o *cli.Options) *cobra.Command {
-	var s scaffold.Options
+	s := scaffold.Options{Version: version.Source}
 	cmd := &cobra.Command{
 		Use: "new KIND NAME", Short: "Create a plugin to start from", Args: cli.Args(cobra.ExactArgs(2)), Long: newHelp,
 		Example: `  mezzo plugin new allocator mine
