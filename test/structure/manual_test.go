@@ -134,7 +134,7 @@ func TestReadmeLeadsEverywhere(t *testing.T) {
 // The manual stays short enough to read. Words are counted as by wc. Generated text and the compatibility tables don't count.
 func TestManualIsShort(t *testing.T) {
 	t.Parallel()
-	const maxPage, maxGuides, maxOthers = 2_500, 35_000, 30_000
+	const maxPage, maxGuides, maxOthers, maxBenchmarks = 2_500, 35_000, 30_000, 3_000
 	var guides, others int
 	for _, page := range pages(t) {
 		text := generated.ReplaceAllString(textOf(t, page), "")
@@ -143,7 +143,11 @@ func TestManualIsShort(t *testing.T) {
 		}
 		switch words := len(strings.Fields(text)); {
 		case !strings.HasPrefix(page, "docs/"):
-		case path.Dir(page) != "docs", page == "docs/architecture.md", page == "docs/benchmarks.md":
+		case page == "docs/benchmarks.md":
+			if words > maxBenchmarks {
+				t.Errorf("%s has %d words; it may have %d", page, words, maxBenchmarks)
+			}
+		case path.Dir(page) != "docs", page == "docs/architecture.md":
 			others += words
 		default:
 			if guides += words; words > maxPage {
