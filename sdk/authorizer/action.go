@@ -147,5 +147,5 @@ var actions = []ActionInfo{
 	{ViewLocalVolume, LocalVolumeKind, "see a local volume: the agent's /volumes"},
 	{GrowLocalVolume, LocalVolumeKind, "make a local volume larger: /volumes/grow"},
 	{DeleteLocalVolume, LocalVolumeKind, "delete a local volume and its data: /volumes/delete"},
-	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version; a rollout also needs it for the version that it may go back to"},
+	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version. The caller must also be allowed to POST /plugins/reload. A rollout needs it for the old version, too"},
 }

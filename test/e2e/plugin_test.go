@@ -359,7 +359,7 @@ func TestPluginsHang(t *testing.T) {
 	f.End("runs-on", "STARTING RUNNING KILLED")
 }
 
-// A plugin that keeps ending is reported as failed. A reload starts it again at once.
+// A plugin that keeps failing to start is reported as failed. A reload starts it again at once.
 func TestPluginKeepsDying(t *testing.T) {
 	t.Parallel()
 	s, dir := hobbled(t)
@@ -368,10 +368,6 @@ func TestPluginKeepsDying(t *testing.T) {
 	f.Run(cluster.Sleeper("runs-on"))
 	p := ready(t, c.Address, "allocator", 0)
 	back := hide(t, dir, "allocator-drf")
-	cluster.Write(t, dir, "allocator-drf", "#!/bin/sh\nexit 3\n")
-	if err := os.Chmod(filepath.Join(dir, "allocator-drf"), 0o755); err != nil {
-		t.Fatal(err)
-	}
 	p.send(t, syscall.SIGKILL)
 	cluster.Within(t, 2*time.Minute, "it is failed", func() error {
 		if now, err := plugin(c.Address, "allocator"); err != nil || now.State != "failed" {

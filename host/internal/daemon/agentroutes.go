@@ -34,8 +34,9 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 		Common: api.Common{
 			Disabled: a.conf.DisabledEndpoints, Gate: a.gate, Audit: audit,
 			Authenticator: ways.Authenticator, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: about.Flags(a.conf), Started: a.started,
-			Metrics: []metrics.Source{a.metrics}, Registry: registry, Extra: append(plugins.Routes(), a.executorRoute()),
-			Log: a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
+			Metrics: []metrics.Source{a.metrics}, Registry: registry,
+			Extra: append(plugins.Routes(), plugins.VersionRoute(agentapi.Guard(a, a.control)), a.executorRoute()),
+			Log:   a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
 		},
 		Agent: a, Feed: &a.feed, Providers: a.providers,
 	}), nil

@@ -3,7 +3,8 @@
 // A [Host] holds the plugins of one daemon. Each [Plugin] has at most one active process. The host starts it from the
 // exact file that it verified, asks it to describe itself, and configures it. [Plugin.Conn] then sends each call to
 // whatever process is current. A process that ends is restarted after a back-off; one that stops answering is killed
-// first. [Host.Reload] replaces a process without losing a call. The packages allocator, authorizer, isolator and
+// first. [Host.Reload] replaces a process without losing a call, and [Plugin.RunVersion] does that for rollouts. If the files on disk
+// stop working, restarts use the last good program and configuration. The packages allocator, authorizer, isolator and
 // volume below this one implement the larger contracts, and files such as loggerv1.go the small ones.
 //
 // No other package of the host knows hashicorp/go-plugin, which is used only for the handshake and the connection.

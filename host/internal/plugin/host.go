@@ -70,6 +70,8 @@ func (h *Host) Start(ctx context.Context, specs []Spec, mode Mode) (err error) {
 	for i, p := range h.plugins {
 		if errs[i] != nil {
 			p.ended(errs[i])
+		} else {
+			p.tidy()
 		}
 	}
 	watch, cancel := context.WithCancel(context.Background())
@@ -97,6 +99,11 @@ func (h *Host) addPlugins(specs []Spec) error {
 			return fmt.Errorf("%s is configured twice", s)
 		}
 		seen[s.String()] = true
+		s, err := h.options.rolledOut(s)
+		if err != nil {
+			h.plugins = nil
+			return err
+		}
 		h.plugins = append(h.plugins, newPlugin(h.options, s, uint64(i)))
 	}
 	return nil
@@ -163,6 +170,25 @@ func (h *Host) Reload(ctx context.Context, s Spec) error {
 	p, err := h.Plugin(s.Kind, s.Name)
 	if err != nil {
 		return err
+	}
+	p.changing.Lock()
+	defer p.changing.Unlock()
+	if s, err = h.options.rolledOut(s); err == nil {
+		err = p.change(ctx, s)
+	}
+	switch {
+	case err == nil:
+		p.tidy()
+	case ctx.Err() == nil:
+		p.setRefused(err)
+	}
+	return err
+}
+
+// change has the supervisor replace the process. The caller must hold p.changing.
+func (p *Plugin) change(ctx context.Context, s Spec) error {
+	if _, err := p.options.fetch(ctx, s); err != nil { // the supervisor mustn't wait for a download
+		return fmt.Errorf("%s: %w", s, err)
 	}
 	o := reload{ctx: ctx, spec: s, reply: make(chan error, 1)}
 	select {

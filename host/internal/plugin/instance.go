@@ -27,6 +27,7 @@ type instance struct {
 	description Description
 	contract    string // the service that the host uses, whose package has the contract's version
 	started     time.Time
+	config      []byte   // as JSON
 	warnings    []string // the plugin's warnings about its configuration
 
 	// streams is canceled when streams must end, because the process has ended or was replaced.
@@ -167,20 +168,16 @@ func orNothing(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-func (i *instance) configure(ctx context.Context, o Options, s Spec) error {
-	config := []byte("{}")
-	if s.Config != nil {
-		var err error
-		if config, err = s.Config.JSON(i.description.Schema); err != nil {
-			return err
-		}
+func (i *instance) configure(ctx context.Context, o Options, s Spec) (err error) {
+	if i.config, err = s.configJSON(i.description.Schema); err != nil {
+		return err
 	}
 	dir, err := i.dataDir(o, s)
 	if err != nil {
 		return err
 	}
 	answer, err := pluginv1.NewPluginServiceClient(i.conn).Configure(ctx, &pluginv1.ConfigureRequest{
-		ConfigJson: config, Instance: s.Name, DataDir: dir, ToolsOnly: s.ToolsOnly,
+		ConfigJson: i.config, Instance: s.Name, DataDir: dir, ToolsOnly: s.ToolsOnly,
 	})
 	if err != nil {
 		return fmt.Errorf("configure %s: %w%s", s.Binary, plain(err), i.output.lastLines())

@@ -37,6 +37,8 @@ type link struct {
 	cgroup  *cgroup.Group // nil if the plugin has none
 	output  *output
 	sha256  string
+	binary  string // the program's path
+	kept    keptProgram
 	user    int // see process.Spec.DynamicID
 }
 
@@ -52,7 +54,7 @@ func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err e
 		return nil, s.at("tls", errors.New("plugins use TCP on this system, which requires TLS; remove tls"))
 	}
 	// Open and hash the file at each start: if it was replaced, it mustn't run under the old checksum.
-	binary, err := process.OpenBinary(s.Binary, s.SHA256)
+	binary, err := s.openBinary()
 	switch {
 	case errors.Is(err, process.ErrChecksum):
 		return nil, s.at("sha256", err)
@@ -66,7 +68,7 @@ func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err e
 		return nil, s.at("sha256", fmt.Errorf("no sha256 is configured for %s: run `mezzo plugin lock FILE` to pin all plugins of a configuration, "+
 			"or sha256sum %s to get it", s.Binary, s.Binary))
 	}
-	l.sha256 = binary.SHA256
+	l.sha256, l.binary = binary.SHA256, binary.Path
 	if o.UsersDir != "" { // if something has removed it from /tmp, anybody can create it again
 		if err := MakeShared(o.UsersDir); err != nil {
 			return nil, fmt.Errorf("check the runtime folder: %w", err)
@@ -98,7 +100,17 @@ func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err e
 	if !s.Plain && encrypted.RootCAs == nil {
 		return nil, fmt.Errorf(`start %s: it doesn't support TLS: its first line of output has no certificate; set tls = "off" in its block, or use --tls off on the command line`, s.Binary)
 	}
+	l.keep(o, binary)
 	return l, nil
+}
+
+// keep keeps the program, in case it becomes the last good one. The plugin can run without that.
+func (l *link) keep(o Options, binary *process.Binary) {
+	kept, err := binary.Keep(o.RuntimeDir)
+	if err != nil {
+		l.output.logger.Warn("plugin's program not kept; it can't be restarted if its file changes", "error", err.Error())
+	}
+	l.kept.Store(kept)
 }
 
 // siblings lists the plugins of the same kind next to a missing program, in case its name has a typo.

@@ -20,6 +20,8 @@ type Plugin struct {
 	metrics metrics
 	reloads chan reload // requests for the supervisor
 	done    chan struct{}
+	// changing is held during a reload or a change of version, including its download.
+	changing sync.Mutex
 
 	mu          sync.Mutex
 	spec        Spec
@@ -28,6 +30,8 @@ type Plugin struct {
 	described   *Description // of the current process, or the last one
 	lastErr     error        // why the last process ended or didn't start; kept when the next one runs
 	problem     string       // something that the current process can't do, although it runs
+	good        *lastGood    // nil before the first process is ready
+	refused     error        // why the program or the configuration on disk isn't in use
 	onStart     RecoverFunc
 	failedSince time.Time // zero unless the plugin keeps failing
 	nextTry     time.Time // when to start it again
@@ -92,10 +96,8 @@ func (p *Plugin) Report(problem string) {
 	}
 }
 
-// start starts the first or the next process. The machine must be in state Starting. After an error the caller must
-// call ended, unless the host is stopping.
-func (p *Plugin) start(ctx context.Context) error {
-	spec := p.Spec()
+// startAs is one attempt of start.
+func (p *Plugin) startAs(ctx context.Context, spec Spec) error {
 	i, err := newInstance(ctx, p.options, spec, newOutput(p.logger))
 	if err == nil {
 		if err = p.runOnStart(ctx, i); err != nil {
@@ -127,6 +129,7 @@ func (p *Plugin) runOnStart(ctx context.Context, i *instance) error {
 
 // install makes a configured process the current one.
 func (p *Plugin) install(i *instance, event lifeEvent) {
+	p.keep(i)
 	p.mu.Lock()
 	p.current, p.described, p.problem, p.failedSince = i, &i.description, "", time.Time{}
 	p.machine.Step(time.Now(), event)
@@ -138,7 +141,7 @@ func (p *Plugin) install(i *instance, event lifeEvent) {
 		p.route.drop(i)
 		i.endStreams()
 	}()
-	p.logger.Info("plugin is ready", "version", i.description.Version, "pid", i.process.Load().PID(), "binary", p.Spec().Binary)
+	p.logger.Info("plugin is ready", "version", i.description.Version, "pid", i.process.Load().PID(), "binary", i.binary)
 }
 
 // ended records that no process runs, and returns what to do next.

@@ -11,13 +11,8 @@ import (
 // Cache returns the folder in which a host with this Options.DataDir keeps the programs of plugins with a source.
 func Cache(dataDir string) string { return filepath.Join(dataDir, ".programs") }
 
-// Fetch returns a spec with the Binary and SHA256 of the verified program for s.Version. It downloads the program unless it's cached.
+// fetch returns a spec with the Binary and SHA256 of the verified program for s.Version. It downloads the program unless it's cached.
 // A spec that has a Binary comes back unchanged. Starting a plugin does this, too.
-func (h *Host) Fetch(ctx context.Context, s Spec) (Spec, error) { return h.options.fetch(ctx, s) }
-
-// Prune removes a plugin's cached programs, except those of the configured version and of the versions in keep.
-func (h *Host) Prune(s Spec, keep ...string) error { return h.options.prune(s, keep...) }
-
 func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	switch {
 	case s.Source == nil || s.Binary != "":
@@ -38,6 +33,7 @@ func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	return s, nil
 }
 
+// prune removes a plugin's cached programs, except those of the configured version and of the versions in keep.
 func (o Options) prune(s Spec, keep ...string) error {
 	if s.Source == nil {
 		return nil

@@ -70,6 +70,9 @@ type Spec struct {
 	BuiltIn bool
 	// Config may be nil, which means an empty configuration.
 	Config Config
+
+	history history   // empty for a local program
+	good    *lastGood // replaces the program and the configuration on disk
 }
 
 // String returns the plugin's name for error messages: `allocator "drf"`.

@@ -28,6 +28,10 @@ type Status struct {
 	LastError string `json:"last_error,omitempty"`
 	// Problem is something that the current process can't do, although it runs.
 	Problem string `json:"problem,omitempty"`
+	// Refused says why the program or the configuration on disk isn't in use. The last good ones are, until the daemon restarts.
+	Refused string `json:"refused,omitempty"`
+	// Release is nil for a local program.
+	Release *Release `json:"release,omitempty"`
 	// Warnings are the plugin's warnings about its configuration, each with the line that it's about.
 	Warnings []string `json:"warnings,omitempty"`
 	// FailedSince is set while the plugin keeps failing.
@@ -51,20 +55,25 @@ func (h *Host) List() []Status {
 func (h *Host) Problems() []string {
 	var problems []string
 	for _, s := range h.List() {
-		text := fmt.Sprintf("%s %q", s.Kind, s.Name)
-		switch {
-		case s.State != Ready && s.Error != "":
-			text += " is " + strings.ReplaceAll(string(s.State), "_", " ") + ": " + oneLine(s.Error)
-		case s.State != Ready:
-			text += " is " + strings.ReplaceAll(string(s.State), "_", " ")
-		case s.Problem != "":
-			text += ": " + oneLine(s.Problem)
-		default:
-			continue
+		if text := s.Trouble(); text != "" {
+			problems = append(problems, text)
 		}
-		problems = append(problems, text)
 	}
 	return problems
+}
+
+// Trouble returns a line that names the plugin if it isn't ready or has a problem, and "" otherwise.
+func (s Status) Trouble() string {
+	name := fmt.Sprintf("%s %q", s.Kind, s.Name)
+	switch {
+	case s.State != Ready && s.Error != "":
+		return name + " is " + strings.ReplaceAll(string(s.State), "_", " ") + ": " + oneLine(s.Error)
+	case s.State != Ready:
+		return name + " is " + strings.ReplaceAll(string(s.State), "_", " ")
+	case s.Problem != "":
+		return name + ": " + oneLine(s.Problem)
+	}
+	return ""
 }
 
 // oneLine joins the lines of a text. It leaves out indented lines: they show parts of configurations and policies,
@@ -85,7 +94,10 @@ func (p *Plugin) Status() Status {
 	p.mu.Lock()
 	s := Status{
 		Kind: p.spec.Kind, Name: p.spec.Name, Binary: p.spec.Binary, State: p.machine.State(), Restarts: p.machine.Restarts(),
-		Problem: p.problem, FailedSince: p.failedSince, RPCs: rpcs, Bugs: bugs,
+		Problem: p.problem, FailedSince: p.failedSince, RPCs: rpcs, Bugs: bugs, Release: p.spec.history.release(),
+	}
+	if p.refused != nil && p.current != nil {
+		s.Refused = p.refused.Error()
 	}
 	if p.lastErr != nil {
 		s.Error = p.lastErr.Error()
@@ -93,7 +105,7 @@ func (p *Plugin) Status() Status {
 	if i := p.current; i != nil {
 		s.Error, s.LastError = "", s.Error
 		s.Version, s.Contract, s.SHA256 = i.description.Version, i.contract, i.description.SHA256
-		s.Warnings = i.warnings
+		s.Binary, s.Warnings = i.binary, i.warnings
 		s.PID, s.Started = i.process.Load().PID(), i.started
 	}
 	p.mu.Unlock()

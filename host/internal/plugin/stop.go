@@ -77,6 +77,7 @@ func (l *link) end(o Options) {
 
 // remove removes the cgroup and the sockets of a process that has ended.
 func (l *link) remove(o Options) {
+	l.kept.release()
 	if l.cgroup != nil {
 		if err := l.cgroup.Remove(); err != nil {
 			o.Logger.Warn("plugin's cgroup not removed", "error", err)

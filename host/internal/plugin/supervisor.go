@@ -107,6 +107,7 @@ func (p *Plugin) halt() {
 		current.stop(p.options)
 		p.logger.Info("plugin stopped")
 	}
+	p.keep(nil)
 }
 
 // replace starts a process with another specification and makes it the current one. If any step fails, the old process
@@ -138,7 +139,7 @@ func (p *Plugin) replace(ctx context.Context, s Spec) (err error) {
 		return fmt.Errorf("%s: reload: %w; the current process keeps running", s, err)
 	}
 	p.mu.Lock()
-	p.spec = s
+	p.spec, p.refused = s, nil
 	p.mu.Unlock()
 	if old != nil {
 		// End streams before new ones are opened to the new process, so that only one process is active at a time.

@@ -51,8 +51,11 @@ func TestKilledIsRestarted(t *testing.T) {
 	}
 	kill(t, p.Status().PID, syscall.SIGKILL)
 	eventually(t, "the new program is rejected", func() bool {
-		return strings.Contains(p.Status().Error, "the checksum does not match")
+		return strings.Contains(p.Status().Refused, "the checksum does not match")
 	})
+	if now := p.Status(); now.State != Ready || now.SHA256 != s.SHA256 || now.Restarts != 4 {
+		t.Errorf("got status %+v, want the last good program", now)
+	}
 }
 
 // A plugin can be restarted after something has removed the runtime folder, such as a script that cleans up /run.

@@ -43,6 +43,7 @@ var described = map[string]string{
 	"/orphans":               "Lists the tasks that belong to no framework.",
 	"/plugins":               "Lists the plugins and their health.",
 	"/plugins/reload":        "Restarts a plugin with the current configuration. Parameters: kind, name.",
+	"/plugins/version":       "Runs another version of a plugin that has a source. Parameters: kind, name, version, reason (rollout, rollback or undo).",
 	"/quota":                 "Lists quotas (GET), sets one (POST), or removes one (DELETE /quota/ROLE).",
 	"/redirect":              "Redirects to the leading master.",
 	"/registrar(1)/registry": "Lists the entries of the registry, such as agents, quotas and weights.",

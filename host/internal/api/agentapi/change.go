@@ -19,12 +19,26 @@ func (e *Endpoints) checkRoute(r *http.Request, who auth.Principal, action autho
 		path := "/api/v1"
 		if info, _ := authorizer.ActionByName(string(action)); info.Object == authorizer.LocalVolumeKind {
 			path = volumesPath
+		} else if info.Object == authorizer.PluginKind {
+			path = r.URL.Path
 		}
 		return &auth.DeniedError{
 			Principal: who, Action: action, Reason: "this agent lacks authentication or an authorizer; send the call to /agents/ID" + path + " on the master",
 		}
 	}
 	return nil
+}
+
+// Guard returns a function for an agent's routes in other packages. That refuses requests that would get around the master's authentication
+// or policies, and otherwise returns the agent's ID.
+func Guard(a Agent, c *auth.Control) func(*http.Request, auth.Principal, authorizer.Action) (string, error) {
+	e := &Endpoints{Config: Config{Agent: a, Control: c}}
+	return func(r *http.Request, who auth.Principal, action authorizer.Action) (string, error) {
+		if err := e.checkRoute(r, who, action); err != nil {
+			return "", err
+		}
+		return a.State().AgentID, nil
+	}
 }
 
 // permitChange returns an error unless the caller may change something that holds tenants' data. It completes and writes the audit record.

@@ -26,6 +26,8 @@ type Binary struct {
 	SHA256 string
 
 	file *os.File
+	// copy is the path that was opened instead, for a Kept.
+	copy string
 	// script is set if the file begins with #!. The interpreter opens it again.
 	script      bool
 	interpreter string

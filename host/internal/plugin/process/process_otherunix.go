@@ -3,6 +3,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/exec"
@@ -11,7 +12,7 @@ import (
 
 // execute runs the path: there is no way here to execute a descriptor.
 func execute(cmd *exec.Cmd, b *Binary, _ string) (opened []*os.File, err error) {
-	cmd.Path = b.Path
+	cmd.Path = cmp.Or(b.copy, b.Path)
 	return nil, nil
 }
 

@@ -1,0 +1,112 @@
+package plugin
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"sync/atomic"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
+	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
+)
+
+// lastGood is the program and the configuration with which a plugin last became ready. It doesn't outlive the host.
+type lastGood struct {
+	program *process.Kept
+	config  []byte
+	schema  *pluginv1.Block
+}
+
+// keptProgram is a link's program, until the plugin takes it over or the link ends.
+type keptProgram struct{ atomic.Pointer[process.Kept] }
+
+// release gives up the program, if there is one.
+func (k *keptProgram) release() {
+	if program := k.Swap(nil); program != nil {
+		program.Release()
+	}
+}
+
+// outdated reports whether starting s would use another program or configuration. The latter can depend on files. A removed program
+// counts only after a refused reload: removing a program and killing its process is how an operator keeps a plugin from running.
+func (g *lastGood) outdated(s Spec, refused bool) bool {
+	err := g.program.CheckOriginal()
+	if errors.Is(err, fs.ErrNotExist) {
+		return refused
+	}
+	if err == nil && s.Config != nil {
+		if config, err := s.Config.JSON(g.schema); err != nil || !bytes.Equal(config, g.config) {
+			return true
+		}
+	}
+	return err != nil
+}
+
+// start starts the first or the next process. If what is on disk has changed and doesn't work, it starts the last good program. The
+// machine must be in state Starting. After an error the caller must call ended, unless the host is stopping.
+func (p *Plugin) start(ctx context.Context) error {
+	p.mu.Lock()
+	spec, good, refused := p.spec, p.good, p.refused != nil
+	p.mu.Unlock()
+	if good == nil || !good.outdated(spec, refused) {
+		return p.startAs(ctx, spec)
+	}
+	fallback := spec
+	fallback.Binary, fallback.SHA256, fallback.good = good.program.Path, good.program.SHA256, good
+	if refused && p.startAs(ctx, fallback) == nil {
+		return nil
+	}
+	err := p.startAs(ctx, spec)
+	if err != nil && (refused || p.startAs(ctx, fallback) != nil) {
+		return err
+	}
+	p.setRefused(err)
+	if err != nil {
+		p.logger.Warn("plugin on disk refused; started the last good one", "error", err.Error())
+	}
+	return nil
+}
+
+// setRefused records why the program or the configuration on disk isn't in use. nil means that they are.
+func (p *Plugin) setRefused(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.refused = err
+}
+
+// keep makes a process that is ready the last good one. With nil, there is none any more.
+func (p *Plugin) keep(i *instance) {
+	var next *lastGood
+	if i != nil {
+		if program := i.kept.Swap(nil); program != nil {
+			next = &lastGood{program: program, config: i.config, schema: i.description.Schema}
+		}
+	}
+	p.mu.Lock()
+	old := p.good
+	p.good = next
+	p.mu.Unlock()
+	if old != nil {
+		old.program.Release()
+	}
+}
+
+// openBinary opens and verifies the program to start.
+func (s Spec) openBinary() (*process.Binary, error) {
+	if s.good == nil {
+		return process.OpenBinary(s.Binary, s.SHA256)
+	}
+	return s.good.program.Open()
+}
+
+// configJSON returns the configuration to start with.
+func (s Spec) configJSON(schema *pluginv1.Block) ([]byte, error) {
+	switch {
+	case s.good != nil:
+		return s.good.config, nil
+	case s.Config == nil:
+		return []byte("{}"), nil
+	}
+	return s.Config.JSON(schema)
+}

@@ -1,0 +1,37 @@
+package process
+
+// Kept is a program that can still be started after its file was replaced or removed.
+type Kept struct {
+	// Path and SHA256 are those of the original.
+	Path, SHA256 string
+	copy         string // the path to open instead
+	// Release gives up the copy.
+	Release func()
+}
+
+// Keep keeps the program beyond Close. It may create a file in dir.
+func (b *Binary) Keep(dir string) (_ *Kept, err error) {
+	k := &Kept{Path: b.Path, SHA256: b.SHA256}
+	if k.copy, k.Release, err = b.keep(dir); err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// Open is like OpenBinary. The process keeps the name that it had.
+func (k *Kept) Open() (*Binary, error) {
+	b, err := OpenBinary(k.copy, k.SHA256)
+	if err == nil {
+		b.Path, b.copy = k.Path, k.copy
+	}
+	return b, err
+}
+
+// CheckOriginal returns OpenBinary's error if the original path no longer has this program.
+func (k *Kept) CheckOriginal() error {
+	b, err := OpenBinary(k.Path, k.SHA256)
+	if err == nil {
+		_ = b.Close()
+	}
+	return err
+}

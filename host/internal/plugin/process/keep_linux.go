@@ -1,0 +1,17 @@
+package process
+
+import (
+	"fmt"
+	"os"
+)
+
+// keep holds the file open, which costs nothing. Linux lets nobody write to a running program, so an upgrade has to replace the file, and
+// the descriptor still refers to the old one.
+func (b *Binary) keep(string) (path string, release func(), err error) {
+	const descriptor = "/proc/self/fd/%d"
+	f, err := os.Open(fmt.Sprintf(descriptor, b.file.Fd()))
+	if err != nil {
+		return "", nil, err
+	}
+	return fmt.Sprintf(descriptor, f.Fd()), func() { _ = f.Close() }, nil
+}

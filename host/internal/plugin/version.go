@@ -1,0 +1,146 @@
+package plugin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
+	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
+)
+
+// Reason says why a plugin gets another version. It decides only what the host remembers.
+type Reason string
+
+const (
+	// Rollout makes the current version the previous one.
+	Rollout Reason = "rollout"
+	// Rollback also remembers which version was given up, so that a second rollback finishes the first instead of going further.
+	Rollback Reason = "rollback"
+	// Undo takes back the last change as if it had never happened.
+	Undo Reason = "undo"
+)
+
+// Choice is a version that a plugin was told to run.
+type Choice struct {
+	Version string `json:"version"`
+	// Time is zero for the configured version.
+	Time time.Time `json:"time,omitzero"`
+	// RolledBackFrom is the version that a rollback has given up for this one.
+	RolledBackFrom string `json:"rolled_back_from,omitempty"`
+}
+
+// Release says which version of its source a plugin runs.
+type Release struct {
+	Choice
+	// Configured is the version in the configuration. Previous is the one that a rollback returns to, if any.
+	Configured string `json:"configured"`
+	Previous   string `json:"previous,omitempty"`
+}
+
+// history is what a host stores about a plugin's rollouts.
+type history struct {
+	// Configured is the version in the configuration. If that changes, the history no longer applies.
+	Configured string `json:"configured"`
+	// Choices has the current version first, then the previous one, and then the one that is the previous again after Undo.
+	Choices []Choice `json:"choices"`
+}
+
+const maxChoices = 3
+
+// then returns the history after a change.
+func (h history) then(version string, why Reason, now time.Time) history {
+	if why == Undo && len(h.Choices) > 1 && h.Choices[1].Version == version {
+		return history{h.Configured, h.Choices[1:]}
+	}
+	next := Choice{Version: version, Time: now}
+	if why == Rollback {
+		next.RolledBackFrom = h.Choices[0].Version
+	}
+	return history{h.Configured, slices.Concat([]Choice{next}, h.Choices[:min(len(h.Choices), maxChoices-1)])}
+}
+
+// release returns nil for a local program.
+func (h history) release() *Release {
+	if len(h.Choices) == 0 {
+		return nil
+	}
+	r := &Release{Choice: h.Choices[0], Configured: h.Configured}
+	if len(h.Choices) > 1 {
+		r.Previous = h.Choices[1].Version
+	}
+	return r
+}
+
+// historyDir is the folder in Options.DataDir that has a history for each plugin that was rolled out.
+const historyDir = ".versions"
+
+func (o Options) histories() checkpoint.Store[history] {
+	return checkpoint.Store[history]{Dir: o.DataDir}
+}
+
+// rolledOut returns a spec from the configuration with the version that rollouts have chosen.
+func (o Options) rolledOut(s Spec) (Spec, error) {
+	if s.Source == nil || o.DataDir == "" {
+		return s, nil
+	}
+	h, _, err := o.histories().Load(historyDir, s.processName())
+	if err != nil {
+		return s, fmt.Errorf("%s: %w; to run the configured version, remove %s", s, err, filepath.Join(o.DataDir, historyDir, s.processName()))
+	}
+	if h.Configured != s.Version || len(h.Choices) == 0 {
+		h = history{s.Version, []Choice{{Version: s.Version}}}
+	}
+	if s.history, s.Version = h, h.Choices[0].Version; s.Version != h.Configured {
+		o.Logger.Info("plugin has a version from a rollout; change version in its block to override it",
+			"kind", s.Kind, "plugin", s.Name, "version", s.Version, "configured", h.Configured)
+	}
+	return s, nil
+}
+
+// tidy removes the history and the cached programs that the plugin no longer needs.
+func (p *Plugin) tidy() {
+	s := p.Spec()
+	if p.options.DataDir == "" {
+		return
+	}
+	var keep []string
+	for _, c := range s.history.Choices {
+		keep = append(keep, c.Version)
+	}
+	err := p.options.prune(s, keep...)
+	if r := s.history.release(); r == nil || r.Time.IsZero() {
+		err = errors.Join(err, p.options.histories().Delete(historyDir, s.processName()))
+	}
+	if err != nil {
+		p.logger.Warn("plugin's old versions not removed", "error", err.Error())
+	}
+}
+
+// RunVersion replaces the plugin's process by another version from its source, with the same configuration and trusted keys. The choice
+// outlives the host, until the configured version changes. After an error, the plugin has the same version as before.
+func (p *Plugin) RunVersion(ctx context.Context, version string, why Reason) error {
+	p.changing.Lock()
+	defer p.changing.Unlock()
+	old := p.Spec()
+	if old.Source == nil {
+		return fmt.Errorf("%s is a local program; only a plugin with a source has versions", old)
+	}
+	if err := artifact.CheckVersion(version); err != nil || version == old.Version {
+		return err
+	}
+	defer p.tidy()
+	next := old
+	next.Version, next.history = version, old.history.then(version, why, time.Now())
+	if err := p.change(ctx, next); err != nil {
+		return err
+	}
+	// Store it last: a host that dies before this must not come back with a version that has never started.
+	if err := p.options.histories().Save(historyDir, old.processName(), next.history); err != nil {
+		return errors.Join(err, p.change(context.WithoutCancel(ctx), old))
+	}
+	return nil
+}
