@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -24,6 +25,7 @@ func newPlugin(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{Use: "plugin", Short: "Create, check, inspect and reload plugins", GroupID: "check"}
 	cmd.AddCommand(newPluginNew(o), newPluginList(o), newPluginInspect(o), newPluginVerify(o), newPluginLock(o), newPluginReload(o))
 	cmd.AddCommand(newPluginKeygen(o), newPluginPublish(o), newPluginCopy(o))
+	cmd.AddCommand(newPluginRollout(o), newPluginRollback(o))
 	return cmd
 }
 
@@ -31,19 +33,45 @@ func newPluginList(o *cli.Options) *cobra.Command {
 	agent := ""
 	cmd := &cobra.Command{
 		Use: "list", Short: "List plugins and their health", Args: cli.Args(cobra.NoArgs),
-		Long:    "Lists the plugins of the leading master, or of an agent. Problems are shown below the table.",
-		Example: "  mezzo plugin list\n  mezzo plugin list --agent node1\n  mezzo plugin list --agent 127.0.0.1:5051 -o json",
+		Long:    "Lists the plugins of the leading master, of an agent, or of both the master and all agents. Problems are shown below the table.",
+		Example: "  mezzo plugin list\n  mezzo plugin list --agent node1\n  mezzo plugin list --all\n  mezzo plugin list --agent 127.0.0.1:5051 -o json",
 	}
 	cli.AskAgent(cmd, &agent)
+	all := cmd.Flags().Bool("all", false, "also list the plugins of all agents, which are asked through the master")
 	return o.Listing(cmd, func(ctx context.Context, c *client.Client, _ []string) (cli.Rows, error) {
+		if *all && agent != "" {
+			return cli.Rows{}, cli.UsageError{Err: errors.New("use either --all or --agent")}
+		}
 		at, err := cli.FindAgent(ctx, c, agent)
 		if err != nil {
 			return cli.Rows{}, err
 		}
 		var list []plugin.Status
 		err = c.GetJSON(ctx, at, "/plugins", &list)
-		return pluginRows(list), err
+		if err != nil || !*all {
+			return pluginRows(list), err
+		}
+		agents, err := survey(ctx, c)
+		return allPluginRows(append([]*daemonPlugins{{Name: "master", Plugins: list}}, agents...)), err
 	})
+}
+
+func allPluginRows(daemons []*daemonPlugins) cli.Rows {
+	r := pluginRows(nil)
+	r.Header, r.Value = append([]string{"daemon"}, r.Header...), daemons
+	for _, d := range daemons {
+		own := pluginRows(d.Plugins)
+		for _, cells := range own.Cells {
+			r.Cells = append(r.Cells, append([]string{d.Name}, cells...))
+		}
+		if d.err != nil {
+			own.Notes = []string{"\nplugins unknown: " + d.Error}
+		}
+		for _, note := range own.Notes {
+			r.Notes = append(r.Notes, "\n"+cli.Escape(d.Name)+": "+strings.TrimPrefix(note, "\n"))
+		}
+	}
+	return r
 }
 
 func pluginRows(list []plugin.Status) cli.Rows {
@@ -73,6 +101,9 @@ func problems(p plugin.Status) []string {
 	var all []string
 	if p.Problem != "" {
 		all = append(all, p.Problem)
+	}
+	if p.Refused != "" {
+		all = append(all, "the program or configuration on disk was refused; the last good one runs until the daemon restarts: "+p.Refused)
 	}
 	for _, w := range p.Warnings {
 		all = append(all, "warning: "+w)
@@ -156,6 +187,7 @@ func newPluginReload(o *cli.Options) *cobra.Command {
 		Use: "reload KIND NAME", Short: "Restart a plugin with its current program and configuration", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `Makes the master, or an agent, read its configuration file again and restart one plugin with it. The new process starts next
 to the old one and takes over when it is ready. If it fails, the old process continues, and the command shows the reason.
+If that process crashes later, the daemon restarts it with the last program and configuration that worked.
 Tasks aren't affected, but a reload or crash of their runtime, such as isolator linux, ends 'mezzo exec' sessions.`,
 		Example: "  mezzo plugin reload allocator drf\n  mezzo plugin reload --agent node1 isolator cgroups",
 		RunE: func(cmd *cobra.Command, a []string) error {

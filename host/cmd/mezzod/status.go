@@ -29,13 +29,17 @@ type clusterStatus struct {
 	Tasks      map[string]float64 `json:"tasks"`
 	Total      map[string]float64 `json:"total"`
 	Allocated  map[string]float64 `json:"allocated"`
+	// UnhealthyPlugins has the names of agents, for each plugin that is down or has a problem on them. Its keys look like isolator/linux.
+	UnhealthyPlugins map[string][]string `json:"unhealthy_plugins"`
+	// SilentAgents are those whose plugins are unknown.
+	SilentAgents []string `json:"silent_agents"`
 }
 
 func newStatus(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Summarize the cluster and its problems", GroupID: "work", Args: cli.Args(cobra.NoArgs),
 		Long: `Shows what is wrong, how many agents, frameworks and tasks there are, and how much of the resources is allocated.
-Tasks that have ended are counted since the leader was elected.
+Tasks that have ended are counted since the leader was elected. It asks each agent about its plugins, through the master.
 
 The exit code is 1 if the cluster isn't healthy, except with --watch or --leader.`,
 		Example: "  mezzo status\n  mezzo status --watch\n  mezzo status --leader      # only the leading master's address",
@@ -47,7 +51,7 @@ The exit code is 1 if the cluster isn't healthy, except with --watch or --leader
 		if err != nil || *leaderOnly {
 			return cli.Rows{Empty: cli.Escape(leader), Value: leader}, err
 		}
-		s := clusterStatus{Leader: leader, Problems: []string{}}
+		s := clusterStatus{Leader: leader, Problems: []string{}, UnhealthyPlugins: map[string][]string{}, SilentAgents: []string{}}
 		err = s.read(ctx, c)
 		return s.rows(), err
 	})
@@ -71,7 +75,34 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 	s.problem(s.Agents["active"] == 0, "no agent is active, so no task can start")
 	s.problem(s.Agents["disconnected"] > 0, "agents are disconnected (see `mezzo agents`)")
 	s.problem(s.Agents["unreachable"] > 0, "agents are unreachable; `mezzo agent gone` removes one that won't come back")
-	return s.readDaemons(ctx, c)
+	if err := s.readDaemons(ctx, c); err != nil {
+		return err
+	}
+	return s.readAgents(ctx, c)
+}
+
+// readAgents adds the problems of the agents' plugins, if the user may see them. Each plugin gets one line, however many agents have it.
+func (s *clusterStatus) readAgents(ctx context.Context, c *client.Client) error {
+	agents, err := survey(ctx, c)
+	if leader.IsStatus(err, http.StatusForbidden) {
+		return nil
+	}
+	firstTrouble, firstSilence := map[string]string{}, ""
+	for _, a := range agents {
+		if a.err != nil && !leader.IsStatus(a.err, http.StatusForbidden) {
+			s.SilentAgents, firstSilence = append(s.SilentAgents, a.Name), cmp.Or(firstSilence, cli.FirstLine(a.Error))
+		}
+		for _, p := range a.Plugins {
+			if key, trouble := p.Kind+"/"+p.Name, p.Trouble(); trouble != "" {
+				s.UnhealthyPlugins[key], firstTrouble[key] = append(s.UnhealthyPlugins[key], a.Name), cmp.Or(firstTrouble[key], trouble)
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(firstTrouble)) {
+		s.problem(true, "on "+someOf(s.UnhealthyPlugins[key])+": "+firstTrouble[key]+" (see `mezzo plugin list --all`)")
+	}
+	s.problem(len(s.SilentAgents) > 0, "the plugins of "+someOf(s.SilentAgents)+" are unknown: "+firstSilence)
+	return err
 }
 
 // readDaemons adds the version, and those problems of the masters and their plugins that the user may see.

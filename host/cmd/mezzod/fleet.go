@@ -1,0 +1,101 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
+)
+
+const (
+	// agentsAtOnce is how many agents a command calls at the same time.
+	agentsAtOnce = 32
+	// agentTimeout is how long an agent may take to list its plugins, and surveyTimeout how long all of them may take.
+	agentTimeout  = 10 * time.Second
+	surveyTimeout = time.Minute
+)
+
+// daemonPlugins is an element of `mezzo plugin list --all -o json`.
+type daemonPlugins struct {
+	// Name is an agent's host name, with its port if that's needed to tell it from others. The master has the name "master", and no ID.
+	Name    string          `json:"name"`
+	ID      string          `json:"agent_id,omitempty"`
+	Plugins []plugin.Status `json:"plugins"`
+	// Error says why the plugins are unknown.
+	Error string `json:"error,omitempty"`
+	err   error
+}
+
+// survey asks all agents for their plugins, through the master. It returns them by name, including those that don't answer.
+func survey(ctx context.Context, c *client.Client) ([]*daemonPlugins, error) {
+	var infos []*mesos.AgentInfo
+	recovered, err := c.EachAgent(ctx, func(a *master.Response_GetAgents_Agent) { infos = append(infos, a.GetAgentInfo()) })
+	if err != nil {
+		return nil, err
+	}
+	infos = append(infos, recovered...)
+	onHost := map[string]int{}
+	for _, info := range infos {
+		onHost[info.GetHostname()]++
+	}
+	agents := make([]*daemonPlugins, len(infos))
+	for i, info := range infos {
+		agents[i] = &daemonPlugins{Name: info.GetHostname(), ID: info.GetId().GetValue(), Plugins: []plugin.Status{}}
+		if onHost[info.GetHostname()] > 1 {
+			agents[i].Name += fmt.Sprint(":", info.GetPort())
+		}
+	}
+	slices.SortFunc(agents, func(a, b *daemonPlugins) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	// Name the leader, or the client would take an agent's 503 for an election, and wait.
+	leader := &client.Agent{URL: c.Last()}
+	all, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	_ = inParallel(agents, func(a *daemonPlugins) error { // each has its own error
+		if a.err = listPlugins(all, c, leader, "/agents/"+url.PathEscape(a.ID), &a.Plugins); a.err != nil {
+			a.Error = a.err.Error()
+		}
+		return nil
+	})
+	return agents, ctx.Err()
+}
+
+// listPlugins gets the endpoint /plugins below a prefix.
+func listPlugins(ctx context.Context, c *client.Client, at *client.Agent, prefix string, into *[]plugin.Status) error {
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
+	defer cancel()
+	err := c.GetJSON(ctx, at, prefix+"/plugins", into)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errors.New("no answer in time")
+	}
+	return err
+}
+
+// inParallel calls f for all agents, whatever it returns. It returns the first error.
+func inParallel[T any](agents []T, f func(T) error) error {
+	var g errgroup.Group
+	g.SetLimit(agentsAtOnce)
+	for _, a := range agents {
+		g.Go(func() error { return f(a) })
+	}
+	return g.Wait()
+}
+
+// someOf returns the first of some names, and how many more there are.
+func someOf(names []string) string {
+	const most = 10
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}

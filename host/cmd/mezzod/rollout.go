@@ -1,0 +1,273 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// rollout changes the version of one plugin on all agents. It stores nothing: the agents know what is done.
+type rollout struct {
+	canaries, batch      int
+	healthyFor, patience time.Duration
+
+	client     *client.Client
+	progress   io.Writer
+	kind, name string
+	// targets are the agents that have the plugin from a source, and silent those that may have it.
+	targets []*target
+	silent  []*daemonPlugins
+}
+
+func newPluginRollout(o *cli.Options) *cobra.Command {
+	r := &rollout{}
+	cmd := &cobra.Command{
+		Use: "rollout KIND NAME VERSION", Short: "Upgrade a plugin on all agents, and go back if it fails", Args: cli.Args(cobra.ExactArgs(3)),
+		Long: `Upgrades the agents that have the plugin from a source: a few first, then the others in batches. Tasks keep running. Each agent
+fetches the version itself, and checks its signature against the trusted_keys that it has loaded. The plugin keeps its configuration.
+
+A batch is healthy if the plugin has started, has recovered its containers, and then doesn't crash, hang, report a new problem, break its
+contract, or fail all calls of a method that worked before. Otherwise, or if an agent of the batch dies, the rollout stops, puts back
+the agents that it has changed, and exits with 1.
+
+Agents that don't answer before their turn are skipped, and the exit code is 1. Those that the master has marked unreachable are left out.
+Ctrl-C leaves all agents as they are. In these cases, run the command again to finish. It first checks the agents that have the version.
+
+An agent keeps the version until you change 'version' in its file. Policies must allow the action change_plugin_version,
+and reloading plugins. The shipped ones do for administrators.`,
+		Example: "  mezzo plugin rollout isolator mine 1.2.0\n  mezzo plugin rollout isolator mine 1.2.0 --canaries 5 --batch 100 --healthy-for 5m",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			if err := artifact.CheckVersion(a[2]); err != nil {
+				return cli.UsageError{Err: err}
+			}
+			if r.canaries < 1 || r.batch < 0 || r.healthyFor < 0 {
+				return cli.UsageError{Err: errors.New("--canaries must be at least 1, and --batch and --healthy-for can't be negative")}
+			}
+			return r.run(cmd, o, a, func(ctx context.Context) error { return r.forward(ctx, a[2]) })
+		},
+	}
+	cmd.Flags().IntVar(&r.canaries, "canaries", 2, "`NUMBER` of agents to upgrade first")
+	cmd.Flags().IntVar(&r.batch, "batch", 0, "`NUMBER` of agents in each later batch (default a tenth of all, and at least 5)")
+	cmd.Flags().DurationVar(&r.healthyFor, "healthy-for", 30*time.Second, "how long to watch each batch")
+	cmd.Flags().DurationVar(&r.patience, "agent-timeout", 30*time.Second, "how long to wait for an agent that stops answering")
+	return cmd
+}
+
+func newPluginRollback(o *cli.Options) *cobra.Command {
+	r := &rollout{}
+	return &cobra.Command{
+		Use: "rollback KIND NAME", Short: "Take back a plugin's last rollout", Args: cli.Args(cobra.ExactArgs(2)),
+		Long: `Returns each agent that the last rollout has changed to the version that it had before, without batches. Agents have that version in
+their cache, so the registry needn't be up. Running it again finishes the job, and never goes further back. For that, use 'mezzo plugin rollout'.`,
+		Example: "  mezzo plugin rollback isolator mine",
+		RunE:    func(cmd *cobra.Command, a []string) error { return r.run(cmd, o, a, r.backward) },
+	}
+}
+
+// run finds the agents, calls change, and prints which version each is left at.
+func (r *rollout) run(cmd *cobra.Command, o *cli.Options, args []string, change func(context.Context) error) (err error) {
+	if r.client, err = o.Client(); err != nil {
+		return err
+	}
+	defer r.client.Close()
+	r.kind, r.name, r.progress = args[0], args[1], cmd.ErrOrStderr()
+	if err := r.findTargets(cmd.Context()); err != nil {
+		return err
+	}
+	err = change(cmd.Context())
+	if cmd.Context().Err() != nil {
+		r.say("Run the command again to finish.")
+	} else if err == nil && len(r.silent) > 0 {
+		err = fmt.Errorf("not all agents answer; run the command again when they're back. %s: %w", r.silent[0].Name, r.silent[0].err)
+	}
+	return cmp.Or(err, o.Print(cmd.OutOrStdout(), r.rows()))
+}
+
+func (r *rollout) findTargets(ctx context.Context) error {
+	agents, err := survey(ctx, r.client)
+	if err != nil {
+		return err
+	}
+	var local []string
+	for _, a := range agents {
+		switch p, found := r.among(a.Plugins); {
+		case a.err != nil:
+			r.silent = append(r.silent, a)
+		case found && p.Release == nil:
+			local = append(local, a.Name)
+		case found:
+			r.targets = append(r.targets, &target{rollout: r, agent: a, before: p, version: p.Release.Version})
+		}
+	}
+	if len(local) > 0 {
+		r.say("Leaving out agents where the plugin has no source: %s", someOf(local))
+	}
+	switch {
+	case len(r.targets) > 0:
+		return nil
+	case len(r.silent) > 0:
+		return fmt.Errorf("no agent that answers has %s %q from a source. %s: %w", r.kind, r.name, r.silent[0].Name, r.silent[0].err)
+	}
+	return fmt.Errorf("no agent has %s %q from a source; see `mezzo plugin list --all`", r.kind, r.name)
+}
+
+func (r *rollout) among(plugins []plugin.Status) (plugin.Status, bool) {
+	for _, p := range plugins {
+		if p.Kind == r.kind && p.Name == r.name {
+			return p, true
+		}
+	}
+	return plugin.Status{}, false
+}
+
+// forward rolls a version out.
+func (r *rollout) forward(ctx context.Context, version string) error {
+	var done, rest []*target
+	for _, t := range r.targets {
+		if t.version == version {
+			t.since, done = t.before, append(done, t)
+		} else {
+			rest = append(rest, t)
+		}
+	}
+	var err error
+	if len(done) > 0 { // an interrupted rollout may not have checked them
+		r.say("Checking the agents that already have %s: %s", version, namesOf(done))
+		err = r.watch(ctx, done, nil)
+	}
+	for size := r.canaries; err == nil && len(rest) > 0; size = cmp.Or(r.batch, max(5, len(r.targets)/10)) {
+		batch := rest[:min(size, len(rest))]
+		rest = rest[len(batch):]
+		r.say("Upgrading to %s: %s", version, namesOf(batch))
+		if batch, err = r.upgrade(ctx, batch, version); err == nil {
+			err = r.watch(ctx, batch, done)
+		}
+		if done = append(done, batch...); err == nil {
+			r.say("Healthy: %d of %d agents", len(done), len(r.targets))
+		}
+	}
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	return errors.Join(fmt.Errorf("rollout of %s stopped: %w", version, err), r.putBack(ctx))
+}
+
+// upgrade changes the agents of a batch, and returns those that it hasn't skipped. An agent that has died before its turn says nothing
+// about the version.
+func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) (upgraded []*target, err error) {
+	err = inParallel(batch, func(t *target) error {
+		now, err := t.status(ctx)
+		if t.agent.err = err; err != nil {
+			return ctx.Err()
+		}
+		t.before, t.version = now, now.Release.Version
+		return t.change(ctx, version, plugin.Rollout)
+	})
+	for _, t := range batch {
+		if t.agent.err == nil {
+			upgraded = append(upgraded, t)
+		} else if ctx.Err() == nil {
+			r.say("Skipping %s: %v", t.agent.Name, t.agent.err)
+			r.silent = append(r.silent, t.agent)
+		}
+	}
+	return upgraded, err
+}
+
+// watch returns an error unless a batch stays healthy for long enough, and the earlier ones still are at the end.
+func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
+	for end := time.Now().Add(r.healthyFor); len(batch) > 0; {
+		last := !time.Now().Before(end)
+		if err := inParallel(batch, func(t *target) error { return t.check(ctx, true) }); err != nil {
+			return err
+		}
+		if last {
+			break
+		}
+		if err := backoff.Sleep(ctx, min(time.Second, time.Until(end))); err != nil {
+			return err
+		}
+	}
+	return inParallel(earlier, func(t *target) error { return t.check(ctx, false) })
+}
+
+// putBack undoes the changes of this run. Of the agents that had the version before, it puts back only the unhealthy ones: the others may
+// have had it for months.
+func (r *rollout) putBack(ctx context.Context) error {
+	changed := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return t.wayBack() == "" })
+	if len(changed) == 0 {
+		return nil
+	}
+	r.say("Putting back: %s", namesOf(changed))
+	err := inParallel(changed, func(t *target) error {
+		version := t.wayBack()
+		return t.persist(ctx, func() error { return t.change(ctx, version, plugin.Undo) })
+	})
+	if err != nil {
+		return fmt.Errorf("not all agents were put back: %w\nWhen they answer, run the rollout again, or `mezzo plugin rollback %s %s`", err, r.kind, r.name)
+	}
+	return nil
+}
+
+// backward takes back the latest rollout, or finishes the latest rollback.
+func (r *rollout) backward(ctx context.Context) error {
+	latest := slices.MaxFunc(r.targets, func(a, b *target) int { return a.before.Release.Time.Compare(b.before.Release.Time) }).before.Release
+	if latest.Previous == "" {
+		return fmt.Errorf("%s %q has no rollout to take back", r.kind, r.name)
+	}
+	version := cmp.Or(latest.RolledBackFrom, latest.Version)
+	affected := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return t.version != version || t.before.Release.Previous == "" })
+	if len(affected) == 0 {
+		r.say("The rollout of %s was already taken back.", version)
+		return nil
+	}
+	r.say("Taking back %s: %s", version, namesOf(affected))
+	return inParallel(affected, func(t *target) error { return t.change(ctx, t.before.Release.Previous, plugin.Rollback) })
+}
+
+func (r *rollout) say(format string, args ...any) {
+	fmt.Fprintln(r.progress, cli.Escape(fmt.Sprintf(format, args...)))
+}
+
+// rows lists the agents by version. In JSON, that's an object with a list of names for each version.
+func (r *rollout) rows() cli.Rows {
+	names := map[string][]string{}
+	for _, t := range r.targets {
+		version := t.version
+		if t.perhaps != "" {
+			version += " or " + t.perhaps
+		}
+		names[version] = append(names[version], t.agent.Name)
+	}
+	for _, a := range r.silent {
+		if len(a.Plugins) == 0 { // otherwise, it's a target that was skipped
+			names["unknown"] = append(names["unknown"], a.Name)
+		}
+	}
+	rows := cli.Rows{Header: []string{"version", "agents", "names"}, Value: names}
+	for _, version := range slices.Sorted(maps.Keys(names)) {
+		rows.Cells = append(rows.Cells, []string{version, fmt.Sprint(len(names[version])), someOf(names[version])})
+	}
+	return rows
+}
+
+func namesOf(targets []*target) string {
+	names := make([]string, len(targets))
+	for i, t := range targets {
+		names[i] = t.agent.Name
+	}
+	return someOf(names)
+}

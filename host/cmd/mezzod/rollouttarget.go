@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+const (
+	// changeTimeout is how long an agent may take to download and start a version.
+	changeTimeout = 10 * time.Minute
+	// failedCalls is how many calls of a method must fail, while none succeeds, for a version to be unhealthy.
+	failedCalls = 3
+)
+
+// target is an agent in a rollout.
+type target struct {
+	rollout *rollout
+	agent   *daemonPlugins
+	// before is the plugin's status before the rollout, and since the one that health checks compare with.
+	before, since plugin.Status
+	// version is the one that the agent last reported. It may have changed to perhaps, if a call for that got no answer.
+	version, perhaps string
+	unhealthy        bool
+}
+
+// status returns the plugin's status, which has a Release.
+func (t *target) status(ctx context.Context) (plugin.Status, error) {
+	var all []plugin.Status
+	if err := listPlugins(ctx, t.rollout.client, &client.Agent{ID: t.agent.ID}, "", &all); err != nil {
+		return plugin.Status{}, err
+	}
+	p, _ := t.rollout.among(all)
+	if p.Release == nil {
+		return p, errors.New("it no longer has the plugin from a source")
+	}
+	return p, nil
+}
+
+// change makes the agent run a version. It returns when that has started and recovered.
+func (t *target) change(ctx context.Context, version string, why plugin.Reason) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	q := url.Values{"kind": {t.rollout.kind}, "name": {t.rollout.name}, "version": {version}, "reason": {string(why)}}
+	var now plugin.Status
+	err := t.rollout.client.PostJSON(ctx, &client.Agent{ID: t.agent.ID}, "/plugins/version?"+q.Encode(), &now)
+	if err == nil {
+		t.since, t.version, t.perhaps = now, version, ""
+		return nil
+	}
+	if !refused(err) && version != t.version {
+		t.perhaps = version
+	}
+	return fmt.Errorf("%s: %w", t.agent.Name, err)
+}
+
+// refused reports whether an error means that the agent has changed nothing, and that trying again won't help.
+func refused(err error) bool {
+	var e *leader.StatusError
+	return errors.As(err, &e) && e.Status/100 == 4 && e.Status != http.StatusTooManyRequests
+}
+
+// persist repeats a call while the agent doesn't answer, as long as the operator's patience lasts.
+func (t *target) persist(ctx context.Context, call func() error) error {
+	pause := backoff.Backoff{First: 100 * time.Millisecond, Last: time.Second}
+	for end := time.Now().Add(t.rollout.patience); ; {
+		if err := call(); err == nil || refused(err) || time.Now().After(end) || pause.Wait(ctx) != nil {
+			return err
+		}
+	}
+}
+
+// check returns an error if the plugin is unhealthy. With mustAnswer, it also does if the agent stays silent.
+func (t *target) check(ctx context.Context, mustAnswer bool) error {
+	now, err := t.status(ctx)
+	if err != nil && !mustAnswer {
+		return ctx.Err()
+	}
+	if err != nil {
+		err = t.persist(ctx, func() (err error) { now, err = t.status(ctx); return err })
+	}
+	if err != nil {
+		return fmt.Errorf("%s has stopped answering: %w", t.agent.Name, err)
+	}
+	if now.Release.Version != t.version {
+		t.version = now.Release.Version
+		return fmt.Errorf("%s has changed to version %s meanwhile", t.agent.Name, t.version)
+	}
+	if trouble := newTrouble(t.before, t.since, now); trouble != "" {
+		t.unhealthy = true
+		return fmt.Errorf("%s: %s", t.agent.Name, trouble)
+	}
+	return nil
+}
+
+// wayBack returns the version to put the agent back to after a failure, or "" to leave it alone.
+func (t *target) wayBack() string {
+	switch old := t.before.Release; {
+	case t.version != old.Version || t.perhaps != "":
+		return old.Version
+	case t.unhealthy && old.RolledBackFrom == "":
+		return old.Previous
+	}
+	return ""
+}
+
+// newTrouble says what has gone wrong with a plugin between since and now, or returns "". before is its status with the old version.
+// Counters start again with the agent, so they can also be lower than they were.
+func newTrouble(before, since, now plugin.Status) string {
+	switch {
+	case now.State != plugin.Ready && now.Error != "":
+		return "the plugin has crashed: " + now.Error
+	case now.Restarts > 0 && now.Restarts != since.Restarts:
+		return "the plugin has crashed: " + now.LastError
+	case now.State != plugin.Ready, now.Problem != "" && now.Problem != before.Problem:
+		return now.Trouble()
+	case now.Bugs > since.Bugs:
+		return "the plugin has failed with an unexpected error, or broken its contract; see the agent's log"
+	}
+	for _, was := range since.RPCs {
+		i := slices.IndexFunc(now.RPCs, func(r plugin.RPC) bool { return r.Method == was.Method })
+		if i < 0 || was.Errors == was.Count { // such as an optional method that the plugin doesn't have
+			continue
+		}
+		if is := now.RPCs[i]; is.Count >= was.Count+failedCalls && is.Count-is.Errors == was.Count-was.Errors {
+			return fmt.Sprintf("all %d calls of %s have failed; see the agent's log", is.Count-was.Count, is.Method)
+		}
+	}
+	return ""
+}
