@@ -47,7 +47,7 @@ type Spec struct {
 	// set.
 	SHA256 string
 	// Source is where the program comes from, or nil if it's local. Version is the version to run. Binary and SHA256 are empty until
-	// [Host.Fetch] has set them.
+	// the program is fetched.
 	Source  *artifact.Source
 	Version string
 	// User and Group are who runs it. Empty means the host's own.
