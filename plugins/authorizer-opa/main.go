@@ -8,6 +8,7 @@ import (
 )
 
 func main() {
+	opa.ServeShadow()
 	ram.LimitHeap()
 	serve.Authorizer("opa", "0.1.0", opa.New, serve.Doc("Decides who can do and see what, with policies in Rego."))
 }

@@ -70,10 +70,10 @@ func EventAllocator[C any, T allocator.Allocator](name, version string, construc
 	run(d)
 }
 
-// Authorizer runs an authorizer. If T implements authorizer.PolicyTools, it serves them, too. It does not return.
+// Authorizer runs an authorizer. It also serves authorizer.PolicyTools, Replayer and Shadower if T implements them. It does not return.
 func Authorizer[C any, T authorizer.Authorizer](name, version string, construct Constructor[C, T], opts ...Option) {
 	server, tools := &authorizerServer{}, &policyToolsServer{}
-	hasTools := implements[T, authorizer.PolicyTools]()
+	hasTools, replays, shadows := implements[T, authorizer.PolicyTools](), implements[T, authorizer.Replayer](), implements[T, authorizer.Shadower]()
 	d := define(kind.Authorizer, name, version, construct, opts, func(v T) {
 		server.authorizer = v
 		tools.tools, _ = any(v).(authorizer.PolicyTools)
@@ -82,10 +82,22 @@ func Authorizer[C any, T authorizer.Authorizer](name, version string, construct 
 	if hasTools {
 		d.services = append(d.services, authorizerv1.PolicyToolsService_ServiceDesc.ServiceName)
 	}
+	if replays {
+		d.services = append(d.services, authorizerv1.ReplayService_ServiceDesc.ServiceName)
+	}
+	if shadows {
+		d.services = append(d.services, authorizerv1.ShadowService_ServiceDesc.ServiceName)
+	}
 	d.register = func(s *grpc.Server, _ *base) {
 		authorizerv1.RegisterAuthorizerServiceServer(s, server)
 		if hasTools {
 			authorizerv1.RegisterPolicyToolsServiceServer(s, tools)
+		}
+		if replays {
+			authorizerv1.RegisterReplayServiceServer(s, replayServer{s: server})
+		}
+		if shadows {
+			authorizerv1.RegisterShadowServiceServer(s, shadowServer{s: server})
 		}
 	}
 	run(d)

@@ -43,15 +43,13 @@ func (l *Log) Filtered(r authorizer.FilterRequest, answer authorizer.FilterAnswe
 	if l == nil || answer.NeedsBatch || l.config.OnlyDenied && answer.Predicate.Op != authorizer.False {
 		return
 	}
-	passes := "some"
-	switch answer.Predicate.Op {
-	case authorizer.True:
-		passes = "all"
-	case authorizer.False:
-		passes = "none"
-	}
 	l.add(r.Subject.Principal, func() []byte {
-		return l.encode(answer.Revision, input(r.Subject, r.Action), object{"filter": passes})
+		summary := ResultOf(answer.Predicate)
+		result := object{"filter": summary.Filter}
+		if summary.Digest != "" && len(l.config.Mask) == 0 { // guesses of a masked value could be checked against it
+			result["digest"] = summary.Digest
+		}
+		return l.encode(answer.Revision, input(r.Subject, r.Action), result)
 	})
 }
 

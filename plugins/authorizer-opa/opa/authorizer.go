@@ -21,6 +21,8 @@ type Config struct {
 	Policies string `config:"policies" doc:"Directory with .rego policies and .json or .yaml data files, or a single .rego file. It's loaded again when a file changes. Set this or bundle."`
 	Package  string `config:"package" default:"mezzo.authz" doc:"The Rego package that defines allow, deny and reason."`
 
+	ShadowPolicies string `config:"shadow_policies" doc:"Directory or file with policies to try out. They decide nothing: they run in a process of their own, with one core and 512 MiB at most, and their differences go to the log and, for the master, to the web UI. They're loaded again when a file changes. Launch decisions aren't cached while this is set."`
+
 	Bundle      *bundles.Config     `config:"bundle" doc:"Takes the policies from a signed OPA bundle."`
 	DecisionLog *decisionlog.Config `config:"decision_log" doc:"Records every decision."`
 }
@@ -38,6 +40,8 @@ type Authorizer struct {
 	// newest reads and compiles the newest version of the policies.
 	newest    func(context.Context) (*policy, error)
 	decisions *decisionlog.Log
+	shadow    *shadow
+	replaying atomic.Pointer[comparer]
 
 	mu sync.Mutex
 	// problem is why the newest version of the files isn't active.
@@ -79,7 +83,7 @@ func New(ctx context.Context, h sdk.Host, c Config) (_ *Authorizer, err error) {
 	}
 	a.log.Info("policies loaded", "policies", cmp.Or(c.Policies, source), "revision", p.revision)
 	following, stop := context.WithCancel(context.Background())
-	a.stop = stop
+	a.stop, a.shadow = stop, startShadow(c, h)
 	go func() {
 		defer close(a.done)
 		follow(following)
@@ -111,6 +115,7 @@ func (a *Authorizer) startFiles(ctx context.Context, _ sdk.Host) (follow func(co
 func (a *Authorizer) Close() error {
 	a.stop()
 	<-a.done
+	a.shadow.close()
 	return a.decisions.Close()
 }
 
@@ -186,7 +191,10 @@ func (a *Authorizer) Authorize(ctx context.Context, r authorizer.Request) (autho
 	answer, objects, err := p.answer(ctx, r)
 	r.Objects = objects
 	a.decisions.Decided(r, answer)
-	if r.Action == authorizer.RunTask && a.decisions == nil { // a log would miss the decisions that the host repeats
+	if err == nil {
+		a.shadow.follow(shadowed{by: p, request: r, decisions: answer.Decisions})
+	}
+	if r.Action == authorizer.RunTask && a.decisions == nil && a.shadow == nil { // they would miss the decisions that the host repeats
 		answer.DependsOn = p.launchFields
 	}
 	return answer, err

@@ -13,26 +13,15 @@ import (
 // not use `with`. It doesn't use partial evaluation, which drops the rules that can only cause a conflict.
 func launchFields(c *ast.Compiler, entry string) []string {
 	fields := map[string]bool{"role": true} // an empty list would forbid caching
-	seen := map[*ast.Rule]bool{}
-	var visit func(ast.Ref) bool
-	visit = func(ref ast.Ref) bool {
-		switch {
-		case ref.HasPrefix(objectRef):
-			fields[fieldName(ref[len(objectRef):])] = true
-		case ref.HasPrefix(ast.InputRootRef) && fieldName(ref[1:]) == "":
-			fields[""] = true
-		case ref.HasPrefix(ast.DefaultRootRef):
-			for _, r := range c.GetRulesDynamicWithOpts(ref, ast.RulesOptions{IncludeHiddenModules: true}) {
-				if !seen[r] && !excludes(r, authorizer.RunTask) {
-					seen[r] = true
-					ast.WalkRefs(r, visit)
-				}
+	for _, r := range reachable(c, entryRules(c, entry), func(r *ast.Rule) bool { return excludes(r, authorizer.RunTask) }) {
+		ast.WalkRefs(r, func(ref ast.Ref) bool {
+			if ref.HasPrefix(objectRef) {
+				fields[fieldName(ref[len(objectRef):])] = true
+			} else if ref.HasPrefix(ast.InputRootRef) && fieldName(ref[1:]) == "" {
+				fields[""] = true
 			}
-		}
-		return false
-	}
-	for _, name := range []string{"allow", "deny", "reason"} {
-		visit(ast.MustParseRef("data." + entry + "." + name)) // the module of the verdict has been parsed with this name
+			return false
+		})
 	}
 	if fields[""] {
 		return nil

@@ -21,11 +21,31 @@ func (a *Authorizer) Filter(ctx context.Context, r authorizer.FilterRequest) (au
 	if err != nil {
 		return authorizer.FilterAnswer{}, err
 	}
+	answer, left, err := p.predicate(ctx, r.Subject, r.Action)
+	if err != nil {
+		return answer, err
+	}
+	if answer.NeedsBatch {
+		if rest := p.residualFor(ctx, r.Subject, info); rest != nil {
+			answer.Fields = rest.fields
+		}
+		if left != nil && (r.Action == authorizer.RegisterFramework || r.Action == authorizer.RunTask) {
+			answer.Constants = constants(left)
+		}
+	} else {
+		a.shadow.follow(shadowed{by: p, request: authorizer.Request{Subject: r.Subject, Action: r.Action}, filter: answer.Predicate})
+	}
+	a.decisions.Filtered(r, answer)
+	return answer, nil
+}
+
+// predicate returns an answer with a predicate or NeedsBatch, and what partial evaluation has left, if it worked.
+func (p *policy) predicate(ctx context.Context, s authorizer.Subject, name authorizer.Action) (authorizer.FilterAnswer, *rego.PartialQueries, error) {
 	answer := authorizer.FilterAnswer{Revision: p.revision, ValidUntil: p.validUntil()}
-	left, err := p.partial(ctx, r.Subject, r.Action, info.Object)
+	left, err := p.partial(ctx, s, name, kindOf(name))
 	var panicked *panicError
 	if err != nil && !errors.As(err, &panicked) {
-		return answer, fmt.Errorf("filter %s: %w", r.Action, err)
+		return answer, nil, fmt.Errorf("filter %s: %w", name, err)
 	}
 	if err == nil {
 		err = p.inexact
@@ -39,15 +59,8 @@ func (a *Authorizer) Filter(ctx context.Context, r authorizer.FilterRequest) (au
 	if err != nil {
 		answer.NeedsBatch, answer.Why = true, err.Error()
 		answer.Predicate = authorizer.Predicate{}
-		if rest := p.residualFor(ctx, r.Subject, info); rest != nil {
-			answer.Fields = rest.fields
-		}
-		if left != nil && (r.Action == authorizer.RegisterFramework || r.Action == authorizer.RunTask) {
-			answer.Constants = constants(left)
-		}
 	}
-	a.decisions.Filtered(r, answer)
-	return answer, nil
+	return answer, left, nil
 }
 
 // partial evaluates the policy for a subject and an action, with the object unknown.

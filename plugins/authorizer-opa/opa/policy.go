@@ -30,8 +30,9 @@ type policy struct {
 	// paths are the files and folders that it was read from. A bundle has none.
 	paths []string
 	// inexact explains why partial evaluation could allow something that the policy denies. It's nil if that can't happen.
-	inexact error
-	store   storage.Store
+	inexact  error
+	store    storage.Store
+	compiler *ast.Compiler
 	// decide evaluates allow, deny and reason for one object.
 	decide rego.PreparedEvalQuery
 	// filter evaluates whether the action is allowed, with the object unknown.
@@ -91,6 +92,7 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	}
 	p.readsAccess = readsAccess(compiler)
 	p.lint(ctx, compiler)
+	p.compiler = compiler
 	return p.prepare(ctx, compiler, filtering)
 }
 

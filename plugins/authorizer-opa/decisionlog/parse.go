@@ -1,0 +1,87 @@
+package decisionlog
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// Entry is a decision about one object, or a filter.
+type Entry struct {
+	Timestamp time.Time
+	Revision  string
+	Input     struct {
+		Subject authorizer.Subject
+		Action  authorizer.Action
+		Kind    authorizer.Kind
+		Object  map[string]any
+	}
+	Result Result
+	// Erased has JSON pointers to the values that are left out.
+	Erased []string
+}
+
+// Result has either Allowed or Filter.
+type Result struct {
+	Allowed *bool
+	Reason  string
+	// Filter says which objects pass: all, some or none.
+	Filter string
+	// Digest is equal for equal filters. Logs with a mask don't have it.
+	Digest string
+}
+
+// Parse reads an entry of a log.
+func Parse(text []byte) (e Entry, _ error) {
+	err := json.Unmarshal(text, &e)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return e, fmt.Errorf("not a decision: %s can't be a JSON %s", strings.ToLower(wrong.Field), wrong.Value)
+	}
+	switch {
+	case err != nil:
+		return e, fmt.Errorf("invalid JSON: %w", err)
+	case e.Input.Action == "":
+		return e, errors.New("not a decision: input.action is missing")
+	case (e.Result.Allowed != nil) == slices.Contains([]string{"all", "some", "none"}, e.Result.Filter):
+		return e, errors.New("not a decision: result needs either allowed or filter")
+	}
+	return e, nil
+}
+
+// Unknown returns the parts of the input that are erased, as paths with dots.
+func (e *Entry) Unknown() (paths []string) {
+	for _, pointer := range e.Erased {
+		if path, ok := strings.CutPrefix(pointer, "/input/"); ok {
+			paths = append(paths, unescape.Replace(strings.ReplaceAll(path, "/", ".")))
+		}
+	}
+	return paths
+}
+
+// ResultOf summarizes a filter.
+func ResultOf(p authorizer.Predicate) Result {
+	switch p.Op {
+	case authorizer.True:
+		return Result{Filter: "all"}
+	case authorizer.False:
+		return Result{Filter: "none"}
+	}
+	return Result{Filter: "some", Digest: digest(p)}
+}
+
+// digest ignores the order of a predicate's parts, which changes when rules are moved.
+func digest(p authorizer.Predicate) string {
+	parts := make([]string, len(p.Of))
+	for i, part := range p.Of {
+		parts[i] = digest(part)
+	}
+	slices.Sort(parts)
+	text, _ := json.Marshal([]any{p.Op, p.Left, p.Right, parts}) // its constants come from JSON
+	return fmt.Sprintf("%.16x", sha256.Sum256(text))
+}

@@ -1,0 +1,129 @@
+package opa
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/open-policy-agent/opa/v1/ast"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// needs is what the rules for one action depend on.
+type needs struct {
+	// input has paths with dots, such as object.user. The empty path is the whole input.
+	input []string
+	// clock is set if they read the time. outside names another function whose result can change, if they call one.
+	clock   bool
+	outside string
+	// conflicts is set if an object might give a rule two values. That fails a decision, but a predicate doesn't show it.
+	conflicts bool
+}
+
+func (p *policy) needsOf(action authorizer.Action) (n needs) {
+	skip := func(r *ast.Rule) bool { return p.inexact == nil && excludes(r, action) } // `with` can replace the action
+	all := reachable(p.compiler, entryRules(p.compiler, p.entry), skip)
+	if n.input = inputPaths(all); action == authorizer.GetEndpointWithPath && overlaps(n.input, "access") {
+		n.input = append(n.input, "object.method")
+	}
+	for _, r := range all {
+		n.conflicts = n.conflicts || hasValue(r) && overlaps(inputPaths(reachable(p.compiler, []*ast.Rule{r}, skip)), "object")
+		ast.WalkExprs(r, func(e *ast.Expr) bool {
+			if !e.IsCall() {
+				return false
+			}
+			if b := ast.BuiltinMap[e.Operator().String()]; b == ast.NowNanos {
+				n.clock = true
+			} else if b != nil && b.Nondeterministic {
+				n.outside = b.Name
+			}
+			for _, f := range p.compiler.GetRulesExact(e.Operator()) {
+				n.conflicts = n.conflicts || hasValue(f) && !ast.NewArray(e.Operands()[:len(f.Head.Args)]...).IsGround()
+			}
+			return false
+		})
+	}
+	return n
+}
+
+// hasValue reports whether a rule has a single value that may be something other than true.
+func hasValue(r *ast.Rule) bool {
+	return !r.Default && r.Head.Value != nil && (r.Else != nil || !r.Head.Value.Equal(ast.BooleanTerm(true)))
+}
+
+// entryRules returns the compiled rules for allow, deny and reason.
+func entryRules(c *ast.Compiler, entry string) (all []*ast.Rule) {
+	for _, name := range []string{"allow", "deny", "reason"} {
+		ref := ast.MustParseRef("data." + entry + "." + name) // the module of the verdict has been parsed with this name
+		all = append(all, c.GetRulesDynamicWithOpts(ref, ast.RulesOptions{IncludeHiddenModules: true})...)
+	}
+	return all
+}
+
+// reachable returns compiled rules with all those that they refer to.
+func reachable(c *ast.Compiler, from []*ast.Rule, skip func(*ast.Rule) bool) (all []*ast.Rule) {
+	seen := map[*ast.Rule]bool{}
+	for ; len(from) > 0; from = from[1:] {
+		r := from[0]
+		if seen[r] || skip(r) {
+			continue
+		}
+		seen[r], all = true, append(all, r)
+		ast.WalkRefs(r, func(ref ast.Ref) bool {
+			if ref.HasPrefix(ast.DefaultRootRef) {
+				from = append(from, c.GetRulesDynamicWithOpts(ref, ast.RulesOptions{IncludeHiddenModules: true})...)
+			}
+			return false
+		})
+	}
+	return all
+}
+
+// inputPaths returns the parts of the input that compiled rules read.
+func inputPaths(rules []*ast.Rule) []string {
+	paths := map[string]bool{}
+	for _, r := range rules {
+		keys := keysGot(r)
+		ast.WalkTerms(r, func(t *ast.Term) bool {
+			if ref, ok := t.Value.(ast.Ref); ok && ref.HasPrefix(ast.InputRootRef) {
+				paths[fieldName(slices.Concat(ref[1:], keys[t]))] = true
+			}
+			return false
+		})
+	}
+	return slices.Sorted(maps.Keys(paths))
+}
+
+// keysGot finds the terms that a rule only passes to object.get, and returns their keys. The compiler turns that into
+// `x = TERM; object.get(x, KEY, …)`.
+func keysGot(r *ast.Rule) map[*ast.Term]ast.Ref {
+	uses, values, keys := map[string]int{}, map[string]*ast.Term{}, map[*ast.Term]ast.Ref{}
+	ast.WalkVars(r, func(v ast.Var) bool { uses[v.String()]++; return false })
+	ast.WalkExprs(r, func(e *ast.Expr) bool {
+		switch {
+		case e.IsEquality():
+			values[e.Operand(0).String()] = e.Operand(1)
+		case e.IsCall() && e.Operator().String() == ast.ObjectGet.Name && uses[e.Operand(0).String()] == 2:
+			term, path := values[e.Operand(0).String()], ast.Ref{e.Operand(1)}
+			if list, ok := e.Operand(1).Value.(*ast.Array); ok {
+				path = nil
+				list.Foreach(func(t *ast.Term) { path = append(path, t) })
+			}
+			keys[term] = path
+		}
+		return false
+	})
+	return keys
+}
+
+// within reports whether a path with dots is another one, or below it.
+func within(path, outer string) bool {
+	rest, ok := strings.CutPrefix(path, outer)
+	return ok && (outer == "" || rest == "" || rest[0] == '.')
+}
+
+// overlaps reports whether reading the paths reads a part of another path.
+func overlaps(paths []string, other string) bool {
+	return slices.ContainsFunc(paths, func(path string) bool { return within(path, other) || within(other, path) })
+}

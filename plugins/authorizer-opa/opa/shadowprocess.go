@@ -1,0 +1,197 @@
+package opa
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/decisionlog"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+const (
+	// shadowFlag makes the program a shadow process.
+	shadowFlag = "--serve-shadow-policies"
+	// shadowTimeout limits the time for one request, so that a slow rule doesn't hold up the others.
+	shadowTimeout = 5 * time.Second
+	// shadowKillTime is for functions that ignore shadowTimeout.
+	shadowKillTime = time.Minute
+	// shadowMemory is the size of the heap at which a shadow process ends.
+	shadowMemory = 512 << 20
+)
+
+// shadowJob asks a shadow process to load the policies at Path, or else to compare a request.
+type shadowJob struct {
+	Path, Package string
+
+	Request authorizer.Request
+	// Decisions, or else Filter, is what the policies in force answered.
+	Decisions []authorizer.Decision
+	Filter    decisionlog.Result
+	Revision  string
+	At        time.Time
+	// Fields are those that the objects of a list are known to have.
+	Fields []string
+}
+
+// shadowResult answers a shadowJob.
+type shadowResult struct {
+	// Revision is that of the last policies that compiled.
+	Revision, Problem string
+	Warnings          []string
+	// Differences lacks the last objects if time ran out.
+	Differences []authorizer.Difference
+}
+
+// shadowProcess evaluates shadow policies. It's a process because OPA can't limit what a rule allocates, and a mistake in an untried
+// rule must not take down the plugin that decides.
+type shadowProcess struct {
+	cmd     *exec.Cmd
+	jobs    io.WriteCloser
+	results *json.Decoder
+	stderr  bytes.Buffer
+}
+
+func startShadowProcess(ctx context.Context) (_ *shadowProcess, err error) {
+	self := "/proc/self/exe" // an upgrade may have replaced the file
+	if runtime.GOOS != "linux" {
+		if self, err = os.Executable(); err != nil {
+			return nil, fmt.Errorf("start their process: %w", err)
+		}
+	}
+	p := &shadowProcess{cmd: exec.CommandContext(ctx, self, shadowFlag)}
+	p.cmd.Args[0], p.cmd.Stderr = "authorizer-opa", &p.stderr
+	jobs, errIn := p.cmd.StdinPipe()
+	results, errOut := p.cmd.StdoutPipe()
+	if err = errors.Join(errIn, errOut); err == nil {
+		err = p.cmd.Start()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start their process: %w", err)
+	}
+	p.jobs, p.results = jobs, json.NewDecoder(results)
+	return p, nil
+}
+
+// do runs a job. After an error, the process has ended.
+func (p *shadowProcess) do(job []byte) (r shadowResult, err error) {
+	defer time.AfterFunc(shadowKillTime, func() { _ = p.cmd.Process.Kill() }).Stop()
+	if _, err = p.jobs.Write(job); err == nil {
+		err = p.results.Decode(&r)
+	}
+	if err != nil {
+		return r, fmt.Errorf("their process ended, and will be started again: %s", p.end())
+	}
+	return r, nil
+}
+
+// end kills the process, and returns its last words or its exit status.
+func (p *shadowProcess) end() string {
+	_ = p.cmd.Process.Kill()
+	_ = p.cmd.Wait()
+	first, _, _ := strings.Cut(p.stderr.String(), "\n")
+	return cmp.Or(first, p.cmd.ProcessState.String())
+}
+
+// ServeShadow returns at once, unless an Authorizer has started this program for its shadow policies. Call it first in main.
+func ServeShadow() {
+	if len(os.Args) != 2 || os.Args[1] != shadowFlag {
+		return
+	}
+	runtime.GOMAXPROCS(1)
+	debug.SetMemoryLimit(shadowMemory * 3 / 4)
+	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0o600) // it shares the plugin's cgroup, and must be the first to go
+	jobs, busy := make(chan shadowJob), time.NewTicker(time.Hour)
+	go func() { // it also ends the process when the plugin has died
+		for in := json.NewDecoder(os.Stdin); ; {
+			var job shadowJob
+			if in.Decode(&job) != nil {
+				os.Exit(0)
+			}
+			jobs <- job
+		}
+	}()
+	go func() {
+		for heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}; ; <-busy.C {
+			if metrics.Read(heap); heap[0].Value.Uint64() > shadowMemory {
+				fmt.Fprintf(os.Stderr, "they need more than %d MiB of memory\n", shadowMemory>>20)
+				os.Exit(1)
+			}
+		}
+	}()
+	var e shadowEvaluator
+	for out := json.NewEncoder(os.Stdout); ; {
+		job := <-jobs
+		busy.Reset(10 * time.Millisecond)
+		_ = out.Encode(e.run(context.Background(), job)) // if it fails, so does the input
+		busy.Stop()
+	}
+}
+
+// shadowEvaluator has the last policies that compiled, if any.
+type shadowEvaluator struct{ *comparer }
+
+func (s *shadowEvaluator) run(ctx context.Context, job shadowJob) (r shadowResult) {
+	if job.Path != "" {
+		if p, err := load(ctx, []string{job.Path}, job.Package, time.Now()); err != nil {
+			r.Problem = err.Error()
+		} else if s.comparer == nil || p.revision != s.revision {
+			s.comparer, r.Warnings = newComparer(p, maxShortcuts), p.warnings()
+		}
+	} else if s.comparer != nil {
+		r.Differences = s.differences(ctx, job)
+	}
+	if s.comparer != nil {
+		r.Revision = s.revision
+	}
+	return r
+}
+
+func (s *shadowEvaluator) differences(ctx context.Context, job shadowJob) (found []authorizer.Difference) {
+	ctx, cancel := context.WithTimeout(ctx, shadowTimeout)
+	defer cancel()
+	e := decisionlog.Entry{Timestamp: job.At, Revision: job.Revision, Result: job.Filter}
+	e.Input.Subject, e.Input.Action = job.Request.Subject, job.Request.Action
+	if job.Decisions == nil {
+		return append(found, s.compare(ctx, &e))
+	}
+	lacking := job.Request.Filtering && slices.ContainsFunc(s.objectFields(ctx, job.Request), func(field string) bool {
+		return !slices.ContainsFunc(job.Fields, func(outer string) bool { return within(field, outer) })
+	})
+	for i, o := range job.Request.Objects {
+		e.Input.Kind, e.Input.Object = o.Kind, o.Fields
+		e.Result = decisionlog.Result{Allowed: &job.Decisions[i].Allowed, Reason: job.Decisions[i].Reason}
+		if lacking {
+			found = append(found, difference(&e, authorizer.Uncertain, "the new policies may read fields that this list leaves out"))
+		} else if ctx.Err() == nil {
+			found = append(found, s.compare(ctx, &e))
+		}
+	}
+	return found
+}
+
+// objectFields returns the fields of a request's objects that the policies read.
+func (s *shadowEvaluator) objectFields(ctx context.Context, r authorizer.Request) (fields []string) {
+	info, _ := action(r.Action) // it has been decided
+	if rest := s.residualFor(ctx, r.Subject, info); rest != nil {
+		return rest.fields
+	}
+	for _, path := range s.needs[r.Action]().input {
+		if overlaps([]string{path}, "object") {
+			fields = append(fields, path[min(len(path), len("object.")):])
+		}
+	}
+	return fields
+}
