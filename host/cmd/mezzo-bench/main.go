@@ -40,7 +40,7 @@ in the same run.`,
 	root.AddCommand(newGroups(r, bin), newExecutors(r, bin))
 	root.AddCommand(newExec(r, bin))
 	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newSoak(r, bin), newLarge(r, bin))
-	root.AddCommand(newAuthorizer(r, bin), newPs(r, bin))
+	root.AddCommand(newAuthorizer(r, bin), newPolicyDiff(r, bin), newPs(r, bin))
 	root.AddCommand(newPlacement(r, bin), newService(r, bin))
 	return root
 }

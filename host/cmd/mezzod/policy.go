@@ -32,7 +32,7 @@ func newPolicy(o *cli.Options) *cobra.Command {
 policies of an existing configuration.`,
 	}
 	cmd.PersistentFlags().StringVar(&p.config, "config", "", "use the authorizer from this configuration `FILE`, and its policies unless you pass others")
-	cmd.AddCommand(newPolicyTest(p), newPolicyCheck(p), newPolicyCoverage(p), newPolicyExplain(p))
+	cmd.AddCommand(newPolicyTest(p), newPolicyCheck(p), newPolicyCoverage(p), newPolicyExplain(p), newPolicyDiff(p))
 	return cmd
 }
 

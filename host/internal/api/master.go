@@ -119,7 +119,10 @@ func NewMaster(c MasterConfig) *Master {
 	mux.Handle(endpoint.Route{
 		Path: scheduler.Path, Methods: []string{http.MethodPost}, Realm: realmScheduler, Class: endpoint.ByType,
 		Handler: endpoint.LeaderOnly(c.Leadership, calls.Handle),
-	}, endpoint.Route{Path: scheduler.ChoicesPath, Exact: true, Methods: []string{http.MethodPost}, Realm: realmScheduler, Handler: calls.Choices})
+	}, endpoint.Route{Path: scheduler.ChoicesPath, Exact: true, Methods: []string{http.MethodPost}, Realm: realmScheduler, Handler: calls.Choices}, endpoint.Route{
+		Path: scheduler.LaunchesPath, Exact: true, Methods: []string{http.MethodGet}, Realm: masterapi.RealmRead,
+		Handler: endpoint.LeaderOnly(c.Leadership, calls.Launches),
+	})
 	if c.Proxy != nil {
 		mux.Handle(endpoint.Route{
 			Path: proxy.Path, Methods: []string{http.MethodGet, http.MethodHead, http.MethodPost}, Realm: masterapi.RealmWrite,

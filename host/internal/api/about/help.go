@@ -23,6 +23,7 @@ var described = map[string]string{
 	"/api/v1/events":         "Answers the master's call SUBSCRIBE with the tasks and frameworks on this agent, and their changes.",
 	"/api/v1/executor":       "Answers the calls of executors.",
 	"/api/v1/scheduler":      "Answers the calls of frameworks.",
+	"/auth/launches":         "Has the policy input for launching each running task again, for `mezzo policy diff`.",
 	"/auth/choices":          "Says which roles and users the caller may use for a framework and its task. Parameter: os.",
 	"/containerizer/debug":   "Lists what containers are waiting for.",
 	"/containers":            "Lists containers with their status and usage. Parameter: container_id.",

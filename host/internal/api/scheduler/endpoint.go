@@ -135,7 +135,7 @@ func (e *Endpoint) subscribe(w http.ResponseWriter, r *http.Request, who auth.Pr
 	}
 	id := master.StreamID(uuid.NewString())
 	events := stream.Open(r.Context())
-	sub := e.streams.begin(id, events, &reconciler{endpoint: e, ctx: r.Context(), events: events, principal: who.Name})
+	sub := e.streams.begin(id, events, &reconciler{endpoint: e, ctx: r.Context(), events: events, who: who})
 	err = e.sendSubscribe(r, who, call, id, sub.answered)
 	if done(); err != nil {
 		e.streams.end(id)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/change"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -19,10 +20,10 @@ const pageSize = 200
 // reconciler answers the large RECONCILE calls of one subscription, a page at a time, as fast as the framework reads. The calls are accepted
 // at once, because a framework may not read until then, and its other calls don't wait for the pages. It is safe for concurrent use.
 type reconciler struct {
-	endpoint  *Endpoint
-	ctx       context.Context //nolint:containedctx // the subscription's, with its ticket
-	events    *stream.Stream
-	principal string
+	endpoint *Endpoint
+	ctx      context.Context //nolint:containedctx // the subscription's, with its ticket
+	events   *stream.Stream
+	who      auth.Principal
 
 	mu      sync.Mutex
 	waiting []master.Reconcile // one without tasks stands for all tasks
@@ -135,7 +136,7 @@ func (r *reconciler) send(page master.Reconcile) error {
 	if err := r.events.Await(r.ctx); err != nil {
 		return err
 	}
-	ticket, err := r.endpoint.Gate.Await(r.ctx, admit.Changes, r.principal, 0)
+	ticket, err := r.endpoint.Gate.Await(r.ctx, admit.Changes, r.who.Name, 0)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,7 @@ func (u *UI) table() map[string]kind {
 		"frameworks": {open: frameworks}, "framework": {open: framework},
 		"session":  {ask: u.session, interval: time.Second},
 		"denials":  {ask: u.denials, interval: time.Second},
+		"shadow":   {ask: u.shadow, interval: time.Second},
 		"machines": {ask: u.machines, interval: time.Second},
 		"may":      {ask: u.may, interval: 30 * time.Second},
 	}

@@ -41,6 +41,26 @@ func (u *UI) denials(ctx context.Context, who auth.Principal, _ *master.State, _
 	return parts{"everybody": everybody, "rows": rows}, err
 }
 
+// shadow lists where the shadow policies differ. That names objects which the viewer may not see, so it's only for those who may read the
+// master's log, where the differences are, too.
+func (u *UI) shadow(ctx context.Context, who auth.Principal, _ *master.State, _ url.Values) (parts, error) {
+	if allowed, err := u.Control.Sees(ctx, who, authorizer.AccessMesosLog, auth.Cluster{}); !allowed {
+		return parts{"configured": false}, err
+	}
+	r, err := u.Control.Shadow(ctx)
+	rows := []object{}
+	for _, d := range r.Differences[:min(len(r.Differences), 100)] {
+		rows = append(rows, object{
+			"at": millis(d.At), "count": d.Count, "change": d.Latest.Change, "principal": cmp.Or(d.Latest.Principal, "anonymous"),
+			"action": d.Latest.Action, "object": d.Latest.Object, "reason": d.Latest.Reason,
+		})
+	}
+	return parts{
+		"configured": r.Revision != "" || r.Problem != "", "revision": r.Revision, "problem": r.Problem, "since": millis(r.Since),
+		"compared": r.Compared, "skipped": r.Skipped, "rows": rows,
+	}, err
+}
+
 // may says whether the viewer may use a button. It only informs: the endpoint behind the button decides again.
 func (u *UI) may(ctx context.Context, who auth.Principal, s *master.State, params url.Values) (parts, error) {
 	q := questionOf(s, params)

@@ -1,7 +1,8 @@
 import { Action, useMay } from '../action.js';
 import { at, post, usePoll } from '../api.js';
-import { bytes, duration, number } from '../format.js';
+import { bytes, capital, count, duration, number } from '../format.js';
 import { html } from '../html.js';
+import { useLive } from '../live.js';
 import { Ago, Card, Empty, Facts, Head, Notice, State, Tabs, Waiting, code } from '../parts.js';
 import { Table } from '../table.js';
 import { Metrics } from './diagnosis.js';
@@ -38,11 +39,34 @@ export function PluginList({ agent }) {
   return html`<div class="columns">${data.map(p => html`<${Plugin} key=${p.kind + p.name} p=${p} agent=${agent} may=${may} />`)}</div>`;
 }
 
+const changes = { denied: 'Would be denied', allowed: 'Would be allowed', uncertain: 'Might change' };
+
+const Difference = d => html`<li>
+  <div><b>${d.action} by ${d.principal}</b><small>${count(d.count, 'time')}, last <${Ago} at=${d.at} /></small></div>
+  <p>${capital(d.object)}</p><blockquote>${d.reason}</blockquote>
+</li>`;
+
+// Shadow shows nothing without shadow policies, or to viewers who may not read the master's log.
+function Shadow() {
+  const { data, error } = useLive('shadow');
+  if (!data?.configured) return error && html`<${Waiting} error=${error} />`;
+  const rowsOf = change => data.rows.filter(d => d.change === change);
+  return html`<${Card} title="Shadow policies">
+    ${data.problem && html`<${Notice}>The shadow policies have a problem: ${data.problem}<//>`}
+    ${data.revision && html`<${Facts} of=${{
+      Revision: code(data.revision), Compared: html`${count(data.compared, 'decision')}, starting <${Ago} at=${data.since} />`,
+      Skipped: data.skipped && `${count(data.skipped, 'decision')}, while the shadow policies were behind or not running`,
+      Differences: data.rows.length === 0 && 'None so far',
+    }} />`}
+  <//>${Object.entries(changes).map(([change, title]) => rowsOf(change).length > 0 && html`
+    <${Card} title=${title}><ul class="reasons">${rowsOf(change).map(Difference)}</ul><//>`)}`;
+}
+
 const Policies = ({ policy }) => !policy ? html`<${Notice} tone="warn">No authorizer is configured, so everything is allowed.<//>` : html`
   <${Card} title="Policies in force">
     ${policy.rejected && html`<${Notice}>Newer policies were rejected. <a href="#/plugins">The authorizer says why.</a><//>`}
     <${Facts} of=${{ Revision: code(policy.revision) || "Unknown: the authorizer doesn't answer.", Loaded: html`<${Ago} at=${policy.loaded} />` }} />
-  <//><${Denials} />`;
+  <//><${Shadow} /><${Denials} />`;
 
 export const Plugins = ({ path: [tab = ''], params, session }) => html`
   <${Head} title="Plugins and policies" about="The programs that make the master's decisions. Each agent's plugins are on its page." />

@@ -1,0 +1,123 @@
+package scheduler
+
+import (
+	"cmp"
+	"encoding/json"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+// LaunchesPath is the path of Launches.
+const LaunchesPath = "/auth/launches"
+
+// Launch has what the master would ask its authorizer if a running task were launched again. It's empty for a task that the caller may not see.
+type Launch struct {
+	Framework string `json:"framework_id,omitempty"`
+	Task      string `json:"task_id,omitempty"`
+	// Entries are like those of a decision log in which everything is allowed.
+	Entries []json.RawMessage `json:"entries,omitempty"`
+	// Ways has the indexes of the entries that each way to run the task needs. A launch needs one way.
+	Ways [][]int `json:"ways,omitempty"`
+}
+
+// Launches writes a line with a Launch for each task that hasn't ended. They have the groups and claims of other principals, so
+// they're only for those who may read the master's log.
+func (e *Endpoint) Launches(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	ctx := r.Context()
+	if _, err := e.Control.Check(ctx, who, authorizer.AccessMesosLog, auth.Cluster{}); err != nil {
+		return endpoint.AccessError(err)
+	}
+	frameworks, err := e.Control.View(ctx, who, authorizer.ViewFramework)
+	if err != nil {
+		return endpoint.AccessError(err)
+	}
+	tasks, err := e.Control.View(ctx, who, authorizer.ViewTask)
+	if err != nil {
+		return endpoint.AccessError(err)
+	}
+	state, err := e.Changes.State()
+	if err != nil {
+		return err
+	}
+	return endpoint.Respond(w, r, "application/x-ndjson", func(w io.Writer) error {
+		lines := json.NewEncoder(w)
+		for f := range state.Frameworks() {
+			framework := view.FrameworkObject(f)
+			seen := frameworks.Allows(ctx, framework)
+			for t := range state.Tasks(f.ID) {
+				if master.Terminal(t.State) {
+					continue
+				}
+				launch := Launch{}
+				if o := view.TaskObject(state, t, framework); seen && tasks.Allows(ctx, o) {
+					launch = e.launchOf(state, f, o, !who.IsAnonymous())
+				}
+				if err := lines.Encode(launch); err != nil {
+					return err
+				}
+			}
+		}
+		return cmp.Or(frameworks.Err(), tasks.Err())
+	})
+}
+
+// launchOf describes a task as an ACCEPT would. Without authentication, launches are anonymous, whatever principal a framework names.
+func (e *Endpoint) launchOf(state *master.State, f *master.Framework, t *auth.Task, authenticated bool) Launch {
+	var unknown []string
+	who, subscribed := e.streams.subscriber(f.Stream)
+	if !subscribed && authenticated {
+		who, unknown = auth.Principal{Name: f.Principal}, []string{"/input/subject/groups", "/input/subject/claims"}
+	}
+	info := t.Info()
+	op := &mesos.Offer_Operation{Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{info}}}
+	if x := info.GetExecutor(); x != nil && info.GetCommand() != nil || x.GetType() == mesos.ExecutorInfo_DEFAULT {
+		op.Type = mesos.Offer_Operation_LAUNCH_GROUP.Enum()
+		op.LaunchGroup = &mesos.Offer_Operation_LaunchGroup{Executor: x, TaskGroup: &mesos.TaskGroupInfo{Tasks: []*mesos.TaskInfo{info}}}
+		unknown = append(unknown, "/input/object/group_amounts") // the master doesn't remember which tasks came together
+	}
+	parts := launches(view.LaunchObjects(state, f, &master.Offer{Agent: t.Agent, Role: t.Role}), &scheduler.Call_Accept{Operations: []*mesos.Offer_Operation{op}})
+	launch := Launch{Framework: f.ID, Task: t.ID, Ways: parts.ways()}
+	for _, o := range parts.objects() {
+		entry := map[string]any{
+			"timestamp": time.Now().UTC(), "input": auth.Input(who, authorizer.RunTask, o), "result": map[string]bool{"allowed": true}, "erased": unknown,
+		}
+		text, _ := json.Marshal(entry) // it has the types of decoded JSON
+		launch.Entries = append(launch.Entries, text)
+	}
+	return launch
+}
+
+// ways returns the indexes of the objects that each way to run one task needs; see judge.
+func (parts launchParts) ways() (ways [][]int) {
+	for way := range parts[0].possible.All {
+		needed, index := []int{}, 0
+		for _, p := range parts {
+			for trust := range p.possible.All {
+				if p.possible == runas.OnlyAsUser || !p.possible.Without(trust, p.info).Has(way) {
+					needed = append(needed, index)
+				}
+				index++
+			}
+		}
+		ways = append(ways, needed)
+	}
+	return ways
+}
+
+// subscriber returns who has opened a stream, if it's still open.
+func (s *Streams) subscriber(id master.StreamID) (auth.Principal, bool) {
+	if r := s.reconciler(id); r != nil {
+		return r.who, true
+	}
+	return auth.Anonymous, false
+}

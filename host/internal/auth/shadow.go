@@ -1,0 +1,29 @@
+package auth
+
+import (
+	"context"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// Shadow returns where the authorizer's shadow policies differ. The report is empty if it has none. It names the objects of all principals.
+func (c *Control) Shadow(ctx context.Context) (authorizer.ShadowReport, error) {
+	s, ok := c.auth.(authorizer.Shadower)
+	if !ok {
+		return authorizer.ShadowReport{}, nil
+	}
+	report, err := s.Shadow(ctx, authorizer.ShadowRequest{})
+	if err != nil {
+		return report, unavailable(ctx, err)
+	}
+	return report, nil
+}
+
+// Input returns the input of a decision, as a decision log has it.
+func Input(who Principal, action authorizer.Action, o Object) map[string]any {
+	s := subject(who)
+	return map[string]any{
+		"subject": map[string]any{"principal": s.Principal, "authenticated": s.Authenticated, "groups": s.Groups, "claims": s.Claims},
+		"action":  action, "kind": o.Kind(), "object": fieldMap(o),
+	}
+}

@@ -1,0 +1,251 @@
+// Package policydiff finds out what other policies would change, for `mezzo policy diff`. It passes decision logs and the launches of
+// running tasks to an authorizer, and groups the differences. It doesn't evaluate policies, and must not import OPA.
+package policydiff
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// A call to the authorizer is made once this many entries or bytes wait.
+const (
+	batchEntries = 2000
+	batchBytes   = 2 << 20
+)
+
+// maxBroken is how many broken lines a report names. The wrong file could have millions.
+const maxBroken = 1000
+
+// Report is the output of `mezzo policy diff -o json`.
+type Report struct {
+	// Revision is that of the new policies.
+	Revision  string  `json:"revision"`
+	Decisions Changes `json:"decisions"`
+	Tasks     Changes `json:"tasks"`
+	// TasksError says why the running tasks weren't audited, or not all of them.
+	TasksError  string `json:"tasks_error,omitempty"`
+	BrokenCount int    `json:"broken_count"`
+	Broken      []Line `json:"broken"`
+}
+
+// Changes counts decisions or tasks.
+type Changes struct {
+	Total     int `json:"total"`
+	Unchanged int `json:"unchanged"`
+	Denied    int `json:"newly_denied"`
+	Allowed   int `json:"newly_allowed"`
+	Uncertain int `json:"uncertain"`
+	// Groups are sorted by their count, largest first.
+	Groups []*Group `json:"groups"`
+
+	byKey map[authorizer.Difference]*Group
+}
+
+// Group counts the differences that are equal except for their object.
+type Group struct {
+	Change    string  `json:"change"`
+	Principal string  `json:"principal"`
+	Action    string  `json:"action"`
+	Reason    string  `json:"reason"`
+	Count     int     `json:"count"`
+	Example   Example `json:"example"`
+}
+
+// Example is the first member of a Group.
+type Example struct {
+	Object string `json:"object"`
+	// From is FILE:LINE, or the framework of a task.
+	From  string          `json:"from,omitempty"`
+	Entry json.RawMessage `json:"entry,omitempty"`
+}
+
+// Line is a broken line of a log.
+type Line struct {
+	File    string `json:"file"`
+	Line    int    `json:"line"`
+	Problem string `json:"problem"`
+}
+
+// Diff builds a Report. After an error of the authorizer, all methods return that.
+type Diff struct {
+	replayer authorizer.Replayer
+	paths    []string
+	report   Report
+	err      error
+	// entries wait for the next call, and then get what was said about them.
+	entries [][]byte
+	size    int
+	waiting []func([]authorizer.Difference)
+	// finishCall waits for the latest call, and hands out its differences.
+	finishCall func()
+	last       Line // the last broken one
+}
+
+// New returns a Diff for the policies at paths, or an error if they don't compile.
+func New(ctx context.Context, r authorizer.Replayer, paths []string) (*Diff, error) {
+	d := &Diff{replayer: r, paths: paths, report: Report{Broken: []Line{}}, finishCall: func() {}}
+	d.flush(ctx)
+	d.finishCall()
+	return d, d.err
+}
+
+// ask calls then with a Difference for each of the entries, now or later. The calls keep their order.
+func (d *Diff) ask(ctx context.Context, then func([]authorizer.Difference), entries ...[]byte) {
+	first := len(d.entries)
+	d.waiting = append(d.waiting, func(all []authorizer.Difference) { then(all[first : first+len(entries)]) })
+	for _, e := range entries {
+		d.entries, d.size = append(d.entries, e), d.size+len(e)
+	}
+	if max(len(d.entries), len(d.waiting)) >= batchEntries || d.size >= batchBytes {
+		d.flush(ctx)
+	}
+}
+
+// flush starts a call, and then finishes the one before. That way, the authorizer always has work.
+func (d *Diff) flush(ctx context.Context) {
+	request, waiting := authorizer.ReplayRequest{Paths: d.paths, Entries: d.entries}, d.waiting
+	if d.entries, d.size, d.waiting = nil, 0, nil; d.err != nil {
+		return
+	}
+	var r authorizer.ReplayReport
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		r, err = d.replayer.Replay(ctx, request)
+		done <- err
+	}()
+	d.finishCall()
+	d.finishCall = sync.OnceFunc(func() {
+		err := <-done
+		if d.report.Revision = cmp.Or(d.report.Revision, r.Revision); err == nil && r.Revision != d.report.Revision {
+			err = errors.New("the new policies changed while they were compared; try again")
+		}
+		if d.err = cmp.Or(d.err, err); d.err == nil {
+			for _, then := range waiting {
+				then(r.Differences)
+			}
+		}
+	})
+}
+
+// Log replays a decision log.
+func (d *Diff) Log(ctx context.Context, name string, log io.Reader) error {
+	return split(log, func(line int, entry []byte, problem string) {
+		if entry == nil {
+			d.ask(ctx, func([]authorizer.Difference) { d.broken(Line{name, line, problem}) })
+			return
+		}
+		d.ask(ctx, func(found []authorizer.Difference) {
+			if x := found[0]; x.Change == authorizer.Broken {
+				d.broken(Line{name, line, x.Reason})
+			} else if g := d.report.Decisions.add(x); g != nil {
+				g.Example.From, g.Example.Entry = fmt.Sprintf("%s:%d", name, line), entry
+			}
+		}, entry)
+	}, func() error { return cmp.Or(d.err, ctx.Err()) })
+}
+
+func (d *Diff) broken(l Line) {
+	if l.File == d.last.File && l.Line == d.last.Line {
+		return
+	}
+	d.last = l
+	if d.report.BrokenCount++; d.report.BrokenCount <= maxBroken {
+		d.report.Broken = append(d.report.Broken, l)
+	}
+}
+
+// Tasks audits the running tasks. open returns the master's answer for scheduler.LaunchesPath. If that fails, the report says so.
+func (d *Diff) Tasks(ctx context.Context, open func() (io.ReadCloser, error)) {
+	body, err := open()
+	if err == nil {
+		defer body.Close()
+		for lines := json.NewDecoder(body); err == nil && d.err == nil; {
+			var l scheduler.Launch
+			if err = lines.Decode(&l); err == nil {
+				d.launch(ctx, l)
+			}
+		}
+	}
+	if err != nil && err != io.EOF { //nolint:errorlint // one that wraps it is a lost connection
+		d.report.TasksError = err.Error()
+	}
+}
+
+func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
+	entries := make([][]byte, len(l.Entries))
+	for i, e := range l.Entries {
+		entries[i] = e
+	}
+	d.ask(ctx, func(found []authorizer.Difference) {
+		x, index := verdict(l.Ways, found)
+		if g := d.report.Tasks.add(x); g != nil && index >= 0 {
+			g.Example = Example{Object: "task " + l.Task, From: "framework " + l.Framework, Entry: l.Entries[index]}
+		}
+	}, entries...)
+}
+
+// verdict returns the difference that decides a launch, and its index: the worst one of the best way. Among equals, the shortest reason
+// names the least that must be fixed.
+func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
+	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
+	compare := func(a, b int) int {
+		return cmp.Or(slices.Index(order, found[a].Change)-slices.Index(order, found[b].Change), len(found[a].Reason)-len(found[b].Reason))
+	}
+	var worst []int
+	for _, way := range ways {
+		if len(way) > 0 && slices.Min(way) >= 0 && slices.Max(way) < len(found) {
+			worst = append(worst, slices.MaxFunc(way, compare))
+		}
+	}
+	if len(worst) == 0 {
+		return authorizer.Difference{Change: authorizer.Uncertain, Action: string(authorizer.RunTask), Reason: "you may not see the task"}, -1
+	}
+	best := slices.MinFunc(worst, compare)
+	return found[best], best
+}
+
+// add counts a difference. It returns the group if that is new.
+func (c *Changes) add(x authorizer.Difference) *Group {
+	switch c.Total++; x.Change {
+	case "":
+		c.Unchanged++
+		return nil
+	case authorizer.NewlyDenied:
+		c.Denied++
+	case authorizer.NewlyAllowed:
+		c.Allowed++
+	default:
+		c.Uncertain, x.Change = c.Uncertain+1, authorizer.Uncertain
+	}
+	g := &Group{Change: x.Change, Principal: x.Principal, Action: x.Action, Reason: x.Reason, Count: 1, Example: Example{Object: x.Object}}
+	if x.Object = ""; c.byKey[x] != nil {
+		c.byKey[x].Count++
+		return nil
+	}
+	if c.byKey == nil {
+		c.byKey = map[authorizer.Difference]*Group{}
+	}
+	c.byKey[x], c.Groups = g, append(c.Groups, g)
+	return g
+}
+
+// Finish returns the report.
+func (d *Diff) Finish(ctx context.Context) (Report, error) {
+	d.flush(ctx)
+	d.finishCall()
+	for _, c := range []*Changes{&d.report.Decisions, &d.report.Tasks} {
+		c.Groups = append([]*Group{}, c.Groups...)
+		slices.SortStableFunc(c.Groups, func(a, b *Group) int { return b.Count - a.Count })
+	}
+	return d.report, d.err
+}
