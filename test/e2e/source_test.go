@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -136,6 +137,35 @@ func TestSourceWithoutInternet(t *testing.T) {
 		mustSay(t, s.reload(), 0)
 		s.runs(version)
 	}
+}
+
+// While a reload waits for a registry, the old version still restarts after a crash.
+func TestSourceHangs(t *testing.T) {
+	t.Parallel()
+	s := startSourced(t, cluster.Site{}, cluster.StartRegistry(t))
+	s.vendor.Publish(t, s.source, "0.2.0", siteVersion(t, "0.2.0"))
+	locks(t, s.configure(s.source, "0.2.0", ""))
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	s.configure(silent.Addr().String()+"/acme/hook-site", "0.2.0", "registry { download_attempts = 1 }")
+	old, reloaded := s.runs("0.1.0"), make(chan cluster.Result, 1)
+	go func() {
+		reloaded <- s.reload()
+		_ = silent.Close() // or Accept would wait forever if the agent never asks
+	}()
+	conn, err := silent.Accept()
+	if err != nil {
+		t.Fatal(err, <-reloaded)
+	}
+	defer conn.Close()
+	old.send(t, syscall.SIGKILL)
+	ready(t, s.agent.Address, "hook", old.PID)
+	_, _ = silent.Close(), conn.Close()
+	mustSay(t, <-reloaded, 1, "its process is unchanged", silent.Addr().String())
+	s.runs("0.1.0")
 }
 
 // followShipping does what a section of docs/ship-plugins.md says, in dir and for the first agent. It replaces oldnew in the page first.
