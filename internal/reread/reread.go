@@ -73,11 +73,14 @@ func (v *Value[T]) look() {
 	v.log.Info("changed files loaded", "files", v.files)
 }
 
-// checksum covers the files' contents. One that can't be read counts as empty.
+// checksum covers the files' contents. One that can't be read counts as empty. So does a pipe: reading it would leave nothing for load.
 func checksum(files []string) [sha256.Size]byte {
 	var all []byte
 	for _, file := range files {
-		data, _ := os.ReadFile(file)
+		var data []byte
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+			data, _ = os.ReadFile(file)
+		}
 		one := sha256.Sum256(data)
 		all = append(all, one[:]...)
 	}
