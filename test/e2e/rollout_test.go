@@ -251,3 +251,16 @@ func TestLastGoodPlugin(t *testing.T) {
 	mustPrint(t, c.Mezzo("plugin", "list", "--all"), `master +allocator +drf .* isolator +cgroups .* ready .*the last good one runs`)
 	mustPrint(t, c.Mezzo("run", "--", "echo works"), "works")
 }
+
+// Only the caller of a refused reload sees lines of the configuration. Tenants can list plugins.
+func TestRefusedReloadKeepsSecrets(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{})
+	a := c.Agents[0]
+	c.Site.Isolator = `config { tokn = "hunter2" }`
+	cluster.Write(t, a.Dir, "agent.hcl", c.AgentConfig(a))
+	mustSay(t, c.Mezzo("plugin", "reload", "--agent", a.Address, "isolator", "cgroups"), 1, "hunter2")
+	if r := c.Mezzo("plugin", "list", "--all", "-o", "json"); !strings.Contains(r.Stdout, "tokn") || strings.Contains(r.Stdout, "hunter2") {
+		t.Errorf("the list should have the error without its line: %s", r)
+	}
+}

@@ -97,7 +97,7 @@ func (p *Plugin) Status() Status {
 		Problem: p.problem, FailedSince: p.failedSince, RPCs: rpcs, Bugs: bugs, Release: p.spec.history.release(),
 	}
 	if p.refused != nil && p.current != nil {
-		s.Refused = p.refused.Error()
+		s.Refused = oneLine(p.refused.Error()) // tenants can read it, and a line with a misspelled name can have a secret
 	}
 	if p.lastErr != nil {
 		s.Error = p.lastErr.Error()
