@@ -27,7 +27,7 @@ func newPolicyExplain(p *policies) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "explain --action ACTION [PATH]...", Short: "Explain why policies allow or deny something",
 		Long: `Evaluates policies for one request, without a cluster. It shows whether the request is allowed and
-which rules matched. For the other rules, it shows the condition that failed and its values.
+which rules matched. For the action's other rules, it shows the condition that failed and its values.
 docs/reference/policy-input.md lists the actions and the fields of their objects.
 
 Describe the object that the request is about with --set, --object, or both. --role and --user set

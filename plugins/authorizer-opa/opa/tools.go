@@ -67,7 +67,7 @@ func (a *Authorizer) Explain(ctx context.Context, o authorizer.ExplainOptions) (
 		if _, err := p.decideOn(ctx, subjectTerm(o.Request.Subject), o.Request.Action, object, t.options()...); err != nil {
 			return e, fmt.Errorf("explain %s: %w", o.Request.Action, err)
 		}
-		e.Trace = append(e.Trace, t.lines()...)
+		e.Trace = append(e.Trace, t.lines(ctx)...)
 	}
 	return e, nil
 }

@@ -224,7 +224,7 @@ func TestExplain(t *testing.T) {
 	answer, lines := explain(authorizer.RegisterFramework, authorizer.RoleKind, map[string]any{"name": "eng/website"})
 	for _, want := range []string{
 		"frameworks.rego:", "doesn't match\n    line ", `within(input.object.name, role)`, `input.object.name is "eng/website"`, `role is "eng/web"`,
-		"\n    within at ", "\n        line ", "is false by default", `data.admins is ["operator"]`, `input.action is "register_framework"`,
+		"\n    within at ", "\n        line ", "is false by default", `data.admins is ["operator"]`,
 	} {
 		if answer.Decisions[0].Allowed || !strings.Contains(lines, want) {
 			t.Errorf("got trace\n%s\nwant %q in it", lines, want)
@@ -238,10 +238,10 @@ func TestExplain(t *testing.T) {
 			t.Errorf("got trace\n%s\nwant %q in it", lines, want)
 		}
 	}
-	// The trace includes the rules after the one that allows access.
+	// The trace includes the rules after the one that allows access, but none for other actions.
 	answer, lines = explain(authorizer.ViewRole, authorizer.RoleKind)
-	if !answer.Decisions[0].Allowed || !strings.Contains(lines, `input.action == "get_endpoint_with_path"`) {
-		t.Errorf("got trace\n%s\nwant all rules in it", lines)
+	if !answer.Decisions[0].Allowed || !strings.Contains(lines, "\ndeny at ") || strings.Contains(lines, "input.action") {
+		t.Errorf("got trace\n%s\nwant the rules for view_role in it", lines)
 	}
 }
 

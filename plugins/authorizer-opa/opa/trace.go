@@ -22,6 +22,7 @@ const (
 // trace records which rules an evaluation tried, and their results.
 type trace struct {
 	policy *policy
+	input  ast.Value
 	roots  []*attempt
 	// of has the attempt that each query belongs to, by query ID. That's the query for the rule's own body
 	// and those nested in it.
@@ -85,7 +86,7 @@ func (t *trace) enter(e topdown.Event, rule *ast.Rule) {
 	if parent := t.of[e.ParentID]; parent != nil {
 		parent.tried = append(parent.tried, a)
 	} else {
-		t.roots = append(t.roots, a)
+		t.roots, t.input = append(t.roots, a), e.Input().Value
 	}
 	t.of[e.QueryID] = a
 }
@@ -174,10 +175,10 @@ func shown(t *ast.Term) string {
 	return string(text)
 }
 
-// lines returns the rules that were evaluated, in order, each with its result or the condition that isn't met.
-func (t *trace) lines() []string {
+// lines returns the rules for the action, in order, each with its result or the condition that isn't met.
+func (t *trace) lines(ctx context.Context) []string {
 	var out []string
-	for _, a := range t.roots {
+	for _, a := range t.forThisAction(ctx, t.roots, map[*ast.Rule]bool{}) {
 		out = t.attemptLines(out, a, "")
 	}
 	if len(out) > maxTraceLines {
