@@ -24,11 +24,13 @@ func TestPackage(t *testing.T) {
 				systemctl enable --now mezzo-master mezzo-agent
 				mezzo wait
 				echo '# edited' >>/etc/mezzo/agent.hcl
+				mv /etc/mezzo/policies/main.rego /etc/mezzo/policies/authz.rego; echo >>/etc/mezzo/policies/data.json; cp -r /etc/mezzo/policies /run/policies
 				systemd-run --unit client mezzo run --name survivor --user mezzo-task -- 'exec sleep 10000'`)
 			s.await("ssh -F ~/.ssh/config 10.0.0.1 pgrep -u mezzo-task sleep")
 			pid := s.on(1, "pgrep -u mezzo-task sleep")
 
 			s.on(1, commands.install+" /releases/1.1.0/*."+format+"; mezzo wait; grep edited /etc/mezzo/agent.hcl")
+			s.on(1, "diff -r /run/policies /etc/mezzo/policies")
 			s.expect(s.on(1, "for d in master agent; do /proc/$(systemctl show -P MainPID mezzo-$d)/exe version; done"), `v1\.1\.0`, 2)
 			s.expect(s.on(1, "pgrep -u mezzo-task sleep"), pid, 1)
 			s.expect(s.on(1, "mezzo ps"), "survivor.*RUNNING", 1)

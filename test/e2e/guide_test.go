@@ -205,6 +205,6 @@ func TestReadme(t *testing.T) {
 		t.Errorf("after the restart: %s", got)
 	}
 	m.run("here", "grep kernel.pty.max /usr/local/lib/sysctl.d/60-mezzo.conf")
-	m.run("here", "echo '# edited' >>/etc/mezzo/agent.hcl; rm /etc/mezzo/policies/tasks_test.rego; make install")
-	m.run("here", "grep edited /etc/mezzo/agent.hcl; [ ! -e /etc/mezzo/policies/tasks_test.rego ]; mezzo config validate /etc/mezzo/agent.hcl")
+	m.run("here", "echo '# edited' >>/etc/mezzo/agent.hcl; cd /etc/mezzo/policies; mv main.rego authz.rego; cd; make install")
+	m.run("here", "grep edited /etc/mezzo/agent.hcl; [ ! -e /etc/mezzo/policies/main.rego ]; mezzo config validate /etc/mezzo/agent.hcl")
 }

@@ -37,6 +37,8 @@ func (r *release) describe() *nfpm.Info {
 			continue
 		case strings.HasSuffix(f.path, ".lock.json"): // after-install writes them for the operator's configuration
 			continue
+		case strings.HasPrefix(f.path, policies): // install-policies fills it, once
+			continue
 		case f.mode.IsDir():
 			content.Type, content.Source = files.TypeDir, ""
 		case f.mode.Type() == fs.ModeSymlink:
@@ -46,5 +48,24 @@ func (r *release) describe() *nfpm.Info {
 		}
 		info.Contents = append(info.Contents, content)
 	}
+	info.Contents = append(info.Contents, r.policyInstaller()...)
 	return nfpm.WithDefaults(info)
+}
+
+// policies belongs to the site, not to the package.
+const policies = "/etc/mezzo/policies"
+
+// policyInstaller returns the script that fills that folder, and the files that older packages have there. rpm would remove those in an
+// upgrade, unless the new package names them. dpkg keeps them.
+func (r *release) policyInstaller() files.Contents {
+	all := files.Contents{{
+		Source: filepath.Join(r.scripts, "install-policies"), Destination: programs + "/install-policies",
+		FileInfo: &files.ContentFileInfo{Mode: 0o755, MTime: r.time},
+	}}
+	for _, name := range []string{"authz.rego", "authz_test.rego", "data.json"} {
+		all = append(all, &files.Content{
+			Type: files.TypeRPMGhost, Destination: policies + "/" + name, FileInfo: &files.ContentFileInfo{Mode: 0o644, MTime: r.time},
+		})
+	}
+	return all
 }

@@ -34,16 +34,32 @@
   when: mezzo_policies | length > 0
   block:
     - name: Copy the policies
-      ansible.builtin.copy: {src: "{{ mezzo_policies }}/", dest: /etc/mezzo/policies/, mode: "0644", directory_mode: "0755"}
+      ansible.builtin.copy: {src: "{{ mezzo_policies }}/", dest: /var/cache/mezzo/policies/, mode: "0644", directory_mode: "0755"}
 
-    - name: List the machine's policies
-      ansible.builtin.find: {paths: /etc/mezzo/policies, recurse: true}
+    - name: List the copies
+      ansible.builtin.find: {paths: /var/cache/mezzo/policies, recurse: true}
       register: mezzo_installed
 
     - name: Delete the others
-      ansible.builtin.file: {path: "/etc/mezzo/policies/{{ item }}", state: absent}
-      loop: "{{ mezzo_installed.files | map(attribute='path') | map('relpath', '/etc/mezzo/policies') }}"
+      ansible.builtin.file: {path: "/var/cache/mezzo/policies/{{ item }}", state: absent}
+      loop: "{{ mezzo_installed.files | map(attribute='path') | map('relpath', '/var/cache/mezzo/policies') }}"
       when: (mezzo_policies ~ '/' ~ item) is not exists
+
+    # Daemons load each change at once, and some of the files would allow more than all of them.
+    - name: Put them in place as a whole
+      ansible.builtin.shell:
+        chdir: /etc/mezzo
+        cmd: |
+          set -e
+          ! diff -rq /var/cache/mezzo/policies policies >/dev/null || exit 0
+          rm -rf .policies.new .policies.old
+          cp -r --preserve=mode /var/cache/mezzo/policies .policies.new
+          [ ! -e policies ] || mv policies .policies.old
+          mv .policies.new policies
+          rm -rf .policies.old
+          echo replaced
+      register: mezzo_replaced
+      changed_when: mezzo_replaced.stdout == 'replaced'
 
 - name: Write the configuration
   ansible.builtin.template:
