@@ -24,9 +24,9 @@ const rootHelp = `Mezzo is a cluster manager. It runs tasks in containers on a g
 memory among frameworks, the programs that start the tasks. Frameworks use the v1 HTTP API of Apache Mesos. The
 documentation is at https://github.com/mezzo-cluster/mezzo.
 
-To try it out on one machine, in a checkout of Mezzo:
+To try it out on one machine:
 
-  mezzo local configs/local.hcl &
+  mezzo local &
   mezzo wait
   mezzo run -- 'echo hello from a container'
 

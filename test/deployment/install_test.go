@@ -24,11 +24,19 @@ const publish = `export GOCACHE=$2 GOPROXY=file://$3/cache/download GOSUMDB=off 
 	origin add --all; origin commit -qm release; origin tag "$6"; origin tag "sdk/$6"
 	mkdir ~/empty; cd ~/empty`
 
-// localCluster runs a task and a job without any configuration.
-const localCluster = `cd "$(mktemp -d)"
-	systemd-run --unit trial --same-dir --setenv HOME=$HOME "$(command -v mezzo)" local
-	mezzo wait || { journalctl -o cat -u trial; exit 1; }
-	mezzo run -- 'echo task $((6 * 7))'`
+// localCluster starts a cluster as a user, without any configuration, and runs a task and a job.
+func localCluster(user string) string {
+	return `cd "$(mktemp -d)"; chown ` + user + ` .
+		systemd-run --unit trial --collect --same-dir --uid ` + user + ` --setenv HOME=$PWD --property KillMode=mixed \
+			--property StandardError=file:$PWD/log "$(command -v mezzo)" local
+		until grep -qs 'cluster is ready' log; do systemctl --quiet is-active trial || { cat log; exit 1; }; sleep 0.1; done
+		mezzo run --user ` + user + ` -- 'echo task $((6 * 7))'
+		printf 'job "once" {\n type = "batch"\n task {\n command = "true"\n user = "` + user + `"\n }\n}\n' | mezzo job run -
+		`
+}
+
+// ranBoth matches the output of localCluster.
+const ranBoth = `(?s)task 42.*once: run 1 succeeded`
 
 // What `go install` installs from a git URL runs a cluster on a machine that has nothing else, and creates a plugin with the SDK from that URL.
 func TestInstallWithGo(t *testing.T) {
@@ -67,7 +75,10 @@ func TestInstallWithGo(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) {
 		s := &site{t, s.home}
 		s.boot("go")
-		s.expect(s.on(1, "export PATH=/releases/go:$PATH\n"+localCluster), "task 42", 1)
+		s.on(1, "mkdir /opt/go; mount --bind /releases/go /opt/go") // only root can enter /releases
+		for _, user := range []string{"root", "nobody"} {
+			s.expect(s.on(1, "export PATH=/opt/go:$PATH\n"+localCluster(user)+"systemctl stop trial"), ranBoth, 1)
+		}
 	})
 }
 
@@ -78,7 +89,8 @@ func TestInstallDeb(t *testing.T) {
 	s.on(1, "dpkg --install /releases/checkout/*.deb")
 	s.expect(s.on(1, "mezzo --version; echo v$(dpkg-query -W -f '${Version}' mezzo)"), regexp.QuoteMeta(version.Source), 2)
 	s.on(1, "cd /usr/share/mezzo; ls -d "+strings.Join(filesInGuides(t), " "))
-	s.expect(s.on(1, localCluster), "task 42", 1)
+	s.expect(s.on(1, localCluster("nobody")+"systemctl stop trial"), ranBoth, 1)
+	s.expect(s.on(1, localCluster("root")), ranBoth, 1)
 	s.on(1, `cd /usr/share/mezzo
 		mezzo pod run -q examples/pod.hcl
 		mezzo job plan configs/web.hcl

@@ -16,9 +16,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// prelude gives the tutorials the default ports. Everything is built already.
-const prelude = `set -e
-ip link set lo up
+// local starts the cluster that the tutorials need.
+const local = `
+PATH=$PWD/bin:$PATH
+mezzo local --data $TMPDIR/data 2>$TMPDIR/log &
+cluster=$!
+trap 'kill $cluster; wait $cluster; cat $TMPDIR/log' EXIT
+until grep -qs 'cluster is ready' $TMPDIR/log; do kill -0 $cluster; sleep 0.1; done
+`
+
+// demo stands in for make, because everything is built already.
+const demo = `
 make() { [[ $* == 'demo KEEP=1' ]] && KEEP=1 scripts/demo >$TMPDIR/demo; }
 end() {
 	local pid=$(cat $TMPDIR/mezzo-demo.*/mezzo.pid)
@@ -42,7 +50,7 @@ func TestTutorials(t *testing.T) {
 			for _, block := range blocks.FindAllStringSubmatch(string(text), -1) {
 				parts[block[1]] += block[2]
 			}
-			out := runWithDemo(t, parts["sh"])
+			out := runScript(t, local+parts["sh"])
 			for line := range strings.Lines(parts["text"]) {
 				if line != "...\n" && !strings.Contains(varying.ReplaceAllString(out, ""), varying.ReplaceAllString(strings.TrimSpace(line), "")) {
 					t.Errorf("the output lacks %q", line)
@@ -55,7 +63,7 @@ func TestTutorials(t *testing.T) {
 // TestDemoSurvivesKills kills the process with the master and the agent, and then the scheduler.
 func TestDemoSurvivesKills(t *testing.T) {
 	t.Parallel()
-	out := runWithDemo(t, `
+	out := runScript(t, demo+`
 make demo KEEP=1
 PATH=$PWD/bin:$PATH
 instances() { mezzo job status web -o json | grep -o '"web\.[a-z0-9-]*"' | sort; }
@@ -71,12 +79,12 @@ mezzo job run configs/web.hcl --set text=again`)
 	}
 }
 
-// runWithDemo runs a script after the prelude, and returns its output.
-func runWithDemo(t *testing.T, script string) string {
+// runScript runs a script in a network where the default ports are free, and returns its output.
+func runScript(t *testing.T, script string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-c", prelude+script)
+	cmd := exec.CommandContext(ctx, "bash", "-c", "set -e; ip link set lo up"+script)
 	cmd.Dir, cmd.Env, cmd.WaitDelay = cluster.Suite.Root, append(cluster.Environment(), "TMPDIR="+t.TempDir(), "no_proxy=*"), time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Setpgid: true}
 	out, err := cmd.CombinedOutput()

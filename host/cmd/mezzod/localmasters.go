@@ -51,9 +51,16 @@ func addLocalMasters(cmd *cobra.Command) *localMasters {
 	return l
 }
 
-func (l *localMasters) run(ctx context.Context, o daemon.Options) error {
+func (l *localMasters) check() error {
 	if l.count < 1 || l.count > raftstore.MaxMembers || l.member > l.count {
 		return cli.UsageError{Err: fmt.Errorf("--masters must be between 1 and %d", raftstore.MaxMembers)}
+	}
+	return nil
+}
+
+func (l *localMasters) run(ctx context.Context, o daemon.Options) error {
+	if err := l.check(); err != nil {
+		return err
 	}
 	if l.count == 1 {
 		return daemon.RunLocal(ctx, o)

@@ -21,7 +21,7 @@ func newWait(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "wait", Short: "Wait until a cluster is ready for work", GroupID: "work", Args: cli.Args(cobra.NoArgs),
 		Long:    "Waits until the cluster has a leading master and enough active agents.",
-		Example: "  mezzo local configs/local.hcl & mezzo wait --process $! && mezzo run -- 'echo ready'",
+		Example: "  mezzo local & mezzo wait --process $! && mezzo run -- 'echo ready'",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := o.Client()
 			if err != nil {

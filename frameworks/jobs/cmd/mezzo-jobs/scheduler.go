@@ -27,16 +27,27 @@ data_dir: they join by themselves.`
 
 func (a *app) newScheduler() *cobra.Command {
 	var data string
+	var untilEOF bool
 	c := command("scheduler [CONFIG]", "Run the job scheduler", "mezzo job scheduler /etc/mezzo/jobs.hcl\nmezzo job scheduler --data data/jobs    # to try it out, without a configuration",
 		func(ctx context.Context, args []string) error {
 			config, err := a.configuration(args, data)
 			if err != nil {
 				return err
 			}
+			ctx, stop := context.WithCancel(ctx)
+			defer stop()
+			if untilEOF {
+				go func() {
+					_, _ = io.Copy(io.Discard, os.Stdin)
+					stop()
+				}()
+			}
 			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 			return daemon.Run(ctx, config, newLogger(journal.WithoutWaiting(os.Stderr, newLogger)))
 		})
 	c.Flags().StringVar(&data, "data", "", "run without a configuration, and keep the data in this `FOLDER`")
+	c.Flags().BoolVar(&untilEOF, "until-eof", false, "stop when the input is closed, so that the scheduler ends with `mezzo local`")
+	c.Flags().Lookup("until-eof").Hidden = true
 	recovery := command("recover CONFIG", "Continue after most schedulers are lost", "mezzo job scheduler recover /etc/mezzo/jobs.hcl",
 		func(ctx context.Context, args []string) error {
 			return offline(args[0], func(o store.Options) error { return store.Recover(ctx, o) })

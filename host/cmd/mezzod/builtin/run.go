@@ -1,0 +1,133 @@
+package builtin
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+const (
+	// address is the default of the master's listen, and of the commands' --master.
+	address = "127.0.0.1:5050"
+	// stopTimeout is how long the job scheduler gets to stop.
+	stopTimeout = 10 * time.Second
+	poll        = 200 * time.Millisecond
+)
+
+// checkAddress keeps the job scheduler from joining another cluster.
+func checkAddress() error {
+	l, err := listener.Listen(address, "the master") // tasks that outlived a killed cluster keep others from the port
+	if err != nil {
+		return fmt.Errorf("%w; for another address, start from `mezzo local --print-config` and set listen", err)
+	}
+	return l.Close()
+}
+
+// Run calls daemons, which runs the masters and the agent, and runs the job scheduler next to it. When all are ready, it prints what
+// to try. When ctx ends, the scheduler stops first, so that it doesn't replace the tasks that the agent ends.
+func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(context.Context) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	rest, stopDaemons := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopDaemons()
+	master := "--master=" + strings.Join(masters, ",")
+	scheduling, noScheduler := context.WithCancel(ctx)
+	var all sync.WaitGroup
+	all.Go(func() {
+		if c.jobs {
+			c.schedule(ctx, master)
+		}
+		noScheduler()
+		<-ctx.Done()
+		stopDaemons()
+	})
+	all.Go(func() {
+		if c.await(ctx, "mezzod", "wait", master) {
+			jobs := c.await(scheduling, "mezzo-jobs", "job", "status", master)
+			if ctx.Err() == nil {
+				c.welcome(masters, jobs)
+			}
+		}
+	})
+	err := daemons(rest)
+	stop()
+	all.Wait()
+	return err
+}
+
+// command prepares one of Mezzo's programs, without the variables that point the user's commands to another cluster.
+func (c *Cluster) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, config.Program(c.programs, program), args...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MEZZO_") })
+	return cmd
+}
+
+// await runs a command until it succeeds. It returns false if ctx ends first.
+func (c *Cluster) await(ctx context.Context, program string, args ...string) bool {
+	for c.command(ctx, program, args...).Run() != nil {
+		if backoff.Sleep(ctx, poll) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// schedule runs the job scheduler until ctx ends or the scheduler fails. If somebody ends it, it starts it again.
+func (c *Cluster) schedule(ctx context.Context, master string) {
+	path := filepath.Join(c.Dir, "jobs.log")
+	log, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		c.has("the job scheduler", err.Error())
+		return
+	}
+	defer log.Close()
+	for {
+		cmd := c.command(ctx, "mezzo-jobs", "job", "scheduler", master, "--data", filepath.Join(c.Dir, "jobs"), "--until-eof")
+		cmd.Stderr = log
+		var input io.Closer
+		if input, err = cmd.StdinPipe(); err == nil {
+			cmd.Cancel, cmd.WaitDelay = input.Close, stopTimeout
+			err = cmd.Run()
+		}
+		if backoff.Sleep(ctx, poll) != nil { // Ctrl-C can reach the scheduler first
+			return
+		}
+		if cmd.ProcessState == nil || cmd.ProcessState.ExitCode() > 0 {
+			text, _ := os.ReadFile(path)
+			text = bytes.TrimSpace(text)
+			last := bytes.TrimPrefix(text[bytes.LastIndexByte(text, '\n')+1:], []byte("mezzo: "))
+			c.has("the job scheduler", fmt.Sprintf("%s (%v; see %s)", last, err, path))
+			return
+		}
+	}
+}
+
+func (c *Cluster) welcome(masters []string, jobs bool) {
+	var b strings.Builder
+	fmt.Fprintf(&b, "The cluster is ready. Its web UI is at http://%s, and its data and policies are in %s.\n", masters[0], c.Dir)
+	b.WriteString("It needs no login, so every user of this machine can run tasks with your rights. Try this in another terminal:\n\n")
+	if len(masters) > 1 || os.Getenv("MEZZO_MASTER") != "" {
+		fmt.Fprintf(&b, "  export MEZZO_MASTER=%s\n", strings.Join(masters, ","))
+	}
+	b.WriteString("  mezzo run -- 'echo hello'\n")
+	if c.bridge {
+		b.WriteString("  mezzo run --network bridge -- hostname -i\n")
+	}
+	if jobs {
+		b.WriteString(`  printf 'job "clock" {\n  task { command = "while date; do sleep 1; done" }\n}\n' >clock.hcl` + "\n  mezzo job run clock.hcl\n")
+	}
+	b.WriteString("  mezzo ps\n\nCtrl-C stops the cluster and its tasks.\n")
+	fmt.Fprint(c.out, b.String())
+}
