@@ -31,7 +31,7 @@ type clusterStatus struct {
 	Allocated  map[string]float64 `json:"allocated"`
 	// UnhealthyPlugins has the names of agents, for each plugin that is down or has a problem on them. Its keys look like isolator/linux.
 	UnhealthyPlugins map[string][]string `json:"unhealthy_plugins"`
-	// SilentAgents are those whose plugins are unknown.
+	// SilentAgents are those whose plugins are unknown. That isn't a problem: the master may have been too busy to pass the question on.
 	SilentAgents []string `json:"silent_agents"`
 }
 
@@ -87,10 +87,10 @@ func (s *clusterStatus) readAgents(ctx context.Context, c *client.Client) error 
 	if leader.IsStatus(err, http.StatusForbidden) {
 		return nil
 	}
-	firstTrouble, firstSilence := map[string]string{}, ""
+	firstTrouble := map[string]string{}
 	for _, a := range agents {
 		if a.err != nil && !leader.IsStatus(a.err, http.StatusForbidden) {
-			s.SilentAgents, firstSilence = append(s.SilentAgents, a.Name), cmp.Or(firstSilence, cli.FirstLine(a.Error))
+			s.SilentAgents = append(s.SilentAgents, a.Name)
 		}
 		for _, p := range a.Plugins {
 			if key, trouble := p.Kind+"/"+p.Name, p.Trouble(); trouble != "" {
@@ -101,7 +101,6 @@ func (s *clusterStatus) readAgents(ctx context.Context, c *client.Client) error 
 	for _, key := range slices.Sorted(maps.Keys(firstTrouble)) {
 		s.problem(true, "on "+someOf(s.UnhealthyPlugins[key])+": "+firstTrouble[key]+" (see `mezzo plugin list --all`)")
 	}
-	s.problem(len(s.SilentAgents) > 0, "the plugins of "+someOf(s.SilentAgents)+" are unknown: "+firstSilence)
 	return err
 }
 
@@ -144,6 +143,9 @@ func (s *clusterStatus) rows() cli.Rows {
 	r.Fact("Healthy", cli.Yes(len(s.Problems) == 0))
 	for _, p := range s.Problems {
 		r.Fact("Problem", p)
+	}
+	if len(s.SilentAgents) > 0 {
+		r.Fact("Unknown", "the plugins of "+someOf(s.SilentAgents)+", which didn't answer (see `mezzo plugin list --all`)")
 	}
 	r.Fact("Leader", s.Leader+", version "+s.Version)
 	r.Fact("Agents", countsText(s.Agents))
