@@ -99,7 +99,11 @@ func (s *clusterStatus) readAgents(ctx context.Context, c *client.Client) error 
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(firstTrouble)) {
-		s.problem(true, "on "+someOf(s.UnhealthyPlugins[key])+": "+firstTrouble[key]+" (see `mezzo plugin list --all`)")
+		trouble := firstTrouble[key]
+		if slices.ContainsFunc(s.Problems, func(known string) bool { return strings.Contains(known, trouble) }) {
+			trouble = key + " has the same problem as on a master"
+		}
+		s.problem(true, "on "+someOf(s.UnhealthyPlugins[key])+": "+trouble+" (see `mezzo plugin list --all`)")
 	}
 	return err
 }
