@@ -31,7 +31,7 @@ func TestVariablesSurviveReload(t *testing.T) {
 		strings.Replace(string(text), drf, drf+"\n  timeout = \"${var.seconds}${var.unit}\"", 1))
 	flags := []string{"--var", "seconds=30", "--var-file", cluster.Write(t, c.Dir, "master.vars", `unit = "s"`)}
 	mustSay(t, c.Mezzo("config", "validate", config), 1, "Pass --var seconds=VALUE")
-	mustSay(t, c.Mezzo(append([]string{"config", "show", config}, flags...)...), 0, `drf.timeout = "30s"`, "var.seconds from --var", "drf.config.fairness_exclude = ")
+	saysAll(t, c.Mezzo(append([]string{"config", "show", config}, flags...)...), 0, `drf.timeout = "30s"`, "var.seconds from --var", "drf.config.fairness_exclude = ")
 
 	c.Master.End(syscall.SIGTERM)
 	c.Master.Args = append(c.Master.Args, flags...)

@@ -46,7 +46,7 @@ func newPluginPublish(o *cli.Options) *cobra.Command {
 		Use: "publish DESTINATION:VERSION [PLATFORM=]PROGRAM...", Short: "Sign a plugin, and push it to a registry or a folder",
 		Args: cli.Args(cobra.MinimumNArgs(2)), Long: publishHelp,
 		Example: `  mezzo plugin publish --key acme.key registry.example.com/acme/hook-site:1.2.0 dist/*
-  mezzo plugin publish --key acme.key ./hook-site:1.2.0 linux/amd64=dist/amd64 linux/arm64=dist/arm64`,
+  mezzo plugin publish --key acme.key ./hook-site:1.2.0 linux/amd64=dist/x86 linux/arm64=dist/arm`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			st, err := p.publish(cmd.Context(), a[0], a[1:])
 			if err != nil {
