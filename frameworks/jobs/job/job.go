@@ -172,6 +172,8 @@ type Instance struct {
 	Host  string `json:"host"`
 	// AgentPort is set if the instance has named volumes; see Home.
 	AgentPort int `json:"agent_port,omitempty"`
+	// Reservation is set if the instance has persistent volumes; see Home.
+	Reservation string `json:"reservation,omitempty"`
 	// Address is the agent's IP address, or its name if the address isn't known. IP is the container's.
 	Address string      `json:"address"`
 	IP      string      `json:"ip,omitempty"`
@@ -230,6 +232,8 @@ type Submission struct {
 	Purge bool     `json:"purge,omitempty"`
 	// Kill names instances to end. They are replaced, unless Jobs lowers their count.
 	Kill []string `json:"kill,omitempty"`
+	// Wipe names instances whose persistent volumes to delete. They end if they haven't yet, and their replacements get empty ones.
+	Wipe []string `json:"-"`
 	// Expect has the current version that jobs must have, by name. 0 means that the job must not exist.
 	Expect map[string]int `json:"expect,omitempty"`
 	// Secrets sets secrets of the team, and updates the jobs that use them. An empty value deletes one.

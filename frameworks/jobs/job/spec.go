@@ -57,6 +57,13 @@ type Spec struct {
 	Restart *Restart `json:"restart,omitempty" hcl:"restart,block"`
 	// Cron repeats a batch job.
 	Cron *Cron `json:"cron,omitempty" hcl:"cron,block"`
+
+	// Roles has the roles whose reservations the instances can use. With "*", they can also use what the team's other jobs can.
+	Roles []string `json:"roles,omitempty"`
+	// ReserveIn is the role of the reservations for Task.Persistent. The scheduler sets it.
+	ReserveIn string `json:"reserve_in,omitempty"`
+	// KillFirst says which of equally healthy instances end first: Youngest, Oldest, or by default those with the highest index.
+	KillFirst string `json:"kill_first,omitempty"`
 }
 
 // AppKey is where Meta has the definition of a job that was submitted through Marathon's API.
@@ -116,6 +123,8 @@ type Task struct {
 	Fetch []Fetch `json:"fetch,omitempty" hcl:"fetch,block"`
 	// Volumes are mounted at their paths.
 	Volumes []Volume `json:"volume,omitempty" hcl:"volume,block"`
+	// Persistent has the volumes that each instance has for itself. They can't change.
+	Persistent []Persistent `json:"persistent,omitempty"`
 	// Secrets are those of the team that the task gets.
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
 	// Files has the contents of read-only files, by their path in the sandbox or the image. Their mode is 0444, or 0400 in older jobs.

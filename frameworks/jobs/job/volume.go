@@ -70,6 +70,13 @@ type Home struct {
 	Port  int    `json:"port,omitempty"`
 	// First identifies the instance that was launched first with the volume, until there is another.
 	First string `json:"first,omitempty"`
+
+	// The rest is only for persistent volumes. Reservation is the ID of their reservation in Role, and Task that of its latest instance.
+	Reservation string `json:"reservation,omitempty"`
+	Role        string `json:"role,omitempty"`
+	Task        string `json:"task,omitempty"`
+	// Used is set once an instance has run, so that there may be data.
+	Used bool `json:"used,omitempty"`
 }
 
 // Home returns the instance's agent.
