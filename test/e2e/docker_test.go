@@ -57,6 +57,8 @@ func TestDockerParameters(t *testing.T) {
 		"parameters": {cluster.Shell("parameters", `echo $A; id -u; pwd; ulimit -n; cat /data/greeting; touch /data/x /v/x || echo read-only; test -n "$MESOS_CONTAINER_NAME" && grep CapBnd /proc/self/status`,
 			asDocker(name, false), parameters("env=A=b", "user=nobody", "workdir=/srv", "ulimit=nofile=99", "volume="+data+":/data:ro", "v=kept:/v", "cap-drop=ALL")),
 			"b\n65534\n/srv\n99\nhello\nread-only\nCapBnd:\t0000000000000000\n"},
+		"groups": {cluster.Shell("groups", "id -G", asDocker(name, false), parameters("user=nobody", "group-add=998", "memory-swap=-1", "log-driver=syslog")),
+			"65534 998\n"},
 		"entrypoint": {cluster.Program("entrypoint", []string{"a"}, asDocker(name, false), parameters("entrypoint=echo"), without("a", "b")), "a b\n"},
 		"protected": {cluster.Shell("protected", `touch /x || touch /etc/x || touch here /run/x && stat -c %a /run && df -m /run | grep -c ' 3 ' && true >>/dev/kmsg </dev/net/tun && echo opened`,
 			asDocker(name, false), parameters("read-only=true", "tmpfs=/run:size=3m,mode=750", "device=/dev/kmsg")), "750\n1\nopened\n"},
@@ -69,8 +71,8 @@ func TestDockerParameters(t *testing.T) {
 			t.Errorf("%s prints %q, want %q; stderr %q", id, out, tt.want, f.SandboxFile(a, id, "stderr"))
 		}
 	}
-	f.Launch(cluster.Shell("refused", "true", asDocker(name, false), parameters("memory-swap=1g")))
-	if last := f.End("refused", "ERROR"); !strings.Contains(last.GetMessage(), "the Docker parameter memory-swap is not supported") {
+	f.Launch(cluster.Shell("refused", "true", asDocker(name, false), parameters("memory=1g")))
+	if last := f.End("refused", "ERROR"); !strings.Contains(last.GetMessage(), "the Docker parameter memory is not supported") {
 		t.Errorf("the message is %q", last.GetMessage())
 	}
 	f.Launch(cluster.Shell("device", "true", asDocker(name, false), parameters("device=/dev/mem")))

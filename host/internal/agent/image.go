@@ -3,9 +3,11 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/docker"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -62,7 +64,7 @@ func image(c *mesos.ContainerInfo) *containerizer.Image {
 		o, _ := docker.OptionsOf(d) // checkDocker has checked them
 		return &containerizer.Image{
 			Name: d.GetImage(), Refresh: d.GetForcePullImage(), LikeDocker: true, Entrypoint: o.Entrypoint, WorkingDir: o.WorkingDir, ReadOnly: o.ReadOnly,
-			StopSignal: o.StopSignal,
+			StopSignal: o.StopSignal, Groups: o.Groups,
 		}
 	}
 	i := c.GetMesos().GetImage()
@@ -86,5 +88,13 @@ func addOptions(s *containerizer.Spec, d *mesos.ContainerInfo_DockerInfo) {
 	s.Linux.Privileged, s.Linux.Devices = d.GetPrivileged(), o.Devices
 	for _, m := range o.Memory {
 		s.LocalVolumes = append(s.LocalVolumes, containerizer.LocalVolume{Memory: m.Options, Path: m.Path})
+	}
+}
+
+// warnOfIgnored logs the Docker parameters of a container that have no effect.
+func (a *Agent) warnOfIgnored(s *containerizer.Spec, c *mesos.ContainerInfo) {
+	if o, _ := docker.OptionsOf(c.GetDocker()); len(o.Ignored) > 0 { // checkDocker has checked them
+		a.complain(slog.LevelWarn, s.Principal, "Docker parameters ignored: they only concern Docker's daemon",
+			slog.String("container", s.ID), slog.String("parameters", strings.Join(o.Ignored, " ")))
 	}
 }

@@ -40,8 +40,8 @@ func TestImages(t *testing.T) {
 		"appc":     {mesosImage(&mesos.Image{Type: mesos.Image_APPC.Enum(), Appc: &mesos.Image_Appc{}}), nil, "appc.name"},
 		"nameless": {mesosImage(&mesos.Image{Type: mesos.Image_DOCKER.Enum()}), nil, "no name"},
 		"parameters": {docker(func(d *mesos.ContainerInfo_DockerInfo) {
-			d.Parameters = []*mesos.Parameter{{Key: proto.String("memory-swap"), Value: proto.String("1g")}}
-		}), nil, "memory-swap"},
+			d.Parameters = []*mesos.Parameter{{Key: proto.String("memory"), Value: proto.String("1g")}}
+		}), nil, "memory"},
 	} {
 		err := checkImage(c.info)
 		if c.refused != "" {

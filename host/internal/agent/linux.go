@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -40,7 +41,7 @@ func capabilities(info *mesos.CapabilityInfo) ([]string, error) {
 	}
 	names := make([]string, 0, len(info.GetCapabilities()))
 	for _, c := range info.GetCapabilities() {
-		name, err := containerizer.Capability(c.String())
+		name, err := docker.Capability(c.String())
 		if err != nil {
 			return nil, fmt.Errorf("linux_info: %w", err)
 		}

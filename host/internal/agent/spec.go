@@ -20,6 +20,7 @@ func (a *Agent) spec(c *container, ti *mesos.TaskInfo) containerizer.Spec {
 	s.ID, s.Sandbox, s.Agent = c.id, c.directory, a.agentID
 	s.Framework, s.Principal, s.Checkpoint = e.framework.id, e.framework.principal, e.framework.checkpoint
 	s.Executor, s.Role, s.ShutdownGrace, s.CommandTask = e.id, e.role, a.shutdownGrace(e), e.described == nil
+	a.warnOfIgnored(&s, ti.GetContainer())
 	if t != nil {
 		s.Task, s.Probes, s.Resources = t.id, t.probes(ti), t.facts.resources
 		s.ImageCheck = s.Labels[imageCheckLabel] == "true" && ti.GetHealthCheck() == nil

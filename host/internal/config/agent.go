@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -170,7 +171,7 @@ func decodeAgent(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]b
 func capabilities(name string, to *[]string) field {
 	return texts(name, to).and(func() error {
 		for i, c := range *to {
-			full, err := containerizer.Capability(c)
+			full, err := docker.Capability(c)
 			if err != nil {
 				return err
 			}

@@ -123,12 +123,13 @@ const handleVersion = 2
 type handle struct {
 	Root        string `json:"root"` // the configured root may change
 	OOMScoreAdj int    `json:"oom_score_adj,omitempty"`
-	Devices     bool   `json:"devices,omitempty"` // the container's devices are to be limited
-	Class       uint32 `json:"class,omitempty"`   // of network packets
-	Owner       string `json:"owner,omitempty"`   // the container whose cgroups this one shares
-	Tenant      string `json:"tenant,omitempty"`  // the principal, or the framework if it has none
-	Account     string `json:"account,omitempty"` // see group
-	Memory      int64  `json:"memory,omitempty"`  // how many bytes it has requested at its start
+	Devices     bool   `json:"devices,omitempty"`   // the container's devices are to be limited
+	Class       uint32 `json:"class,omitempty"`     // of network packets
+	Owner       string `json:"owner,omitempty"`     // the container whose cgroups this one shares
+	Tenant      string `json:"tenant,omitempty"`    // the principal, or the framework if it has none
+	Account     string `json:"account,omitempty"`   // see group
+	Memory      int64  `json:"memory,omitempty"`    // how many bytes it has requested at its start
+	WithSwap    int64  `json:"with_swap,omitempty"` // see settings
 }
 
 // open decodes a container's handle. Without a handle, it uses the current configuration.
@@ -219,6 +220,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		return i.shared(s.Container)
 	}
 	set := i.settingsOf(s.Resources, s.Limits)
+	set.withSwap = withSwapOf(s.Labels)
 	tenant := cmp.Or(s.Principal, s.Framework)
 	if tenant != "" {
 		g.account = accountName(tenant)
@@ -245,7 +247,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	}
 	h, err := newHandle(handle{
 		Root: g.root, OOMScoreAdj: set.oomScoreAdj(memoryOf(s.Resources.NonRevocable()), i.machine), Devices: i.config.LimitDevices, Class: class,
-		Tenant: tenant, Account: g.account, Memory: memoryOf(s.Resources),
+		Tenant: tenant, Account: g.account, Memory: memoryOf(s.Resources), WithSwap: set.withSwap,
 	})
 	if err != nil {
 		return isolator.Plan{}, err
@@ -300,6 +302,7 @@ func (i *Isolator) Update(_ context.Context, r isolator.UpdateRequest) error {
 		return err
 	}
 	set := i.settingsOf(r.Resources, r.Limits)
+	set.withSwap = h.WithSwap
 	if err = i.hierarchy.apply(g, set, false); sdk.CodeOf(err) == sdk.ResourceExhausted {
 		set.memory = unlimited // it has more than its request
 	}

@@ -5,6 +5,7 @@ package cgroups
 import (
 	"fmt"
 	"math"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 
@@ -38,6 +39,31 @@ type settings struct {
 	request int64 // memory reserved for the container, in bytes
 	memory  int64 // memory limit in bytes, or unlimited
 	pids    int64 // 0 doesn't change the limit
+
+	withSwap int64 // what the task wants to stay within, in bytes of memory and swap together; 0 if it hasn't said
+}
+
+// swapLabel is the task's label with withSwap. The Docker parameter memory-swap sets it.
+const swapLabel = "memory_swap"
+
+// withSwapOf returns 0 unless the label is a number of bytes.
+func withSwapOf(labels map[string]string) int64 {
+	n, _ := strconv.ParseInt(labels[swapLabel], 10, 64)
+	return max(n, 0)
+}
+
+// swapLimit returns the limit on memory and swap together, if there is one to write into a cgroup's file. The setting limit_swap always
+// wins. A task's own limit is dropped if the kernel doesn't count swap, as Docker does.
+func (s settings) swapLimit(limitSwap bool, folder, file string) (int64, bool) {
+	switch {
+	case limitSwap:
+		return s.memory, true
+	case s.withSwap == 0 || read(folder, file) == "":
+		return 0, false
+	case s.memory == unlimited:
+		return unlimited, true
+	}
+	return max(s.memory, s.withSwap), true
 }
 
 // machinePids returns how many process IDs and how many threads the machine can have, or zeros if the kernel doesn't say.

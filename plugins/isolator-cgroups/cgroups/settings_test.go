@@ -39,27 +39,27 @@ func TestSettings(t *testing.T) {
 		limits    map[string]resource.Limit
 		want      settings
 	}{
-		"plain":         {Config{}, 500, 64000, false, nil, settings{512, 50, unlimited, 64 << 20, 64 << 20, 0}},
-		"least":         {Config{}, 1, 1000, false, nil, settings{2, 1, unlimited, 32 << 20, 32 << 20, 0}},
-		"nothing":       {Config{}, 0, 0, false, nil, settings{2, 1, unlimited, 32 << 20, 32 << 20, 0}},
-		"cfs":           {Config{EnableCFS: true}, 1500, 64000, false, nil, settings{1536, 150, 150_000, 64 << 20, 64 << 20, 0}},
-		"cfs, least":    {Config{EnableCFS: true}, 1, 64000, false, nil, settings{2, 1, 1000, 64 << 20, 64 << 20, 0}},
-		"limit of cpus": {Config{}, 500, 64000, false, map[string]resource.Limit{"cpus": finite(2000)}, settings{512, 50, 200_000, 64 << 20, 64 << 20, 0}},
+		"plain":         {Config{}, 500, 64000, false, nil, settings{512, 50, unlimited, 64 << 20, 64 << 20, 0, 0}},
+		"least":         {Config{}, 1, 1000, false, nil, settings{2, 1, unlimited, 32 << 20, 32 << 20, 0, 0}},
+		"nothing":       {Config{}, 0, 0, false, nil, settings{2, 1, unlimited, 32 << 20, 32 << 20, 0, 0}},
+		"cfs":           {Config{EnableCFS: true}, 1500, 64000, false, nil, settings{1536, 150, 150_000, 64 << 20, 64 << 20, 0, 0}},
+		"cfs, least":    {Config{EnableCFS: true}, 1, 64000, false, nil, settings{2, 1, 1000, 64 << 20, 64 << 20, 0, 0}},
+		"limit of cpus": {Config{}, 500, 64000, false, map[string]resource.Limit{"cpus": finite(2000)}, settings{512, 50, 200_000, 64 << 20, 64 << 20, 0, 0}},
 		"infinite": {
 			Config{EnableCFS: true}, 500, 64000, false,
 			map[string]resource.Limit{"cpus": resource.Infinite(), "mem": resource.Infinite()},
-			settings{512, 50, unlimited, 64 << 20, unlimited, 0},
+			settings{512, 50, unlimited, 64 << 20, unlimited, 0, 0},
 		},
-		"limit of mem":          {Config{}, 500, 64000, false, map[string]resource.Limit{"mem": finite(128000)}, settings{512, 50, unlimited, 64 << 20, 128 << 20, 0}},
-		"limit of mem, too low": {Config{}, 500, 64000, false, map[string]resource.Limit{"mem": finite(1000)}, settings{512, 50, unlimited, 64 << 20, 64 << 20, 0}},
-		"pids":                  {Config{PidsLimit: 100}, 1000, 64000, false, nil, settings{1024, 100, unlimited, 64 << 20, 64 << 20, 100}},
-		"revocable":             {Config{RevocableCPULowPriority: true}, 4000, 64000, true, nil, settings{40, 4, unlimited, 64 << 20, 64 << 20, 0}},
-		"revocable, as others":  {Config{}, 4000, 64000, true, nil, settings{4096, 400, unlimited, 64 << 20, 64 << 20, 0}},
+		"limit of mem":          {Config{}, 500, 64000, false, map[string]resource.Limit{"mem": finite(128000)}, settings{512, 50, unlimited, 64 << 20, 128 << 20, 0, 0}},
+		"limit of mem, too low": {Config{}, 500, 64000, false, map[string]resource.Limit{"mem": finite(1000)}, settings{512, 50, unlimited, 64 << 20, 64 << 20, 0, 0}},
+		"pids":                  {Config{PidsLimit: 100}, 1000, 64000, false, nil, settings{1024, 100, unlimited, 64 << 20, 64 << 20, 100, 0}},
+		"revocable":             {Config{RevocableCPULowPriority: true}, 4000, 64000, true, nil, settings{40, 4, unlimited, 64 << 20, 64 << 20, 0, 0}},
+		"revocable, as others":  {Config{}, 4000, 64000, true, nil, settings{4096, 400, unlimited, 64 << 20, 64 << 20, 0, 0}},
 		"huge": {
 			Config{EnableCFS: true}, math.MaxInt64, math.MaxInt64, false, nil,
-			settings{maxShares, maxWeight, unlimited, math.MaxInt64, math.MaxInt64, 0},
+			settings{maxShares, maxWeight, unlimited, math.MaxInt64, math.MaxInt64, 0, 0},
 		},
-		"a fraction of a MB": {Config{}, 1000, 1024*1000 + 500, false, nil, settings{1024, 100, unlimited, gib + 512<<10, gib + 512<<10, 0}},
+		"a fraction of a MB": {Config{}, 1000, 1024*1000 + 500, false, nil, settings{1024, 100, unlimited, gib + 512<<10, gib + 512<<10, 0, 0}},
 	} {
 		if got := c.config.settingsOf(given(t, c.cpus, c.mem, c.revocable), c.limits); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
@@ -102,7 +102,7 @@ func TestOOMScore(t *testing.T) {
 		{0, minMemory, 1000},
 		{16 << 20, minMemory, 997},
 	} {
-		if got := (settings{memory: c.memory}).oomScoreAdj(c.requested, 4*gib); got != c.want {
+		if got := (settings{memory: c.memory, 0}).oomScoreAdj(c.requested, 4*gib); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}

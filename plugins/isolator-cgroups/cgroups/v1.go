@@ -183,15 +183,16 @@ func (h *separate) applyMemory(folder string, s settings) error {
 	if err := requestMemory(folder, s.request); err != nil {
 		return err
 	}
-	files := []string{"memory.limit_in_bytes"}
-	if h.swap {
-		files = append(files, "memory.memsw.limit_in_bytes")
+	const alone, withSwap = "memory.limit_in_bytes", "memory.memsw.limit_in_bytes"
+	files, limits := []string{alone}, map[string]int64{alone: s.memory}
+	if limit, ok := s.swapLimit(h.swap, folder, withSwap); ok {
+		files, limits[withSwap] = append(files, withSwap), limit
 		if now := number(folder, files[0]); now != nil && uint64(s.memory) > *now { //nolint:gosec // unlimited becomes the largest number
 			slices.Reverse(files) // the second one includes memory, so it can never be the lower one
 		}
 	}
 	for _, name := range files {
-		if err := write(folder, name, s.memory); errors.Is(err, unix.EBUSY) {
+		if err := write(folder, name, limits[name]); errors.Is(err, unix.EBUSY) {
 			return usesMore(s)
 		} else if err != nil {
 			return err

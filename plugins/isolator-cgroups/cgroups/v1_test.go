@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 const wantedKind = "version 1"
@@ -112,6 +113,30 @@ func TestV1Swap(t *testing.T) {
 	}
 	if got := c.file("memory", "memory.memsw.limit_in_bytes"); got != "134217728" {
 		t.Error(got)
+	}
+}
+
+// A task can limit its own swap, but can't get more than limit_swap allows.
+func TestV1SwapLabel(t *testing.T) {
+	t.Parallel()
+	for limitSwap, want := range map[bool]string{false: "104857600", true: "67108864"} {
+		r := newFixture(t, func(c *Config) { c.LimitSwap = limitSwap })
+		s := r.spec("label"+want, 100, 64000)
+		s.Labels = map[string]string{"memory_swap": "104857600"}
+		c := r.prepare(s)
+		for _, step := range []struct {
+			mem  resource.Scalar
+			want string
+		}{{0, want}, {128000, "134217728"}, {64000, want}} {
+			if step.mem > 0 {
+				if err := r.i.Update(t.Context(), isolator.UpdateRequest{Container: c.Container, Resources: given(t, 100, step.mem, false)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := c.file("memory", "memory.memsw.limit_in_bytes"); got != step.want {
+				t.Errorf("limit_swap = %t, mem = %d: got %s, want %s", limitSwap, step.mem, got, step.want)
+			}
+		}
 	}
 }
 

@@ -128,15 +128,16 @@ func (h *unified) applyMax(folder string, s settings, fresh bool) error {
 	return write(folder, "memory.max", s.memory)
 }
 
-// applySwap keeps memory and swap together within the memory limit. The kernel limits them separately, so that leaves no swap.
+// applySwap keeps memory and swap together within their limit. The kernel limits them separately, so swap gets what the memory limit leaves.
 func (h *unified) applySwap(folder string, s settings) error {
-	if !h.swap {
+	limit, ok := s.swapLimit(h.swap, folder, "memory.swap.max")
+	if !ok {
 		return nil
 	}
-	if s.memory == unlimited {
+	if limit == unlimited {
 		return writeText(folder, "memory.swap.max", "max")
 	}
-	return write(folder, "memory.swap.max", 0)
+	return write(folder, "memory.swap.max", limit-s.memory)
 }
 
 func (h *unified) remove(g group) error {

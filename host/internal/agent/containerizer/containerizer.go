@@ -290,6 +290,8 @@ type Image struct {
 	StopSignal syscall.Signal
 	// ReadOnly keeps the container from changing its root filesystem. The sandbox and volumes aren't part of that.
 	ReadOnly bool
+	// Groups are more groups for the command's user, by number or by their names in the image.
+	Groups []string `json:",omitempty"`
 }
 
 // Appc says which of the appc images with a name is wanted: by its ID, if it isn't empty, and by the labels version, os and arch.

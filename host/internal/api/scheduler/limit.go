@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/host/internal/task/docker"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"

@@ -230,6 +230,9 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 		s.User = cmp.Or(plan.image.User, runas.Root)
 	}
 	found, err := l.findAccount(ctx, s.User, s.Trust, plan.imageUsers)
+	if err == nil {
+		err = l.addGroups(c, plan, found)
+	}
 	plan.imageUsers = userLists{}
 	if err != nil {
 		return err
@@ -248,6 +251,30 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	open := plan.owner == nil && s.Trust != containerizer.AsUser && onlyRootReaches(s.Sandbox)
 	if err := giveSandbox(s.Sandbox, *former, *cmp.Or(found.ids, &fetcher.Owner{}), open); err != nil {
 		return fmt.Errorf("give the sandbox to user %.100q: %w", s.User, err)
+	}
+	return nil
+}
+
+// addGroups adds the groups that a task with an image asks for. A team's user keeps the machine's groups, because policy has only allowed
+// its name. The task still runs: some frameworks always ask for a group.
+func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
+	s := &c.spec
+	if s.Image == nil || len(s.Image.Groups) == 0 {
+		return nil
+	}
+	if !l.config.SwitchUser || s.Trust == containerizer.AsUser && who.ids != nil && who.ids.UID != 0 {
+		l.log(c).Warn("Docker parameter group-add ignored: the task's user keeps the groups that it has on this machine")
+		return nil
+	}
+	ids, err := passwd.GetAdditionalGroups(s.Image.Groups, bytes.NewReader(plan.imageUsers.groups))
+	if err != nil {
+		return fmt.Errorf("group-add: look in the image: %w", cmp.Or(plan.imageUsers.err, err))
+	}
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		if id < 0 || id > math.MaxInt32 || s.Trust == containerizer.InNamespace && id >= initproto.UserIDs {
+			return fmt.Errorf("group-add: the container can't have the group ID %d", id)
+		}
+		plan.AdditionalGIDs = append(plan.AdditionalGIDs, uint32(id))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -31,7 +32,7 @@ type Privileges struct {
 	ShareIPC bool
 	// SharePID lets tasks use the PID namespace of the machine.
 	SharePID bool
-	// FewCapabilities limits the default capabilities to containerizer.DefaultCapabilities.
+	// FewCapabilities limits the default capabilities to docker.DefaultCapabilities.
 	FewCapabilities bool
 	// ReserveLowPorts keeps the ports below 1024 for root, also in a container's own network. NAT gives its connections the machine's
 	// address, and servers such as NFS assume that only root can use such a port.
@@ -114,12 +115,12 @@ func (m *merged) capabilities(site Privileges, s containerizer.Spec) (*capabilit
 	if effective == nil {
 		effective = site.Effective
 	}
-	bounding := m.bounding(site, asked, strings.Fields(s.Labels[containerizer.DroppedLabel]))
+	bounding := m.bounding(site, asked, strings.Fields(s.Labels[docker.DroppedLabel]))
 	if bounding == nil {
 		if effective == nil {
 			return nil, nil //nolint:nilnil // see above
 		}
-		bounding = containerizer.Capabilities
+		bounding = kernel.Capabilities
 	}
 	limit, err := kernel.CapabilityBits(bounding)
 	if err != nil {
@@ -173,10 +174,10 @@ func (m *merged) bounding(site Privileges, asked containerizer.Linux, dropped []
 // usualCapabilities returns Docker's default set. Raw sockets and device files reach beyond the container, so they're only for principals
 // that may be root on the machine.
 func (m *merged) usualCapabilities(site Privileges) []string {
-	usual := append(slices.Clone(containerizer.DefaultCapabilities), "CAP_AUDIT_WRITE")
+	usual := append(slices.Clone(docker.DefaultCapabilities), "CAP_AUDIT_WRITE")
 	switch {
 	case site.FewCapabilities:
-		return containerizer.DefaultCapabilities
+		return docker.DefaultCapabilities
 	case m.trust == containerizer.AsRoot:
 		return append(usual, "CAP_NET_RAW", "CAP_MKNOD")
 	case m.trust == containerizer.InNamespace && m.owner != nil:

@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
@@ -33,7 +34,7 @@ func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilityS
 	if m.owner == nil || asked.Bounding != nil || m.Capabilities != nil {
 		return has.Bounding
 	}
-	usual, _ := kernel.CapabilityBits(containerizer.DefaultCapabilities) // all of them are known
+	usual, _ := kernel.CapabilityBits(docker.DefaultCapabilities) // all of them are known
 	return has.Bounding & (has.Effective | usual)
 }
 

@@ -208,3 +208,26 @@ func TestHomeWithoutAnImage(t *testing.T) {
 	r.expect(homeless, homeless.Sandbox)
 	r.expect(own, "/own")
 }
+
+// A team gets no group of the machine with group-add.
+func TestGroupAdd(t *testing.T) {
+	t.Parallel()
+	r := withRegistry(t)
+	r.addImage(t, "plain", v1.Config{})
+	path := r.hostFolder("host") // the group root may read its file private
+	for id, tt := range map[string]struct {
+		user         string
+		trust        containerizer.Trust
+		groups, want string
+	}{
+		"admin":     {"4321:other", containerizer.AsRoot, "0 998", "0 998 5001 private"},
+		"namespace": {"4321:4321", inNamespace, "0 other", "0 4321 5001"},
+		"team":      {"nobody", containerizer.AsUser, "0 998", "65534"},
+		"unknown":   {"root", inNamespace, "docker", "failed: group-add"},
+		"too-high":  {"root", inNamespace, "70000", "failed: group ID 70000"},
+	} {
+		s := r.inImage(id, "plain", tt.user, tt.trust, `id -G | tr ' ' '\n' | sort -n; cat /v/private`)
+		s.Image.Groups, s.LocalVolumes = strings.Fields(tt.groups), []containerizer.LocalVolume{{HostPath: path, Path: "/v"}}
+		r.expect(s, tt.want)
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/posix"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -169,7 +170,7 @@ func TestDebugIsLikeItsParent(t *testing.T) {
 			s.User, s.Rlimits = "nobody", []containerizer.Rlimit{{Type: "RLIMIT_NOFILE", Soft: 99, Hard: 99}}
 		}
 		if strings.HasPrefix(id, "image") { // by default, root's is larger
-			s.Linux.Bounding = containerizer.DefaultCapabilities
+			s.Linux.Bounding = docker.DefaultCapabilities
 		}
 		if strings.Contains(id, "nested") {
 			s.Parent = "network"

@@ -1,6 +1,6 @@
 // Package docker translates the parameters of containers of type DOCKER, which Mesos passes to `docker run`. Most have an
 // ordinary field, and masters use that one instead, before anybody looks at the task. So whatever decides about the field also
-// decides about the parameter. The package imports only the wire types, the containerizer's plain types and Docker's names of signals.
+// decides about the parameter. The package imports only the wire types and the names of capabilities and signals.
 package docker
 
 import (
@@ -31,6 +31,10 @@ type Options struct {
 	Devices []string
 	// Memory are empty folders in memory.
 	Memory []Memory
+	// Groups are more groups for the user, by name or number. The agent leaves them out if they'd be rights on the machine.
+	Groups []string
+	// Ignored are the names of the parameters that have no effect.
+	Ignored []string
 }
 
 // Memory is an empty folder in memory, with options of mount(8).
@@ -59,6 +63,7 @@ var translated = map[string]parameter{
 	"init":         ignore, // every container has one
 	"ipc":          (*translation).ipc,
 	"label":        (*translation).label,
+	"memory-swap":  (*translation).memorySwap,
 	"pid":          (*translation).pid,
 	"privileged":   (*translation).privileged,
 	"rm":           ignore, // containers are always removed
@@ -73,7 +78,7 @@ var translated = map[string]parameter{
 // shorthands are the short names of parameters.
 var shorthands = map[string]string{
 	"c": "cpu-shares", "e": "env", "h": "hostname", "l": "label", "m": "memory", "p": "publish", "u": "user", "v": "volume", "w": "workdir",
-	"net": "network",
+	"a": "attach", "d": "detach", "i": "interactive", "net": "network", "q": "quiet",
 }
 
 // instead says what replaces parameters that aren't supported.
@@ -81,9 +86,46 @@ var instead = map[string]string{
 	"cpu-period": "the task's resources and limits", "cpu-quota": "the task's resources and limits", "cpu-shares": "the task's resources and limits",
 	"cpus": "the task's resources and limits", "gpus": "the task's resources",
 	"memory": "the task's resources and limits", "memory-reservation": "the task's resources and limits",
-	"memory-swap": "the task's resources and limits", "network": "docker.network", "publish": "docker.port_mappings",
+	"network": "docker.network", "publish": "docker.port_mappings",
 	"dns": "the network's configuration on the agent", "dns-search": "the network's configuration on the agent",
-	"log-driver": "the sandbox, which has the output",
+	"pull": "docker.force_pull_image",
+}
+
+// Reasons to ignore a parameter.
+const (
+	inSandbox = "the output is in the sandbox"
+	noDaemon  = "there is no Docker daemon"
+	ownChecks = "the task's own health check replaces Docker's"
+)
+
+// ignored are the parameters that only concern Docker's daemon or its client, with the reason.
+var ignored = map[string]string{
+	"log-driver": inSandbox, "log-opt": inSandbox, "attach": inSandbox, "detach": inSandbox,
+	"annotation": noDaemon, "cgroup-parent": noDaemon, "cidfile": noDaemon, "detach-keys": noDaemon, "disable-content-trust": noDaemon,
+	"expose": noDaemon, "interactive": noDaemon, "name": noDaemon, "quiet": noDaemon, "sig-proxy": noDaemon,
+	"health-cmd": ownChecks, "health-interval": ownChecks, "health-retries": ownChecks, "health-start-interval": ownChecks,
+	"health-start-period": ownChecks, "health-timeout": ownChecks, "no-healthcheck": ownChecks,
+	"restart": "the framework restarts tasks",
+}
+
+// Check says what becomes of a parameter: an error if agents refuse it, a warning if they ignore it, and neither if it works.
+// It doesn't find conflicts with other parameters or fields.
+func Check(key, value string) (warning string, _ error) {
+	task := blankTask()
+	d := task.Container.Docker
+	d.Parameters = []*mesos.Parameter{{Key: &key, Value: &value}}
+	Translate(task)
+	o, err := OptionsOf(d)
+	if len(o.Ignored) > 0 {
+		warning = fmt.Sprintf("the Docker parameter %s is ignored: %s", o.Ignored[0], ignored[o.Ignored[0]])
+	}
+	return warning, err
+}
+
+func blankTask() *mesos.TaskInfo {
+	return &mesos.TaskInfo{
+		Container: &mesos.ContainerInfo{Type: mesos.ContainerInfo_DOCKER.Enum(), Docker: &mesos.ContainerInfo_DockerInfo{}}, Command: &mesos.CommandInfo{},
+	}
 }
 
 func long(name string) string {
@@ -157,11 +199,15 @@ func OptionsOf(d *mesos.ContainerInfo_DockerInfo) (Options, error) {
 		}
 		switch f := translated[name]; {
 		case f != nil:
-			err := f(newTranslation(&mesos.TaskInfo{Container: &mesos.ContainerInfo{Docker: &mesos.ContainerInfo_DockerInfo{}}, Command: &mesos.CommandInfo{}}), value)
+			err := f(newTranslation(blankTask()), value)
 			if err == nil {
 				err = errors.New("the task has the same setting elsewhere")
 			}
 			return o, fmt.Errorf("the Docker parameter %s=%.200s is invalid: %w", name, value, err)
+		case ignored[name] != "":
+			if !slices.Contains(o.Ignored, name) {
+				o.Ignored = append(o.Ignored, name)
+			}
 		case instead[name] != "":
 			return o, fmt.Errorf("the Docker parameter %s is not supported: use %s", name, instead[name])
 		default:

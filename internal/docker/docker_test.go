@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/task/docker"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -48,6 +48,8 @@ func TestTranslate(t *testing.T) {
 		"cap-drop=ALL":                    `container{linux_info{bounding_capabilities{}}}`,
 		"cap-add=NET_RAW cap-drop=all":    `container{linux_info{effective_capabilities{capabilities:NET_RAW}}}`,
 		"cap-drop=NET_ADMIN":              `labels{labels{key:"dropped_capabilities" value:"CAP_NET_ADMIN"}}`, // policies must see no request
+		"memory-swap=8g":                  `labels{labels{key:"memory_swap" value:"8589934592"}}`,
+		"memory-swap=-1":                  ``,
 		"stop-timeout=5":                  `kill_policy{grace_period{nanoseconds:5000000000}}`,
 	} {
 		got, wanted := task(strings.Fields(parameters)...), task()
@@ -71,7 +73,7 @@ func TestTranslate(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	for parameter, want := range map[string]string{
-		"memory-swap=1g": "use the task's resources", "m=1g": "the Docker parameter memory is not supported", "frobnicate=1": `"frobnicate" is not supported`,
+		"memory-swap=-2": "or -1", "group-add=": "name or number", "cpus=1": "use the task's resources", "m=1g": "the Docker parameter memory is not supported", "frobnicate=1": `"frobnicate" is not supported`,
 		"device=/dev/sda:/dev/disk": "path of a device", "device=/dev/../etc": "path of a device", "read-only=perhaps": "true or false", "env=HOME": "want NAME=VALUE", "user=:0": "USER or USER:GROUP",
 		"ulimit=files=1": `unknown limit "files"`, "ulimit=nofile=x": "SOFT:HARD", "cap-add=EVERYTHING": "unknown capability", "shm-size=0": "such as 64m",
 		"shm-size=\u212a": "such as 64m", "volume=/data": "want NAME:PATH", "volume=a:/b:exec": "unknown option", "security-opt=apparmor=x": "only seccomp",
@@ -168,6 +170,26 @@ func TestMemoryForLongParameters(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		if perByte := (after.TotalAlloc - before.TotalAlloc) / length; perByte > mostPerByte {
 			t.Errorf("%s: allocated %d bytes for each byte, want at most %d", start, perByte, mostPerByte)
+		}
+	}
+}
+
+func TestCheck(t *testing.T) {
+	t.Parallel()
+	for parameter, want := range map[string]string{
+		"memory-swap=-1": "works", "memory-swap=8589934592": "works", "group-add=998": "works", "volume-driver=nfs": "works", "e=A=b": "works",
+		"log-driver=syslog": "ignored", "log-opt=tag=x": "ignored", "d=true": "ignored",
+		"memory-swap=much": "refused", "workdir=here": "refused", "dns=10.0.0.1": "refused", "frobnicate=1": "refused",
+	} {
+		key, value, _ := strings.Cut(parameter, "=")
+		got := "works"
+		if warning, err := docker.Check(key, value); err != nil {
+			got = "refused"
+		} else if warning != "" {
+			got = "ignored"
+		}
+		if got != want {
+			t.Errorf("%s: %s, want %s", parameter, got, want)
 		}
 	}
 }

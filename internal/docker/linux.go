@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -65,11 +65,26 @@ func (t *translation) shmSize(value string) error {
 	return nil
 }
 
+// SwapLabel is a task's label with the bytes of memory and swap that it wants to stay within together. It can only lower the agent's limit.
+const SwapLabel = "memory_swap"
+
+// memorySwap takes a size. With -1 or 0, the task swaps as much as the agent allows.
+func (t *translation) memorySwap(value string) error {
+	if value == "-1" || value == "0" {
+		return nil
+	}
+	bytes, err := size(value)
+	if err != nil {
+		return fmt.Errorf("%w, or -1", err)
+	}
+	return t.label(SwapLabel + "=" + strconv.FormatUint(bytes, 10))
+}
+
 func size(value string) (uint64, error) {
 	value = strings.ToLower(value)
 	digits := strings.TrimRight(value, "bkmg")
 	unit, ok := map[string]uint64{"": 1, "b": 1, "k": 1 << 10, "kb": 1 << 10, "m": 1 << 20, "mb": 1 << 20, "g": 1 << 30, "gb": 1 << 30}[value[len(digits):]]
-	n, err := strconv.ParseUint(digits, 10, 32)
+	n, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil || !ok || n == 0 || n > math.MaxUint32<<20/unit {
 		return 0, errors.New("want a size such as 64m")
 	}
@@ -128,7 +143,7 @@ const every = "ALL"
 func addCapability(list *[]string, name string) error {
 	name = strings.ToUpper(name)
 	if name != every {
-		full, err := containerizer.Capability(name)
+		full, err := Capability(name)
 		if err != nil {
 			return err
 		}
@@ -140,12 +155,12 @@ func addCapability(list *[]string, name string) error {
 
 // addCapabilities changes the capabilities that containers have by default. Without additions, the user keeps those that are left.
 func (t *translation) addCapabilities() {
-	has := slices.Clone(containerizer.DefaultCapabilities)
+	has := slices.Clone(DefaultCapabilities)
 	if slices.Contains(t.drop, every) {
 		has = nil
 	}
 	if slices.Contains(t.add, every) {
-		has = slices.Clone(containerizer.Capabilities)
+		has = slices.Clone(kernel.Capabilities)
 	}
 	has = slices.DeleteFunc(has, func(c string) bool { return slices.Contains(t.drop, c) })
 	for _, c := range t.add {
@@ -153,9 +168,9 @@ func (t *translation) addCapabilities() {
 			has = append(has, c)
 		}
 	}
-	if slices.Equal(has, containerizer.DefaultCapabilities) {
+	if slices.Equal(has, DefaultCapabilities) {
 		if len(t.drop) > 0 {
-			t.addLabel(containerizer.DroppedLabel, strings.Join(t.drop, " "))
+			t.addLabel(DroppedLabel, strings.Join(t.drop, " "))
 		}
 		return
 	}

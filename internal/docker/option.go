@@ -12,10 +12,20 @@ import (
 var options = map[string]func(o *Options, value string) error{
 	"device":      (*Options).device,
 	"entrypoint":  func(o *Options, v string) error { o.Entrypoint = &v; return nil },
+	"group-add":   (*Options).group,
 	"read-only":   func(o *Options, v string) (err error) { o.ReadOnly, err = truth(v); return err },
 	"stop-signal": func(o *Options, v string) (err error) { o.StopSignal, err = ParseSignal(v); return err },
 	"tmpfs":       (*Options).tmpfs,
 	"workdir":     (*Options).workdir,
+}
+
+func (o *Options) group(value string) error {
+	const longest = 255
+	if value == "" || len(value) > longest || strings.HasPrefix(value, "-") || strings.ContainsAny(value, ":\n\x00") {
+		return errors.New("want the name or number of a group")
+	}
+	o.Groups = append(o.Groups, value)
+	return nil
 }
 
 func (o *Options) workdir(value string) error {

@@ -1,4 +1,4 @@
-package containerizer
+package docker
 
 import (
 	"fmt"
@@ -7,9 +7,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
-
-// Capabilities lists Linux's capabilities by number.
-var Capabilities = kernel.Capabilities
 
 // DefaultCapabilities are those that root needs to install and start software. They don't reach beyond a container's own files and
 // processes.
@@ -25,7 +22,7 @@ const DroppedLabel = "dropped_capabilities"
 // Capability returns the whole name of a capability such as NET_RAW or CAP_NET_RAW.
 func Capability(name string) (string, error) {
 	full := "CAP_" + strings.TrimPrefix(name, "CAP_")
-	if !slices.Contains(Capabilities, full) {
+	if !slices.Contains(kernel.Capabilities, full) {
 		return "", fmt.Errorf("unknown capability %.80q; an example is \"NET_RAW\"", name)
 	}
 	return full, nil
