@@ -102,7 +102,7 @@ func TestOOMScore(t *testing.T) {
 		{0, minMemory, 1000},
 		{16 << 20, minMemory, 997},
 	} {
-		if got := (settings{memory: c.memory, 0}).oomScoreAdj(c.requested, 4*gib); got != c.want {
+		if got := (settings{memory: c.memory}).oomScoreAdj(c.requested, 4*gib); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 const wantedKind = "version 1"
