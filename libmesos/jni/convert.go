@@ -27,8 +27,10 @@ func (p *peers[T]) number(e env, object value) int64 {
 	return int64(e.field(object, p.class, p.field, "J", 0))
 }
 
-func (p *peers[T]) of(e env, object value) *T {
-	v := p.Get(p.number(e, object))
+func (p *peers[T]) of(e env, object value) *T { return p.numbered(e, p.number(e, object)) }
+
+func (p *peers[T]) numbered(e env, n int64) *T {
+	v := p.Get(n)
 	if v == nil {
 		e.throw("java/lang/IllegalStateException", "this "+p.class+" was finalized, or libmesos didn't create it")
 	}

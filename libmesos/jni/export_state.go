@@ -10,15 +10,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/libmesos/state"
 )
 
-const noLog = "Mezzo's libmesos has no replicated log, because its replicas speak libprocess; use ZooKeeperState or LevelDBState"
-
-func (e env) openZooKeeper(this, servers value, timeout int64, unit, node, scheme, credentials value) {
-	defer e.catch()
+func (e env) zooKeeper(servers value, timeout int64, unit, node, scheme, credentials value) state.ZooKeeper {
 	c := state.ZooKeeper{Servers: e.string(servers), Timeout: e.duration(timeout, unit), Node: e.string(node)}
 	if scheme != null {
 		c.Scheme, c.Credentials = e.string(scheme), e.bytes(credentials)
 	}
-	s, err := state.OpenZooKeeper(c, driver.Logger())
+	return c
+}
+
+func (e env) openZooKeeper(this, servers value, timeout int64, unit, node, scheme, credentials value) {
+	defer e.catch()
+	s, err := state.OpenZooKeeper(e.zooKeeper(servers, timeout, unit, node, scheme, credentials), driver.Logger())
 	e.reject(err)
 	stores.set(e, this, &store{state: s})
 }
@@ -39,18 +41,6 @@ func Java_org_apache_mesos_state_LevelDBState_initialize(e env, this, folder val
 	s, err := state.OpenLevelDB(e.string(folder))
 	e.reject(err)
 	stores.set(e, this, &store{state: s})
-}
-
-//export Java_org_apache_mesos_state_LogState_initialize
-func Java_org_apache_mesos_state_LogState_initialize(e env, _ value) {
-	defer e.catch()
-	e.throw("java/lang/UnsupportedOperationException", noLog)
-}
-
-//export Java_org_apache_mesos_Log_initialize
-func Java_org_apache_mesos_Log_initialize(e env, _ value) {
-	defer e.catch()
-	e.throw("java/lang/UnsupportedOperationException", noLog)
 }
 
 //export Java_org_apache_mesos_state_Variable_value

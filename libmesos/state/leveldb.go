@@ -36,10 +36,10 @@ func (l *levelDB) read(_ context.Context, name string) (*record, error) {
 	return &record{data: data}, nil
 }
 
-func (l *levelDB) swap(name string, old *record, data []byte) error {
+func (l *levelDB) swap(ctx context.Context, name string, old *record, data []byte) error {
 	l.swapping.Lock()
 	defer l.swapping.Unlock()
-	switch current, err := l.read(context.Background(), name); {
+	switch current, err := l.read(ctx, name); {
 	case err != nil:
 		return err
 	case (current == nil) != (old == nil), current != nil && !bytes.Equal(current.data, old.data):

@@ -1,5 +1,7 @@
 // Package state implements Mesos's state abstraction: named values that are only replaced by someone who has seen their latest
 // version. It keeps them in ZooKeeper or LevelDB in Mesos's format, so a framework finds what it stored with Mesos's library.
+//
+// It also implements Mesos's replicated log, and variables on top of it. Those are in ZooKeeper, in a format of our own.
 package state
 
 import (
@@ -34,7 +36,7 @@ type storage interface {
 	// read returns nil if there is no record.
 	read(ctx context.Context, name string) (*record, error)
 	// swap replaces what read has returned, or removes it if data is nil. After errConflict, it may or may not have happened.
-	swap(name string, old *record, data []byte) error
+	swap(ctx context.Context, name string, old *record, data []byte) error
 	names(ctx context.Context) ([]string, error)
 	close()
 }
@@ -51,7 +53,8 @@ func (s *State) Fetch(ctx context.Context, name string) (*Variable, error) {
 	return v, err
 }
 
-// Store saves a variable and returns its new version. It returns nil if another version was stored since v was fetched.
+// Store saves a variable and returns its new version. It returns nil if another version was stored since v was fetched,
+// or if another writer has taken over the state's log.
 func (s *State) Store(ctx context.Context, v *Variable) (*Variable, error) {
 	next := &Variable{Name: v.Name, Value: v.Value, version: newVersion()}
 	for {
@@ -64,8 +67,10 @@ func (s *State) Store(ctx context.Context, v *Variable) (*Variable, error) {
 		case current != nil && !current.is(v):
 			return nil, nil
 		}
-		if err := s.storage.swap(v.Name, old, next.encode()); err == nil {
+		if err := s.storage.swap(ctx, v.Name, old, next.encode()); err == nil {
 			return next, nil
+		} else if errors.Is(err, errFenced) {
+			return nil, nil
 		} else if !errors.Is(err, errConflict) {
 			return nil, fmt.Errorf("store variable %q: %w", v.Name, err)
 		}
@@ -79,8 +84,10 @@ func (s *State) Expunge(ctx context.Context, v *Variable) (bool, error) {
 		if err != nil || !current.is(v) {
 			return false, err
 		}
-		if err := s.storage.swap(v.Name, old, nil); err == nil {
+		if err := s.storage.swap(ctx, v.Name, old, nil); err == nil {
 			return true, nil
+		} else if errors.Is(err, errFenced) {
+			return false, nil
 		} else if !errors.Is(err, errConflict) {
 			return false, fmt.Errorf("expunge variable %q: %w", v.Name, err)
 		}

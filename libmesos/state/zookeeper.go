@@ -40,6 +40,14 @@ type zooKeeper struct {
 
 // OpenZooKeeper connects in the background. Operations wait while ZooKeeper is unreachable.
 func OpenZooKeeper(c ZooKeeper, log *slog.Logger) (*State, error) {
+	z, err := connect(c, log)
+	if err != nil {
+		return nil, err
+	}
+	return &State{z}, nil
+}
+
+func connect(c ZooKeeper, log *slog.Logger) (*zooKeeper, error) {
 	servers, root, _ := strings.Cut(c.Servers, "/")
 	c.Node = path.Join("/", root, c.Node)
 	conn, _, err := zk.Connect(strings.Split(servers, ","), c.Timeout,
@@ -51,7 +59,7 @@ func OpenZooKeeper(c ZooKeeper, log *slog.Logger) (*State, error) {
 	if c.Scheme != "" {
 		z.acl = append(zk.WorldACL(zk.PermRead), zk.AuthACL(zk.PermAll)...)
 	}
-	return &State{z}, nil
+	return z, nil
 }
 
 func (z *zooKeeper) path(name string) string { return strings.TrimSuffix(z.Node, "/") + "/" + name }
@@ -78,14 +86,22 @@ func (z *zooKeeper) names(ctx context.Context) (names []string, err error) {
 
 // retry repeats a read until ZooKeeper answers. A missing node is no error.
 func (z *zooKeeper) retry(ctx context.Context, read func() error) error {
-	for wait := (backoff.Backoff{First: 50 * time.Millisecond, Last: time.Second}); ctx.Err() == nil; _ = wait.Wait(ctx) {
-		err := z.catchUp()
-		if err == nil {
-			err = read()
+	err := z.repeat(ctx, func() error {
+		if err := z.catchUp(); err != nil {
+			return err
 		}
-		if errors.Is(err, zk.ErrNoNode) {
-			return nil
-		} else if !disconnected(err) {
+		return read()
+	})
+	if errors.Is(err, zk.ErrNoNode) {
+		return nil
+	}
+	return err
+}
+
+// repeat repeats a request until ZooKeeper answers.
+func (z *zooKeeper) repeat(ctx context.Context, request func() error) error {
+	for wait := (backoff.Backoff{First: 50 * time.Millisecond, Last: time.Second}); ctx.Err() == nil; _ = wait.Wait(ctx) {
+		if err := request(); !disconnected(err) {
 			return err
 		}
 	}
@@ -104,7 +120,7 @@ func (z *zooKeeper) catchUp() error {
 	return err
 }
 
-func (z *zooKeeper) swap(name string, old *record, data []byte) (err error) {
+func (z *zooKeeper) swap(_ context.Context, name string, old *record, data []byte) (err error) {
 	switch node := z.path(name); {
 	case len(node)+len(data) > maxNode:
 		return fmt.Errorf("it has %d bytes; ZooKeeper's limit is %d", len(node)+len(data), maxNode)

@@ -1,7 +1,11 @@
 import static java.util.concurrent.TimeUnit.*;
 
 import java.io.File;
+import java.lang.reflect.Modifier;
 import java.net.InetSocketAddress;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.*;
 import java.util.concurrent.*;
 import org.apache.mesos.state.*;
@@ -44,8 +48,30 @@ class States {
     var state = new LevelDBState("leveldb");
     Runner.fails(IllegalArgumentException.class, "open LevelDB", () -> new LevelDBState("leveldb"));
     check(state, state);
-    Runner.fails(UnsupportedOperationException.class, "replicated log", () -> new LogState(SERVER, 1, SECONDS, "/log", 1, "log"));
-    Runner.fails(UnsupportedOperationException.class, "replicated log", () -> new org.apache.mesos.Log(1, "log", Set.of()));
+  }
+
+  /** The JVM ignores a finalizer that has no entry point. */
+  static void entryPoints() throws Exception {
+    String library = Files.readString(Path.of(System.getenv("MESOS_NATIVE_JAVA_LIBRARY")), StandardCharsets.ISO_8859_1);
+    for (String name : "state.AbstractState state.LogState Log Log$Reader Log$Writer".split(" ")) {
+      for (var method : Class.forName("org.apache.mesos." + name).getDeclaredMethods()) {
+        String symbol = ("Java.org.apache.mesos." + name + "." + method.getName().replace("_", "_1")).replace('.', '_').replace("$", "_00024");
+        assert !Modifier.isNative(method.getModifiers()) || library.contains(symbol) : symbol;
+      }
+    }
+  }
+
+  /** Each kind of future has its own entry points. */
+  static void futures() throws Exception {
+    State state = new LevelDBState("futures"), unreachable = new ZooKeeperState(SERVER, 1, MINUTES, "/futures");
+    Variable v = state.fetch("a").get();
+    for (Future<?> done : List.of(state.fetch("a"), state.store(v), state.expunge(v), state.names())) {
+      assert done.get().getClass() == done.get(1, MINUTES).getClass() && done.isDone() && !done.cancel(true) && !done.isCancelled();
+    }
+    for (Future<?> waiting : List.of(unreachable.fetch("a"), unreachable.store(v), unreachable.expunge(v), unreachable.names())) {
+      Runner.fails(TimeoutException.class, "", () -> waiting.get(1, MILLISECONDS));
+      assert !waiting.isDone() && waiting.cancel(true) && waiting.isCancelled();
+    }
   }
 
   static ServerCnxnFactory startZooKeeper() throws Exception {

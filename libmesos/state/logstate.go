@@ -1,0 +1,134 @@
+package state
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+)
+
+const (
+	// nodeCost is roughly what ZooKeeper needs for a node besides its content, in bytes.
+	nodeCost = 256
+	// minGarbage keeps a small state from being compacted all the time.
+	minGarbage = 64 << 10
+)
+
+// changes is an entry of the log, in JSON: records by name, and null for those that were removed.
+type changes map[string][]byte
+
+// logStorage keeps all records in memory, and their changes in a log. As in Mesos, its first operation makes it the log's writer.
+// It learns that it was fenced when a change fails, and the operation after that makes it the writer again.
+type logStorage struct {
+	log *Log
+
+	mu      sync.Mutex
+	writer  *Writer // without one, the fields below mean nothing
+	records changes
+	live    int // bytes that the records need in the log
+	logged  int // bytes that are in the log
+}
+
+// NewLogState keeps variables in a log, and closes the log when it's closed.
+func NewLogState(log *Log) *State { return &State{&logStorage{log: log}} }
+
+func (l *logStorage) start(ctx context.Context) error {
+	if l.writer != nil {
+		return nil
+	}
+	w, err := l.log.Elect(ctx)
+	if err != nil {
+		return err
+	}
+	entries, err := l.log.Read(ctx, w.bounds.Begin, w.bounds.End)
+	if err != nil {
+		return err
+	}
+	l.records, l.live, l.logged = changes{}, 0, 0
+	for _, entry := range entries {
+		var c changes
+		if json.Unmarshal(entry.Data, &c) != nil {
+			return fmt.Errorf("the log's entry at %d is damaged, or another program has written it", entry.Position)
+		}
+		l.apply(c)
+	}
+	l.writer = w
+	return nil
+}
+
+func (l *logStorage) apply(c changes) {
+	for name, data := range c {
+		if old, ok := l.records[name]; ok {
+			l.live -= len(old) + nodeCost
+			delete(l.records, name)
+		}
+		if data != nil {
+			l.live += len(data) + nodeCost
+			l.records[name] = data
+		}
+		l.logged += len(data) + nodeCost
+	}
+}
+
+func (l *logStorage) read(ctx context.Context, name string) (*record, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.start(ctx); err != nil || l.records[name] == nil {
+		return nil, err
+	}
+	return &record{data: l.records[name]}, nil
+}
+
+func (l *logStorage) names(ctx context.Context) ([]string, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.start(ctx); err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(l.records)), nil
+}
+
+func (l *logStorage) swap(ctx context.Context, name string, old *record, data []byte) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if current := l.records[name]; l.writer == nil || (current == nil) != (old == nil) || old != nil && !bytes.Equal(current, old.data) {
+		return errConflict
+	}
+	c := changes{name: data}
+	err := l.compact(ctx)
+	if err == nil {
+		_, err = l.append(ctx, c)
+	}
+	if err != nil {
+		l.writer = nil
+		return err
+	}
+	l.apply(c)
+	return nil
+}
+
+// compact replaces the log with one entry that has all records, once more than half of it is garbage.
+func (l *logStorage) compact(ctx context.Context) error {
+	if l.logged < 2*l.live+minGarbage {
+		return nil
+	}
+	position, err := l.append(ctx, l.records)
+	if err == nil {
+		_, err = l.writer.Truncate(ctx, position)
+		l.logged = l.live
+	}
+	return err
+}
+
+func (l *logStorage) append(ctx context.Context, c changes) (uint64, error) {
+	data, err := json.Marshal(c)
+	if err != nil {
+		return 0, err
+	}
+	return l.writer.Append(ctx, data)
+}
+
+func (l *logStorage) close() { l.log.Close() }
