@@ -237,9 +237,8 @@ func (d deployer) groups() {
 func (d deployer) refusals() {
 	many := func(item string, n int) string { return "[" + strings.Repeat(item+",", n) + item + "]" }
 	for fields, want := range map[string]string{
-		`"instance": 2`:    "422 .*app /bad.*instance is unknown",
-		`"executor": "/x"`: "422 .*executor",
-		`"container": {"volumes": [{"persistent": {}}]}`: "422 .*persistent",
+		`"executor": "/x"`: "422 .*app /bad.*executor",
+		`"container": {"volumes": [{"persistent": {}}]}`: "422 .*volume",
 		`"instances": "2"`:                        "400 .*instances",
 		`"instances": -1`:                         "422 .*instances",
 		`"id": "../Bad"`:                          "422 .*lowercase",

@@ -57,8 +57,13 @@ type need struct {
 }
 
 func needOf(t *job.Task) *need {
-	n := &need{ports: t.Ports}
-	for i, amount := range []float64{t.CPUs, t.Mem, t.Disk, float64(t.GPUs), float64(len(t.Ports))} {
+	n, static, ports := &need{ports: t.Ports}, map[int]bool{}, 0
+	for _, p := range t.Ports {
+		if p.Static == 0 || !static[p.Static] { // TCP and UDP can share a number
+			static[p.Static], ports = true, ports+1
+		}
+	}
+	for i, amount := range []float64{t.CPUs, t.Mem, t.Disk, float64(t.GPUs), float64(ports)} {
 		n.amounts[i], _ = resource.ParseScalar(amount) // the task is valid
 	}
 	return n

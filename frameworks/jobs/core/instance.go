@@ -160,7 +160,22 @@ func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 		passed := passes(check, s.GetCheckStatus())
 		c.meet(i, job.Ready, passed || i.Hurried)
 		i.Hurried = i.Hurried && !passed
+	} else if s.CheckStatus != nil {
+		i.Watched = resultOf(s.GetCheckStatus())
 	}
+}
+
+// resultOf returns an Instance.Watched.
+func resultOf(s *mesos.CheckStatusInfo) *int {
+	switch {
+	case s.Command != nil && s.Command.ExitCode != nil:
+		return new(int(s.Command.GetExitCode()))
+	case s.Http != nil && s.Http.StatusCode != nil:
+		return new(int(s.Http.GetStatusCode()))
+	case s.Tcp != nil && s.Tcp.Succeeded != nil:
+		return new(rankOf(s.Tcp.GetSucceeded()))
+	}
+	return nil
 }
 
 func passes(check *job.Check, result *mesos.CheckStatusInfo) bool {

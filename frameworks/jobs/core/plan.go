@@ -170,8 +170,8 @@ func giveBack(sites []*site, e *entry, instances []*job.Instance) {
 			continue
 		}
 		ports := r.ports.ranges()
-		for _, p := range i.Ports {
-			ports = append(ports, resource.Range{Begin: uint64(p.Number), End: uint64(p.Number)})
+		for _, p := range i.PortNumbers() {
+			ports = append(ports, resource.Range{Begin: uint64(p), End: uint64(p)})
 		}
 		ports, err := resource.NewRanges(ports...)
 		if err != nil {

@@ -195,6 +195,8 @@ type Instance struct {
 	Hurried bool `json:"hurried,omitempty"`
 	// ImageCheck is set once the agent has said that it runs the image's HEALTHCHECK.
 	ImageCheck bool `json:"image_check,omitempty"`
+	// Watched is the latest result of Task.Watch: an exit code, an HTTP status, or 1 or 0 for whether the port has accepted a connection.
+	Watched *int `json:"watched,omitempty"`
 	// Trial is set until the instance is promoted. With Standby, it gets no requests until then.
 	Trial   bool `json:"trial,omitempty"`
 	Standby bool `json:"standby,omitempty"`
@@ -204,6 +206,16 @@ type Instance struct {
 
 // Serving reports whether the instance should get requests.
 func (i *Instance) Serving() bool { return i.Phase == Running && i.Unmet == 0 && !i.Standby }
+
+// PortNumbers returns the ports that the instance takes from its agent. Two of its Ports can have the same number, one for each protocol.
+func (i *Instance) PortNumbers() []int {
+	numbers := make([]int, len(i.Ports))
+	for n, p := range i.Ports {
+		numbers[n] = p.Number
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers)
+}
 
 // BoundPort is a port on an instance's agent.
 type BoundPort struct {

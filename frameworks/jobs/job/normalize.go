@@ -140,25 +140,38 @@ func (t *Task) normalize(p *problems) {
 	p.require(t.Mem >= 1 && t.Disk >= 0 && max(t.Mem, t.Disk) <= 1e10, "mem and disk must be positive numbers of megabytes")
 	p.between("gpus", t.GPUs, 0, 1000)
 	p.duration("kill_timeout", &t.KillTimeout, "10s")
-	p.between("the number of env_aliases", len(t.EnvAliases), 0, 2*maxBlocks+len(t.Ports))
+	p.between("the number of env_aliases", len(t.EnvAliases), 0, 2*maxBlocks+2*len(t.Ports))
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(t.Env)), maps.Keys(t.EnvAliases)) {
 		p.require(name != "" && !strings.ContainsAny(name, "=\x00"), "%.40q can't be the name of a variable", name)
 	}
-	names, numbers := map[string]bool{}, map[int]bool{}
-	for i, port := range t.Ports {
-		p.require(portName.MatchString(port.Name), "port %.40q: a name has lowercase letters, digits and dashes", port.Name)
-		p.require(!names[port.Name] && !numbers[port.Static], "port %.40q has the name or number of another", port.Name)
-		names[port.Name], numbers[port.Static] = true, port.Static != 0
-		p.between("port.static", port.Static, 0, 65535)
-		p.between("port.to", port.To, 0, 65535)
-		p.require(port.To == 0 || len(t.Networks) > 0, "port.to needs networks; on the agent's network, use static")
-		p.choice("port.protocol", &t.Ports[i].Protocol, "tcp", "udp", "tcp,udp")
-	}
+	t.normalizePorts(p)
 	t.checkMounts(p)
 	for _, s := range t.Secrets {
 		p.require(countTrue(s.Env != "", s.File != "", s.Pull) == 1, "secret %.40q needs one of env, file and pull", s.Name)
 		p.require(!s.Pull || t.Image != "" && !t.Privileged && len(t.DockerParameters) == 0, "secret.pull needs an image, without privileged and docker_parameters")
 	}
+	t.normalizeChecks(p)
+}
+
+func (t *Task) normalizePorts(p *problems) {
+	names, protocols := map[string]bool{}, map[int]string{}
+	for i := range t.Ports {
+		port := &t.Ports[i]
+		p.require(portName.MatchString(port.Name), "port %.40q: a name has lowercase letters, digits and dashes", port.Name)
+		p.choice("port.protocol", &port.Protocol, "tcp", "udp", "tcp,udp")
+		if port.Static != 0 {
+			protocols[port.Static] += port.Protocol
+		}
+		p.require(!names[port.Name] && slices.Contains([]string{"", port.Protocol, "tcpudp", "udptcp"}, protocols[port.Static]),
+			"port %.40q has the name or number of another", port.Name)
+		names[port.Name] = true
+		p.between("port.static", port.Static, 0, 65535)
+		p.between("port.to", port.To, 0, 65535)
+		p.require(port.To == 0 || len(t.Networks) > 0, "port.to needs networks; on the agent's network, use static")
+	}
+}
+
+func (t *Task) normalizeChecks(p *problems) {
 	p.between("the number of health checks", len(t.Health), 0, maxHealth)
 	for i := range t.Health {
 		h := &t.Health[i]
@@ -167,11 +180,13 @@ func (t *Task) normalize(p *problems) {
 		h.Failures = cmp.Or(h.Failures, 3)
 		p.between("health.failures", h.Failures, 1, 1<<31-1)
 		p.require(i == 0 || h.Command == "", "only the first health check can be a command")
+		p.require(i == 0 || h.Command != "" || !h.OnlyOnAgent(), "only the first health check can have a number or ipv6")
 		p.require(len(h.Statuses) == 0, "only a ready check has statuses")
 	}
-	if r := t.Ready; r != nil {
+	p.require(t.Ready == nil || t.Watch == nil, "the task can have ready or watch, not both")
+	if r := cmp.Or(t.Ready, t.Watch); r != nil {
 		r.normalize(p, t, "ready")
-		p.require(!r.HTTPS && r.Grace == "" && r.Failures == 0, "only a health check has https, grace and failures")
+		p.require(r.Grace == "" && r.Failures == 0 && !r.IPv6, "only a health check has grace, failures and ipv6")
 	}
 }
 
@@ -182,7 +197,8 @@ func (c *Check) normalize(p *problems, t *Task, block string) {
 	p.duration(block+".interval", &c.Interval, "2s")
 	p.duration(block+".timeout", &c.Timeout, "5s")
 	p.require(c.Command == "" || c.Port+c.Path == "", "a %s check has either a command, or a port and a path", block)
-	p.require(c.Command != "" || t.PortIndex(c.Port) >= 0, "the %s check needs a block like: port %.40q {}", block, cmp.Or(c.Port, "http"))
+	p.between(block+".number", c.Number, 0, 65535)
+	p.require(c.Command != "" || c.Number != 0 || t.PortIndex(c.Port) >= 0, "the %s check needs a block like: port %.40q {}", block, cmp.Or(c.Port, "http"))
 	p.require(c.Path == "" || c.Path[0] == '/', "%s.path must begin with /", block)
 	p.require(len(c.Path) <= maxCheckPath, "%s.path can have up to %d bytes", block, maxCheckPath)
 }

@@ -116,6 +116,8 @@ type Task struct {
 	DockerParameters []string `json:"docker_parameters,omitempty" hcl:"docker_parameters,optional"`
 	// Networks are the networks to join. Ports are forwarded to the first. By default, the task uses the agent's. See docs/networks.md.
 	Networks []string `json:"networks,omitempty" hcl:"networks,optional"`
+	// NetworkLabels has labels for the plugins of Networks, by network.
+	NetworkLabels map[string]map[string]string `json:"network_labels,omitempty"`
 
 	// Ports are the ports of the agent that each instance gets.
 	Ports []Port `json:"port,omitempty" hcl:"port,block"`
@@ -138,6 +140,8 @@ type Task struct {
 	// Ready keeps requests away from an instance while it fails, and never kills. The agent runs it. A service without checks is ready
 	// when its first port accepts connections, unless that is a UDP port.
 	Ready *Check `json:"ready,omitempty" hcl:"ready,block"`
+	// Watch is a check whose result is only reported, in Instance.Watched. The agent runs it in place of Ready.
+	Watch *Check `json:"watch,omitempty"`
 	// KillTimeout is the time between the stop signal and SIGKILL.
 	KillTimeout Duration `json:"kill_timeout,omitempty" hcl:"kill_timeout,optional"`
 }
@@ -222,7 +226,7 @@ type Check struct {
 	Interval Duration `json:"interval,omitempty" hcl:"interval,optional"`
 	// Timeout is how long an attempt may take.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
-	// HTTPS makes a health check use HTTPS.
+	// HTTPS makes the check use HTTPS.
 	HTTPS bool `json:"https,omitempty" hcl:"https,optional"`
 	// Grace is how long a start may take before failures of a health check count.
 	Grace Duration `json:"grace,omitempty" hcl:"grace,optional"`
@@ -230,7 +234,16 @@ type Check struct {
 	Failures int `json:"failures,omitempty" hcl:"failures,optional"`
 	// Statuses are those that pass a ready check. By default, they're 200 to 399.
 	Statuses []int `json:"statuses,omitempty" hcl:"statuses,optional"`
+
+	// The rest is only for checks that the agent runs. Number replaces Port with any port in the task's network.
+	Number int `json:"number,omitempty"`
+	// AtAddress sends the check to the task's address instead of its loopback address. IPv6 sends a health check to ::1.
+	AtAddress bool `json:"at_address,omitempty"`
+	IPv6      bool `json:"ipv6,omitempty"`
 }
+
+// OnlyOnAgent reports whether the scheduler can't run the check. It connects to nothing but the ports that an instance was given.
+func (c *Check) OnlyOnAgent() bool { return c.Command != "" || c.Number != 0 || c.IPv6 }
 
 // Constraint is a rule about an attribute of agents, or their "hostname", "region" or "zone". It has one condition.
 type Constraint struct {

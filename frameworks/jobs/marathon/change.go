@@ -29,8 +29,9 @@ const (
 // change collects what a request does. Its Submission gets the Jobs from apps.
 type change struct {
 	job.Submission
-	apps map[string]*definition
-	size int // of their definitions; see count
+	apps     map[string]*definition
+	size     int // of their definitions; see count
+	warnings []warning
 }
 
 // count adds an encoded definition to the change's size, and reports whether there was room. The change keeps its definitions decoded, where
@@ -42,7 +43,7 @@ func (ch *change) count(text string) bool {
 }
 
 func newChange(apps ...*definition) *change {
-	ch := &change{job.Submission{Purge: true, Expect: map[string]int{}, Notes: map[string]string{}}, map[string]*definition{}, 0}
+	ch := &change{Submission: job.Submission{Purge: true, Expect: map[string]int{}, Notes: map[string]string{}}, apps: map[string]*definition{}}
 	for _, d := range apps {
 		ch.apps[d.ID] = d
 	}
@@ -113,7 +114,8 @@ func (ch *change) add(id string, fields object, base *definition) error {
 	if len(text) > job.MaxSize || strings.Count(text, "{") > maxObjects || !ch.count(text) {
 		return invalid("", "%s is too large, or all apps of the request together", id)
 	}
-	d.ID, ch.apps[id] = id, d
+	ch.warn(id, d.warnings...)
+	d.ID, d.warnings, ch.apps[id] = id, nil, d
 	return checkID(id, d.Dependencies)
 }
 
@@ -136,7 +138,7 @@ func (c *call) commit(ch *change) (any, error) {
 	}
 	if c.flag("dryRun") {
 		c.status = http.StatusOK
-		return object{"steps": []object{{"actions": c.foresee(ch)}}}, nil
+		return c.withWarnings(ch, object{"steps": []object{{"actions": c.foresee(ch)}}}), nil
 	}
 	ch.Author = api.Principal(c.request.Context())
 	r, err := c.team.Submit(c.request.Context(), ch.Submission)
@@ -153,7 +155,7 @@ func (c *call) commit(ch *change) (any, error) {
 	if len(r.Versions)+len(ch.Kill) == 0 { // scripts wait for the end of a deployment even if it has nothing to do
 		c.broadcast("deployment_success", (&deployment{id: r.Deployment, version: stamp(r.Time)}).event())
 	}
-	return object{"deploymentId": r.Deployment, "version": stamp(r.Time)}, nil
+	return c.withWarnings(ch, object{"deploymentId": r.Deployment, "version": stamp(r.Time)}), nil
 }
 
 // prepare completes a change's submission. It leaves out the apps that stay the same.
@@ -173,7 +175,7 @@ func (c *call) prepare(ch *change) error {
 	}
 	size := 0
 	for _, id := range ids {
-		spec, err := ch.apps[id].spec(c.team.FrameworkRole())
+		spec, err := c.specOf(ch, ch.apps[id])
 		if err == nil {
 			spec.After, err = predecessors(ch.apps[id], groups, members)
 		}
@@ -192,6 +194,27 @@ func (c *call) prepare(ch *change) error {
 		ch.Jobs = append(ch.Jobs, spec)
 	}
 	return c.claim(ch)
+}
+
+// specOf returns the job for an app of a change.
+func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
+	spec, err := d.spec(c.team.FrameworkRole())
+	ch.warn(d.ID, d.warnings...)
+	if d.warnings = nil; err != nil {
+		return spec, err
+	}
+	for _, s := range spec.Task.Secrets { // the core doesn't see a dry run
+		if len(c.state.Secrets[s.Name]) == 0 {
+			return spec, invalid("secrets", "the team has no secret %q; see `mezzo job secret --help`", s.Name)
+		}
+	}
+	// An earlier release may have made another task of the same definition. Scaling the app must not replace its tasks.
+	if j := c.app(d.ID); j != nil && !ch.Restart {
+		if before, err := definitionOf(j.Current()).spec(c.team.FrameworkRole()); err == nil && reflect.DeepEqual(before.Task, spec.Task) {
+			spec.Task = j.Current().Spec.Task
+		}
+	}
+	return spec, nil
 }
 
 // predecessors returns the jobs that an app waits for. As in Marathon, dependencies only order the apps of one deployment, which

@@ -33,7 +33,7 @@ func stateWith(t *testing.T, ids ...string) *job.State {
 // dryRun returns a request that is checked against a state, and not submitted.
 func dryRun(s *job.State, method, id, body string) *call {
 	r := httptest.NewRequest(method, "/?dryRun=true", strings.NewReader(body))
-	return &call{server: &server{team: &scheduler.Team{Role: "*"}}, request: r, query: r.URL.Query(), state: s, id: id}
+	return &call{server: &server{team: &scheduler.Team{Role: "*"}}, request: r, query: r.URL.Query(), state: s, id: id, header: http.Header{}}
 }
 
 // The lists in a group's description replace those of the group. The other apps stay.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -42,6 +41,7 @@ type definition struct {
 
 	HealthChecks    []healthCheck    `json:"healthChecks"`
 	ReadinessChecks []readinessCheck `json:"readinessChecks"`
+	Check           *check           `json:"check,omitempty"`
 	Dependencies    []string         `json:"dependencies"`
 	UpgradeStrategy struct {
 		MinimumHealthCapacity float64 `json:"minimumHealthCapacity"`
@@ -56,8 +56,12 @@ type definition struct {
 	TaskKillGracePeriodSeconds *float64 `json:"taskKillGracePeriodSeconds,omitempty"`
 
 	// These are from before Marathon 1.5. modernize replaces them.
-	URIs  []string `json:"uris,omitempty"`
-	Ports []int    `json:"ports,omitempty"`
+	URIs      []string        `json:"uris,omitempty"`
+	Ports     []int           `json:"ports,omitempty"`
+	IPAddress *addressRequest `json:"ipAddress,omitempty"`
+
+	// warnings are for the request that has brought the definition.
+	warnings []warning
 }
 
 type fetch struct {
@@ -69,10 +73,17 @@ type fetch struct {
 }
 
 type container struct {
-	Type         string        `json:"type,omitempty"`
-	Docker       docker        `json:"docker,omitzero"`
-	Volumes      []volume      `json:"volumes,omitempty"`
-	PortMappings []portMapping `json:"portMappings,omitempty"`
+	Type    string   `json:"type,omitempty"`
+	Docker  docker   `json:"docker,omitzero"`
+	Volumes []volume `json:"volumes,omitempty"`
+	// PortMappings are nil if they have their default.
+	PortMappings []portMapping `json:"portMappings,omitzero"`
+	LinuxInfo    struct {
+		Seccomp struct {
+			ProfileName string `json:"profileName,omitempty"`
+			Unconfined  bool   `json:"unconfined"`
+		} `json:"seccomp,omitzero"`
+	} `json:"linuxInfo,omitzero"`
 }
 
 type docker struct {
@@ -109,8 +120,9 @@ type volume struct {
 }
 
 type network struct {
-	Mode string `json:"mode"`
-	Name string `json:"name,omitempty"`
+	Mode   string            `json:"mode"`
+	Name   string            `json:"name,omitempty"`
+	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // The modes of networks.
@@ -134,9 +146,10 @@ type portDefinition struct {
 
 type portMapping struct {
 	port
-	ContainerPort int `json:"containerPort"`
-	HostPort      int `json:"hostPort"`
-	ServicePort   int `json:"servicePort"`
+	ContainerPort int      `json:"containerPort"`
+	HostPort      *int     `json:"hostPort,omitempty"`
+	ServicePort   int      `json:"servicePort"`
+	NetworkNames  []string `json:"networkNames,omitempty"`
 }
 
 type healthCheck struct {
@@ -145,7 +158,7 @@ type healthCheck struct {
 		Value string `json:"value"`
 	} `json:"command,omitzero"`
 	Path                   string   `json:"path,omitempty"`
-	PortIndex              int      `json:"portIndex"`
+	PortIndex              *int     `json:"portIndex,omitempty"`
 	Port                   int      `json:"port,omitempty"`
 	IPProtocol             string   `json:"ipProtocol,omitempty"`
 	IgnoreHTTP1xx          bool     `json:"ignoreHttp1xx,omitempty"`
@@ -210,15 +223,14 @@ func parse(fields object, base *definition) (*definition, error) {
 	maps.Copy(merged, fields)
 	// What GET returns can be sent back, also if it came from Marathon.
 	for name := range strings.FieldsSeq(`version versionInfo deployments tasks tasksStaged tasksRunning tasksHealthy tasksUnhealthy
-		taskStats lastTaskFailure readinessCheckResults`) {
+		taskStats tasksStats lastTaskFailure readinessCheckResults`) {
 		delete(merged, name)
 	}
-	for name := range strings.FieldsSeq("executor storeUrls tty resourceLimits") {
-		if isEmpty(merged[name]) {
-			delete(merged, name)
-		}
-	}
 	d := defaults()
+	if err := refuseUnsupported(merged); err != nil {
+		return nil, err
+	}
+	d.warnings = dropUnknown(merged, reflect.TypeFor[definition](), "")
 	if err := convert(merged, d); err != nil {
 		return nil, err
 	}
@@ -247,62 +259,19 @@ func dropNulls(value any) {
 	}
 }
 
-// modernize replaces the fields from before Marathon 1.5.
-func (d *definition) modernize() error {
-	if len(d.Fetch) == 0 {
-		d.Fetch = each(d.URIs, func(uri string) fetch { return fetch{URI: uri} })
-	}
-	if d.PortDefinitions == nil && d.Ports != nil {
-		d.PortDefinitions = each(d.Ports, func(number int) portDefinition { return portDefinition{Port: number} })
-	}
-	old := &d.Container.Docker
-	if len(old.PortMappings) > 0 {
-		d.Container.PortMappings = old.PortMappings
-	}
-	switch old.Network {
-	case "":
-	case "HOST":
-		d.Networks, d.Container.PortMappings = nil, nil
-	case "BRIDGE":
-		d.Networks = []network{{Mode: bridgeMode}}
-	default:
-		return invalid("container/docker/network", "must be HOST or BRIDGE; use networks for others")
-	}
-	d.URIs, d.Ports, old.Network, old.PortMappings = nil, nil, "", nil
-	return nil
-}
-
 // complete fills in the defaults that are in lists, or depend on other fields.
 func (d *definition) complete() {
-	if len(d.Networks) == 0 {
-		d.Networks = []network{{Mode: hostMode}}
+	d.completeNetworks()
+	d.completeChecks()
+	d.KillSelection, d.Container.Type = strings.ToUpper(d.KillSelection), strings.ToUpper(d.Container.Type)
+	for n, v := range d.Container.Volumes {
+		d.Container.Volumes[n].Mode = strings.ToUpper(v.Mode)
 	}
-	if d.Networks[0].Mode != hostMode {
-		d.PortDefinitions = nil
-	} else if d.PortDefinitions == nil {
-		d.PortDefinitions = []portDefinition{{port: port{Name: "default"}}}
+	if text, ok := d.UnreachableStrategy.(string); ok {
+		d.UnreachableStrategy = strings.ToLower(text)
 	}
 	for n, f := range d.Fetch { // clients read a missing field as false, and send that back
 		d.Fetch[n].Extract = cmp.Or(f.Extract, new(true))
-	}
-	for n, p := range d.PortDefinitions {
-		d.PortDefinitions[n].Protocol = cmp.Or(p.Protocol, "tcp")
-	}
-	for n, p := range d.Container.PortMappings {
-		d.Container.PortMappings[n].Protocol = cmp.Or(p.Protocol, "tcp")
-	}
-	for n := range d.HealthChecks {
-		h := &d.HealthChecks[n]
-		h.Protocol, h.IntervalSeconds, h.TimeoutSeconds = cmp.Or(h.Protocol, "HTTP"), cmp.Or(h.IntervalSeconds, 60), cmp.Or(h.TimeoutSeconds, 20)
-		h.GracePeriodSeconds, h.MaxConsecutiveFailures = cmp.Or(h.GracePeriodSeconds, new(300.0)), cmp.Or(h.MaxConsecutiveFailures, new(3))
-	}
-	for n := range d.ReadinessChecks {
-		r := &d.ReadinessChecks[n]
-		r.Name, r.Protocol, r.Path = cmp.Or(r.Name, "readinessCheck"), cmp.Or(r.Protocol, "HTTP"), cmp.Or(r.Path, "/")
-		r.PortName, r.IntervalSeconds, r.TimeoutSeconds = cmp.Or(r.PortName, "http-api"), cmp.Or(r.IntervalSeconds, 30), cmp.Or(r.TimeoutSeconds, 10)
-		if len(r.HTTPStatusCodesForReady) == 0 {
-			r.HTTPStatusCodesForReady = []int{http.StatusOK}
-		}
 	}
 }
 

@@ -63,7 +63,7 @@ var apps = [][2]string{
 		"port":[{"name":"port0","to":80,"protocol":"tcp,udp"}]
 		"PORT_80":"PORT0"
 		"fetch":[{"uri":"http://a/b.tgz","extract":true}]
-		"health":[{"port":"port0","path":"/up","interval":"60.0s","timeout":"20.0s","grace":"300.0s","failures":3}]`},
+		"health":[{"port":"port0","path":"/up","interval":"60.0s","timeout":"20.0s","grace":"300.0s","failures":3,"at_address":true}]`},
 	{`{"cmd": "x", "role": "eng", "networks": [{"mode": "container", "name": "lan"}], "container": {"portMappings": [{"containerPort": 80, "hostPort": 31000}]},
 		"healthChecks": [{"protocol": "MESOS_HTTPS", "port": 80}, {"protocol": "COMMAND", "command": {"value": "true"}}]}`, `"networks":["lan"]
 		"static":31000,"to":80
@@ -85,6 +85,34 @@ var apps = [][2]string{
 	{`{"cmd": "x", "upgradeStrategy": {"minimumHealthCapacity": 1, "maximumOverCapacity": 0}}`, `"max_surge":1,"healthy_for"`},
 	{`{"cmd": "x", "taskKillGracePeriodSeconds": 30, "unreachableStrategy": {"inactiveAfterSeconds": 90, "expungeAfterSeconds": 600}}`, `"kill_timeout":"30.0s"
 		"unreachable":"90.0s"`},
+
+	// Marathon's normalization.
+	{`{"ports": [0, 0, 0], "container": {"docker": {"image": "i", "network": "bridge", "portMappings": [{"containerPort": 80, "protocol": "TCP"}]}}}`,
+		`"port":[{"name":"port0","to":80,"protocol":"tcp"},{"name":"port1","protocol":"tcp"},{"name":"port2","protocol":"tcp"}]`},
+	{`{"container": {"type": "docker", "docker": {"image": "i", "network": "BRIDGE"}}, "healthChecks": [{"protocol": "tcp"}]}`,
+		`"port":[{"name":"default","protocol":"tcp"}],"health":[{"port":"default"`},
+	{`{"cmd": "x", "networks": [{"mode": "Container/Bridge", "labels": {}}], "container": {"portMappings": []}}`, `"networks":["bridge"],"kill_timeout"`},
+	{`{"container": {"docker": {"image": "i", "portMappings": [{"containerPort": 80}]}}}`, `"port":[{"name":"default","protocol":"tcp"}]`},
+	{`{"cmd": "x", "networks": [{"mode": "container/bridge"}], "container": {"portMappings": [
+		{"containerPort": 53, "hostPort": 1053}, {"containerPort": 54, "hostPort": 1053, "protocol": "udp"}]}}`, `"static":1053,"to":54,"protocol":"udp"`},
+	{`{"cmd": "x", "ports": [0` + strings.Repeat(",0", 299) + `]}`, `"name":"port299"`},
+	{`{"cmd": "x", "ipAddress": {"networkName": "lan", "labels": {"a": "b"}, "discovery": {"ports": [{"number": 80, "name": "web"}]}}, "healthChecks": [{}]}`,
+		`"PORT":"80","PORT0":"80","PORT_80":"80","PORT_WEB":"80"
+		"networks":["lan"],"network_labels":{"lan":{"a":"b"}},"health"
+		"number":80,"at_address":true`},
+	{`{"ipAddress": {"networkName": "lan"}, "container": {"docker": {"image": "i", "network": "USER", "portMappings": [{}, {"containerPort": 80, "hostPort": 0}]}}}`,
+		`"PORT0":"20000"
+		"PORT1":"PORT_PORT1","PORT_80":"PORT_PORT1"
+		"port":[{"name":"port1","to":80,"protocol":"tcp"}]`},
+	{`{"cmd": "x", "networks": [{"name": "a"}, {"name": "b"}], "container": {"portMappings": [{"hostPort": 0, "networkNames": ["b"]}]}}`, `"networks":["b","a"]`},
+
+	// The first health check is the one that the agent runs.
+	{`{"cmd": "x", "healthChecks": [{}, {"protocol": "TCP", "port": 6192}]}`, `"number":6192,"at_address":true},{"port":"default"`},
+	{`{"cmd": "x", "healthChecks": [{}, {"protocol": "MESOS_TCP"}]}`, `"failures":3},{"port":"default","path":"/"`},
+	{`{"cmd": "x", "healthChecks": [{"protocol": "MESOS_TCP", "ipProtocol": "ipv6"}]}`, `"ipv6":true`},
+	{`{"cmd": "x", "readinessChecks": [{"portName": "default", "protocol": "https"}]}`, `"https":true,"statuses":[200],"at_address":true`},
+	{`{"cmd": "x", "check": {"exec": {"command": {"argv": ["test", "a b"]}}}}`, `"watch":{"command":"'test' 'a b'"`},
+	{`{"cmd": "x", "container": {"linuxInfo": {"seccomp": {"unconfined": true}}}}`, `"seccomp":"unconfined"`},
 }
 
 func TestAppsBecomeJobs(t *testing.T) {
@@ -128,6 +156,8 @@ func TestPartialUpdates(t *testing.T) {
 		`{"ports": [2]}`:                `"portDefinitions":[{"protocol":"tcp","port":2}]`,
 		`{"portDefinitions": []}`:       `"portDefinitions":[]`,
 
+		`{"healthChecks": [{"protocol": "COMMAND", "command": {"value": "x"}, "portIndex": 0}]}`: `{"value":"x"},"gracePeriodSeconds"`,
+
 		`{"networks": [{"mode": "container/bridge"}]}`: `[{"mode":"container/bridge"}],"requirePorts"`,
 	} {
 		d, _, err := translated(update, base)
@@ -141,28 +171,22 @@ func TestUnsupportedFields(t *testing.T) {
 	t.Parallel()
 	const check, ready = `{"protocol": "COMMAND", "command": {"value": "true"}}`, `{"portName": "default"}`
 	for _, c := range [][2]string{
-		{`"residency": {}`, "residency"},
-		{`"executorResources": {}`, "executorResources"},
-		{`"storeUrls": ["a"]`, "storeUrls"},
+		{`"executor": "/x"`, "executor"},
 		{`"tty": true`, "tty"},
 		{`"resourceLimits": {"cpus": 2}`, "resourceLimits"},
-		{`"check": {}`, "check"},
-		{`"ipAddress": {}`, "ipAddress"},
-		{`"container": {"linuxInfo": {}}`, "linuxInfo"},
-		{`"container": {"appc": {}}`, "appc"},
-		{`"container": {"docker": {"credential": {}}}`, "credential"},
-		{`"container": {"docker": {"network": "USER"}}`, "container/docker/network"},
-		{`"container": {"portMappings": [{"networkNames": []}]}`, "networkNames"},
-		{`"container": {"portMappings": [{"containerPort": 80}]}`, "networks"},
-		{`"networks": [{"mode": "container", "name": "a", "labels": {}}]`, "labels"},
+		{`"container": {"linuxInfo": {"ipcInfo": {"mode": "PRIVATE"}}}`, "container/linuxInfo/ipcInfo"},
+		{`"container": {"appc": {"image": "i"}}`, "container/appc"},
+		{`"container": {"docker": {"credential": {"principal": "a"}}}`, "container/docker/credential"},
+		{`"container": {"docker": {"network": "NONE"}}`, "container/docker/network"},
+		{`"container": {"docker": {"image": "i", "parameters": [{"key": "shm-size", "value": "x"}]}}`, "container/docker/parameters/0"},
+		{`"networks": [{"name": "a"}], "container": {"portMappings": [{"hostPort": 0, "networkNames": ["b"]}]}`, "container/portMappings/0/networkNames"},
 		{`"killSelection": "OLDEST_FIRST"`, "killSelection"},
 		{`"acceptedResourceRoles": ["public"]`, "acceptedResourceRoles"},
 		{`"role": "ops"`, "role"},
-		{`"healthChecks": [` + check + "," + check + `]`, "healthChecks"},
+		{`"healthChecks": [` + check + `, {"port": 80}]`, "healthChecks"},
 		{`"healthChecks": [{"ipProtocol": "IPv6"}]`, "healthChecks/ipProtocol"},
-		{`"healthChecks": [{"port": 80}]`, "healthChecks/port"},
 		{`"readinessChecks": [` + ready + "," + ready + `]`, "readinessChecks"},
-		{`"readinessChecks": [{"portName": "default", "protocol": "HTTPS"}]`, "readinessChecks/protocol"},
+		{`"readinessChecks": [{"portName": "default", "protocol": "TCP"}]`, "readinessChecks/protocol"},
 		{`"env": {"A": {"secret": "missing"}}`, "secrets"},
 		{`"constraints": [["a", "MAX_PER"]]`, "constraints"},
 	} {

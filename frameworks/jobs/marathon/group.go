@@ -118,7 +118,8 @@ type groupUpdate struct {
 
 func (c *call) updateGroup() (any, error) {
 	var u groupUpdate
-	if err := c.read(&u); err != nil {
+	warnings, err := c.readKnown(&u)
+	if err != nil {
 		return nil, err
 	}
 	creating := c.request.Method == http.MethodPost
@@ -138,6 +139,7 @@ func (c *call) updateGroup() (any, error) {
 		c.status = http.StatusCreated
 	}
 	ch, described := newChange(), map[string]*groupUpdate{}
+	ch.warn(c.id, warnings...)
 	if err := c.addGroup(ch, c.id, &u, described); err != nil {
 		return nil, err
 	}

@@ -138,7 +138,7 @@ func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(nam
 // read decodes the request's body.
 func (c *call) read(into any) error { return decode(c.request.Body, into) }
 
-// decode refuses unknown fields: an app must not run without something that it has asked for.
+// decode refuses unknown fields. dropUnknown removes them from definitions first.
 func decode(r io.Reader, into any) error {
 	d := json.NewDecoder(r)
 	d.DisallowUnknownFields()

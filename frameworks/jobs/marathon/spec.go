@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,13 +13,16 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	dockerrun "github.com/mezzo-cluster/mezzo/internal/docker"
 )
 
 // translation turns a definition into a job.
 type translation struct {
 	*definition
 	task *job.Task
-	err  error // the first problem
+	// targets has what a check connects to, for each port of the definition.
+	targets []target
+	err     error // the first problem
 }
 
 func (t *translation) require(ok bool, field, format string, args ...any) bool {
@@ -26,6 +30,10 @@ func (t *translation) require(ok bool, field, format string, args ...any) bool {
 		t.err = invalid(field, format, args...)
 	}
 	return ok
+}
+
+func (d *definition) warn(field, format string, args ...any) {
+	d.warnings = append(d.warnings, warning{Path: "/" + field, Message: fmt.Sprintf(format, args...)})
 }
 
 // spec returns the job that runs an app in a role.
@@ -86,6 +94,7 @@ func (t *translation) addEnvironment() {
 	env["MARATHON_APP_LABELS"] = strings.Join(labels, " ")
 	for _, name := range slices.Sorted(maps.Keys(t.Env)) {
 		var ref secretReference
+		t.warnings = append(t.warnings, dropUnknown(t.Env[name], reflect.TypeOf(ref), "/env/"+name)...)
 		if text, ok := t.Env[name].(string); ok {
 			env[name] = text
 		} else if t.require(convert(t.Env[name], &ref) == nil, "env/"+name, `must be a string, or {"secret": NAME}`) {
@@ -109,7 +118,16 @@ func (t *translation) addContainer() {
 	if d.Image != "" {
 		t.useImage()
 	}
-	for _, p := range d.Parameters {
+	if seccomp := t.Container.LinuxInfo.Seccomp; seccomp.Unconfined {
+		t.task.Seccomp = "unconfined"
+	} else {
+		t.task.Seccomp = seccomp.ProfileName
+	}
+	for n, p := range d.Parameters {
+		field := fmt.Sprint("container/docker/parameters/", n)
+		if ignored, err := dockerrun.Check(p.Key, p.Value); t.require(err == nil, field, "%v", err) && ignored != "" {
+			t.warn(field, "%s", ignored)
+		}
 		t.task.DockerParameters = append(t.task.DockerParameters, p.Key+"="+p.Value)
 	}
 	if d.PullConfig != nil {
@@ -154,94 +172,12 @@ func (t *translation) volume(v volume) job.Volume {
 	return out
 }
 
-func (t *translation) addNetworks() {
-	for _, n := range t.Networks {
-		switch cmp.Or(n.Mode, containerMode) {
-		case hostMode:
-			t.require(len(t.Networks) == 1 && len(t.Container.PortMappings) == 0, "networks", "the mode host goes with neither portMappings nor other networks")
-		case bridgeMode:
-			t.task.Networks = append(t.task.Networks, "bridge")
-		case containerMode:
-			t.require(n.Name != "", "networks/name", "a network of the mode container needs a name")
-			t.task.Networks = append(t.task.Networks, n.Name)
-		default:
-			t.require(false, "networks/mode", "must be host, container or container/bridge")
-		}
-	}
-	for _, p := range t.PortDefinitions {
-		if t.RequirePorts {
-			t.addPort(p.port, p.Port, job.Port{Static: p.Port})
-		} else {
-			t.addPort(p.port, p.Port, job.Port{})
-		}
-	}
-	for _, p := range t.Container.PortMappings {
-		t.addPort(p.port, p.ContainerPort, job.Port{Static: p.HostPort, To: p.ContainerPort})
-	}
-}
-
-// addPort adds a port. The task also finds it in a variable that is named after the declared number.
-func (t *translation) addPort(p port, declared int, numbers job.Port) {
-	index := strconv.Itoa(len(t.task.Ports))
-	numbers.Name, numbers.Protocol = cmp.Or(p.Name, "port"+index), strings.Replace(p.Protocol, "udp,tcp", "tcp,udp", 1)
-	t.task.Ports = append(t.task.Ports, numbers)
-	if declared != 0 {
-		t.task.EnvAliases[fmt.Sprint("PORT_", declared)] = "PORT" + index
-	}
-}
-
-func (t *translation) addChecks() {
-	for _, h := range t.HealthChecks {
-		if c := t.healthCheck(h); c.Command == "" {
-			t.task.Health = append(t.task.Health, c)
-		} else { // only the first check is made on the agent
-			t.require(len(t.task.Health) == 0 || t.task.Health[0].Command == "", "healthChecks", "an app can have only one COMMAND check")
-			t.task.Health = slices.Insert(t.task.Health, 0, c)
-		}
-	}
-	for n, r := range t.ReadinessChecks {
-		t.require(n == 0, "readinessChecks", "an app can have only one")
-		t.require(r.Protocol == "HTTP", "readinessChecks/protocol", "only HTTP is supported")
-		t.require(t.task.PortIndex(r.PortName) >= 0, "readinessChecks/portName", "the app has no port named %q", r.PortName)
-		t.task.Ready = &job.Check{
-			Port: r.PortName, Path: "/" + strings.TrimPrefix(r.Path, "/"), Statuses: r.HTTPStatusCodesForReady,
-			Interval: seconds(r.IntervalSeconds), Timeout: seconds(r.TimeoutSeconds),
-		}
-	}
-}
-
-func (t *translation) healthCheck(h healthCheck) job.Check {
-	c := job.Check{
-		Interval: seconds(h.IntervalSeconds), Timeout: seconds(h.TimeoutSeconds), Grace: seconds(max(*h.GracePeriodSeconds, h.DelaySeconds)),
-		Failures: cmp.Or(*h.MaxConsecutiveFailures, math.MaxInt32), // 0 means never to kill
-	}
-	t.require(h.IPProtocol == "" || h.IPProtocol == "IPv4", "healthChecks/ipProtocol", "only IPv4 is supported")
-	switch protocol := strings.TrimPrefix(h.Protocol, "MESOS_"); protocol {
-	case "COMMAND":
-		c.Command = h.Command.Value
-		t.require(c.Command != "", "healthChecks/command", "needs a value")
-		return c
-	case "HTTP", "HTTPS":
-		c.Path, c.HTTPS = "/"+strings.TrimPrefix(h.Path, "/"), protocol == "HTTPS"
-	default:
-		t.require(protocol == "TCP", "healthChecks/protocol", "must be HTTP, HTTPS, TCP, one of these after MESOS_, or COMMAND")
-	}
-	if h.Port != 0 {
-		h.PortIndex = slices.IndexFunc(t.task.Ports, func(p job.Port) bool { return p.To == h.Port || p.Static == h.Port })
-		t.require(h.PortIndex >= 0, "healthChecks/port", "declare port %d in portMappings, or in portDefinitions with requirePorts", h.Port)
-	}
-	if t.require(h.PortIndex >= 0 && h.PortIndex < len(t.task.Ports), "healthChecks/portIndex", "the app has no port with the index %d", h.PortIndex) {
-		c.Port = t.task.Ports[h.PortIndex].Name
-	}
-	return c
-}
-
 func (t *translation) constraint(words []string) (c job.Constraint) {
 	if !t.require(len(words) == 2 || len(words) == 3, "constraints", "%q must have a field, an operator and perhaps a value", words) {
 		return c
 	}
 	value := strings.Join(words[2:], "")
-	switch words[1] {
+	switch strings.ToUpper(words[1]) {
 	case "UNIQUE":
 		c.MaxPer = 1
 	case "CLUSTER":
@@ -278,6 +214,7 @@ func (t *translation) update() *job.Update {
 
 func (t *translation) restart() *job.Restart {
 	var unreachable struct{ InactiveAfterSeconds, ExpungeAfterSeconds float64 }
+	t.warnings = append(t.warnings, dropUnknown(t.UnreachableStrategy, reflect.TypeOf(unreachable), "/unreachableStrategy")...)
 	if t.UnreachableStrategy == "disabled" {
 		unreachable.InactiveAfterSeconds = (365 * 24 * time.Hour).Seconds()
 	} else {

@@ -26,6 +26,7 @@ type task struct {
 	StartedAt          string         `json:"startedAt,omitempty"`
 	Version            string         `json:"version"`
 	HealthCheckResults []healthResult `json:"healthCheckResults,omitempty"`
+	CheckResult        object         `json:"checkResult,omitempty"`
 }
 
 type ipAddress struct {
@@ -60,7 +61,7 @@ func taskOf(j *job.Job, i *job.Instance) task {
 		t.IPAddresses = []ipAddress{{i.IP, "IPv4"}}
 	}
 	if v := launchedAs(j, i); v != nil {
-		t.Version = stamp(v.Time)
+		t.Version, t.CheckResult = stamp(v.Time), checkResult(v.Spec.Task.Watch, i.Watched)
 		for n := range v.Spec.Task.Health {
 			t.HealthCheckResults = append(t.HealthCheckResults, healthResult{i.Phase == job.Running && i.Unmet&(job.Healthy<<n) == 0})
 		}
@@ -110,8 +111,11 @@ func (c *call) listTasks() (any, error) {
 	})}, nil
 }
 
+// servicePortsOf returns the service ports that have a host port.
 func servicePortsOf(j *job.Job) []*int {
-	ports := definitionOf(j.Current()).servicePorts()
+	d := definitionOf(j.Current())
+	d.Container.PortMappings = slices.DeleteFunc(d.Container.PortMappings, func(p portMapping) bool { return p.HostPort == nil })
+	ports := d.servicePorts()
 	return ports[:min(len(ports), len(j.Current().Spec.Task.Ports))]
 }
 
@@ -188,15 +192,22 @@ func (c *call) kill(chosen []*job.Instance) (any, error) {
 
 // listQueue lists the apps that lack tasks. The field "reason" is our own.
 func (c *call) listQueue() (any, error) {
+	// The package marathon for Python fails on fields that it doesn't know. Unlike scripts that use its HTTP library, it gives a GET a Content-Type.
+	strict := strings.HasPrefix(c.request.UserAgent(), "python-requests/") && c.request.Header.Get("Content-Type") != ""
 	missing := func(j *job.Job) int {
 		return j.Wanted - len(slices.DeleteFunc(c.state.Instances(j.Name), func(i *job.Instance) bool { return i.Dismissed || i.Revision != j.Current().Revision }))
 	}
 	return object{"queue": lazily(slices.DeleteFunc(c.apps("/"), func(j *job.Job) bool { return missing(j) <= 0 }), func(j *job.Job) object {
 		left := math.Ceil(max(0, time.Until(j.NotBefore).Seconds()))
-		return object{
+		reason := cmp.Or(c.team.Problem(), j.Waiting)
+		item := object{
 			"app": versionOf(j, j.Current()), "count": missing(j), "since": stamp(j.Current().Time),
-			"delay": object{"timeLeftSeconds": int(left), "overdue": left == 0}, "reason": cmp.Or(c.team.Problem(), j.Waiting),
+			"delay": object{"timeLeftSeconds": int(left), "overdue": left == 0}, "processedOffersSummary": object{"reason": reason},
 		}
+		if !strict {
+			item["reason"] = reason
+		}
+		return item
 	})}, nil
 }
 

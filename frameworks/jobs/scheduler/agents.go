@@ -87,14 +87,15 @@ func pick(offered resource.Resources, l core.Launch) resource.Resources {
 		missing[name], _ = resource.ParseScalar(amount) // the job is valid
 	}
 	var parts []resource.Resource
+	numbers := l.Instance.PortNumbers()
 	for _, from := range []resource.Resources{offered.Reserved(), offered.Unreserved()} {
 		for r := range from.All() {
 			if r.Scalar = min(r.Scalar, missing[r.Name]); r.Scalar > 0 {
 				parts, missing[r.Name] = append(parts, r), missing[r.Name]-r.Scalar
 			}
-			for _, p := range l.Instance.Ports {
+			for _, p := range numbers {
 				port := r
-				if port.Ranges = (resource.Ranges{{Begin: uint64(p.Number), End: uint64(p.Number)}}); r.Name == "ports" && r.Ranges.Contains(port.Ranges) {
+				if port.Ranges = (resource.Ranges{{Begin: uint64(p), End: uint64(p)}}); r.Name == "ports" && r.Ranges.Contains(port.Ranges) {
 					parts = append(parts, port)
 				}
 			}

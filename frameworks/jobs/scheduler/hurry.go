@@ -26,10 +26,10 @@ func (p *prober) hurry(ctx context.Context, ev job.Event) {
 		return
 	}
 	t := j.TaskOf(i)
-	if len(t.Health) > 0 && t.Health[0].Command == "" {
+	if len(t.Health) > 0 && !t.Health[0].OnlyOnAgent() {
 		p.hurried.TryGo(func() error { return p.repeat(ctx, newProbe(t, i, job.Healthy, t.Health[0])) })
 	}
-	if t.Ready != nil && t.Ready.Command+t.Ready.Path == "" {
+	if t.Ready != nil && !t.Ready.OnlyOnAgent() && t.Ready.Path == "" {
 		p.hurried.TryGo(func() error { return p.repeat(ctx, newProbe(t, i, job.Ready, *t.Ready)) })
 	}
 }

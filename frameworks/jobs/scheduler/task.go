@@ -36,10 +36,15 @@ func describe(l core.Launch, used resource.Resources, teamUser, fallback string)
 	if !t.NamesUser() && (teamUser != "" || !l.Version.UsesImageUser()) {
 		info.Command.User = new(cmp.Or(teamUser, fallback))
 	}
-	if labels := t.labels(); len(labels) > 0 {
-		info.Labels = &mesos.Labels{Labels: pairs(labels, func(k, v string) *mesos.Label { return &mesos.Label{Key: &k, Value: &v} })}
-	}
+	info.Labels = labelsOf(t.labels())
 	return info
+}
+
+func labelsOf(labels map[string]string) *mesos.Labels {
+	if len(labels) == 0 {
+		return nil
+	}
+	return &mesos.Labels{Labels: pairs(labels, func(k, v string) *mesos.Label { return &mesos.Label{Key: &k, Value: &v} })}
 }
 
 // labels adds the modes of files, and what the image decides. Even "false" matters: a container of type DOCKER has Docker's users by default.
@@ -61,7 +66,22 @@ func (t task) labels() map[string]string {
 	if t.version.UsesImageHealthCheck() {
 		added[job.ImageHealthLabel] = "true"
 	}
-	return job.Merge(t.Labels, added)
+	return job.Merge(t.Labels, t.labelChecks(added))
+}
+
+// labelChecks adds what Mesos's messages can't say about checks.
+func (t task) labelChecks(added map[string]string) map[string]string {
+	if len(t.Health) > 0 && t.Health[0].AtAddress {
+		added["health_check_address"] = "task"
+	}
+	c := cmp.Or(t.Ready, t.Watch, &job.Check{})
+	if c.AtAddress {
+		added["check_address"] = "task"
+	}
+	if c.HTTPS {
+		added["check_scheme"] = "https"
+	}
+	return added
 }
 
 // pairs converts a map's entries, in the order of their keys.
@@ -138,6 +158,14 @@ func (t task) inner(name string) *uint32 {
 	return new(uint32(cmp.Or(t.Ports[n].To, t.instance.Ports[n].Number)))
 }
 
+// target returns the port that a check connects to.
+func (t task) target(c *job.Check) *uint32 {
+	if c.Number != 0 {
+		return new(uint32(c.Number))
+	}
+	return t.inner(c.Port)
+}
+
 // discovery describes the ports for tools that read the master's state.
 func (t task) discovery() *mesos.DiscoveryInfo {
 	if len(t.Ports) == 0 {
@@ -163,13 +191,17 @@ func (t task) healthCheck() *mesos.HealthCheck {
 		DelaySeconds: new(0.0), IntervalSeconds: seconds(c.Interval), TimeoutSeconds: seconds(c.Timeout),
 		GracePeriodSeconds: seconds(c.Grace), ConsecutiveFailures: new(uint32(c.Failures)),
 	}
+	var protocol *mesos.NetworkInfo_Protocol
+	if c.IPv6 {
+		protocol = mesos.NetworkInfo_IPv6.Enum()
+	}
 	switch {
 	case c.Command != "":
 		h.Type, h.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: &c.Command}
 	case c.Path != "":
-		h.Type, h.Http = mesos.HealthCheck_HTTP.Enum(), &mesos.HealthCheck_HTTPCheckInfo{Scheme: new(scheme(c)), Port: t.inner(c.Port), Path: &c.Path}
+		h.Type, h.Http = mesos.HealthCheck_HTTP.Enum(), &mesos.HealthCheck_HTTPCheckInfo{Scheme: new(scheme(c)), Port: t.target(&c), Path: &c.Path, Protocol: protocol}
 	default:
-		h.Type, h.Tcp = mesos.HealthCheck_TCP.Enum(), &mesos.HealthCheck_TCPCheckInfo{Port: t.inner(c.Port)}
+		h.Type, h.Tcp = mesos.HealthCheck_TCP.Enum(), &mesos.HealthCheck_TCPCheckInfo{Port: t.target(&c), Protocol: protocol}
 	}
 	return h
 }
@@ -182,7 +214,7 @@ func scheme(c job.Check) string {
 }
 
 func (t task) readyCheck() *mesos.CheckInfo {
-	c := t.Ready
+	c := cmp.Or(t.Ready, t.Watch)
 	if c == nil {
 		return nil
 	}
@@ -191,9 +223,9 @@ func (t task) readyCheck() *mesos.CheckInfo {
 	case c.Command != "":
 		info.Type, info.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Value: &c.Command}}
 	case c.Path != "":
-		info.Type, info.Http = mesos.CheckInfo_HTTP.Enum(), &mesos.CheckInfo_Http{Port: t.inner(c.Port), Path: &c.Path}
+		info.Type, info.Http = mesos.CheckInfo_HTTP.Enum(), &mesos.CheckInfo_Http{Port: t.target(c), Path: &c.Path}
 	default:
-		info.Type, info.Tcp = mesos.CheckInfo_TCP.Enum(), &mesos.CheckInfo_Tcp{Port: t.inner(c.Port)}
+		info.Type, info.Tcp = mesos.CheckInfo_TCP.Enum(), &mesos.CheckInfo_Tcp{Port: t.target(c)}
 	}
 	return info
 }

@@ -78,6 +78,9 @@ func (a *Agent) stopChecks(t *task) {
 func (a *Agent) probe(t *task, timer TimerKind) {
 	for _, c := range t.facts.checks {
 		if c.timer == timer {
+			if c.atAddress {
+				c.probe.Host = a.info.GetHostname()
+			}
 			a.emit(Probe{Container: t.container().id, Probe: c.probe})
 		}
 	}

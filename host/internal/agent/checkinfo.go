@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,11 +19,19 @@ const (
 	maxCheckPath     = 4096
 )
 
+// The task labels for what CheckInfo and HealthCheck can't say. The first two, with the value "task", send probes to the task's address.
+const (
+	checkAddressLabel  = "check_address"
+	healthAddressLabel = "health_check_address"
+	checkSchemeLabel   = "check_scheme"
+)
+
 // check describes a task's check or its health check.
 type check struct {
 	timer           TimerKind           // TimerCheck or TimerHealth
 	probe           containerizer.Probe // without its command
 	delay, interval time.Duration
+	atAddress       bool // see Probe.Host
 	// Only health checks have these.
 	grace       time.Duration
 	maxFailures uint32
@@ -32,11 +41,15 @@ type check struct {
 // readChecks returns a task's check and its health check, as far as it has them.
 func readChecks(ti *mesos.TaskInfo) ([]check, error) {
 	var all []check
+	labeled := func(key, value string) bool {
+		return slices.ContainsFunc(ti.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == key && l.GetValue() == value })
+	}
 	if info := ti.GetCheck(); info != nil {
 		c, err := readCheck(info)
 		if err != nil {
 			return nil, fmt.Errorf("the task's check is invalid: %w", err)
 		}
+		c.atAddress, c.probe.TLS = labeled(checkAddressLabel, "task"), labeled(checkSchemeLabel, "https")
 		all = append(all, c)
 	}
 	if info := ti.GetHealthCheck(); info != nil {
@@ -44,7 +57,7 @@ func readChecks(ti *mesos.TaskInfo) ([]check, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the task's health check is invalid: %w", err)
 		}
-		c.probe.Index = len(all)
+		c.atAddress, c.probe.Index = labeled(healthAddressLabel, "task"), len(all)
 		all = append(all, c)
 	}
 	return all, nil

@@ -27,6 +27,8 @@ type Probe struct {
 	Path    string // empty, or with a leading slash
 	TLS     bool   // any certificate is accepted
 	IPv6    bool
+	// Host is the agent's host name, if the probe goes to the address where clients find the container instead of to its loopback address.
+	Host    string
 	Timeout time.Duration // 0 for none
 	Quiet   bool          // the command's output is discarded
 }

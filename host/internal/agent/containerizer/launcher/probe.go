@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -60,7 +61,7 @@ func (l *Launcher) attempt(ctx context.Context, c *container, p containerizer.Pr
 		if ability = isolator.CanCheckNetworks; !i.can(ability) {
 			i = l.builtIn
 		}
-		request.Scheme, request.Address, request.Path, request.Network = schemeOf(p), addressOf(p, r.Networks), p.Path, c.network()
+		request.Scheme, request.Address, request.Path, request.Network = schemeOf(p), addressOf(ctx, p, r.Networks), p.Path, c.network()
 	}
 	request.Container = c.forIsolator(l.config.Instance, i)
 	if err = i.down(); err == nil && r.Guest && runsCommand(p) { // version 1 has left it to each command to look up the user
@@ -85,14 +86,40 @@ func schemeOf(p containerizer.Probe) string {
 }
 
 // addressOf returns what a probe connects to.
-func addressOf(p containerizer.Probe, networks []isolator.NetworkAddresses) string {
+func addressOf(ctx context.Context, p containerizer.Probe, networks []isolator.NetworkAddresses) string {
 	ip, own := windowsAddress(networks)
+	if !own && p.Host != "" {
+		ip, own = taskAddress(ctx, p.Host, networks)
+	}
 	if !own {
 		if ip = netip.AddrFrom4([4]byte{127, 0, 0, 1}); p.IPv6 {
 			ip = netip.IPv6Loopback()
 		}
 	}
 	return netip.AddrPortFrom(ip, p.Port).String()
+}
+
+// lookupTimeout leaves a probe most of answerPatience.
+const lookupTimeout = 2 * time.Second
+
+// taskAddress returns where clients find a container: in its first network, or else at the agent's host name. Probes start in the
+// container's network, so they reach nothing that the container can't.
+func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAddresses) (_ netip.Addr, ok bool) {
+	if len(networks) > 0 {
+		if len(networks[0].Addresses) == 0 {
+			return netip.Addr{}, false
+		}
+		address, err := netip.ParseAddr(networks[0].Addresses[0])
+		return address, err == nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // without an address, the probe goes to the loopback one
+	if len(found) == 0 {
+		return netip.Addr{}, false
+	}
+	firstV4 := slices.IndexFunc(found, func(a netip.Addr) bool { return a.Unmap().Is4() })
+	return found[max(firstV4, 0)].Unmap(), true
 }
 
 // windowsAddress returns the address of a Windows container. The agent can't enter one to reach its loopback interface.

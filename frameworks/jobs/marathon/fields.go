@@ -1,0 +1,117 @@
+package marathon
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// warning is about a field that was accepted, but has no effect or another one than in Marathon.
+type warning struct {
+	// ID is that of the app, the pod or the group.
+	ID      string `json:"id"`
+	Path    string `json:"path"`
+	Message string `json:"message"`
+}
+
+// A response has up to maxWarnings, and repeats the first maxWarningHeaders as headers. Proxies have 4 KiB for those.
+const maxWarnings, maxWarningHeaders = 1000, 8
+
+func (ch *change) warn(id string, warnings ...warning) {
+	for _, w := range warnings[:min(len(warnings), maxWarnings-len(ch.warnings))] {
+		ch.warnings = append(ch.warnings, warning{fmt.Sprintf("%.128s", id), fmt.Sprintf("%.200s", w.Path), fmt.Sprintf("%.200s", w.Message)})
+	}
+}
+
+// withWarnings adds a change's warnings to its answer. They're also headers, because POST /v2/apps returns an app instead, and some
+// clients fail on an app with a field that they don't know.
+func (c *call) withWarnings(ch *change, answer object) object {
+	for _, w := range ch.warnings[:min(len(ch.warnings), maxWarningHeaders)] {
+		c.header.Add("Warning", fmt.Sprintf("299 - %+.300q", w.ID+": "+w.Path+": "+w.Message))
+	}
+	if len(ch.warnings) > 0 {
+		answer["warnings"] = ch.warnings
+	}
+	return answer
+}
+
+// readKnown decodes the request's body without the fields that into lacks.
+func (c *call) readKnown(into any) ([]warning, error) {
+	var fields object
+	if err := c.read(&fields); err != nil {
+		return nil, err
+	}
+	warnings := dropUnknown(fields, reflect.TypeOf(into), "")
+	return warnings, convert(fields, into)
+}
+
+// dropUnknown removes the fields that a type lacks from decoded JSON, which is at a path. Marathon ignores them.
+func dropUnknown(value any, t reflect.Type, at string) []warning {
+	var s sieve
+	s.sift(value, t, []string{at})
+	return s.warnings
+}
+
+type sieve struct{ warnings []warning }
+
+func (s *sieve) sift(value any, t reflect.Type, at []string) {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() == reflect.Interface || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+		return
+	}
+	if list, ok := value.([]any); ok && t.Kind() == reflect.Slice {
+		for n, item := range list {
+			s.sift(item, t.Elem(), append(at, strconv.Itoa(n)))
+		}
+	}
+	if fields, ok := value.(object); ok && (t.Kind() == reflect.Struct || t.Kind() == reflect.Map) {
+		for _, name := range slices.Sorted(maps.Keys(fields)) {
+			if inner := typeOfField(t, name); inner != nil {
+				s.sift(fields[name], inner, append(at, name))
+			} else if delete(fields, name); len(s.warnings) < maxWarnings {
+				s.warnings = append(s.warnings, warning{Path: fmt.Sprintf("%.200s", strings.Join(append(at, name), "/")), Message: "the field is ignored"})
+			}
+		}
+	}
+}
+
+// typeOfField returns the type that encoding/json decodes a field of a struct or a map as, or nil.
+func typeOfField(t reflect.Type, name string) reflect.Type {
+	if t.Kind() == reflect.Map {
+		return t.Elem()
+	}
+	for n := range t.NumField() {
+		f := t.Field(n)
+		tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.Anonymous && tag == "" && f.Type.Kind() == reflect.Struct {
+			if inner := typeOfField(f.Type, name); inner != nil {
+				return inner
+			}
+		} else if f.IsExported() && tag != "-" && strings.EqualFold(cmp.Or(tag, f.Name), name) {
+			return f.Type
+		}
+	}
+	return nil
+}
+
+// refuseUnsupported returns an error for a field of Marathon that we lack, and that an app must not run without.
+func refuseUnsupported(fields object) error {
+	for path := range strings.FieldsSeq("executor tty resourceLimits container/appc container/docker/credential container/linuxInfo/ipcInfo") {
+		var value any = fields
+		for name := range strings.SplitSeq(path, "/") {
+			inner, _ := value.(object)
+			value = inner[name]
+		}
+		if !isEmpty(value) && value != "//cmd" { // the name of the default executor
+			return unsupported(path)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package marathon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// bridgeNetwork is the network of bridge mode, and of container mode without a name.
+const bridgeNetwork = "bridge"
+
+func (d *definition) completeNetworks() {
+	if len(d.Networks) == 0 {
+		d.Networks = []network{{Mode: hostMode}}
+	}
+	for n, each := range d.Networks {
+		d.Networks[n].Mode = strings.ToLower(cmp.Or(each.Mode, containerMode))
+	}
+	c := &d.Container
+	if d.Networks[0].Mode != hostMode {
+		d.PortDefinitions, c.PortMappings = nil, append([]portMapping{}, c.PortMappings...) // nil would bring back the default
+	} else if d.PortDefinitions == nil {
+		d.PortDefinitions = []portDefinition{{port: port{Name: "default"}}}
+	}
+	for n, p := range d.PortDefinitions {
+		d.PortDefinitions[n].Protocol = strings.ToLower(cmp.Or(p.Protocol, "tcp"))
+	}
+	bridged := slices.ContainsFunc(d.Networks, func(n network) bool { return n.Mode == bridgeMode })
+	for n, p := range c.PortMappings {
+		if c.PortMappings[n].Protocol = strings.ToLower(cmp.Or(p.Protocol, "tcp")); bridged && p.HostPort == nil {
+			c.PortMappings[n].HostPort = new(0)
+		}
+	}
+}
+
+// target is a port of a definition. If it has no host port, it's not among the task's ports, and has only a number.
+type target struct {
+	name   string
+	number int
+}
+
+func (t *translation) addNetworks() {
+	for index, n := range t.Networks {
+		switch field := fmt.Sprint("networks/", index); {
+		case n.Mode == hostMode:
+			t.require(len(t.Networks) == 1, "networks", "the mode host doesn't go with other networks")
+			continue
+		case n.Mode == bridgeMode:
+			n.Name = bridgeNetwork
+		case t.require(n.Mode == containerMode, "networks/mode", "must be host, container or container/bridge") && n.Name == "":
+			n.Name = bridgeNetwork
+			t.warn(field+"/name", "the network has no name, so the app joins %q", n.Name)
+		}
+		if t.task.Networks = append(t.task.Networks, n.Name); len(n.Labels) > 0 {
+			if t.task.NetworkLabels == nil {
+				t.task.NetworkLabels = map[string]map[string]string{}
+			}
+			t.task.NetworkLabels[n.Name] = n.Labels
+		}
+	}
+	for _, p := range t.PortDefinitions {
+		if t.RequirePorts {
+			t.addPort(p.port, p.Port, job.Port{Static: p.Port})
+		} else {
+			t.addPort(p.port, p.Port, job.Port{})
+		}
+	}
+	t.addMappings()
+}
+
+func (t *translation) addMappings() {
+	forwardedTo := ""
+	for n, p := range t.Container.PortMappings {
+		if p.HostPort == nil {
+			t.addInnerPort(p)
+			continue
+		}
+		t.addPort(p.port, p.ContainerPort, job.Port{Static: *p.HostPort, To: p.ContainerPort})
+		for _, name := range p.NetworkNames { // a job's ports are forwarded to its first network
+			at, field := slices.Index(t.task.Networks, name), fmt.Sprintf("container/portMappings/%d/networkNames", n)
+			if t.require(at >= 0 && cmp.Or(forwardedTo, name) == name, field, "all host ports must go to the same one of the app's networks") {
+				forwardedTo, t.task.Networks[0], t.task.Networks[at] = name, name, t.task.Networks[0]
+			}
+		}
+	}
+}
+
+// variable returns the name of a port's variable.
+func variable(port string) string {
+	return "PORT_" + strings.ToUpper(strings.ReplaceAll(port, "-", "_"))
+}
+
+// addPort adds a port. The task also finds it in a variable that is named after the declared number.
+func (t *translation) addPort(p port, declared int, numbers job.Port) {
+	index := strconv.Itoa(len(t.targets))
+	numbers.Name, numbers.Protocol = cmp.Or(p.Name, "port"+index), strings.Replace(p.Protocol, "udp,tcp", "tcp,udp", 1)
+	source := "PORT" + index
+	if len(t.targets) != len(t.task.Ports) { // the scheduler counts only host ports
+		source = variable(numbers.Name)
+		t.task.EnvAliases["PORT"+index] = source
+	}
+	t.task.Ports, t.targets = append(t.task.Ports, numbers), append(t.targets, target{name: numbers.Name})
+	if declared != 0 {
+		t.task.EnvAliases[fmt.Sprint("PORT_", declared)] = source
+	}
+}
+
+// firstInnerPort is where the numbers begin for ports that have neither a host port nor a container port.
+const firstInnerPort = 20000
+
+// addInnerPort adds a port that is only reachable at the container's address.
+func (t *translation) addInnerPort(p portMapping) {
+	number, index := p.ContainerPort, len(t.targets)
+	t.require(number >= 0 && number <= 65535, fmt.Sprintf("container/portMappings/%d/containerPort", index), "must be between 0 and 65535")
+	for free := firstInnerPort + index; number == 0; free += len(t.Container.PortMappings) {
+		if !slices.ContainsFunc(t.Container.PortMappings, func(other portMapping) bool { return other.ContainerPort == free }) {
+			number = free
+		}
+	}
+	t.targets = append(t.targets, target{p.Name, number})
+	text := strconv.Itoa(number)
+	names := []string{fmt.Sprint("PORT", index), variable(text), variable(cmp.Or(p.Name, text))}
+	if index == 0 && !slices.ContainsFunc(t.Container.PortMappings, func(other portMapping) bool { return other.HostPort != nil }) {
+		names = append(names, "PORT")
+	}
+	for _, name := range names {
+		if _, set := t.Env[name]; !set {
+			t.task.Env[name] = text
+		}
+	}
+}
