@@ -33,6 +33,26 @@ func TestMarathonDockerApp(t *testing.T) {
 	}
 }
 
+// In container mode, a mapping has a host port only if it asks for one. The servers listen only on the container's address.
+func TestMarathonContainerNetwork(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.bridge("lan", 229)
+	c, dir := cluster.Start(t, cluster.Site{Isolators: s.isolator}), t.TempDir()
+	cluster.Write(t, dir, "app.json", `{"id": "lan", "cpus": 0.1, "ipAddress": {"networkName": "lan"}, "healthChecks": [{"intervalSeconds": 1}],
+		"cmd": "echo $PORT0 $PORT1 $PORT2 >index.html; a=$(hostname -i); busybox httpd -p $a:53; exec busybox httpd -f -p $a:$PORT_WEB",
+		"container": {"type": "MESOS", "portMappings": [{"containerPort": 8080, "name": "web"},
+			{"containerPort": 53, "hostPort": 31929}, {"containerPort": 53, "hostPort": 31929, "protocol": "udp"}]}}`)
+	out := c.Script(t, dir, `api=$MEZZO_SCHEDULER/v2
+		curl -sS --fail-with-body $api/apps --json @app.json >&2
+		until curl -sS $api/apps/lan | jq -e '.app | .lastTaskFailure // .tasksHealthy == 1' >&2; do sleep 0.2; done
+		curl -sS $api/apps/lan | jq -c '.app.tasks[0].ports'
+		curl -sS 10.229.0.1:31929`, "MEZZO_SCHEDULER="+c.StartJobs().Address, "no_proxy=*")
+	if out != "[31929,31929]\n8080 31929 31929\n" {
+		t.Errorf("got the ports %q", out)
+	}
+}
+
 // Each task has its own address and host name, like a machine. So MPI needs no settings.
 func TestMpirunAcrossAddresses(t *testing.T) {
 	t.Parallel()

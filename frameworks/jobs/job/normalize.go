@@ -138,6 +138,11 @@ func (t *Task) normalize(p *problems) {
 	t.CPUs, t.Mem = cmp.Or(t.CPUs, 0.1), cmp.Or(t.Mem, 128)
 	p.require(t.CPUs >= 0.001 && t.CPUs <= 1e6, "cpus must be between 0.001 and 1000000")
 	p.require(t.Mem >= 1 && t.Disk >= 0 && max(t.Mem, t.Disk) <= 1e10, "mem and disk must be positive numbers of megabytes")
+	for name, limit := range t.Limits {
+		request, found := map[string]float64{"cpus": t.CPUs, "mem": t.Mem}[name]
+		p.require(found && (limit == 0 || limit >= request && limit <= 1e10), "the limit of %.40q must be for cpus or mem, and not below what the task gets", name)
+	}
+	p.require(!t.ShareIPC || t.ShmSize == 0, "a task that shares its agent's IPC namespace can't size /dev/shm")
 	p.between("gpus", t.GPUs, 0, 1000)
 	p.duration("kill_timeout", &t.KillTimeout, "10s")
 	p.between("the number of env_aliases", len(t.EnvAliases), 0, 2*maxBlocks+2*len(t.Ports))

@@ -94,6 +94,8 @@ type Task struct {
 	Disk float64 `json:"disk,omitempty" hcl:"disk,optional"`
 	// GPUs is the number of GPUs.
 	GPUs int `json:"gpus,omitempty" hcl:"gpus,optional"`
+	// Limits say how much of "cpus" and "mem" the task can use beyond what it gets. 0 means no limit.
+	Limits map[string]float64 `json:"limits,omitempty"`
 
 	// Image is the container image. See docs/images.md.
 	Image string `json:"image,omitempty" hcl:"image,optional"`
@@ -112,6 +114,11 @@ type Task struct {
 	// Seccomp is the name of one of the agent's seccomp profiles, or "unconfined" for programs with their own sandbox. By default, it's
 	// the agent's profile.
 	Seccomp string `json:"seccomp,omitempty" hcl:"seccomp,optional"`
+	// TTY gives the task a terminal.
+	TTY bool `json:"tty,omitempty"`
+	// ShareIPC puts the task into its agent's IPC namespace. Otherwise, ShmSize is the size of /dev/shm, in MB.
+	ShareIPC bool   `json:"share_ipc,omitempty"`
+	ShmSize  uint32 `json:"shm_size,omitempty"`
 	// DockerParameters are options of `docker run`, such as ["shm-size=1g"]. They need an image.
 	DockerParameters []string `json:"docker_parameters,omitempty" hcl:"docker_parameters,optional"`
 	// Networks are the networks to join. Ports are forwarded to the first. By default, the task uses the agent's. See docs/networks.md.

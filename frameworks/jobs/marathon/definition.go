@@ -17,6 +17,7 @@ type definition struct {
 	Cmd  string   `json:"cmd,omitempty"`
 	Args []string `json:"args,omitempty"`
 	User string   `json:"user,omitempty"`
+	TTY  bool     `json:"tty,omitempty"`
 	// Env has texts, and objects that name a secret.
 	Env     object            `json:"env"`
 	Labels  map[string]string `json:"labels"`
@@ -25,14 +26,15 @@ type definition struct {
 	} `json:"secrets,omitempty"`
 	Fetch []fetch `json:"fetch"`
 
-	Instances             int        `json:"instances"`
-	CPUs                  float64    `json:"cpus"`
-	Mem                   float64    `json:"mem"`
-	Disk                  float64    `json:"disk"`
-	GPUs                  int        `json:"gpus"`
-	Constraints           [][]string `json:"constraints"`
-	Role                  string     `json:"role,omitempty"`
-	AcceptedResourceRoles []string   `json:"acceptedResourceRoles,omitempty"`
+	Instances             int            `json:"instances"`
+	CPUs                  float64        `json:"cpus"`
+	Mem                   float64        `json:"mem"`
+	Disk                  float64        `json:"disk"`
+	GPUs                  int            `json:"gpus"`
+	ResourceLimits        resourceLimits `json:"resourceLimits,omitzero"`
+	Constraints           [][]string     `json:"constraints"`
+	Role                  string         `json:"role,omitempty"`
+	AcceptedResourceRoles []string       `json:"acceptedResourceRoles,omitempty"`
 
 	Container       container        `json:"container,omitzero"`
 	Networks        []network        `json:"networks"`
@@ -64,6 +66,12 @@ type definition struct {
 	warnings []warning
 }
 
+// resourceLimits are numbers, or "unlimited".
+type resourceLimits struct {
+	CPUs any `json:"cpus,omitempty"`
+	Mem  any `json:"mem,omitempty"`
+}
+
 type fetch struct {
 	URI        string `json:"uri"`
 	Extract    *bool  `json:"extract,omitempty"`
@@ -83,6 +91,10 @@ type container struct {
 			ProfileName string `json:"profileName,omitempty"`
 			Unconfined  bool   `json:"unconfined"`
 		} `json:"seccomp,omitzero"`
+		IPCInfo struct {
+			Mode    string `json:"mode"`
+			ShmSize uint32 `json:"shmSize,omitempty"`
+		} `json:"ipcInfo,omitzero"`
 	} `json:"linuxInfo,omitzero"`
 }
 

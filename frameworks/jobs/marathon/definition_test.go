@@ -112,7 +112,9 @@ var apps = [][2]string{
 	{`{"cmd": "x", "healthChecks": [{"protocol": "MESOS_TCP", "ipProtocol": "ipv6"}]}`, `"ipv6":true`},
 	{`{"cmd": "x", "readinessChecks": [{"portName": "default", "protocol": "https"}]}`, `"https":true,"statuses":[200],"at_address":true`},
 	{`{"cmd": "x", "check": {"exec": {"command": {"argv": ["test", "a b"]}}}}`, `"watch":{"command":"'test' 'a b'"`},
-	{`{"cmd": "x", "container": {"linuxInfo": {"seccomp": {"unconfined": true}}}}`, `"seccomp":"unconfined"`},
+	{`{"cmd": "x", "tty": true, "container": {"linuxInfo": {"seccomp": {"unconfined": true}, "ipcInfo": {"mode": "private", "shmSize": 16}}}}`,
+		`"seccomp":"unconfined","tty":true,"shm_size":16`},
+	{`{"cmd": "x", "resourceLimits": {"cpus": "unlimited", "mem": 256}}`, `"limits":{"cpus":0,"mem":256}`},
 }
 
 func TestAppsBecomeJobs(t *testing.T) {
@@ -172,9 +174,8 @@ func TestUnsupportedFields(t *testing.T) {
 	const check, ready = `{"protocol": "COMMAND", "command": {"value": "true"}}`, `{"portName": "default"}`
 	for _, c := range [][2]string{
 		{`"executor": "/x"`, "executor"},
-		{`"tty": true`, "tty"},
-		{`"resourceLimits": {"cpus": 2}`, "resourceLimits"},
-		{`"container": {"linuxInfo": {"ipcInfo": {"mode": "PRIVATE"}}}`, "container/linuxInfo/ipcInfo"},
+		{`"resourceLimits": {"cpus": "many"}`, "resourceLimits/cpus"},
+		{`"container": {"linuxInfo": {"ipcInfo": {"mode": "x"}}}`, "container/linuxInfo/ipcInfo/mode"},
 		{`"container": {"appc": {"image": "i"}}`, "container/appc"},
 		{`"container": {"docker": {"credential": {"principal": "a"}}}`, "container/docker/credential"},
 		{`"container": {"docker": {"network": "NONE"}}`, "container/docker/network"},

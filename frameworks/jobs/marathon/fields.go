@@ -103,7 +103,7 @@ func typeOfField(t reflect.Type, name string) reflect.Type {
 
 // refuseUnsupported returns an error for a field of Marathon that we lack, and that an app must not run without.
 func refuseUnsupported(fields object) error {
-	for path := range strings.FieldsSeq("executor tty resourceLimits container/appc container/docker/credential container/linuxInfo/ipcInfo") {
+	for path := range strings.FieldsSeq("executor container/appc container/docker/credential") {
 		var value any = fields
 		for name := range strings.SplitSeq(path, "/") {
 			inner, _ := value.(object)

@@ -11,13 +11,13 @@ import (
 
 func TestWarningsHaveFullPaths(t *testing.T) {
 	t.Parallel()
-	c := dryRun(stateWith(t), http.MethodPut, "/shop", `{"groups": [{"id": "db", "color": 1}], "apps": [{"id": "web", "tty": false, "a\nb": 1,
+	c := dryRun(stateWith(t), http.MethodPut, "/shop", `{"groups": [{"id": "db", "color": 1}], "apps": [{"id": "web", "executor": "", "a\nb": 1,
 		"labels": {"any": "key"}, "healthChecks": [{}, {"retries": 1}], "unreachableStrategy": {"soon": true},
 		"container": {"forcePullImage": true, "docker": {"image": "i", "parameters": [{"key": "log-driver", "value": "syslog"}]}}}]}`)
 	answer, err := c.updateGroup()
 	must(t, err)
 	got := each(answer.(object)["warnings"].([]warning), func(w warning) string { return w.ID + " " + w.Path })
-	want := "/shop /groups/0/color, /shop/web /a\nb, /shop/web /container/forcePullImage, /shop/web /healthChecks/1/retries, /shop/web /tty, " +
+	want := "/shop /groups/0/color, /shop/web /a\nb, /shop/web /container/forcePullImage, /shop/web /executor, /shop/web /healthChecks/1/retries, " +
 		"/shop/web /container/docker/parameters/0, /shop/web /unreachableStrategy/soon"
 	if strings.Join(got, ", ") != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -56,6 +56,7 @@ func (d *definition) spec(role string) (job.Spec, error) {
 	})
 	t.addEnvironment()
 	t.addContainer()
+	t.addLinux()
 	t.addNetworks()
 	t.addChecks()
 	s.Constraints, s.Update, s.Restart = each(d.Constraints, t.constraint), t.update(), t.restart()
@@ -118,11 +119,6 @@ func (t *translation) addContainer() {
 	if d.Image != "" {
 		t.useImage()
 	}
-	if seccomp := t.Container.LinuxInfo.Seccomp; seccomp.Unconfined {
-		t.task.Seccomp = "unconfined"
-	} else {
-		t.task.Seccomp = seccomp.ProfileName
-	}
 	for n, p := range d.Parameters {
 		field := fmt.Sprint("container/docker/parameters/", n)
 		if ignored, err := dockerrun.Check(p.Key, p.Value); t.require(err == nil, field, "%v", err) && ignored != "" {
@@ -138,6 +134,27 @@ func (t *translation) addContainer() {
 			t.addSecret(v.Secret, job.Secret{File: v.ContainerPath})
 		} else {
 			t.task.Volumes = append(t.task.Volumes, t.volume(v))
+		}
+	}
+}
+
+func (t *translation) addLinux() {
+	linux := t.Container.LinuxInfo
+	t.task.TTY, t.task.Seccomp, t.task.ShmSize = t.TTY, linux.Seccomp.ProfileName, linux.IPCInfo.ShmSize
+	if linux.Seccomp.Unconfined {
+		t.require(t.task.Seccomp == "", "container/linuxInfo/seccomp", "can't have a profileName and be unconfined")
+		t.task.Seccomp = "unconfined"
+	}
+	mode := strings.ToUpper(cmp.Or(linux.IPCInfo.Mode, "PRIVATE"))
+	t.task.ShareIPC = mode == "SHARE_PARENT"
+	t.require(t.task.ShareIPC || mode == "PRIVATE", "container/linuxInfo/ipcInfo/mode", "must be PRIVATE or SHARE_PARENT")
+	for name, limit := range map[string]any{"cpus": t.ResourceLimits.CPUs, "mem": t.ResourceLimits.Mem} {
+		number, _ := limit.(float64)
+		if limit != nil && t.require(number > 0 || limit == "unlimited", "resourceLimits/"+name, `must be a positive number or "unlimited"`) {
+			if t.task.Limits == nil {
+				t.task.Limits = map[string]float64{}
+			}
+			t.task.Limits[name] = number
 		}
 	}
 }

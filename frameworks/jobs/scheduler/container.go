@@ -1,6 +1,8 @@
 package scheduler
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -9,11 +11,9 @@ import (
 )
 
 func (t task) container() *mesos.ContainerInfo {
-	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: t.volumes(), NetworkInfos: t.networks()}
-	if t.Seccomp == "unconfined" {
-		c.LinuxInfo = &mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{Unconfined: new(true)}}
-	} else if t.Seccomp != "" {
-		c.LinuxInfo = &mesos.LinuxInfo{Seccomp: &mesos.SeccompInfo{ProfileName: &t.Seccomp}}
+	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: t.volumes(), NetworkInfos: t.networks(), LinuxInfo: t.linux()}
+	if t.TTY {
+		c.TtyInfo = &mesos.TTYInfo{}
 	}
 	// Only in a container of type DOCKER do arguments replace all of CMD, but it can't have a secret for its image.
 	private := slices.ContainsFunc(t.Secrets, func(s job.Secret) bool { return s.Pull })
@@ -28,10 +28,36 @@ func (t task) container() *mesos.ContainerInfo {
 			}
 		}
 		c.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: image, Cached: new(!t.ForcePull)}}
-	case len(c.Volumes)+len(c.NetworkInfos) == 0 && c.LinuxInfo == nil:
+	case len(c.Volumes)+len(c.NetworkInfos) == 0 && c.LinuxInfo == nil && !t.TTY:
 		return nil
 	}
 	return c
+}
+
+func (t task) linux() *mesos.LinuxInfo {
+	if t.Seccomp == "" && !t.ShareIPC && t.ShmSize == 0 {
+		return nil
+	}
+	l := &mesos.LinuxInfo{}
+	if t.Seccomp == "unconfined" {
+		l.Seccomp = &mesos.SeccompInfo{Unconfined: new(true)}
+	} else if t.Seccomp != "" {
+		l.Seccomp = &mesos.SeccompInfo{ProfileName: &t.Seccomp}
+	}
+	if t.ShareIPC {
+		l.IpcMode = mesos.LinuxInfo_SHARE_PARENT.Enum()
+	} else if t.ShmSize != 0 {
+		l.IpcMode, l.ShmSize = mesos.LinuxInfo_PRIVATE.Enum(), &t.ShmSize
+	}
+	return l
+}
+
+func (t task) limits() map[string]*mesos.Value_Scalar {
+	all := map[string]*mesos.Value_Scalar{}
+	for name, limit := range t.Limits {
+		all[name] = &mesos.Value_Scalar{Value: new(cmp.Or(limit, math.Inf(1)))}
+	}
+	return all
 }
 
 func (t task) docker() *mesos.ContainerInfo_DockerInfo {

@@ -36,7 +36,7 @@ func describe(l core.Launch, used resource.Resources, teamUser, fallback string)
 	if !t.NamesUser() && (teamUser != "" || !l.Version.UsesImageUser()) {
 		info.Command.User = new(cmp.Or(teamUser, fallback))
 	}
-	info.Labels = labelsOf(t.labels())
+	info.Labels, info.Limits = labelsOf(t.labels()), t.limits()
 	return info
 }
 
