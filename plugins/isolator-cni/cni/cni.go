@@ -8,6 +8,7 @@
 package cni
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,7 +131,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		Hostname:   r.Hostname,
 	}
 	for _, c := range r.Connections {
-		plan.Networks = append(plan.Networks, isolator.NetworkAddresses{Network: c.Network, Addresses: c.Addresses})
+		plan.Networks = append(plan.Networks, isolator.NetworkAddresses{Network: cmp.Or(c.Alias, c.Network), Addresses: c.Addresses})
 	}
 	return plan, nil
 }
@@ -176,7 +177,7 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 		if err != nil {
 			return nil, err
 		}
-		i.addDNS(&dns, r.Connections[n].Network, told)
+		i.addDNS(&dns, r.Connections[n], told)
 	}
 	if err := i.writeFiles(s.Container, r, dns); err != nil {
 		return nil, full(err)

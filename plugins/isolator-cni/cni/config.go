@@ -79,6 +79,10 @@ func (c Config) warn(host sdk.Host) {
 		host.Warn(err, "config_dir")
 	}
 	for _, n := range networks {
+		if err := n.replacePortMapper(c.PluginDirs); err != nil {
+			host.Warn(fmt.Errorf("containers can't join network %q: %w", n.list.Name, err), "config_dir")
+			continue
+		}
 		for _, p := range n.list.Plugins {
 			if _, err := findPlugin(p.Network.Type, c.PluginDirs); err != nil {
 				host.Warn(fmt.Errorf("containers can't join network %q: %w", n.list.Name, err), "plugin_dirs")
@@ -87,10 +91,10 @@ func (c Config) warn(host sdk.Host) {
 	}
 }
 
-// dnsOf returns the block that applies to a network, or nil.
-func (c Config) dnsOf(network string) *DNS {
+// dnsOf returns the block that applies to a connection, or nil.
+func (c Config) dnsOf(to connection) *DNS {
 	for i, d := range c.DNS {
-		if len(d.Networks) == 0 || slices.Contains(d.Networks, network) {
+		if len(d.Networks) == 0 || slices.Contains(d.Networks, to.Network) || to.Alias != "" && slices.Contains(d.Networks, to.Alias) {
 			return &c.DNS[i]
 		}
 	}

@@ -31,9 +31,6 @@ const maxAsked = 100
 func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
 	var out []connection
 	for _, a := range asked {
-		if slices.ContainsFunc(out, func(c connection) bool { return c.Network == a.Name }) {
-			return nil, sdk.Errorf(sdk.InvalidArgument, "the task asks for network %q twice", a.Name)
-		}
 		if a.Name == noNetwork {
 			if len(asked) > 1 || len(a.Ports) > 0 || len(a.Addresses) > 0 {
 				return nil, sdk.Errorf(sdk.InvalidArgument, "a container in network %q has only a loopback interface: "+
@@ -48,6 +45,12 @@ func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
 		if err != nil {
 			return nil, err
 		}
+		if slices.ContainsFunc(out, func(c connection) bool { return c.Network == n.list.Name }) {
+			return nil, sdk.Errorf(sdk.InvalidArgument, "the task asks for network %q twice", n.list.Name)
+		}
+		if err := n.replacePortMapper(i.config.PluginDirs); err != nil {
+			return nil, sdk.Errorf(sdk.FailedPrecondition, "use network configuration %s: %w", n.file, err)
+		}
 		if len(a.Ports) > 0 && !n.mapsPorts() {
 			return nil, sdk.Errorf(sdk.FailedPrecondition, "network %q can't forward ports to containers: "+
 				`add {"type": "portmap", "capabilities": {"portMappings": true}} to the plugins in %s`, a.Name, n.file)
@@ -57,7 +60,10 @@ func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
 				return nil, sdk.Errorf(sdk.FailedPrecondition, "use network configuration %s: %w", n.file, err)
 			}
 		}
-		c := connection{Network: a.Name, Interface: "eth" + strconv.Itoa(len(out)), Capabilities: capabilities(a), size: n.size()}
+		c := connection{Network: n.list.Name, Interface: "eth" + strconv.Itoa(len(out)), Capabilities: capabilities(a), size: n.size()}
+		if a.Name != c.Network {
+			c.Alias = a.Name
+		}
 		if c.Config, err = n.forTask(a); err != nil {
 			return nil, sdk.Errorf(sdk.FailedPrecondition, "use network configuration %s: %w", n.file, err)
 		}

@@ -73,9 +73,9 @@ func hostsFile(r *record) []byte {
 }
 
 // addDNS adds the servers of a network: those that its CNI plugins have returned, or else the configured ones.
-func (i *Isolator) addDNS(all *types.DNS, network string, told types.DNS) {
+func (i *Isolator) addDNS(all *types.DNS, to connection, told types.DNS) {
 	if len(told.Nameservers) == 0 {
-		d := i.config.dnsOf(network)
+		d := i.config.dnsOf(to)
 		if d == nil {
 			return
 		}

@@ -107,9 +107,13 @@ func find(all []network, name string) *network {
 	return &all[i]
 }
 
-// findNetwork returns the network with a name. Invalid configurations of other networks don't matter.
+// findNetwork returns the network with a name. Invalid configurations of other networks don't matter, except that one of them may be meant
+// as dockerBridge. Only if none is invalid does mesosBridge stand in for that.
 func findNetwork(dir, name string) (*network, error) {
 	all, ignored, err := readNetworks(dir)
+	if name == dockerBridge && err == nil && find(all, name) == nil && find(all, mesosBridge) != nil {
+		name = mesosBridge
+	}
 	var found []network
 	names := make([]string, 0, len(all))
 	for _, n := range all {
@@ -139,9 +143,6 @@ const (
 	portsCapability     = "portMappings"
 	addressesCapability = "ips"
 )
-
-// mesosPortMapper is a CNI plugin that takes port mappings from the task's network_info.
-const mesosPortMapper = "mesos-cni-port-mapper"
 
 // mapsPorts reports whether one of the network's CNI plugins forwards ports.
 func (n *network) mapsPorts() bool {

@@ -32,6 +32,8 @@ type connection struct {
 	Network   string          `json:"network"`
 	Interface string          `json:"interface"`
 	Config    json.RawMessage `json:"config"` // for the CNI plugins; see list
+	// Alias is the name that the task has asked for, if it isn't the network's own.
+	Alias string `json:"alias,omitempty"`
 	// Info is the task's network_info as protobuf, if Config lacks a part of it. In Config, it would be repeated for each CNI plugin, and JSON
 	// can make it six times as long. Every waiting container has its record in memory, and all launches wait while Recover reads the records.
 	Info []byte `json:"info,omitempty"`

@@ -21,7 +21,12 @@ type cniPlugin struct {
 	IPMasq  bool        `json:"ipMasq"`
 	IPAM    *cniPlugin  `json:"ipam"`
 	Plugins []cniPlugin `json:"plugins"`
+	// Delegate is the plugin that mesosPortMapper runs.
+	Delegate *cniPlugin `json:"delegate"`
 }
+
+// mesosPortMapper is a CNI plugin that isolator-cni replaces by portmap, unless only the former is installed.
+const mesosPortMapper = "mesos-cni-port-mapper"
 
 // all returns the plugin and those that it runs.
 func (p cniPlugin) all() (all []cniPlugin) {
@@ -30,6 +35,9 @@ func (p cniPlugin) all() (all []cniPlugin) {
 	}
 	if p.IPAM != nil {
 		all = append(all, p.IPAM.all()...)
+	}
+	if p.Type == mesosPortMapper && p.Delegate != nil {
+		all = append(all, p.Delegate.all()...)
 	}
 	for _, listed := range p.Plugins {
 		all = append(all, listed.all()...)
@@ -66,10 +74,13 @@ func (m machine) checkNetwork(network cniPlugin, folders []string) (found []Find
 	var missing []string
 	firewall := false
 	for _, p := range network.all() {
+		if p.Type == mesosPortMapper && !m.hasProgram(p.Type, folders...) {
+			p.Type = "portmap"
+		}
 		if !m.hasProgram(p.Type, folders...) {
 			missing = append(missing, p.Type)
 		}
-		firewall = firewall || p.IPMasq || p.Type == "portmap" || p.Type == "firewall"
+		firewall = firewall || p.IPMasq || p.Type == "portmap" || p.Type == "firewall" || p.Type == mesosPortMapper
 	}
 	if len(missing) > 0 {
 		found = append(found, failure(m.install("containernetworking-plugins"), "network %q needs CNI plugins that aren't in plugin_dirs (%s): %s",

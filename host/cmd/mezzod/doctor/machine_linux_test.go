@@ -73,6 +73,9 @@ func TestMachine(t *testing.T) {
 		"set aside": {map[string]string{
 			"/etc/cni/net.d/web.conf.bak": `{"name": "web", "type": "absent"}`, "/etc/cni/net.d/.old": `{"name": "old", "type": "absent"}`,
 		}, ""},
+		"Mesos's port mapper": {map[string]string{
+			"/etc/cni/net.d/m.conf": `{"name": "m", "type": "mesos-cni-port-mapper", "delegate": {"type": "ptp"}}`,
+		}, "error: /usr/lib/cni): ptp $ apt-get"},
 		"no IPAM plugin":  {map[string]string{"/usr/lib/cni/host-local": "not executable"}, "error: host-local $ apt-get install containernetworking-plugins"},
 		"no iptables":     {map[string]string{"/usr/sbin/iptables": gone}, "error: needs iptables $ apt-get install iptables"},
 		"no GPU driver":   {map[string]string{"/proc/driver/nvidia/version": gone}, "error: isn't loaded $ modprobe nvidia"},
