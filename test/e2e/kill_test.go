@@ -149,3 +149,16 @@ func TestMaxCompletionTime(t *testing.T) {
 		t.Errorf("SIGTERM came first: %q", out)
 	}
 }
+
+func TestKillGracePeriod(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{NoIsolator: true, Agent: `kill_grace_period = "4s"`})
+	f := cluster.Subscribe(t, c)
+	f.Run(stubborn("stubborn"))
+	readied(t, c, f, "stubborn", "ready")
+	asked := time.Now()
+	f.Kill("stubborn", -1)
+	if f.End("stubborn", "STARTING RUNNING KILLED"); time.Since(asked) < 4*time.Second {
+		t.Errorf("SIGKILL came after %v, before the agent's grace period was over", time.Since(asked))
+	}
+}

@@ -53,6 +53,7 @@ func (a *Agent) ownFields() []field {
 			return example(err, `"eng/web"`)
 		}),
 		secretMap("executor_environment_variables", &a.ExecutorEnvironmentVariables),
+		duration("kill_grace_period", &a.KillGracePeriod).positive(&a.KillGracePeriod),
 		duration("executor_shutdown_grace_period", &a.ExecutorShutdownGracePeriod),
 		boolean("authenticate_http_executors", &a.AuthenticateHTTPExecutors),
 		boolean("http_executor_domain_sockets", &a.HTTPExecutorDomainSockets),

@@ -211,6 +211,8 @@ type Agent struct {
 	//
 	// It's nil if not set.
 	ExecutorEnvironmentVariables map[string]string
+	// KillGracePeriod is the time between SIGTERM and SIGKILL for a task that is killed and has no kill policy.
+	KillGracePeriod time.Duration
 	// ExecutorShutdownGracePeriod is how much time a task gets to exit when its framework or the agent shuts down.
 	ExecutorShutdownGracePeriod time.Duration
 	// ExecutorRegistrationTimeout is how long a custom executor may run without a subscription.
@@ -388,6 +390,7 @@ func newAgent() *Agent {
 	return &Agent{
 		Listen:                        "127.0.0.1:5051",
 		DefaultRole:                   "*",
+		KillGracePeriod:               3 * time.Second,
 		ExecutorShutdownGracePeriod:   5 * time.Second,
 		ExecutorRegistrationTimeout:   time.Minute,
 		AuthenticateHTTPExecutors:     true,

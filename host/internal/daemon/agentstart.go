@@ -216,6 +216,7 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 		Boot: a.boot, Address: a.advertised, IP: ip, WorkDir: a.conf.WorkDir, Random: random, TaskUser: own,
 		AuthorizeTasks: a.control.Enabled(), ShutdownGrace: orNone(a.conf.ExecutorShutdownGracePeriod), GCDelay: orNone(a.conf.GCDelay),
 		GCDiskHeadroom: a.conf.GCDiskHeadroom,
+		KillGrace:      a.conf.KillGracePeriod,
 		Quota:          a.quota,
 		MaxSandboxes:   a.conf.MaxSandboxes, ExecutorSocket: a.executors.socket, Isolators: len(a.inventory.Isolators()),
 		RegistrationTimeout: a.conf.ExecutorRegistrationTimeout, ReregistrationTimeout: orNone(a.conf.ExecutorReregistrationTimeout),
