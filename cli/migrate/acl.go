@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -41,11 +42,18 @@ func (m *Migration) acls(value string) error {
 	if err := decode(value, &all); err != nil {
 		return err
 	}
-	lists := aclLists()
+	lists, rewritten := aclLists(), false
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := checkList(name, string(all[name]), lists); err != nil {
+		if strict, ok := strictForm(name, all[name]); ok {
+			all[name], rewritten = strict, true
+		}
+		if err := checkList(cmp.Or(oldLists[name], name), string(all[name]), lists); err != nil && name != removeQuotas {
 			m.say(Mistake, "acls", "%s: %s", name, err)
 		}
+	}
+	if m.renameLists(all) || rewritten {
+		text, _ := json.MarshalIndent(all, "", "  ") // it came from JSON
+		value = string(text)
 	}
 	if all["register_agents"] != nil || string(all["permissive"]) == "false" && m.options.Daemon == "master" {
 		m.say(Changed, "acls", "register_agents has no effect: with TLS, the agents that have a certificate can join")
@@ -61,6 +69,63 @@ func (m *Migration) acls(value string) error {
 		m.add(path, content, 0o644)
 		return err
 	})
+}
+
+// oldLists are the names that earlier versions of Mesos had for lists. Later ones ignore them.
+var oldLists = map[string]string{
+	"shutdown_frameworks": "teardown_frameworks", "set_quotas": "update_quotas", "get_weights": "view_roles",
+	"launch_standalone_container": "launch_standalone_containers", "kill_standalone_container": "kill_standalone_containers",
+	"wait_standalone_container": "wait_standalone_containers", "remove_standalone_container": "remove_standalone_containers",
+	"modify_resource_provider_config": "modify_resource_provider_configs",
+}
+
+// removeQuotas is an old list that can't be renamed: it names those who have set a quota, which no master remembers.
+const removeQuotas = "remove_quotas"
+
+// renameLists replaces the old names of lists, and reports whether there were any.
+func (m *Migration) renameLists(all map[string]json.RawMessage) (found bool) {
+	for _, old := range slices.Sorted(maps.Keys(all)) {
+		switch name := oldLists[old]; {
+		case old == removeQuotas:
+			m.say(ToDo, "acls", "%s is left out, as it is since Mesos 1.3. Check update_quotas, which also says who may remove a quota", old)
+		case name == "":
+			continue
+		case all[name] != nil:
+			m.say(Changed, "acls", "%s is left out, because %s replaces it", old, name)
+		default:
+			all[name] = all[old]
+			m.say(ToDo, "acls", "%s is now %s. Check its entries: they apply, although recent versions of Mesos ignore the old name", old, name)
+		}
+		delete(all, old)
+		found = true
+	}
+	return found
+}
+
+// strictForm returns a list, or permissive, as the policy reads it, and whether that is different. Mesos also takes a boolean in quotes, and
+// one value in place of an array.
+func strictForm(name string, value json.RawMessage) (json.RawMessage, bool) {
+	var parsed any
+	_ = json.Unmarshal(value, &parsed) // it's part of a valid document
+	if name == "permissive" {
+		return fmt.Append(nil, parsed), parsed == "true" || parsed == "false"
+	}
+	entries, _ := parsed.([]any)
+	_, different := parsed.(map[string]any)
+	if different {
+		entries = []any{parsed}
+	}
+	for _, entry := range entries {
+		entities, _ := entry.(map[string]any)
+		for _, e := range entities {
+			fields, _ := e.(map[string]any)
+			if one, ok := fields["values"].(string); ok {
+				fields["values"], different = []string{one}, true
+			}
+		}
+	}
+	strict, _ := json.Marshal(entries)
+	return strict, different
 }
 
 // checkList is stricter than Mesos, which ignores names that it doesn't know, and then allows what they should deny.

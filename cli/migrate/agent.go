@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"net"
 	"path"
 	"slices"
@@ -53,7 +54,9 @@ var agentFlags = table{
 	"image_gc_config":                  by((*Migration).imageCollection, "disk_headroom and keep in images").json(),
 	"image_provisioner_backend": to("/images/backend", choice(
 		map[string]any{"copy": "copy", "overlay": "overlay", "aufs": "overlay", "bind": "overlay"}, "copy, overlay, aufs or bind")),
-	"docker docker_socket docker_remove_delay docker_kill_orphans docker_mesos_image docker_stop_timeout": changed("containers of type DOCKER run without Docker"),
+	"docker docker_socket docker_remove_delay docker_kill_orphans docker_mesos_image": changed("containers of type DOCKER run without Docker"),
+	"docker_stop_timeout": partOf("", durationOrZero).but("becomes kill_grace_period and executor_shutdown_grace_period, for all types of tasks. " +
+		"As in Mesos, a longer executor_shutdown_grace_period wins"),
 
 	"csi_plugin_config_dir":        toDo(`add a driver block for each file to plugin "volume" "csi"`),
 	"resource_provider_config_dir": same(text).but(`the drivers that its files name need blocks in plugin "volume" "csi", which starts them`),
@@ -102,7 +105,22 @@ func (m *Migration) agent() {
 		m.say(Changed, "authenticate_http_executors", "the default is true if the agent has authentication")
 	}
 	m.isolators()
+	m.portMappers()
 	m.oversubscription()
+}
+
+func (m *Migration) usesDocker() bool { return slices.Contains(m.items("containerizers"), "docker") }
+
+// stopTimeout gives tasks as much time after SIGTERM as Mesos's executor for Docker does.
+func (m *Migration) stopTimeout() {
+	timeout, grace := m.value("docker_stop_timeout"), cmp.Or(m.value("executor_shutdown_grace_period"), "5secs")
+	if length(timeout) > length(grace) {
+		grace = timeout
+		m.set("/executor_shutdown_grace_period", grace)
+	}
+	if length(grace) > 0 && (length(timeout) > 0 || m.usesDocker()) {
+		m.set("/kill_grace_period", grace)
+	}
 }
 
 // resources leaves out GPUs if the isolator adds them.
@@ -149,7 +167,7 @@ func (m *Migration) registry(value string) error {
 
 func (m *Migration) imageCollection(value string) error {
 	var c struct {
-		Headroom float64                                        `json:"image_disk_headroom"`
+		Headroom numeral[float64]                               `json:"image_disk_headroom"`
 		Excluded []struct{ Docker, Appc struct{ Name string } } `json:"excluded_images"`
 	}
 	err := decode(value, &c)
@@ -157,7 +175,7 @@ func (m *Migration) imageCollection(value string) error {
 	for _, image := range c.Excluded {
 		keep = append(keep, image.Docker.Name+image.Appc.Name)
 	}
-	m.set("/images/disk_headroom", c.Headroom)
+	m.set("/images/disk_headroom", float64(c.Headroom))
 	m.set("/images/keep", keep)
 	return err
 }

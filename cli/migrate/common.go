@@ -15,7 +15,7 @@ var commonFlags = table{
 	"advertise_ip LIBPROCESS_ADVERTISE_IP": partOf("advertise", text),
 	"advertise_port LIBPROCESS_ADVERTISE_PORT": partOf("advertise", number),
 	"hostname":             same(text),
-	"hostname_lookup":      changed("names aren't looked up: without hostname, the machine's own name is used"),
+	"hostname_lookup":      partOf("", boolean).but("names aren't looked up. Without hostname, the machine's own name is used, or its address if this flag is false"),
 	"ip_discovery_command": toDo("write the command's result into listen and advertise"),
 	"work_dir":             partOf("", text).but("becomes a new folder next to it, with -mezzo at the end, so that you can go back. Mesos's state isn't read"),
 	"domain":               by((*Migration).domain, "region and zone").json(),
@@ -89,6 +89,18 @@ func (m *Migration) listen() {
 	m.set("/listen", listen)
 	if advertise := net.JoinHostPort(m.advertised(), cmp.Or(m.value("advertise_port"), m.value("LIBPROCESS_ADVERTISE_PORT"), port)); advertise != listen {
 		m.set("/advertise", advertise)
+	}
+}
+
+// hostname keeps the name of a daemon that Mesos calls by its address.
+func (m *Migration) hostname() {
+	if m.value("hostname") != "" || m.value("hostname_lookup") == "" || m.on("hostname_lookup") {
+		return
+	}
+	if ip := cmp.Or(m.value("advertise_ip"), m.value("LIBPROCESS_ADVERTISE_IP"), m.ip()); net.ParseIP(ip).IsUnspecified() {
+		m.say(ToDo, "hostname_lookup", "set hostname to this machine's address, as Mesos did; the flags don't say what that is")
+	} else {
+		m.set("/hostname", ip)
 	}
 }
 

@@ -1,8 +1,10 @@
 package migrate
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -69,10 +71,10 @@ var (
 
 // isolators adds the plugins for the flag isolation.
 func (m *Migration) isolators() {
-	if slices.Contains(m.items("containerizers"), "docker") { // Docker has both
+	if m.usesDocker() { // Docker has both
 		m.block(cgroups)
 		m.block(cni)
-		m.say(ToDo, "containerizers", "for Docker's BRIDGE mode, install the CNI plugins and a network called bridge")
+		m.say(ToDo, "containerizers", "for Docker's BRIDGE mode, install the CNI plugins and a network called bridge or mesos-bridge")
 	}
 	if m.value("network_cni_config_dir") != "" {
 		m.block(cni)
@@ -94,6 +96,26 @@ func (m *Migration) isolators() {
 			m.say(ToDo, "isolation", `add plugin "volume" "csi" with your drivers`)
 		case !slices.Contains(builtIn, name):
 			m.unknownIsolator(name)
+		}
+	}
+}
+
+// portMappers reports the networks that use Mesos's port mapper, which isolator-cni replaces by portmap when it reads them.
+func (m *Migration) portMappers() {
+	folder, dirs := m.value("network_cni_config_dir"), split(cmp.Or(m.value("network_cni_plugins_dir"), "/opt/cni/bin:/usr/lib/cni"), ":")
+	if folder == "" {
+		return
+	}
+	installed := slices.ContainsFunc(dirs, func(dir string) bool { return exists(m.path(dir + "/portmap")) })
+	names, _ := m.list(folder) // the plugin warns about what it can't read
+	for _, name := range names {
+		file := path.Join(folder, name)
+		switch text, _ := m.readFile(file); {
+		case !strings.Contains(text, `"mesos-cni-port-mapper"`):
+		case installed:
+			m.say(Changed, file, "works as it is, with the CNI plugin portmap instead of mesos-cni-port-mapper. Its chain in iptables isn't used")
+		default:
+			m.say(ToDo, file, "install the CNI plugin portmap in %s, or add its folder to plugin_dirs; it replaces mesos-cni-port-mapper", strings.Join(dirs, " or "))
 		}
 	}
 }

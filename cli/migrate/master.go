@@ -84,13 +84,13 @@ func (m *Migration) listenAlso(name, port string) {
 func (m *Migration) rateLimits(value string) error {
 	type limit struct {
 		Principal string
-		QPS       float64
-		Capacity  *int
+		QPS       numeral[float64]
+		Capacity  *numeral[int]
 	}
 	var all struct {
 		Limits   []limit
-		QPS      float64 `json:"aggregate_default_qps"`
-		Capacity *int    `json:"aggregate_default_capacity"`
+		QPS      numeral[float64] `json:"aggregate_default_qps"`
+		Capacity *numeral[int]    `json:"aggregate_default_capacity"`
 	}
 	if err := decode(value, &all); err != nil {
 		return err
@@ -100,13 +100,13 @@ func (m *Migration) rateLimits(value string) error {
 	}
 	for _, l := range all.Limits {
 		block := m.block("").AppendNewBlock("rate_limit", []string{l.Principal}).Body()
-		if l.QPS != math.Trunc(l.QPS) {
-			setIn(block, "rate", fmt.Sprintf("%.0f/1h", math.Ceil(l.QPS*3600)))
-		} else if l.QPS > 0 {
-			setIn(block, "rate", fmt.Sprintf("%.0f/1s", l.QPS))
+		if qps := float64(l.QPS); qps != math.Trunc(qps) {
+			setIn(block, "rate", fmt.Sprintf("%.0f/1h", math.Ceil(qps*3600)))
+		} else if qps > 0 {
+			setIn(block, "rate", fmt.Sprintf("%.0f/1s", qps))
 		}
 		if l.Capacity != nil {
-			setIn(block, "capacity", *l.Capacity)
+			setIn(block, "capacity", int(*l.Capacity))
 		}
 	}
 	return nil

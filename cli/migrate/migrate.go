@@ -1,7 +1,8 @@
 // Package migrate converts the flags, ACLs and credentials of a Mesos master or agent to a configuration for Mezzo, and
-// reports what becomes of each flag. It runs nothing that it reads, and changes none of Mesos's files.
+// reports what becomes of each flag. It runs nothing that it reads, and changes none of Mesos's files. It also copies the [State] of a
+// running master.
 //
-// It may import host/internal/config and internal/ownfolder, and only the command line imports it.
+// It may import host/client, the SDK and internal/ownfolder, and only the command line imports it.
 package migrate
 
 import (
@@ -28,6 +29,8 @@ type Options struct {
 	Root string
 	// Environ and Args are Mesos's environment and command line.
 	Environ, Args []string
+	// EnvironmentFiles are in systemd's format, below Root. They're read after those that Mesos's service names.
+	EnvironmentFiles []string
 	// Hostname is advertised if the flags have no address.
 	Hostname string
 	// Masters replace the masters in an agent's flags.
@@ -59,6 +62,7 @@ func New(o Options) (*Migration, error) {
 		return nil, fmt.Errorf("found no flags of a Mesos %s in %s or in the environment; pass its command line after --", o.Daemon, m.path("/etc"))
 	}
 	m.listen()
+	m.hostname()
 	if o.Daemon == "master" {
 		m.master()
 	} else {
@@ -68,6 +72,8 @@ func New(o Options) (*Migration, error) {
 	for _, name := range slices.Sorted(maps.Keys(m.flags)) {
 		m.convert(name)
 	}
+	m.stopTimeout()
+	m.limits()
 	slices.SortStableFunc(m.Report, func(a, b Item) int {
 		return cmp.Compare(slices.Index(outcomes, a.Outcome), slices.Index(outcomes, b.Outcome))
 	})

@@ -15,15 +15,16 @@ type Outcome string
 const (
 	Mistake      Outcome = "mistake"
 	ToDo         Outcome = "to_do"
+	NewLimit     Outcome = "new_limit"
 	Changed      Outcome = "changed"
 	Carried      Outcome = "carried"
 	NoEquivalent Outcome = "no_equivalent"
 )
 
 var (
-	outcomes = []Outcome{Mistake, ToDo, Changed, Carried, NoEquivalent}
+	outcomes = []Outcome{Mistake, ToDo, NewLimit, Changed, Carried, NoEquivalent}
 	headings = map[Outcome]string{
-		Mistake: "Mistakes", ToDo: "To do before you start", Changed: "Changes",
+		Mistake: "Mistakes", ToDo: "To do before you start", NewLimit: "New limits for tasks", Changed: "Changes",
 		Carried: "Carries over", NoEquivalent: "No equivalent",
 	}
 )

@@ -37,13 +37,11 @@ func (m *Migration) read() {
 	}
 	variables := map[string]flag{}
 	for _, entry := range m.options.Environ {
-		if name, value, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "MESOS_") || strings.HasPrefix(name, "LIBPROCESS_") {
+		if name, value, _ := strings.Cut(entry, "="); ofMesos(name) {
 			variables[name] = flag{value, "environment"}
 		}
 	}
-	for _, name := range append([]string{"mesos"}, names...) {
-		m.readVariables("/etc/default/"+name, variables)
-	}
+	m.readServices(names, variables)
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		m.takeVariable(name, variables[name])
 	}
@@ -62,6 +60,10 @@ func (m *Migration) read() {
 			m.failed(fmt.Sprint("argument ", i+1), "command line", errors.New("Mesos's flags have the form --name=value")) //nolint:staticcheck // a name
 		}
 	}
+}
+
+func ofMesos(variable string) bool {
+	return strings.HasPrefix(variable, "MESOS_") || strings.HasPrefix(variable, "LIBPROCESS_")
 }
 
 // takeVariable skips what isn't a flag of this daemon, as Mesos does, unless it looks like a typo.
@@ -123,7 +125,7 @@ func (m *Migration) readFolder(folder string) {
 	}
 	for _, name := range entries {
 		path, read := folder+"/"+name, m.readFile
-		if info, err := os.Stat(m.path(path)); err == nil && info.IsDir() {
+		if info, err := m.stat(path); err == nil && info.IsDir() {
 			if read = m.readPairs; name != "attributes" && name != "resources" {
 				continue
 			}
@@ -164,8 +166,10 @@ func (m *Migration) list(folder string) (names []string, _ error) {
 
 func (m *Migration) path(path string) string { return filepath.Join(m.options.Root, path) }
 
+func (m *Migration) stat(path string) (fs.FileInfo, error) { return os.Stat(m.path(path)) }
+
 func (m *Migration) readFile(path string) (string, error) {
-	if info, err := os.Stat(m.path(path)); err == nil && (!info.Mode().IsRegular() || info.Size() > 16<<20) {
+	if info, err := m.stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > 16<<20) {
 		return "", fmt.Errorf("%s isn't a file of at most 16 MiB", path)
 	}
 	data, err := os.ReadFile(m.path(path))

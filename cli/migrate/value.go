@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -72,6 +73,20 @@ func duration(s string) (any, error) {
 	return s, nil
 }
 
+func durationOrZero(s string) (any, error) {
+	if s == "0" {
+		return s, nil
+	}
+	return duration(s)
+}
+
+// length returns the seconds in a duration, or 0 if it's invalid.
+func length(s string) float64 {
+	unit := strings.TrimLeft(s, "0123456789.")
+	n, _ := strconv.ParseFloat(strings.TrimSuffix(s, unit), 64)
+	return n * map[string]float64{"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "secs": 1, "mins": 60, "hrs": 3600, "days": 86400, "weeks": 604800}[unit]
+}
+
 func rate(s string) (any, error) {
 	events, per, _ := strings.Cut(s, "/")
 	n, _ := strconv.Atoi(events)
@@ -115,6 +130,20 @@ func decode(s string, into any) error {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("a JSON value has the wrong type: %s", cmp.Or(e.Field, "the document"))
 	}
+	return err
+}
+
+// numeral is a number in JSON. Mesos also takes it in quotes.
+type numeral[T int | float64] float64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *numeral[T]) UnmarshalJSON(data []byte) error {
+	var value T
+	err := json.Unmarshal(bytes.Trim(data, `"`), &value)
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return errors.New("a string in it isn't a number")
+	}
+	*n = numeral[T](value)
 	return err
 }
 

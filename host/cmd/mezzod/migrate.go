@@ -21,8 +21,11 @@ func newMigrate(o *cli.Options) *cobra.Command {
 Mezzo into FOLDER, and a report of what carries over and what changes. It overwrites nothing, and
 doesn't touch Mesos.
 
-The flags come from MESOS_* and LIBPROCESS_* variables, /etc/default/mesos*, the folder /etc/mesos-master,
-/etc/mesos-agent or /etc/mesos-slave, and the arguments after --. Later ones take precedence.`,
+The flags come from MESOS_* and LIBPROCESS_* variables, /etc/default/mesos*, Environment and EnvironmentFile in the
+systemd service mesos-master, mesos-agent or mesos-slave, the folder with that name in /etc, and the arguments after --. Later
+ones take precedence. If the service runs mesos-init-wrapper, /etc/default/mesos* comes after it.
+
+A file in /etc/default that the service doesn't name is read as a shell script, unless only systemd can read it.`,
 		Example: `  mezzo migrate master /etc/mezzo/from-mesos
   mezzo migrate agent /etc/mezzo/from-mesos --masters master1:5050,master2:5050,master3:5050
   mezzo migrate master trial -- --work_dir=/var/lib/mesos --offer_timeout=1mins`,
@@ -43,6 +46,8 @@ The flags come from MESOS_* and LIBPROCESS_* variables, /etc/default/mesos*, the
 	}
 	cmd.Flags().StringVar(&what.Root, "root", "/", "`FOLDER` with a copy of the machine's files, such as FOLDER/etc/mesos-master")
 	cmd.Flags().StringSliceVar(&what.Masters, "masters", nil, "for an agent: the `ADDRESSES` of Mezzo's masters, separated by commas")
+	cmd.Flags().StringArrayVar(&what.EnvironmentFiles, "environment-file", nil, "read this `FILE`, below --root, as systemd reads an EnvironmentFile; can be repeated")
+	cmd.AddCommand(newMigrateState(o))
 	return cmd
 }
 
