@@ -37,6 +37,7 @@ func NewAgent(c AgentConfig) http.Handler {
 	}
 	mux := endpoint.NewMux(proxy.Callers{Authenticator: c.Authenticator}, "slave(1)")
 	mux.Gate = c.Gate
+	mux.GuestRealms = c.guestRealms(map[string]string{"reads": agentapi.RealmRead, "writes": agentapi.RealmWrite})
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, c.Gate, c.Log),

@@ -29,6 +29,8 @@ const realmScheduler = "mesos-master-scheduler"
 type Common struct {
 	// Authenticator authenticates requests; nil lets everybody in.
 	Authenticator auth.Authenticator
+	// AllowAnonymous says what needs no credentials: "frameworks", "reads" or "writes".
+	AllowAnonymous []string
 	// Gate admits requests; nil admits all.
 	Gate *admit.Gate
 	// Control authorizes requests; nil allows everything.
@@ -111,6 +113,7 @@ func NewMaster(c MasterConfig) *Master {
 	daemon.AddMetrics, daemon.Principals = addFrameworkMetrics(c.Master, calls, c.Control), frameworkPrincipals(c.Master)
 	mux := endpoint.NewMux(c.Authenticator, "master")
 	mux.Gate = c.Gate
+	mux.GuestRealms = c.guestRealms(map[string]string{"frameworks": realmScheduler, "reads": masterapi.RealmRead, "writes": masterapi.RealmWrite})
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(masterapi.New(masterapi.Config{
 		Leadership: c.Leadership, Control: c.Control, Calls: reader, Changes: changes,
@@ -162,6 +165,14 @@ func (c *Common) fill() {
 	if c.Audit == nil {
 		c.Audit = auth.NewAuditor(c.Log)
 	}
+}
+
+// guestRealms looks up the realms that AllowAnonymous names.
+func (c *Common) guestRealms(byName map[string]string) (realms []string) {
+	for _, name := range c.AllowAnonymous {
+		realms = append(realms, byName[name])
+	}
+	return realms
 }
 
 func (c *Common) disable(mux *endpoint.Mux) {

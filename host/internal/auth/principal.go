@@ -33,6 +33,10 @@ type Principal struct {
 // Anonymous is the principal of requests that aren't authenticated.
 var Anonymous = Principal{}
 
+// GuestName is the principal of clients without credentials, where allow_anonymous lets them in. Unlike Anonymous, it counts as
+// authenticated: policies that were written without it allow everything to requests that aren't. No credentials can have this name.
+const GuestName = "mezzo:anonymous"
+
 // IsAnonymous reports whether the request wasn't authenticated.
 func (p Principal) IsAnonymous() bool { return p.Name == "" && len(p.Claims) == 0 }
 
@@ -59,6 +63,8 @@ func (p Principal) check() error {
 	switch {
 	case p.Name == "":
 		return errors.New("the credentials don't name a principal")
+	case p.Name == GuestName:
+		return errors.New("the principal " + GuestName + " is reserved for clients without credentials")
 	case len(p.Name) > maxName || !utf8.ValidString(p.Name) || strings.ContainsFunc(p.Name, unicode.IsControl):
 		return fmt.Errorf("the principal's name must be text of at most %d bytes, without control characters", maxName)
 	case !p.Expires.IsZero() && !time.Now().Before(p.Expires):

@@ -38,6 +38,7 @@ func (a *Agent) ownFields() []field {
 		path("resource_provider_config_dir", &a.ResourceProviderConfigDir),
 		path("plugin_dir", &a.PluginDir),
 		boolean("insecure", &a.Insecure),
+		allowAnonymous(&a.AllowAnonymous, "reads", "writes"),
 		text("join_token", (*string)(&a.JoinToken)).secret(&a.JoinToken),
 		path("join_token_file", &a.JoinTokenFile),
 		text("resources", &a.Resources).and(func() error {

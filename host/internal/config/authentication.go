@@ -158,13 +158,39 @@ func (r *reader) checkAuthentication() {
 	}
 	if m := r.settings.Master; m != nil {
 		check(m.TLS, m.Authentication)
+		r.checkAnonymous("master", m.AllowAnonymous, m.Authentication)
 	}
 	if a := r.settings.Agent; a != nil {
 		check(a.TLS, a.Authentication)
+		r.checkAnonymous("agent", a.AllowAnonymous, a.Authentication)
 	}
 	for _, p := range unused {
 		r.diags = append(r.diags, mistake(r.seen[fmt.Sprintf("plugin %q %q", p.Kind, p.Name)], "Unused authenticator",
 			"This plugin protects nothing. Add authentication \"plugin\" { name = %q } to the master or agent block.", p.Name))
+	}
+}
+
+func allowAnonymous(to *[]string, allowed ...string) field {
+	return texts("allow_anonymous", to).and(func() error {
+		for _, name := range *to {
+			if !slices.Contains(allowed, name) {
+				return fmt.Errorf("%q is not one of %s", name, quoted(allowed))
+			}
+		}
+		return nil
+	})
+}
+
+// checkAnonymous rejects an allow_anonymous that would seem to protect the other requests. It warns if no policy limits anonymous clients.
+func (r *reader) checkAnonymous(daemon string, allowed []string, blocks []*Authentication) {
+	switch s := r.settings; {
+	case len(allowed) == 0:
+	case len(blocks) == 0:
+		r.diags = append(r.diags, mistake(r.seen[daemon], "Incomplete authentication",
+			"allow_anonymous needs an authentication block. Without one, no request needs credentials."))
+	case len(s.Of("authorizer")) == 0:
+		r.settings.Warnings = append(s.Warnings, fmt.Sprintf("the %s has allow_anonymous, but no authorizer: nothing limits the %s of anonymous clients",
+			daemon, strings.Join(allowed, " and ")))
 	}
 }
 

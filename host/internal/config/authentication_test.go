@@ -37,3 +37,20 @@ func TestBadSerialIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowAnonymous(t *testing.T) {
+	t.Parallel()
+	const agent = "agent {\n work_dir = \"/w\"\n masters = [\"127.0.0.1:5050\"]\n"
+	const basic = "authentication \"basic\" {\n credentials_file = \"/c\"\n}\n"
+	for text, want := range map[string]string{
+		`allow_anonymous = ["reads"]`:              "needs an authentication block",
+		basic + `allow_anonymous = ["frameworks"]`: `"frameworks" is not one of`,
+	} {
+		if got := loadError(t, agent+text+"\n}\n"); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", text, got)
+		}
+	}
+	if s := load(t, agent+basic+"allow_anonymous = [\"writes\"]\n}\n"); !strings.Contains(strings.Join(s.Warnings, "\n"), "no authorizer") {
+		t.Errorf("warnings: %q", s.Warnings)
+	}
+}

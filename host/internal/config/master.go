@@ -37,6 +37,7 @@ func (m *Master) ownFields() []field {
 		path("data_dir", &m.DataDir).must(),
 		path("plugin_dir", &m.PluginDir),
 		boolean("insecure", &m.Insecure),
+		allowAnonymous(&m.AllowAnonymous, "frameworks", "reads", "writes"),
 		duration("session_lifetime", &m.SessionLifetime).positive(&m.SessionLifetime),
 		duration("agent_ping_timeout", &m.AgentPingTimeout).between(&m.AgentPingTimeout, time.Second, 15*time.Minute),
 		count("max_agent_ping_timeouts", &m.MaxAgentPingTimeouts, 1),

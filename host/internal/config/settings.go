@@ -105,6 +105,9 @@ type Master struct {
 	Insecure       bool
 	TLS            *TLS
 	Authentication []*Authentication // tried in order
+	// AllowAnonymous lets clients without credentials in, as the principal mezzo:anonymous: for "frameworks", "reads" or "writes". See
+	// docs/authentication.md.
+	AllowAnonymous []string
 	// SessionLifetime is how long a browser stays signed in.
 	SessionLifetime time.Duration
 
@@ -192,6 +195,8 @@ type Agent struct {
 	Insecure       bool
 	TLS            *TLS
 	Authentication []*Authentication // tried in order
+	// AllowAnonymous lets clients without credentials in, as the principal mezzo:anonymous: for "reads" or "writes".
+	AllowAnonymous []string
 	// JoinToken is a token from `mezzo tls token`, in place of a tls block. The agent trades it for a certificate, which it keeps in work_dir
 	// and renews. Tasks must not be able to read the token.
 	JoinToken Secret

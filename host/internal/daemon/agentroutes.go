@@ -32,7 +32,7 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 	return api.NewAgent(api.AgentConfig{
 		Calls: a.executors.calls,
 		Common: api.Common{
-			Disabled: a.conf.DisabledEndpoints, Gate: a.gate, Audit: audit,
+			Disabled: a.conf.DisabledEndpoints, AllowAnonymous: a.conf.AllowAnonymous, Gate: a.gate, Audit: audit,
 			Authenticator: ways.Authenticator, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: about.Flags(a.conf), Started: a.started,
 			Metrics: []metrics.Source{a.metrics}, Registry: registry,
 			Extra: append(plugins.Routes(), plugins.VersionRoute(agentapi.Guard(a, a.control)), a.executorRoute()),

@@ -44,7 +44,7 @@ func (m *masterDaemon) routes() error {
 	m.api = api.NewMaster(api.MasterConfig{
 		UI: m.ui.Routes(),
 		Common: api.Common{
-			Disabled: m.conf.DisabledEndpoints, Gate: m.gate, Audit: m.audit,
+			Disabled: m.conf.DisabledEndpoints, AllowAnonymous: m.conf.AllowAnonymous, Gate: m.gate, Audit: m.audit,
 			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.members.Problems), Flags: about.Flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,

@@ -71,8 +71,8 @@ func (d *Daemon) Routes() []endpoint.Route {
 		{Path: "/flags", Realm: d.Realm, Methods: []string{http.MethodGet, http.MethodHead}, Handler: d.flags},
 		{Path: "/metrics/snapshot", Realm: d.Realm, Apart: monitoring, Handler: d.snapshot},
 		{Path: "/metrics", Realm: d.Realm, Exact: true, Apart: monitoring, Handler: d.prometheus},
-		{Path: "/logging/toggle", Realm: d.Realm, Handler: d.toggle},
-		{Path: profilePath, Realm: d.Realm, Apart: " (profiles)", Handler: d.profile},
+		{Path: "/logging/toggle", Realm: d.Realm, NoGuests: true, Handler: d.toggle},
+		{Path: profilePath, Realm: d.Realm, NoGuests: true, Apart: " (profiles)", Handler: d.profile},
 		{Path: "/system/stats.json", Realm: d.Realm, Handler: d.system},
 	}
 }

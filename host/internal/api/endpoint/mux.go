@@ -26,6 +26,8 @@ type Route struct {
 	Methods []string
 	// Realm is the authentication realm. If it is empty, the endpoint is open to everybody.
 	Realm string
+	// NoGuests requires credentials even if the realm is one of Mux.GuestRealms.
+	NoGuests bool
 	// Also checks credentials that only this route accepts, unless it's nil. It returns auth.ErrNoCredentials for others, and
 	// an *Error for wrong ones.
 	Also func(*http.Request) (auth.Principal, error)
@@ -52,6 +54,8 @@ type Route struct {
 type Mux struct {
 	// Gate admits requests; nil admits all. Set it before the Mux serves requests.
 	Gate *admit.Gate
+	// GuestRealms are the realms in which clients without credentials are the principal auth.GuestName. Set it with Gate.
+	GuestRealms []string
 
 	aliases []string
 	auth    auth.Authenticator
@@ -212,6 +216,11 @@ func (m *Mux) authenticate(r *http.Request, route Route) (auth.Principal, error)
 		}
 	}
 	who, err := m.auth.Authenticate(r)
+	// Credentials of a kind that nobody checks are wrong, not missing.
+	missing := errors.Is(err, auth.ErrNoCredentials) && r.Header.Get("Authorization") == ""
+	if missing && !route.NoGuests && slices.Contains(m.GuestRealms, route.Realm) {
+		return auth.Principal{Name: auth.GuestName}, nil
+	}
 	if err != nil {
 		return who, Unauthorized(r, m.auth.Challenge(route.Realm), err)
 	}

@@ -30,6 +30,7 @@ func (e *Endpoint) Choices(w http.ResponseWriter, r *http.Request, who auth.Prin
 	if size > largestIntent {
 		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "The framework and its task can have %d KiB", largestIntent>>10)
 	}
+	disown(who, call)
 	f, task := auth.FrameworkOf(call.GetSubscribe().GetFrameworkInfo()), &mesos.TaskInfo{}
 	if len(f.Roles) != 1 {
 		return endpoint.BadRequest("Expecting a framework with one role in 'subscribe'")

@@ -107,7 +107,7 @@ func classOf(call *scheduler.Call) admit.Class {
 	}
 }
 
-// check refuses calls that are invalid whatever the master's state.
+// check refuses calls that are invalid whatever the master's state. It may change the principal in the call; see disown.
 func (e *Endpoint) check(who auth.Principal, call *scheduler.Call) error {
 	if err := validate(call); err != nil {
 		e.refused.count(call.GetType())
@@ -116,7 +116,20 @@ func (e *Endpoint) check(who auth.Principal, call *scheduler.Call) error {
 	if who.Name == "" && !who.IsAnonymous() {
 		return endpoint.Errorf(http.StatusForbidden, "The authenticated principal has claims but no value; schedulers need a value")
 	}
+	disown(who, call)
 	return nil
+}
+
+// disown replaces the principal that a framework without credentials claims. Many send one although they can't sign in.
+func disown(who auth.Principal, call *scheduler.Call) {
+	if who.Name != auth.GuestName {
+		return
+	}
+	for _, info := range []*mesos.FrameworkInfo{call.GetSubscribe().GetFrameworkInfo(), call.GetUpdateFramework().GetFrameworkInfo()} {
+		if info != nil {
+			info.Principal = &who.Name
+		}
+	}
 }
 
 // subscribe serves a subscription until it ends. It calls done once the call has failed, or the master has answered it. The call keeps its

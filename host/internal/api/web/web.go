@@ -76,8 +76,8 @@ func (u *UI) Routes() []endpoint.Route {
 	return []endpoint.Route{
 		{Path: "/", Exact: true, Methods: get, Handler: u.atLeader(c.servePage)},
 		{Path: staticPath, Methods: get, Handler: c.serveFile},
-		{Path: "/ui/live", Exact: true, Methods: get[:1], Realm: u.Realm, Class: endpoint.In(admit.Streams), Handler: u.live},
-		{Path: "/ui/input", Exact: true, Methods: get[:1], Realm: u.Realm, Class: endpoint.In(admit.Streams), Handler: u.input},
+		{Path: "/ui/live", Exact: true, Methods: get[:1], Realm: u.Realm, NoGuests: true, Class: endpoint.In(admit.Streams), Handler: u.live},
+		{Path: "/ui/input", Exact: true, Methods: get[:1], Realm: u.Realm, NoGuests: true, Class: endpoint.In(admit.Streams), Handler: u.input},
 	}
 }
 
