@@ -22,7 +22,8 @@ func TestMarathonDockerApp(t *testing.T) {
 		"args": ["/bin/sh", "-c", "echo $A $B $PORT_8080 >/www/index.html; exec busybox httpd -f -p 8080 -h /www"],
 		"env": {"B": {"secret": "s"}}, "secrets": {"s": {"source": "word"}}, "ports": [0], "healthChecks": [{"port": 8080, "intervalSeconds": 1}],
 		"container": {"type": "DOCKER", "volumes": [{"containerPath": "/www", "hostPath": %q, "mode": "RW"}], "docker": {
-			"image": "box", "network": "BRIDGE", "portMappings": [{"containerPort": 8080, "hostPort": 31931}], "parameters": [{"key": "env", "value": "A=parameter"}]}}}`, dir))
+			"image": "box", "network": "BRIDGE", "portMappings": [{"containerPort": 8080, "hostPort": 31931}],
+			"parameters": [{"key": "env", "value": "A=parameter"}, {"key": "log-driver", "value": "syslog"}]}}}`, dir))
 	out := c.Script(t, dir, `api=$MEZZO_SCHEDULER/v2
 		printf secret | mezzo job secret set word >&2
 		curl -sS --fail-with-body $api/apps --json @app.json >&2

@@ -171,9 +171,13 @@ func TestPartialUpdates(t *testing.T) {
 // docs/marathon.md promises status 422 and the field's name for these.
 func TestUnsupportedFields(t *testing.T) {
 	t.Parallel()
+	const external = `{"containerPath": "a", "external": {"name": "v", "provider": "dvdi", "options": {"dvdi/driver": "d"}}}`
 	const check, ready = `{"protocol": "COMMAND", "command": {"value": "true"}}`, `{"portName": "default"}`
 	for _, c := range [][2]string{
 		{`"executor": "/x"`, "executor"},
+		{`"uris": [""]`, "fetch/uri"},
+		{`"fetch": [{"uri": "a", "destPath": "../a"}]`, "fetch/destPath"},
+		{`"container": {"volumes": [` + external + "," + external + `]}`, "container/volumes/external"},
 		{`"resourceLimits": {"cpus": "many"}`, "resourceLimits/cpus"},
 		{`"container": {"linuxInfo": {"ipcInfo": {"mode": "x"}}}`, "container/linuxInfo/ipcInfo/mode"},
 		{`"container": {"appc": {"image": "i"}}`, "container/appc"},

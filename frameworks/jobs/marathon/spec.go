@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -52,6 +53,8 @@ func (d *definition) spec(role string) (job.Spec, error) {
 		s.Task.KillTimeout = seconds(*d.TaskKillGracePeriodSeconds)
 	}
 	s.Task.Fetch = each(d.Fetch, func(f fetch) job.Fetch {
+		t.require(f.URI != "", "fetch/uri", "must not be empty")
+		t.require(f.DestPath == "" || filepath.IsLocal(f.DestPath), "fetch/destPath", "%.200q must be a path in the sandbox", f.DestPath)
 		return job.Fetch{URI: f.URI, File: f.DestPath, Extract: *f.Extract, Executable: f.Executable, Cache: f.Cache}
 	})
 	t.addEnvironment()
@@ -175,6 +178,8 @@ func (t *translation) volume(v volume) job.Volume {
 	if e := v.External; e != nil {
 		out.Name, out.Driver, out.Shared = e.Name, e.Options["dvdi/driver"], e.Shared
 		t.require(e.Provider == "dvdi" && out.Driver != "", "container/volumes/external", "needs the provider dvdi, and the option dvdi/driver")
+		twice := slices.ContainsFunc(t.task.Volumes, func(o job.Volume) bool { return o.Name == out.Name && o.Driver == out.Driver })
+		t.require(!twice, "container/volumes/external", "the volume %.200q appears twice", out.Name)
 		for key, value := range e.Options {
 			if name, ok := strings.CutPrefix(key, "dvdi/"); ok && name != "driver" {
 				out.Options[name] = value
