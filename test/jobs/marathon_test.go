@@ -262,5 +262,5 @@ func (d deployer) refusals() {
 	d.ask("GET /v2/groups/bad", "", "404")
 	d.ask("PATCH /v2/apps/bad", "{}", "404")
 	d.ask("GET /v2/apps?label=a=b", "", "400")
-	d.ask("POST /v2/pods", "{}", "404 .*isn't supported")
+	d.ask("GET /v2/plugins", "", "404 .*isn't supported")
 }

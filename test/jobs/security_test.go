@@ -62,6 +62,7 @@ func TestTeams(t *testing.T) {
 	says(t, as("alice").run("site", page("id -un", "")+quick), 0)
 	says(t, as("operator").mezzo("job", "history", "site", "--team", "web"), 0, "alice")
 	as("haproxy").shows("site", "nobody")
+	podsStayInTheirTeam(t, as("alice"), as("operator"))
 
 	says(t, as("alice").mezzo("job", "stop", "private"), 1, "not found")
 	says(t, as("alice").mezzo("job", "secret", "list", "--team", "ops"), 1, "isn't a member")

@@ -155,7 +155,7 @@ func surgeOf(s *job.Spec) int {
 }
 
 func sizeOfInstance(s *job.Spec) int {
-	size := instanceSize + 3*len(s.Name)
+	size := instanceSize + 3*len(s.Name) + containerSize*len(s.Task.Containers)
 	for _, p := range s.Task.Ports {
 		size += portSize + 2*len(p.Name)
 	}

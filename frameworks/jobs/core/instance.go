@@ -35,6 +35,10 @@ func (c *Core) Disconnected() { c.connected = time.Time{} }
 
 // Update notes the status of a task. Tasks that aren't instances are killed.
 func (c *Core) Update(s *mesos.TaskStatus) {
+	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
+		c.updateContainer(pod, n, s)
+		return
+	}
 	i, phase := c.instances[s.GetTaskId().GetValue()], phaseOf(s)
 	if i == nil {
 		c.noteStranger(s.GetTaskId().GetValue(), phase.Active() && phase != job.Unreachable)
@@ -266,7 +270,9 @@ func (c *Core) dismissNow(i *job.Instance, why string) {
 
 func (c *Core) kill(i *job.Instance) {
 	c.enter(i, job.Killing)
-	c.out.Kill = append(c.out.Kill, Task{i.ID, i.Agent})
+	for _, id := range i.TaskIDs() {
+		c.out.Kill = append(c.out.Kill, Task{id, i.Agent})
+	}
 }
 
 // watchInstances acts on instances whose time is up.

@@ -191,6 +191,7 @@ func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) *job.Inst
 		c.addWriter(i, v)
 		c.settle(e, i, v, true)
 	}
+	stage(i, &v.Spec.Task)
 	for check := range v.Spec.Task.Health {
 		i.Unmet |= job.Healthy << check
 	}

@@ -102,7 +102,7 @@ func (c *Core) withoutPurged(s job.Spec) job.Spec {
 }
 
 func (e *entry) uses(secrets map[string][]byte) bool {
-	return slices.ContainsFunc(e.spec().Task.Secrets, func(s job.Secret) bool {
+	return slices.ContainsFunc(e.spec().Task.AllSecrets(), func(s job.Secret) bool {
 		_, found := secrets[s.Name]
 		return found && !s.Plugin
 	})
@@ -110,7 +110,7 @@ func (e *entry) uses(secrets map[string][]byte) bool {
 
 func secretsOf(spec *job.Spec, all map[string][]byte) (used map[string][]byte, err error) {
 	size := 0
-	for _, s := range spec.Task.Secrets {
+	for _, s := range spec.Task.AllSecrets() {
 		if s.Plugin {
 			continue
 		}

@@ -178,6 +178,8 @@ type Instance struct {
 	Address string      `json:"address"`
 	IP      string      `json:"ip,omitempty"`
 	Ports   []BoundPort `json:"ports,omitempty"`
+	// Containers has the tasks of a pod. ID is then that of their executor.
+	Containers []ContainerState `json:"containers,omitempty"`
 
 	Phase Phase `json:"phase"`
 	// TaskState is the latest state that the cluster has reported, such as TASK_RUNNING.

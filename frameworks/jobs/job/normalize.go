@@ -131,7 +131,7 @@ func (s *Spec) normalize(p *problems) {
 }
 
 func (t *Task) normalize(p *problems) {
-	p.require(t.Command != "" || len(t.Args) > 0 || t.Image != "", "the task needs command, args or image")
+	p.require(t.Command != "" || len(t.Args) > 0 || t.Image != "" || len(t.Containers) > 0, "the task needs command, args or image")
 	p.require(t.Command == "" || len(t.Args) == 0, "the task can have command or args, not both")
 	p.require(t.Image != "" || !t.Privileged && len(t.DockerParameters) == 0, "privileged and docker_parameters need an image")
 	p.require(len(t.Health) == 0 || !choose(t.ImageHealthCheck, false), "the task can have image_health_check or health blocks, not both")
@@ -156,6 +156,7 @@ func (t *Task) normalize(p *problems) {
 		p.require(!s.Pull || t.Image != "" && !t.Privileged && len(t.DockerParameters) == 0, "secret.pull needs an image, without privileged and docker_parameters")
 	}
 	t.normalizeChecks(p)
+	t.normalizeContainers(p)
 }
 
 func (t *Task) normalizePorts(p *problems) {

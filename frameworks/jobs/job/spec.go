@@ -134,6 +134,8 @@ type Task struct {
 	Volumes []Volume `json:"volume,omitempty" hcl:"volume,block"`
 	// Persistent has the volumes that each instance has for itself. They can't change.
 	Persistent []Persistent `json:"persistent,omitempty"`
+	// Containers make the task a pod.
+	Containers []Container `json:"containers,omitempty"`
 	// Secrets are those of the team that the task gets.
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
 	// Files has the contents of read-only files, by their path in the sandbox or the image. Their mode is 0444, or 0400 in older jobs.

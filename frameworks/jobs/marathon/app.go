@@ -10,19 +10,20 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
+// isApp reports whether a job belongs to this API. A pod does, too.
 func isApp(j *job.Job) bool { return j.Current().Spec.Meta[job.AppKey] != "" }
 
-// app returns the job of an app, or nil. A deleted app is gone at once, while its tasks may still be ending.
+// app returns the job of an app or a pod in the request's scope, or nil.
 func (c *call) app(id string) *job.Job {
-	if j := c.state.Job(id[1:]); j != nil && isApp(j) && !j.Stopped {
+	if j := c.state.Job(id[1:]); j != nil && c.scope.has(j) {
 		return j
 	}
 	return nil
 }
 
-// apps returns the jobs of all apps below a group.
+// apps returns the jobs of all apps and pods in the request's scope that are below a group.
 func (c *call) apps(group string) []*job.Job {
-	return slices.DeleteFunc(c.state.Jobs(), func(j *job.Job) bool { return !isApp(j) || j.Stopped || !below("/"+j.Name, group) })
+	return slices.DeleteFunc(c.state.Jobs(), func(j *job.Job) bool { return !c.scope.has(j) || !below("/"+j.Name, group) })
 }
 
 func noApp(id string) error { return refuse(http.StatusNotFound, "App '%s' does not exist", id) }

@@ -96,6 +96,10 @@ func checkID(id string, dependencies []string) error {
 
 // add adds an app; see parse.
 func (ch *change) add(id string, fields object, base *definition) error {
+	return ch.addParsed(id, fields, func(fields object) (*definition, error) { return parse(fields, base) })
+}
+
+func (ch *change) addParsed(id string, fields object, read func(object) (*definition, error)) error {
 	switch {
 	case reservedID.MatchString(id):
 		return invalid("id", "an app needs an id, which must not end in restart, tasks or versions")
@@ -105,7 +109,7 @@ func (ch *change) add(id string, fields object, base *definition) error {
 		return invalid("apps", "a request can have at most %d", maxChanged)
 	}
 	dropNulls(fields)
-	d, err := parse(fields, base)
+	d, err := read(fields)
 	if err != nil {
 		return fmt.Errorf("%w (app %.200s)", err, id)
 	}
@@ -149,7 +153,7 @@ func (c *call) commit(ch *change) (any, error) {
 	c.header.Set("Marathon-Deployment-Id", r.Deployment)
 	if strings.HasPrefix(c.request.URL.Path, "/v2/groups") {
 		c.broadcast("group_change_success", object{"groupId": c.id, "version": stamp(r.Time)})
-	} else if d := ch.apps[c.id]; d != nil {
+	} else if d := ch.apps[c.id]; d != nil && d.pod == nil {
 		c.broadcast("api_post_event", object{"uri": "/v2/apps" + d.ID, "appDefinition": d})
 	}
 	if len(r.Versions)+len(ch.Kill) == 0 { // scripts wait for the end of a deployment even if it has nothing to do
@@ -203,7 +207,7 @@ func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
 	if d.warnings = nil; err != nil {
 		return spec, err
 	}
-	for _, s := range spec.Task.Secrets { // the core doesn't see a dry run
+	for _, s := range spec.Task.AllSecrets() { // the core doesn't see a dry run
 		if len(c.state.Secrets[s.Name]) == 0 {
 			return spec, invalid("secrets", "the team has no secret %q; see `mezzo job secret --help`", s.Name)
 		}
@@ -242,6 +246,8 @@ func (c *call) claim(ch *change) error {
 			ch.Expect[name] = 0
 		case !isApp(j):
 			return refuse(http.StatusConflict, "%s is a job of `mezzo job`, not an app", name)
+		case ch.apps["/"+name] != nil && isPod(j) != (ch.apps["/"+name].pod != nil):
+			return refuse(http.StatusConflict, "/%s can't be both an app and a pod; delete it first, and wait until its tasks have ended", name)
 		case c.deploying(c.state, j) && !c.flag("force"):
 			r := refuse(http.StatusConflict, "App is locked by one or more deployments. Wait for /%s, or add ?force=true.", name)
 			r.Deployments = []object{{"id": j.Deployment.ID}}
@@ -256,8 +262,10 @@ func (c *call) claim(ch *change) error {
 // checkTree refuses an ID that would be both an app and a group with apps.
 func (c *call) checkTree(ch *change) error {
 	all := maps.Clone(ch.apps)
-	for _, j := range c.apps("/") {
-		all["/"+j.Name] = nil
+	for _, j := range c.state.Jobs() {
+		if (scope{}).has(j) {
+			all["/"+j.Name] = nil
+		}
 	}
 	for _, name := range ch.Stop {
 		delete(all, "/"+name)
@@ -312,14 +320,14 @@ func (c *call) assignServicePorts(ch *change) error {
 
 // foresee returns the actions of a change that is prepared.
 func (c *call) foresee(ch *change) []action {
-	actions := each(ch.Stop, func(name string) action { return action{stopApp, "/" + name} })
+	actions := each(ch.Stop, func(name string) action { return action{stopApp, "/" + name}.forPod(isPod(c.state.Job(name))) })
 	for _, s := range ch.Jobs {
 		var before *job.Version
 		if j := c.app("/" + s.Name); j != nil {
 			before = j.Current()
 		}
 		same := before != nil && !ch.Restart && reflect.DeepEqual(before.Spec.Task, s.Task) && slices.Equal(before.Spec.Constraints, s.Constraints)
-		actions = append(actions, action{actionName(before, same), "/" + s.Name})
+		actions = append(actions, action{actionName(before, same), "/" + s.Name}.forPod(len(s.Task.Containers) > 0))
 	}
 	return actions
 }

@@ -148,14 +148,17 @@ func (t *translation) addCheck(from *check) {
 	case from.TCP != nil:
 		t.aim(c, "check/tcp", *from.TCP)
 	case from.Exec != nil:
-		quoted := each(from.Exec.Command.Argv, func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" })
-		c.Command = cmp.Or(from.Exec.Command.Shell, strings.Join(quoted, " "))
+		c.Command = cmp.Or(from.Exec.Command.Shell, shellLine(from.Exec.Command.Argv))
 		t.require(c.Command != "", "check/exec/command", "needs shell or argv")
 	default:
 		t.warn("check", "ignored, because it has none of http, tcp and exec")
 		return
 	}
 	t.task.Watch = c
+}
+
+func shellLine(words []string) string {
+	return strings.Join(each(words, func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }), " ")
 }
 
 // checkResult describes an Instance.Watched.

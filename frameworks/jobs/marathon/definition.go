@@ -64,6 +64,8 @@ type definition struct {
 
 	// warnings are for the request that has brought the definition.
 	warnings []warning
+	// pod is set if the definition stands for a pod. It then has only ID and Instances.
+	pod *pod
 }
 
 // resourceLimits are numbers, or "unlimited".
@@ -204,6 +206,9 @@ func defaults() *definition {
 
 // definitionOf returns a copy of the definition in a version.
 func definitionOf(v *job.Version) *definition {
+	if hasPod(v) {
+		return podOf(v).definition()
+	}
 	d := defaults()
 	_ = json.Unmarshal([]byte(v.Spec.Meta[job.AppKey]), d) // only this package writes it
 	d.ID, d.Instances = "/"+v.Spec.Name, *v.Spec.Count
@@ -300,6 +305,6 @@ func (d *definition) servicePorts() []*int {
 }
 
 func (d *definition) encode() string {
-	data, _ := json.Marshal(d) // it came from JSON
+	data, _ := json.Marshal(d.stored()) // it came from JSON
 	return string(data)
 }

@@ -85,7 +85,7 @@ func (s *server) deploymentsIn(state *job.State) map[string]*deployment {
 			all[id] = &deployment{id: id, version: stamp(began)}
 		}
 		if isApp(j) {
-			all[id].actions = append(all[id].actions, actionOf(j))
+			all[id].actions = append(all[id].actions, actionOf(j).forPod(isPod(j)))
 		}
 		if s.deploying(state, j) {
 			all[id].setOpen(j.Name, true)
@@ -132,7 +132,7 @@ func (c *call) listDeployments() (any, error) {
 	all := slices.SortedFunc(maps.Values(underWay(c.deploymentsIn(c.state))), func(a, b *deployment) int { return cmp.Compare(a.version, b.version) })
 	return each(all, func(d *deployment) object {
 		return object{
-			"id": d.id, "version": d.version, "affectedApps": each(d.actions, func(a action) string { return a.App }), "affectedPods": []string{},
+			"id": d.id, "version": d.version, "affectedApps": d.affected(false), "affectedPods": d.affected(true),
 			"steps": []object{{"actions": d.actions}}, "currentStep": 1, "totalSteps": 1,
 			"currentActions": slices.DeleteFunc(slices.Clone(d.actions), func(a action) bool { return c.state.Job(a.App[1:]).Deployment.Phase != job.Running }),
 		}

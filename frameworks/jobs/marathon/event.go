@@ -196,7 +196,9 @@ func (s *stream) translate(state *job.State, e job.Event) {
 
 func (s *stream) taskChanged(j *job.Job, e job.Event) {
 	t, before := taskOf(j, e.Instance), cmp.Or(e.Before, &job.Instance{})
-	if t.State != stateOf(before) {
+	if len(e.Instance.Containers) > 0 {
+		s.podChanged(t, before, e)
+	} else if t.State != stateOf(before) {
 		s.add("status_update_event", e.Time, object{
 			"appId": t.AppID, "taskId": t.ID, "slaveId": t.SlaveID, "taskStatus": t.State, "message": e.Instance.Message,
 			"host": t.Host, "ipAddresses": t.IPAddresses, "ports": t.Ports, "version": t.Version,

@@ -81,9 +81,10 @@ func (g *group) split() (apps []*job.Job, groups []*group) {
 }
 
 func (c *call) describe(g *group) object {
-	apps, groups := g.split()
+	all, groups := g.split()
+	apps, pods := slices.DeleteFunc(slices.Clone(all), isPod), slices.DeleteFunc(all, func(j *job.Job) bool { return !isPod(j) })
 	o := object{
-		"id": g.id, "apps": lazily(apps, c.statusOf), "groups": lazily(groups, c.describe), "pods": []object{},
+		"id": g.id, "apps": lazily(apps, c.statusOf), "groups": lazily(groups, c.describe), "pods": lazily(pods, c.podStatus),
 		"dependencies": append([]string{}, dependenciesIn(c.state.Notes[groupNote+g.id])...),
 	}
 	version := ""
@@ -106,7 +107,7 @@ func (c *call) getGroup() (any, error) {
 	return c.describe(g), nil
 }
 
-// groupUpdate describes a group. The lists that it has replace those of the group; the others stay.
+// groupUpdate describes a group. The lists that it has replace those of the group; the others stay. As in Marathon, pods also stay.
 type groupUpdate struct {
 	ID, Version  string
 	Apps, Pods   []object
@@ -114,6 +115,7 @@ type groupUpdate struct {
 	Dependencies []string
 	ScaleBy      *float64
 	EnforceRole  bool // a team has only one role anyway
+	deleted      bool
 }
 
 func (c *call) updateGroup() (any, error) {
@@ -129,7 +131,7 @@ func (c *call) updateGroup() (any, error) {
 	switch exists := c.group(c.id) != nil; {
 	case creating && exists, c.app(c.id) != nil:
 		return nil, refuse(http.StatusConflict, "%s already exists; use PUT to change it", c.id)
-	case u.Version != "" && u.Apps == nil && u.Groups == nil:
+	case u.Version != "" && u.Pods == nil && u.Apps == nil && u.Groups == nil:
 		return nil, invalid("version", "groups have no history; roll back their apps")
 	case u.ScaleBy != nil && !exists:
 		return nil, noGroup(c.id)
@@ -167,8 +169,6 @@ func (c *call) addGroup(ch *change, id string, u *groupUpdate, described map[str
 	switch err := checkID(id, u.Dependencies); {
 	case err != nil:
 		return err
-	case len(u.Pods) > 0:
-		return unsupported("pods")
 	case u.ScaleBy != nil:
 		return invalid("scaleBy", "needs a request of its own")
 	case described[id] != nil || len(described) == maxChanged:
@@ -183,6 +183,17 @@ func (c *call) addGroup(ch *change, id string, u *groupUpdate, described map[str
 			return invalid("apps/id", "%s isn't in the group %s", idIn(fields, id), id)
 		}
 		if err := ch.add(idIn(fields, id), fields, nil); err != nil {
+			return err
+		}
+	}
+	for _, fields := range u.Pods {
+		if spec, isStatus := fields["spec"].(object); isStatus { // as GET returns it
+			fields = spec
+		}
+		if !below(idIn(fields, id), id) {
+			return invalid("pods/id", "%s isn't in the group %s", idIn(fields, id), id)
+		}
+		if err := ch.addPod(idIn(fields, id), fields); err != nil {
 			return err
 		}
 	}
@@ -214,7 +225,7 @@ func (c *call) removeOthers(ch *change, described map[string]*groupUpdate) {
 	}
 	for _, j := range c.apps(c.id) {
 		parent := path.Dir("/" + j.Name)
-		if u := described[parent]; ch.apps["/"+j.Name] == nil && (u != nil && u.Apps != nil || dropped(parent)) {
+		if u := described[parent]; ch.apps["/"+j.Name] == nil && (u != nil && (u.deleted || u.Apps != nil && !isPod(j)) || dropped(parent)) {
 			ch.Stop = append(ch.Stop, j.Name)
 		}
 	}
@@ -226,6 +237,6 @@ func (c *call) deleteGroup() (any, error) {
 	}
 	ch := newChange()
 	ch.Notes[groupNote+c.id] = ""
-	c.removeOthers(ch, map[string]*groupUpdate{c.id: {Apps: []object{}, Groups: []groupUpdate{}}})
+	c.removeOthers(ch, map[string]*groupUpdate{c.id: {deleted: true, Groups: []groupUpdate{}}})
 	return c.commit(ch)
 }

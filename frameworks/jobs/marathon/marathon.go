@@ -51,6 +51,7 @@ type call struct {
 	request *http.Request
 	query   url.Values
 	state   *job.State
+	scope   scope
 	// id is the app or group in the URL, and item the task, version or deployment.
 	id, item string
 	// status and header are those of the response.
@@ -72,7 +73,7 @@ func at(pattern string, m methods) route {
 }
 
 func routes() []route {
-	return []route{
+	return append(podRoutes(),
 		at(`apps`, methods{"GET": (*call).listApps, "POST": (*call).createApp, "PUT": (*call).updateApps, "PATCH": (*call).updateApps}),
 		at(`apps(.*)/\*`, methods{"GET": (*call).listApps}),
 		at(`apps(/.+)/restart`, methods{"POST": (*call).restartApp}),
@@ -88,7 +89,7 @@ func routes() []route {
 		at(`queue(/.+)/delay`, methods{"DELETE": (*call).resetDelay}),
 		at(`info`, methods{"GET": (*call).getInfo}),
 		at(`leader`, methods{"GET": func(c *call) (any, error) { return object{"leader": c.leaderAddress()}, nil }}),
-	}
+	)
 }
 
 // New returns the handler for /v2/ and /ping.
@@ -119,7 +120,7 @@ func (c *call) serve(all []route) (any, error) {
 	if clean == "/ping" {
 		return "pong", nil
 	}
-	if method != http.MethodGet {
+	if c.scope = scopeOf(clean); method != http.MethodGet && method != http.MethodHead {
 		c.writing.Lock()
 		defer c.writing.Unlock()
 	}

@@ -39,6 +39,9 @@ func (d *definition) warn(field, format string, args ...any) {
 
 // spec returns the job that runs an app in a role.
 func (d *definition) spec(role string) (job.Spec, error) {
+	if d.pod != nil {
+		return d.podSpec(role)
+	}
 	s := job.Spec{Name: d.ID[1:], Type: job.Service, Count: &d.Instances, Meta: map[string]string{job.AppKey: d.encode()}, Task: job.Task{
 		Command: d.Cmd, Args: d.Args, User: d.User, Labels: d.Labels, CPUs: d.CPUs, Mem: d.Mem, Disk: d.Disk, GPUs: d.GPUs,
 	}}

@@ -204,6 +204,10 @@ func (c *call) listQueue() (any, error) {
 			"app": versionOf(j, j.Current()), "count": missing(j), "since": stamp(j.Current().Time),
 			"delay": object{"timeLeftSeconds": int(left), "overdue": left == 0}, "processedOffersSummary": object{"reason": reason},
 		}
+		if isPod(j) {
+			item["pod"] = currentPod(j)
+			delete(item, "app")
+		}
 		if !strict {
 			item["reason"] = reason
 		}

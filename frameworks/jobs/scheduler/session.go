@@ -63,8 +63,10 @@ func newSession(t *Team, commit store.Commit) *session {
 	state := t.State()
 	f := framework.New(t.Masters, framework.Config{Info: t.frameworkInfo(), Suppressed: []string{t.FrameworkRole()}, ExplicitAcknowledgements: true, Log: t.Log})
 	for _, i := range state.Export().Instances {
-		if f.Track(i.ID, i.Agent); i.Phase == job.Killing {
-			f.Kill(i.ID, i.Agent)
+		for _, id := range i.TaskIDs() {
+			if f.Track(id, i.Agent); i.Phase == job.Killing {
+				f.Kill(id, i.Agent)
+			}
 		}
 	}
 	c := core.New(state, strings.ToLower(rand.Text()[:8]))
@@ -221,15 +223,23 @@ func (s *session) answer(answers []core.Answer) {
 		left := s.offers[a.Offer]
 		delete(s.offers, a.Offer)
 		var tasks []*mesos.TaskInfo
+		var ops []*mesos.Offer_Operation
 		for _, l := range a.Launches {
 			used := pick(left, l)
-			tasks, left = append(tasks, describe(l, used, s.team.User, s.team.DefaultUser())), left.Minus(used)
+			if left = left.Minus(used); len(l.Instance.Containers) > 0 {
+				ops = append(ops, s.team.launchGroup(l, used))
+			} else {
+				tasks = append(tasks, describe(l, used, s.team.User, s.team.DefaultUser()))
+			}
 			s.backlog.add(l)
 		}
-		if len(tasks) == 0 {
+		if len(tasks) > 0 {
+			ops = append(ops, framework.Launch(tasks...))
+		}
+		if len(ops) == 0 {
 			s.unwanted[a.Offer] = true
 		} else {
-			s.framework.Accept([]*mesos.OfferID{{Value: &a.Offer}}, 0, framework.Launch(tasks...))
+			s.framework.Accept([]*mesos.OfferID{{Value: &a.Offer}}, 0, ops...)
 		}
 	}
 }

@@ -1,0 +1,89 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// containerSize is about how many bytes an instance takes for each container, in the core and the store together.
+const containerSize = 320
+
+// stage gives a new instance of a pod its containers.
+func stage(i *job.Instance, pod *job.Task) {
+	for n := range pod.Containers {
+		i.Containers = append(i.Containers, job.ContainerState{Name: pod.Containers[n].Name, TaskState: i.TaskState, Since: i.Since, Phase: i.Phase})
+	}
+}
+
+// containerOf returns the instance of a pod that has a task, and the index of the container. It returns nil for any other task.
+func (c *Core) containerOf(task string) (*job.Instance, int) {
+	dot := strings.LastIndexByte(task, '.')
+	if i := c.instances[task[:max(dot, 0)]]; i != nil && c.instances[task] == nil {
+		if n := slices.IndexFunc(i.Containers, func(s job.ContainerState) bool { return s.Name == task[dot+1:] }); n >= 0 {
+			return i, n
+		}
+	}
+	return nil, 0
+}
+
+// updateContainer notes the status of a container, and then updates its instance as if that were one task. The instance goes on without
+// a container that has finished. After any other end, the remaining ones are killed. It ends with the last one.
+func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
+	state, phase := i.Containers[n], phaseOf(s)
+	if !state.Phase.Active() { // the status is repeated, or the master was wrong about the task's end
+		if phase == job.Running {
+			c.out.Kill = append(c.out.Kill, Task{s.GetTaskId().GetValue(), i.Agent})
+		}
+		return
+	}
+	if state.TaskState != s.GetState().String() {
+		state.TaskState, state.Phase, state.Since = s.GetState().String(), phase, c.now
+	}
+	if s.Healthy != nil {
+		state.Healthy = new(s.GetHealthy())
+	}
+	c.edit(i)
+	i.Containers = slices.Clone(i.Containers) // the store has the old list
+	i.Containers[n], i.IP = state, cmp.Or(addressOf(s), i.IP)
+	if phase == job.Running && i.Started.IsZero() {
+		i.Started = c.now // it may write to the volumes, even if the others never start
+	}
+	leader := slices.MinFunc(i.Containers, func(a, b job.ContainerState) int { return precedence(a) - precedence(b) })
+	whole := &mesos.TaskStatus{
+		TaskId: &mesos.TaskID{Value: &i.ID}, AgentId: s.AgentId, State: mesos.TaskState(mesos.TaskState_value[leader.TaskState]).Enum(),
+		Reason: s.Reason, Message: &i.Message, Healthy: new(isHealthy(i, c.jobs[i.Job].TaskOf(i))),
+	}
+	if s.GetMessage() != "" && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active() {
+		whole.Message = new(strings.TrimSuffix(state.Name+": "+s.GetMessage(), ": "))
+	}
+	if leader.Phase == job.Lost && phaseOf(whole) != job.Lost {
+		whole.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
+	}
+	failed, explained := !phase.Active() && phase != job.Succeeded, i.Dismissed || i.Phase == job.Killing
+	if c.Update(whole); failed && i.Phase.Active() {
+		if !explained {
+			i.Message = shorten(whole.GetMessage())
+		}
+		c.kill(i)
+	}
+}
+
+// precedence orders containers by how much they say about their instance.
+func precedence(s job.ContainerState) int {
+	n := 2 * slices.Index([]job.Phase{job.Unreachable, job.Killing, job.Starting, job.Running, job.Failed, job.Lost, job.Succeeded}, s.Phase)
+	return n + rankOf(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // another one's failure is the cause
+}
+
+// isHealthy reports whether all of a pod's containers that haven't finished pass their health checks.
+func isHealthy(i *job.Instance, pod *job.Task) bool {
+	for n, s := range i.Containers {
+		if len(pod.Containers[n].Task.Health) > 0 && s.Phase != job.Succeeded && (s.Healthy == nil || !*s.Healthy) {
+			return false
+		}
+	}
+	return true
+}

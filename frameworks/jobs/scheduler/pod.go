@@ -1,0 +1,74 @@
+package scheduler
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// launchGroup returns the operation that launches an instance of a pod. Its executor has the instance's ID, the networks, and the
+// resources that no container takes.
+func (t *Team) launchGroup(l core.Launch, used resource.Resources) *mesos.Offer_Operation {
+	pod, group := task{&l.Version.Spec.Task, &l.Instance, l.Version}, &mesos.TaskGroupInfo{}
+	for n := range pod.Containers {
+		c := &pod.Containers[n]
+		own := pick(used.Filter(func(r resource.Resource) bool { return r.Disk == nil }), launchOf(l, c, true))
+		group.Tasks, used = append(group.Tasks, t.describeContainer(l, c, own)), used.Minus(own)
+	}
+	executor := &mesos.ExecutorInfo{
+		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &l.Instance.ID}, Container: pod.container(), Labels: labelsOf(pod.Labels),
+		FrameworkId: &mesos.FrameworkID{Value: new(t.State().Framework)}, Resources: wire.ToMesos(used, wire.Format{RefinedReservations: true, AllocationInfo: true}),
+	}
+	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group}}
+}
+
+// launchOf returns the launch of a container as if it were a job, with its own ports or all of the pod's.
+func launchOf(l core.Launch, c *job.Container, ownPorts bool) core.Launch {
+	v := *l.Version
+	v.Spec.Task = c.Task
+	v.Spec.Task.Ports = l.Version.Spec.Task.Ports
+	l.Version, l.Instance.ID = &v, l.Instance.TaskID(c.Name)
+	if ownPorts {
+		l.Instance.Ports = slices.DeleteFunc(slices.Clone(l.Instance.Ports), func(p job.BoundPort) bool { return !slices.Contains(c.Ports, p.Name) })
+	}
+	return l
+}
+
+func (t *Team) describeContainer(pod core.Launch, c *job.Container, used resource.Resources) *mesos.TaskInfo {
+	l := launchOf(pod, c, false)
+	l.Version.Spec.Task.Args = nil // they would make it a container of type DOCKER, which a group can't have
+	info := describe(l, used, t.User, t.DefaultUser())
+	if info.Name = &c.Name; info.Discovery != nil {
+		ports := info.Discovery.Ports
+		ports.Ports = slices.DeleteFunc(ports.Ports, func(p *mesos.Port) bool { return !slices.Contains(c.Ports, p.GetName()) })
+	}
+	if info.Command.Arguments = c.Task.Args; len(c.Task.Args) > 0 && (c.Entrypoint || c.Task.Image == "") {
+		info.Command.Value = &c.Task.Args[0]
+	}
+	// A program that reads PORT must not take the port of another container.
+	env := info.Command.Environment
+	env.Variables = slices.DeleteFunc(env.Variables, func(v *mesos.Environment_Variable) bool {
+		_, set := c.Task.Env[v.GetName()]
+		return strings.HasPrefix(v.GetName(), "PORT") && !set && v.Secret == nil
+	})
+	if info.Container == nil {
+		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
+	}
+	if info.Container.LinuxInfo == nil {
+		info.Container.LinuxInfo = &mesos.LinuxInfo{}
+	}
+	info.Container.LinuxInfo.ShareCgroups = &c.ShareCgroups
+	for _, m := range c.Mounts {
+		v := volume(job.Volume{Path: m.Path, ReadOnly: m.ReadOnly})
+		v.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
+			Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: &m.Folder,
+		}}
+		info.Container.Volumes = append(info.Container.Volumes, v)
+	}
+	return info
+}
