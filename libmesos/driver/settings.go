@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -8,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/zookeeper"
 )
 
 // Settings are what a scheduler passes to the constructor of its driver.
@@ -67,21 +70,21 @@ func (s settings) client() (*leader.Client, error) {
 
 // masters returns the addresses in any of the forms that Mesos's drivers take.
 func masters(text string) (list []string, err error) {
-	if path, ok := strings.CutPrefix(text, "file://"); ok {
-		content, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
-		}
-		text = strings.TrimSpace(string(content))
+	if text, err = address.Expand(text); err != nil {
+		return nil, err
 	}
-	// Some frameworks only accept one address or ZooKeeper. The URL may have a password, so it isn't in the error.
-	if strings.HasPrefix(text, "zk://") || text == "local" {
-		if text = os.Getenv("MEZZO_MASTER"); text == "" {
-			return nil, errors.New("Mezzo has no masters in ZooKeeper or in this process; pass HOST:PORT,HOST:PORT instead, or put that into MEZZO_MASTER")
-		}
+	// Some frameworks only accept one address or ZooKeeper.
+	if strings.HasPrefix(text, zookeeper.Scheme) || text == "local" {
+		text = cmp.Or(os.Getenv("MEZZO_MASTER"), text)
 	}
-	for address := range strings.SplitSeq(text, ",") {
-		list = append(list, strings.TrimPrefix(strings.TrimSpace(address), "master@"))
+	switch {
+	case text == "local":
+		return nil, errors.New("Mezzo has no masters in this process; pass HOST:PORT,HOST:PORT instead, or put that into MEZZO_MASTER")
+	case strings.HasPrefix(text, zookeeper.Scheme):
+		return []string{text}, nil
+	}
+	for master := range strings.SplitSeq(text, ",") {
+		list = append(list, strings.TrimPrefix(strings.TrimSpace(master), "master@"))
 	}
 	return list, nil
 }

@@ -29,6 +29,12 @@ type AgentObserver interface {
 	AgentLost(ctx context.Context, r AgentLostRequest) error
 }
 
+// LeaderObserver is called every second while the plugin's master is the leader. The calls just stop when it no longer is, and the
+// last one can arrive late. Errors are logged.
+type LeaderObserver interface {
+	Leading(ctx context.Context, r LeadingRequest) error
+}
+
 // AgentDecorator is called when an agent starts. An error stops the agent.
 type AgentDecorator interface {
 	DecorateAgent(ctx context.Context, r DecorateAgentRequest) (AgentChanges, error)

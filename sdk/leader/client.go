@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/zookeeper"
 )
 
 const (
@@ -39,7 +40,8 @@ const (
 
 // Config has the addresses of the masters and the credentials for them.
 type Config struct {
-	// Masters are the addresses to try, in order: host:port or URLs.
+	// Masters are the addresses to try, in order: host:port or URLs. They can also be one zk:// URL, which may be split at its
+	// commas, or file://PATH of a file with either.
 	Masters []string
 	// Principal and Secret are for HTTP basic authentication. They may be empty.
 	Principal, Secret string
@@ -61,6 +63,7 @@ type Client struct {
 	principal      string
 	secret, bearer func() string
 	masters        []*url.URL
+	zooKeeper      *zookeeper.URL // in place of masters
 
 	mu        sync.Mutex
 	leader    *url.URL
@@ -88,20 +91,44 @@ func New(c Config) (*Client, error) {
 		scheme:    "http",
 		principal: c.Principal, secret: c.CurrentSecret, bearer: c.Token,
 	}
-	if c.TLS != nil || slices.ContainsFunc(c.Masters, isHTTPS) {
+	if c.TLS != nil {
 		client.scheme = "https"
 	}
-	for _, text := range c.Masters {
-		u, err := client.Parse(text)
-		if err != nil {
-			return nil, fmt.Errorf("master's %w", err)
-		}
-		client.masters = append(client.masters, u)
-	}
-	if len(client.masters) == 0 {
-		return nil, errors.New("no master given; pass --master HOST:PORT")
+	if err := client.setMasters(c.Masters); err != nil {
+		return nil, err
 	}
 	return client, nil
+}
+
+func (c *Client) setMasters(list []string) error {
+	if len(list) == 0 {
+		return errors.New("no master given; pass --master HOST:PORT")
+	}
+	given := strings.Join(list, ",") // a list that was split at commas may be one zk:// URL
+	text, err := address.Expand(given)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read the masters' addresses: %w", err)
+	case strings.LastIndex(text, zookeeper.Scheme) > 0:
+		return errors.New("a zk:// URL must be the only address of the masters")
+	case strings.HasPrefix(text, zookeeper.Scheme):
+		u, err := zookeeper.Parse(text)
+		c.zooKeeper = &u
+		return err
+	case text != given:
+		list = strings.Split(text, ",")
+	}
+	if slices.ContainsFunc(list, isHTTPS) {
+		c.scheme = "https"
+	}
+	for _, text := range list {
+		u, err := c.Parse(text)
+		if err != nil {
+			return fmt.Errorf("master's %w", err)
+		}
+		c.masters = append(c.masters, u)
+	}
+	return nil
 }
 
 func isHTTPS(master string) bool { return strings.HasPrefix(strings.ToLower(master), "https://") }
@@ -227,6 +254,9 @@ func (c *Client) Send(ctx context.Context, u *url.URL, req Request) (*http.Respo
 }
 
 func (c *Client) addresses() []string {
+	if c.zooKeeper != nil {
+		return []string{c.zooKeeper.String()}
+	}
 	out := make([]string, len(c.masters))
 	for i, u := range c.masters {
 		out[i] = u.Host

@@ -2,10 +2,12 @@ package leader
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/zookeeper"
 )
 
 const (
@@ -54,7 +57,8 @@ func (c *Client) Do(ctx context.Context, req Request) (*http.Response, error) {
 // try sends the request to the last known leader, and then to the other masters until one handles it. again is set if none did, but
 // some are running. The response then needn't be closed.
 func (c *Client) try(ctx context.Context, req Request) (unavailable *http.Response, again bool, last error) {
-	for _, u := range c.candidates() {
+	var searchErr error
+	for u := range c.search(ctx, &searchErr) {
 		resp, redirected, err := c.follow(ctx, u, req)
 		var setup *setupError
 		switch {
@@ -79,7 +83,32 @@ func (c *Client) try(ctx context.Context, req Request) (unavailable *http.Respon
 	if unavailable != nil {
 		return unavailable, true, nil
 	}
-	return nil, again, &UnreachableError{Masters: c.addresses(), Err: last}
+	if searchErr != nil && ctx.Err() != nil {
+		return nil, false, ctx.Err()
+	}
+	return nil, again || errors.Is(searchErr, zookeeper.ErrNoLeader), &UnreachableError{Masters: c.addresses(), Err: cmp.Or(last, searchErr)}
+}
+
+// search yields the candidates, and then the leader in ZooKeeper. So a client that has reached a master no longer depends on ZooKeeper.
+func (c *Client) search(ctx context.Context, err *error) iter.Seq[*url.URL] {
+	return func(yield func(*url.URL) bool) {
+		known := c.candidates()
+		for _, u := range known {
+			if !yield(u) {
+				return
+			}
+		}
+		if c.zooKeeper == nil {
+			return
+		}
+		var hosts []string
+		hosts, *err = c.zooKeeper.Leader(ctx)
+		for _, host := range hosts {
+			if !slices.ContainsFunc(known, func(u *url.URL) bool { return u.Host == host }) && !yield(&url.URL{Scheme: c.scheme, Host: host}) {
+				return
+			}
+		}
+	}
 }
 
 // follow sends a request and follows redirects.
@@ -158,14 +187,16 @@ func (b watchedBody) Close() error {
 
 // replacement returns the leader if u is silent and the leader isn't. Otherwise it returns nil.
 func (c *Client) replacement(ctx context.Context, u *url.URL) *url.URL {
-	others := slices.DeleteFunc(c.candidates(), func(other *url.URL) bool { return *other == *u })
-	if len(others) == 0 {
+	if c.zooKeeper == nil && !slices.ContainsFunc(c.candidates(), func(other *url.URL) bool { return *other != *u }) {
 		return nil
 	}
 	if _, answers := c.probe(ctx, u); answers {
 		return nil
 	}
-	for _, other := range others {
+	for other := range c.search(ctx, new(error)) {
+		if *other == *u {
+			continue
+		}
 		if leader, _ := c.probe(ctx, other); leader != nil && *leader != *u {
 			if _, answers := c.probe(ctx, leader); answers { // otherwise it may be another name of u
 				return leader
@@ -193,6 +224,9 @@ func (c *Client) AnyAnswers(ctx context.Context, req Request) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	all := c.candidates()
+	if len(all) == 0 {
+		all = slices.Collect(c.search(ctx, new(error)))
+	}
 	answers := make(chan *url.URL, len(all))
 	for _, u := range all {
 		go func() {
@@ -215,8 +249,24 @@ func (c *Client) AnyAnswers(ctx context.Context, req Request) bool {
 	return false
 }
 
-// Last returns the leader that answered last, or else the first master.
-func (c *Client) Last() *url.URL { return c.candidates()[0] }
+// Last returns the leader that answered last, or else the first master. With a zk:// URL, its host is empty while none is known.
+func (c *Client) Last() *url.URL { return append(c.candidates(), &url.URL{Scheme: c.scheme})[0] }
+
+// Masters returns the configured masters. With a zk:// URL, the first call asks the leader for them.
+func (c *Client) Masters(ctx context.Context) ([]*url.URL, error) {
+	if c.zooKeeper == nil {
+		return slices.Clone(c.masters), nil
+	}
+	if known := c.candidates(); len(known) > 0 {
+		return known, nil
+	}
+	resp, err := c.Do(ctx, Request{Method: http.MethodGet, Path: "/health"})
+	if err != nil {
+		return nil, err
+	}
+	drain(resp)
+	return c.candidates(), nil
+}
 
 // candidates returns the last known leader, the configured masters, and those that masters have announced.
 func (c *Client) candidates() (all []*url.URL) {
@@ -235,6 +285,9 @@ func (c *Client) remember(leader *url.URL, masters []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leader = leader
+	if c.zooKeeper != nil && len(masters) == 0 && len(c.announced) < 2 { // a single master announces none
+		masters = []string{leader.Host}
+	}
 	if len(masters) > 0 {
 		c.announced = nil
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 )
 
 // Login names the masters and the files with the credentials for them, the way the mezzo command does.
@@ -37,7 +39,8 @@ type FlagSet interface {
 // AddFlags adds --master, --ca-file and the flags for credentials. The login's values are their defaults.
 func (l *Login) AddFlags(f FlagSet) {
 	var given []string
-	usage := "`ADDRESS` of a master, HOST:PORT or a URL; separate several by commas (env MEZZO_MASTER) (default " + strings.Join(l.Masters, ",") + ")"
+	usage := "`ADDRESS` of a master, HOST:PORT or a URL, also zk://; separate several by commas (env MEZZO_MASTER) (default " +
+		address.Redact(strings.Join(l.Masters, ",")) + ")"
 	f.Func("master", usage, func(text string) error {
 		given = append(given, strings.Split(text, ",")...)
 		l.Masters = given

@@ -26,7 +26,16 @@ func Hook[C, T any](name, version string, construct Constructor[C, T], opts ...O
 	server := &hookServer{points: points}
 	d := define(kind.Hook, name, version, construct, opts, func(v T) { server.hook = v })
 	d.services = []string{hookv1.HookService_ServiceDesc.ServiceName}
-	d.register = func(s *grpc.Server, _ *base) { hookv1.RegisterHookServiceServer(s, server) }
+	observes := implements[T, hook.LeaderObserver]()
+	if observes {
+		d.services = append(d.services, hookv1.LeaderService_ServiceDesc.ServiceName)
+	}
+	d.register = func(s *grpc.Server, _ *base) {
+		hookv1.RegisterHookServiceServer(s, server)
+		if observes {
+			hookv1.RegisterLeaderServiceServer(s, leaderServer{s: server})
+		}
+	}
 	run(d)
 }
 
@@ -116,4 +125,15 @@ func (s *hookServer) ContainerEnded(ctx context.Context, r *hookv1.ContainerEnde
 		return &hookv1.ContainerEndedResponse{}, h.ContainerEnded(ctx, hookconv.ContainerEndedRequestFromProto(r))
 	}
 	return nil, errNoPoint
+}
+
+// leaderServer serves a hook that is a LeaderObserver.
+type leaderServer struct {
+	hookv1.UnimplementedLeaderServiceServer
+	s *hookServer
+}
+
+// Leading implements hookv1.LeaderServiceServer.
+func (s leaderServer) Leading(ctx context.Context, r *hookv1.LeadingRequest) (*hookv1.LeadingResponse, error) {
+	return &hookv1.LeadingResponse{}, s.s.hook.(hook.LeaderObserver).Leading(ctx, hookconv.LeadingRequestFromProto(r))
 }

@@ -36,6 +36,8 @@ type Site struct {
 	NoIsolator bool
 	// TLS gives the HTTP listeners of all daemons a certificate.
 	TLS bool
+	// ZooKeeper is the zk:// URL at which the leader is announced. It may be empty.
+	ZooKeeper string
 	// Operator is who the tests log in as.
 	Operator Login
 }
@@ -49,7 +51,14 @@ func (c *Cluster) MasterConfig() string {
 %s
 }
 %s%s`, c.Address, filepath.Join(c.Dir, "master"), c.Site.Plugins, c.Site.Master,
-		c.Plugin("allocator", "drf", c.Site.Allocator), c.authorizer())
+		c.Plugin("allocator", "drf", c.Site.Allocator), c.authorizer()+c.announcer())
+}
+
+func (c *Cluster) announcer() string {
+	if c.Site.ZooKeeper == "" {
+		return ""
+	}
+	return c.Plugin("hook", "zookeeper", fmt.Sprintf("config {\n    url = %q\n  }", c.Site.ZooKeeper))
 }
 
 // authorizer returns the configuration block of the authorizer.

@@ -15,7 +15,9 @@ import (
 
 func TestPython(t *testing.T) {
 	t.Parallel()
-	c := start(t, site())
+	s := site()
+	s.ZooKeeper = "zk://me:secret@" + cluster.StartZooKeeper(t).Address + "/mesos"
+	c := start(t, s)
 	packages := t.TempDir() // in one folder, as pip would put them
 	for _, from := range []string{installed(t, "mesos.interface-1.7.2/mesos"), filepath.Join(cluster.Suite.Root, "libmesos/python/mesos")} {
 		if err := os.CopyFS(filepath.Join(packages, "mesos"), os.DirFS(from)); err != nil {
@@ -23,7 +25,7 @@ func TestPython(t *testing.T) {
 		}
 	}
 	python := command(t, "/usr/bin/python3", testdata("framework.py"), "scheduler")
-	python.Env = append(python.Env, "PYTHONPATH="+packages, "MEZZO_MASTER="+c.Address)
+	python.Env = append(python.Env, "PYTHONPATH="+packages, "MEZZO_MASTER="+s.ZooKeeper)
 	run(t, python, "passed")
 	awaitTeardown(t, c)
 

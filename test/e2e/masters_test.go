@@ -5,14 +5,9 @@ package e2e
 import (
 	"bufio"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,42 +26,15 @@ type threeMasters struct {
 
 func startThreeMasters(t *testing.T) threeMasters {
 	t.Helper()
-	host := fmt.Sprintf("127.%d.%d.1", 1+rand.N(254), rand.N(256)) // all its ports are free
-	c := threeMasters{cluster.New(t, cluster.Site{Master: `election_timeout = "2s"`}), []string{host + ":5050", host + ":5060", host + ":5070"}}
-	c.Address = c.all[0]
-	text := regexp.MustCompile(`sha256 = .*`).ReplaceAllString(c.MasterConfig()+c.AgentConfig(c.Agents[0]), "")
-	d := cluster.NewDaemon(t, "local", c.Dir, "local", "--masters", "3", cluster.Write(t, c.Dir, "local.hcl", text))
-	c.Master, c.Agents[0].Daemon = d, d
-	d.Start()
-	t.Cleanup(func() {
-		d.End(syscall.SIGTERM)
-		c.CheckNothingLeft(c.Agents[0])
-	})
-	c.awaitLeader("")
-	return c
+	c, all := cluster.StartThreeMasters(t, cluster.Site{})
+	return threeMasters{c, all}
 }
 
-// awaitLeader waits until one of the other masters is the leader and has the agent.
-func (c threeMasters) awaitLeader(not string) {
-	c.T.Helper()
-	cluster.Eventually(c.T, "there is a leader", func() error {
-		for _, address := range c.all {
-			if m := map[string]float64{}; address != not && cluster.GetJSON(address, "/metrics/snapshot", &m) == nil && m["master/elected"] == 1 && m["master/slaves_active"] == 1 {
-				c.Address = address
-				return nil
-			}
-		}
-		return errNotYet("none is elected")
-	})
-}
+func (c threeMasters) awaitLeader(not string) { c.T.Helper(); c.AwaitLeader(c.all, not) }
 
 func (c threeMasters) signal(address string, s syscall.Signal) {
 	c.T.Helper()
-	_, port, _ := strings.Cut(address, ":")
-	text, _ := os.ReadFile(filepath.Join(c.Dir, "master-3", port+".pid"))
-	if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err != nil || syscall.Kill(pid, s) != nil {
-		c.T.Fatalf("can't signal the master at %s, process %q", address, text)
-	}
+	c.SignalMaster(address, s)
 }
 
 func (c threeMasters) follower() string { return c.all[(slices.Index(c.all, c.Address)+1)%3] }

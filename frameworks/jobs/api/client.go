@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -21,8 +22,9 @@ const electionTime = 15 * time.Second
 
 // Client calls the schedulers. It's safe for concurrent use.
 type Client struct {
-	login      *leader.Client
-	schedulers []*url.URL
+	login *leader.Client
+	// schedulers returns at least one address.
+	schedulers func(context.Context) ([]*url.URL, error)
 	team       string
 	// turn selects the scheduler. It moves on when one fails.
 	turn atomic.Uint32
@@ -32,15 +34,26 @@ type Client struct {
 
 // NewClient returns a client with the credentials for the masters. The team can be empty.
 func NewClient(login *leader.Client, schedulers []string, team string) (*Client, error) {
-	c := &Client{login: login, team: team}
+	var all []*url.URL
 	for _, text := range schedulers {
 		u, err := login.Parse(text)
 		if err != nil {
 			return nil, fmt.Errorf("scheduler's %w", err)
 		}
-		c.schedulers = append(c.schedulers, u)
+		all = append(all, u)
 	}
-	return c, nil
+	return &Client{login: login, team: team, schedulers: func(context.Context) ([]*url.URL, error) { return all, nil }}, nil
+}
+
+// NewClientAtMasters is like NewClient, for schedulers at a port of the masters' machines.
+func NewClientAtMasters(login *leader.Client, port, team string) *Client {
+	return &Client{login: login, team: team, schedulers: func(ctx context.Context) ([]*url.URL, error) {
+		all, err := login.Masters(ctx)
+		for i, u := range all {
+			all[i] = &url.URL{Scheme: u.Scheme, Host: net.JoinHostPort(u.Hostname(), port)}
+		}
+		return all, err
+	}}
 }
 
 // Get reads a document. Like Post, it tries all schedulers, and waits for an election.
@@ -66,8 +79,12 @@ func (c *Client) Watch(ctx context.Context, name, tag string) (s discovery.Servi
 
 func (c *Client) call(ctx context.Context, r leader.Request, patience time.Duration, into any) error {
 	r.Header = http.Header{teamHeader: {c.team}, "Content-Type": {"application/json"}}
+	schedulers, err := c.schedulers(ctx)
+	if err != nil {
+		return err
+	}
 	for began, attempt := time.Now(), 1; ; attempt++ {
-		u := c.schedulers[int(c.turn.Load())%len(c.schedulers)]
+		u := schedulers[int(c.turn.Load())%len(schedulers)]
 		body, err := c.send(ctx, u, r, patience)
 		status, answered := errors.AsType[*leader.StatusError](err)
 		switch {
@@ -82,7 +99,7 @@ func (c *Client) call(ctx context.Context, r leader.Request, patience time.Durat
 		}
 		c.turn.Add(1)
 		over := time.Since(began) > electionTime || !c.reached.Load() && time.Since(began) > time.Second
-		if attempt >= len(c.schedulers) && (over || backoff.Sleep(ctx, 100*time.Millisecond) != nil) {
+		if attempt >= len(schedulers) && (over || backoff.Sleep(ctx, 100*time.Millisecond) != nil) {
 			return err
 		}
 	}

@@ -31,7 +31,7 @@ const DefaultAddress = "127.0.0.1:5055"
 type Config struct {
 	// DataDir is the folder that has the jobs, and their secrets unencrypted.
 	DataDir string `hcl:"data_dir"`
-	// Masters are the addresses of the masters' HTTP APIs.
+	// Masters are the addresses of the masters' HTTP APIs, or one zk:// URL.
 	Masters []string `hcl:"masters,optional"`
 	// CAFile is the CA certificate of the masters and of the other schedulers. It turns on TLS to the masters.
 	CAFile string `hcl:"ca_file,optional"`

@@ -141,6 +141,9 @@ func (e *epoch) start() {
 		MasterId: e.id, Version: version.Mezzo(), MasterInfo: info,
 		AnonymousClients: e.daemon.conf.Authentication == nil, NoRoot: !e.daemon.conf.RootSubmissions,
 	}, linkHandler{e})
+	if len(e.daemon.hooks) > 0 {
+		e.done.Go(e.announceLeadership)
+	}
 	if e.driver != nil {
 		e.done.Go(func() {
 			if err := e.driver.Run(e.ctx); err != nil && e.ctx.Err() == nil && !errors.Is(err, effect.ErrStopped) {

@@ -1,9 +1,18 @@
 package daemon
 
 import (
+	"fmt"
+	"net"
+	"time"
+
+	"golang.org/x/time/rate"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/hook"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
 // decorator returns what lets the hooks change tasks, or nil without hooks.
@@ -36,4 +45,24 @@ func (e *epoch) announceLoss(op registry.Op) {
 			e.daemon.Log.Warn("hook missed the loss of an agent", "agent", r.Agent, "error", err)
 		}
 	}()
+}
+
+// announceLeadership tells the hooks every second that this master is the leader, until the epoch ends.
+func (e *epoch) announceLeadership() {
+	// Clients connect to this host name, so it's the one that redirects have.
+	host, _, _ := net.SplitHostPort(e.daemon.advertised) // masterInfo has checked it
+	info := proto.CloneOf(e.info)
+	info.Hostname, info.Address.Hostname = &host, &host
+	text, err := mesosjson.Marshal(info)
+	if err != nil {
+		e.fail(fmt.Errorf("encode master info: %w", err))
+		return
+	}
+	warning := rate.Sometimes{Interval: time.Minute}
+	for ; e.ctx.Err() == nil && e.daemon.store.Confirm(e.ctx, e.number); _ = backoff.Sleep(e.ctx, time.Second) {
+		err := e.daemon.hooks.Leading(e.ctx, hook.LeadingRequest{Epoch: e.number, ID: e.id, Info: string(text)})
+		if err != nil && e.ctx.Err() == nil {
+			warning.Do(func() { e.daemon.Log.Warn("hook wasn't told that this master is the leader", "error", err) })
+		}
+	}
 }

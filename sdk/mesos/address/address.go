@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 )
@@ -17,9 +18,27 @@ import (
 func Parse(text, scheme string) (*url.URL, error) {
 	u, err := parse(text, scheme)
 	if err != nil {
-		return nil, fmt.Errorf("address %q: %w; want HOST:PORT or http://HOST:PORT", text, err)
+		return nil, fmt.Errorf("address %q: %w; want HOST:PORT or http://HOST:PORT", Redact(text), err)
 	}
 	return u, nil
+}
+
+// Expand returns the trimmed content of the file if text is file://PATH, and otherwise text.
+func Expand(text string) (string, error) {
+	path, ok := strings.CutPrefix(text, "file://")
+	if !ok {
+		return text, nil
+	}
+	content, err := os.ReadFile(path)
+	return strings.TrimSpace(string(content)), err
+}
+
+// Redact removes the credentials from a URL, which needn't be valid.
+func Redact(text string) string {
+	if scheme, rest, ok := strings.Cut(text, "://"); ok {
+		return scheme + "://" + rest[strings.LastIndex(rest, "@")+1:]
+	}
+	return text
 }
 
 func parse(text, scheme string) (*url.URL, error) {

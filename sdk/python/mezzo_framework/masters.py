@@ -13,6 +13,7 @@ from pathlib import Path
 from urllib.parse import urljoin, urlsplit
 
 from .message import Message
+from .zookeeper import ZooKeeper
 
 _PATH = "/api/v1/scheduler"
 _CONNECT_SECONDS, _ANSWER_SECONDS = 3, 30
@@ -36,8 +37,8 @@ class StatusError(Exception):
 class Masters:
     """The addresses of a cluster's masters, each HOST:PORT or a URL, and the credentials for them.
 
-    Addresses without a scheme use HTTPS if tls is set, or if another one begins with https://. token_file is read for
-    each request, so that it can be renewed.
+    They can also be one zk:// URL, or file://PATH of a file with either. Addresses without a scheme use HTTPS if tls is
+    set, or if another one begins with https://. token_file is read for each request, so that it can be renewed.
     """
 
     def __init__(
@@ -48,9 +49,13 @@ class Masters:
         token_file: str = "",
         tls: ssl.SSLContext | None = None,
     ):
-        scheme = "https" if tls or any(a.lower().startswith("https://") for a in addresses) else "http"
-        self._urls = [a if "://" in a else f"{scheme}://{a}" for a in addresses]
-        for url in map(urlsplit, self._urls or [""]):
+        if (text := ",".join(addresses)).startswith("file://"):  # a list that was split at commas may be one URL
+            text = Path(text.removeprefix("file://")).read_text().strip()
+        self._zookeeper = ZooKeeper(text) if "zk://" in text else None
+        addresses = () if self._zookeeper else tuple(text.split(","))
+        self._scheme = "https" if tls or any(a.lower().startswith("https://") for a in addresses) else "http"
+        self._urls = [a if "://" in a else f"{self._scheme}://{a}" for a in addresses]
+        for url in map(urlsplit, self._urls):
             if url.scheme not in ("http", "https") or not url.hostname or url.port == 0 or url.path.strip("/"):
                 raise ValueError(f"master's address {url.geturl()!r}: want HOST:PORT or http://HOST:PORT")
         self._basic = principal and base64.b64encode(f"{principal}:{secret}".encode()).decode()
@@ -94,6 +99,11 @@ class Masters:
         """Send SUBSCRIBE to one master after the other, and follow redirects. Raise ConnectionError if none leads."""
         problems: dict[str, Exception] = {}
         waiting = list(self._urls)
+        if self._zookeeper:  # the masters that were reached before remain, in case it's down
+            try:
+                waiting[:0] = [f"{self._scheme}://{a}" for a in self._zookeeper.leader()]
+            except ConnectionError as e:
+                problems[str(self._zookeeper)] = e
         while waiting:
             if (url := waiting.pop(0)) in problems:
                 continue

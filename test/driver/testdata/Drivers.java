@@ -95,7 +95,7 @@ class Drivers {
   }
 
   static void badSettings() throws Exception {
-    var errors = Map.of("zk://a:2181/mesos", "MEZZO_MASTER", "no port 🚀", "no port 🚀", "file:///missing", "/missing", Runner.MASTER, "refused authentication");
+    var errors = Map.of("local", "MEZZO_MASTER", "zk://a:2181", "no path", "no port 🚀", "no port 🚀", "file:///missing", "/missing", Runner.MASTER, "refused authentication");
     for (var master : errors.keySet()) {
       var calls = new Recorder();
       var driver = new MesosSchedulerDriver(calls.as(Scheduler.class), info().build(), master, LOGIN.toBuilder().setSecret("wrong").build());

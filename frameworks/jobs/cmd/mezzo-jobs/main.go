@@ -85,16 +85,12 @@ func (a *app) connect() error {
 	if err != nil {
 		return err
 	}
-	addresses := strings.Split(a.schedulers, ",")
 	if a.schedulers == "" {
-		addresses = nil
 		_, port, _ := net.SplitHostPort(daemon.DefaultAddress)
-		for _, text := range a.login.Masters {
-			u, _ := masters.Parse(text) // Client has checked it
-			addresses = append(addresses, u.Scheme+"://"+net.JoinHostPort(u.Hostname(), port))
-		}
+		a.client = api.NewClientAtMasters(masters, port, a.team)
+		return nil
 	}
-	a.client, err = api.NewClient(masters, addresses, a.team)
+	a.client, err = api.NewClient(masters, strings.Split(a.schedulers, ","), a.team)
 	return err
 }
 

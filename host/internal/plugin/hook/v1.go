@@ -156,3 +156,14 @@ func (c Chain) ContainerEnded(ctx context.Context, r contract.ContainerEndedRequ
 		return p.Wrap(err)
 	})
 }
+
+// Leading tells the hooks that are up that their master is the leader.
+func (c Chain) Leading(ctx context.Context, r contract.LeadingRequest) (errs error) {
+	for _, l := range c {
+		if d := l.Description(); d != nil && slices.Contains(d.Services, hookv1.LeaderService_ServiceDesc.ServiceName) {
+			_, err := hookv1.NewLeaderServiceClient(l.Conn()).Leading(ctx, hookconv.LeadingRequestToProto(r))
+			errs = errors.Join(errs, l.Wrap(err))
+		}
+	}
+	return errs
+}

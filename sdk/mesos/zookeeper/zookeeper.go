@@ -1,0 +1,191 @@
+// Package zookeeper finds the leading master at a zk:// URL. As in Mesos, each announced master has a sequential node
+// with its MasterInfo in JSON, and the one with the lowest number is the leader.
+//
+// It imports a ZooKeeper client and the standard library.
+package zookeeper
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
+)
+
+const (
+	// Scheme is how a URL begins.
+	Scheme = "zk://"
+	// NodePrefix is how the name of a master's node begins. ZooKeeper appends ten digits.
+	NodePrefix = "json.info_"
+	// timeout limits a search for the leader.
+	timeout = 5 * time.Second
+)
+
+// ErrNoLeader means that ZooKeeper answers, but has no master's node.
+var ErrNoLeader = errors.New("no leader is announced there; the masters need the plugin hook-zookeeper with the same path")
+
+// URL is a parsed zk://[USER:PASSWORD@]HOST[:PORT],.../PATH. Printing it doesn't show the credentials.
+type URL struct {
+	Servers []string
+	Path    string
+
+	credentials string // for the scheme digest
+}
+
+// Parse parses a URL. As in Mesos, nothing in it is percent-encoded. Errors don't quote it, because it may have a password.
+func Parse(text string) (URL, error) {
+	const want = "; want zk://[USER:PASSWORD@]HOST:PORT,HOST:PORT/PATH"
+	rest, ok := strings.CutPrefix(strings.TrimSpace(text), Scheme)
+	servers, node, _ := strings.Cut(rest, "/")
+	u := URL{Path: path.Join("/", node)}
+	if at := strings.LastIndex(servers, "@"); at >= 0 {
+		u.credentials, servers = servers[:at], servers[at+1:]
+	}
+	switch {
+	case !ok:
+		return URL{}, errors.New("ZooKeeper URL has another scheme" + want)
+	case u.Path == "/":
+		return URL{}, errors.New("ZooKeeper URL has no path" + want)
+	case strings.Contains(node, "@"):
+		return URL{}, errors.New("ZooKeeper URL has a slash in its credentials, or an @ in its path" + want)
+	}
+	for server := range strings.SplitSeq(servers, ",") {
+		if server = strings.TrimSpace(server); !strings.Contains(server, ":") {
+			server += ":2181"
+		}
+		if _, err := address.Parse(server, "http"); err != nil {
+			return URL{}, errors.New("ZooKeeper URL has an invalid server" + want)
+		}
+		u.Servers = append(u.Servers, server)
+	}
+	return u, nil
+}
+
+// String returns the URL without its credentials.
+func (u URL) String() string { return Scheme + strings.Join(u.Servers, ",") + u.Path }
+
+// ACL returns Mesos's permissions for new nodes. With credentials, everybody can read them, but only their creator can change them.
+func (u URL) ACL() []zk.ACL {
+	if u.credentials == "" {
+		return zk.WorldACL(zk.PermAll)
+	}
+	return append(zk.WorldACL(zk.PermRead), zk.AuthACL(zk.PermAll)...)
+}
+
+// Connect connects and signs in. The connection is closed when ctx ends, which also ends requests that are waiting.
+func (u URL) Connect(ctx context.Context, sessionTimeout time.Duration) (*zk.Conn, error) {
+	// The library gives up if one name doesn't resolve.
+	var unresolved error
+	servers := slices.DeleteFunc(slices.Clone(u.Servers), func(server string) bool {
+		host, _, _ := net.SplitHostPort(server)
+		_, err := net.DefaultResolver.LookupHost(ctx, host)
+		unresolved = cmp.Or(unresolved, err)
+		return err != nil
+	})
+	conn, _, err := zk.Connect(servers, sessionTimeout, zk.WithLogger(log.New(io.Discard, "", 0)), zk.WithMaxConnBufferSize(64<<10))
+	if err != nil {
+		return nil, cmp.Or(unresolved, err)
+	}
+	context.AfterFunc(ctx, conn.Close)
+	if u.credentials != "" {
+		if err := conn.AddAuth("digest", []byte(u.credentials)); err != nil {
+			conn.Close()
+			return nil, err
+		}
+	}
+	return conn, nil
+}
+
+// Master is a master's node.
+type Master struct {
+	// Node is the node's path.
+	Node    string `json:"-"`
+	ID      string `json:"id"`
+	Address struct {
+		Hostname string `json:"hostname"`
+		IP       string `json:"ip"`
+		Port     int    `json:"port"`
+	} `json:"address"`
+}
+
+// Masters returns the announced masters, the leader first.
+func (u URL) Masters(conn *zk.Conn) (all []Master, _ error) {
+	names, _, err := conn.Children(u.Path)
+	if err != nil && !errors.Is(err, zk.ErrNoNode) {
+		return nil, err
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		if !strings.HasPrefix(name, NodePrefix) {
+			continue
+		}
+		m := Master{Node: path.Join(u.Path, name)}
+		data, _, err := conn.Get(m.Node)
+		if err != nil && !errors.Is(err, zk.ErrNoNode) {
+			return nil, err
+		}
+		if json.Unmarshal(data, &m) == nil {
+			all = append(all, m)
+		}
+	}
+	return all, nil
+}
+
+// Leader returns the leader's HOST:PORT, by name and by IP address. It asks all servers at once, so a silent one costs no time.
+func (u URL) Leader(ctx context.Context) (addresses []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	type answer struct {
+		addresses []string
+		err       error
+	}
+	answers := make(chan answer, len(u.Servers))
+	for _, server := range u.Servers {
+		go func() {
+			addresses, err := URL{[]string{server}, u.Path, u.credentials}.ask(ctx)
+			answers <- answer{addresses, err}
+		}()
+	}
+	for range u.Servers {
+		a := <-answers
+		if a.err == nil || errors.Is(a.err, ErrNoLeader) {
+			return a.addresses, a.err
+		}
+		err = cmp.Or(err, a.err)
+	}
+	return nil, fmt.Errorf("ask ZooKeeper for the leader: %w", err)
+}
+
+func (u URL) ask(ctx context.Context) (addresses []string, _ error) {
+	conn, err := u.Connect(ctx, timeout)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close() // now, because a command may exit before it's closed in the background
+	masters, err := u.Masters(conn)
+	if err != nil || len(masters) == 0 {
+		return nil, cmp.Or(err, ErrNoLeader)
+	}
+	a := masters[0].Address
+	for _, host := range slices.Compact([]string{a.Hostname, a.IP}) {
+		if host != "" && !net.ParseIP(host).IsUnspecified() {
+			addresses = append(addresses, net.JoinHostPort(host, strconv.Itoa(a.Port)))
+		}
+	}
+	if len(addresses) == 0 {
+		return nil, fmt.Errorf("node %s has no address", masters[0].Node)
+	}
+	return addresses, nil
+}
