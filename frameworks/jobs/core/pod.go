@@ -30,8 +30,6 @@ func (c *Core) containerOf(task string) (*job.Instance, int) {
 	return nil, 0
 }
 
-// updateContainer notes the status of a container, and then updates its instance as if that were one task. The instance goes on without
-// a container that has finished. After any other end, the remaining ones are killed. It ends with the last one.
 func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	state, phase := i.Containers[n], phaseOf(s)
 	if !state.Phase.Active() { // the status is repeated, or the master was wrong about the task's end
@@ -52,22 +50,30 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	if phase == job.Running && i.Started.IsZero() {
 		i.Started = c.now // it may write to the volumes, even if the others never start
 	}
+	c.updatePod(i, state.Name, s)
+}
+
+// updatePod updates an instance as if it were one task, after the status of a container. It goes on without a container that has finished.
+// After any other end, the remaining ones are killed. It ends with the last one.
+func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus) {
+	phase := phaseOf(s)
 	leader := slices.MinFunc(i.Containers, func(a, b job.ContainerState) int { return precedence(a) - precedence(b) })
 	whole := &mesos.TaskStatus{
 		TaskId: &mesos.TaskID{Value: &i.ID}, AgentId: s.AgentId, State: mesos.TaskState(mesos.TaskState_value[leader.TaskState]).Enum(),
 		Reason: s.Reason, Message: &i.Message, Healthy: new(isHealthy(i, c.jobs[i.Job].TaskOf(i))),
 	}
 	if s.GetMessage() != "" && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active() {
-		whole.Message = new(strings.TrimSuffix(state.Name+": "+s.GetMessage(), ": "))
+		whole.Message = new(strings.TrimSuffix(container+": "+s.GetMessage(), ": "))
 	}
 	if leader.Phase == job.Lost && phaseOf(whole) != job.Lost {
 		whole.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
 	}
-	failed, explained := !phase.Active() && phase != job.Succeeded, i.Dismissed || i.Phase == job.Killing
+	// The agent kills the rest of a group after a failure, and their statuses can overtake that of the cause.
+	failed, isCause := !phase.Active() && phase != job.Succeeded, s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
+	if failed && !i.Dismissed && (isCause || i.Phase != job.Killing) {
+		i.Message = shorten(whole.GetMessage())
+	}
 	if c.Update(whole); failed && i.Phase.Active() {
-		if !explained {
-			i.Message = shorten(whole.GetMessage())
-		}
 		c.kill(i)
 	}
 }
