@@ -86,7 +86,7 @@ func (m *Migration) agent() {
 		masters = []string{strings.TrimPrefix(old, "master@")}
 	}
 	if len(masters) == 0 {
-		m.say(Mistake, "master", "Mezzo doesn't use ZooKeeper; pass the addresses of its masters with --masters")
+		m.say(Mistake, "master", "Mezzo's agents don't look for masters in ZooKeeper; pass their addresses with --masters")
 	}
 	for _, address := range masters {
 		_, port, _ := net.SplitHostPort(address)

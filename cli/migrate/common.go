@@ -7,7 +7,7 @@ import (
 	"path"
 )
 
-const everyRealm = "if Mesos authenticates anybody over HTTP, Mezzo requires credentials from all clients: frameworks, people and monitoring"
+const realmNote = "authentication blocks if one of the authenticate flags is on, and allow_anonymous for those that are off"
 
 var commonFlags = table{
 	"ip LIBPROCESS_IP":                     partOf("listen", text),
@@ -24,7 +24,7 @@ var commonFlags = table{
 	"zk_session_timeout": obsolete("a setting of ZooKeeper"),
 	"master_detector":    changed("agents and clients have a list of masters, and ask them who leads"),
 
-	"authenticate_http_readonly authenticate_http_readwrite": partOf("", boolean).but(everyRealm),
+	"authenticate_http_readonly authenticate_http_readwrite": partOf(realmNote, boolean),
 	"http_authenticators": partOf("authentication blocks, in the same order, if authentication is on", text),
 	"acls":                by((*Migration).acls, "acls/data.json in the policies' folder, unless another authorizer is in use").json(),
 	"firewall_rules":      to("/disabled_endpoints", disabledEndpoints).json(),

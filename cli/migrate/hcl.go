@@ -11,13 +11,14 @@ import (
 // The paths of blocks. Slashes separate blocks, and spaces their labels. A path that begins with a slash is in the daemon's
 // block.
 const (
-	drf     = "plugin allocator drf/config"
-	opa     = "plugin authorizer opa"
-	cgroups = "plugin isolator cgroups/config"
-	cni     = "plugin isolator cni/config"
-	ports   = cni + "/ports"
-	disk    = "plugin isolator disk/config"
-	gpu     = "plugin isolator gpu/config"
+	drf       = "plugin allocator drf/config"
+	opa       = "plugin authorizer opa"
+	zookeeper = "plugin hook zookeeper/config"
+	cgroups   = "plugin isolator cgroups/config"
+	cni       = "plugin isolator cni/config"
+	ports     = cni + "/ports"
+	disk      = "plugin isolator disk/config"
+	gpu       = "plugin isolator gpu/config"
 )
 
 // find returns the block at a path. If it's missing, find adds it or returns nil.

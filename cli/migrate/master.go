@@ -1,11 +1,13 @@
 package migrate
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net"
 	"path/filepath"
 	"strconv"
+	"strings"
 )
 
 var masterFlags = table{
@@ -17,9 +19,10 @@ var masterFlags = table{
 	"recovery_agent_removal_limit": same(percent),
 	"agent_removal_rate_limit":     same(rate),
 
-	"zk":               obsolete("masters elect their leader without ZooKeeper. Frameworks and agents need the masters' addresses instead"),
-	"quorum":           partOf("", number).but("always a majority of the masters that have joined"),
-	"master_contender": changed("masters elect their leader with Raft"),
+	"zk":                 by((*Migration).zooKeeper, "").but(besideMesos),
+	"zk_session_timeout": by((*Migration).sessionTimeout, "session_timeout in plugin hook zookeeper, if zk is set"),
+	"quorum":             partOf("", number).but("always a majority of the masters that have joined"),
+	"master_contender":   changed("masters elect their leader with Raft"),
 	"registry registry_strict registry_fetch_timeout log_auto_initialize": changed("the registry is always in data_dir, and replicated with Raft"),
 	"registry_gc_interval registry_max_agent_age":                         same(duration),
 	"registry_max_agent_count":                                            same(number),
@@ -45,7 +48,7 @@ var masterFlags = table{
 	"publish_per_framework_metrics": changed("they're always published, to those who may see the framework"),
 	"webui_dir":                     changed("the web UI is built in"),
 
-	"authenticate_frameworks authenticate_http_frameworks": partOf("", boolean).but(everyRealm),
+	"authenticate_frameworks authenticate_http_frameworks": partOf(realmNote, boolean),
 	"authenticate_agents":           partOf("", boolean).but("agents prove who they are with certificates"),
 	"credentials":                   partOf("credentials_file, a copy, if authentication is on", text).json(),
 	"http_framework_authenticators": partOf("", text).but("frameworks and people have the same authentication blocks"),
@@ -72,6 +75,29 @@ func (m *Migration) master() {
 		m.say(ToDo, "quorum", "put the same key (`openssl rand -hex 32`) into %s on all masters, open port 5053 between them, "+
 			"and use `mezzo master init` and `mezzo master join`", key)
 	}
+}
+
+const besideMesos = "becomes url in plugin hook zookeeper, which announces the leader that Raft elects. The path has -mezzo at the end, or else " +
+	"Mesos's masters and agents could take Mezzo for their leader. Remove that once they have stopped, and frameworks can keep their URL"
+
+func (m *Migration) zooKeeper(url string) error {
+	if url == "" {
+		return nil
+	}
+	url = strings.TrimRight(strings.TrimSpace(url), "/")
+	if rest, ok := strings.CutPrefix(url, "zk://"); !ok || strings.Index(rest, "/") < 1 {
+		return errors.New("it isn't a URL such as zk://zk1:2181,zk2:2181/mesos") // it can contain a password
+	}
+	m.set(zookeeper+"/url", url+"-mezzo")
+	return nil
+}
+
+func (m *Migration) sessionTimeout(value string) error {
+	_, err := duration(value)
+	if m.value("zk") != "" {
+		m.set(zookeeper+"/session_timeout", value)
+	}
+	return err
 }
 
 func (m *Migration) listenAlso(name, port string) {

@@ -20,6 +20,7 @@ func (m *Migration) secure() {
 	}
 	if authenticated {
 		m.authentication()
+		m.allowAnonymous()
 	} else if m.value("acls") != "" {
 		m.say(ToDo, "acls", "turn authentication on. Without it, frameworks are anonymous whatever principal they claim, and entries for principals never match")
 	}
@@ -67,6 +68,28 @@ func (m *Migration) authentication() {
 		default:
 			setIn(m.block("").AppendNewBlock("authentication", []string{"plugin"}).Body(), "name", m.standIn("authenticator", name))
 		}
+	}
+}
+
+// allowAnonymous leaves open what Mesos doesn't authenticate. Frameworks need credentials if either kind of them did.
+func (m *Migration) allowAnonymous() {
+	var open []string
+	if m.options.Daemon == "master" && !m.on("authenticate_frameworks", "authenticate_http_frameworks") {
+		open = append(open, "frameworks")
+		if m.value("acls") != "" {
+			m.say(ToDo, "acls", "a framework without credentials is mezzo:anonymous, whatever principal it claims; give it credentials, or entries for that name")
+		}
+	}
+	if !m.on("authenticate_http_readonly") {
+		open = append(open, "reads")
+	}
+	if !m.on("authenticate_http_readwrite") {
+		open = append(open, "writes")
+	}
+	if len(open) > 0 {
+		m.set("/allow_anonymous", open)
+		m.say(Changed, "authentication", "as in Mesos, no credentials are needed for %s. Such clients are the principal mezzo:anonymous; "+
+			"to refuse them, remove allow_anonymous", strings.Join(open, " and "))
 	}
 }
 
