@@ -116,4 +116,9 @@ func TestFrameworkMetrics(t *testing.T) {
 	if got["allocator/mesos/allocation_runs"] == 0 || got["allocator/mesos/allocation_run_ms"] == 0 {
 		t.Error("the allocator has never run, or its runs have no duration")
 	}
+	for _, name := range []string{"allocator/mesos/allocation_run_latency_ms", "allocator/mesos/offer_filters/roles/eng/web/active"} {
+		if _, ok := got[name]; !ok {
+			t.Errorf("%s is missing", name)
+		}
+	}
 }

@@ -82,6 +82,8 @@ type MasterConfig struct {
 	Tracer *telemetry.Tracer
 	// Considered waits until the allocator has considered all changes so far; nil doesn't wait.
 	Considered func(context.Context)
+	// Filters returns how many of a framework's declines are in effect in a role. It may be nil.
+	Filters func(framework, role string) int
 	// Replies delivers the state machine's replies to the requests that wait for them.
 	Replies *change.Replies
 	// UI are the endpoints of the web UI.
@@ -110,7 +112,7 @@ func NewMaster(c MasterConfig) *Master {
 		}
 	})
 	daemon := c.about("master", masterapi.RealmRead, masterMetrics(c.Master, calls, c.Started))
-	daemon.AddMetrics, daemon.Principals = addFrameworkMetrics(c.Master, calls, c.Control), frameworkPrincipals(c.Master)
+	daemon.AddMetrics, daemon.Principals = addFrameworkMetrics(c, calls), frameworkPrincipals(c.Master)
 	mux := endpoint.NewMux(c.Authenticator, "master")
 	mux.Gate = c.Gate
 	mux.GuestRealms = c.guestRealms(map[string]string{"frameworks": realmScheduler, "reads": masterapi.RealmRead, "writes": masterapi.RealmWrite})

@@ -33,7 +33,7 @@ func masterMetrics(m change.Master, calls *scheduler.Endpoint, started time.Time
 		}
 		maps.Copy(into, s.Metrics(now))
 		calls.AddRefused(into)
-		allocatorMetrics(into, s)
+		allocatorMetrics(into, s.Agents())
 	}
 }
 
@@ -43,11 +43,14 @@ const maxMetricBytes = 100_000 * 64
 
 // addFrameworkMetrics returns a function that adds the metrics of the frameworks that a caller may see. If there are too many
 // frameworks, it leaves out the last ones.
-func addFrameworkMetrics(m change.Master, calls *scheduler.Endpoint, control *auth.Control) func(context.Context, auth.Principal, map[string]float64) error {
-	shares := &roleMetrics{}
+func addFrameworkMetrics(c MasterConfig, calls *scheduler.Endpoint) func(context.Context, auth.Principal, map[string]float64) error {
+	m, control, shares := c.Master, c.Control, &roleMetrics{}
 	return func(ctx context.Context, who auth.Principal, into map[string]float64) error {
 		view, err := control.View(ctx, who, authorizer.ViewFramework)
 		s := m.State()
+		if s == nil {
+			addStandbyMetrics(into)
+		}
 		if err != nil || s == nil {
 			return err
 		}
@@ -55,6 +58,7 @@ func addFrameworkMetrics(m change.Master, calls *scheduler.Endpoint, control *au
 		for f := range auth.Select(ctx, view, s.Frameworks(), func(f *master.Framework) auth.Object { return apiview.FrameworkObject(f) }) {
 			before, prefix := len(into), frameworkPrefix(f)
 			frameworkMetrics(into, f)
+			addFilters(into, f, c.Filters)
 			counts := calls.Counts(f.ID)
 			counts.AddTo(into, prefix)
 			if f.Principal != "" {
@@ -67,6 +71,25 @@ func addFrameworkMetrics(m change.Master, calls *scheduler.Endpoint, control *au
 			}
 		}
 		return cmp.Or(view.Err(), shares.add(ctx, control, who, s, into))
+	}
+}
+
+// addStandbyMetrics adds zeros for the metrics about the cluster. Mesos's masters all have the same names, and its exporters report an
+// error for each that is missing. Prometheus doesn't get these: a zero would look like a fact there.
+func addStandbyMetrics(into map[string]float64) {
+	zeros := master.ZeroMetrics()
+	allocatorMetrics(zeros, func(func(*master.Agent) bool) {})
+	maps.Copy(zeros, into)
+	maps.Copy(into, zeros)
+}
+
+// addFilters adds a framework's filters to those of its roles.
+func addFilters(into map[string]float64, f *master.Framework, filters func(framework, role string) int) {
+	if filters == nil {
+		return
+	}
+	for _, role := range f.Roles {
+		into["allocator/mesos/offer_filters/roles/"+role+"/active"] += float64(filters(f.ID, role))
 	}
 }
 
@@ -83,9 +106,9 @@ func frameworkPrincipals(m change.Master) func(context.Context, *auth.View) iter
 }
 
 // allocatorMetrics adds the metrics that Mesos's allocator has about resources.
-func allocatorMetrics(into map[string]float64, s *master.State) {
+func allocatorMetrics(into map[string]float64, agents iter.Seq[*master.Agent]) {
 	var total, free resource.Quantities
-	for a := range s.Agents() {
+	for a := range agents {
 		total, free = sum(total, a.Total), sum(free, a.Free)
 	}
 	for _, name := range []string{"cpus", "mem", "disk"} {

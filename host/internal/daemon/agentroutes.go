@@ -54,6 +54,9 @@ func (a *agentDaemon) metrics(into map[string]float64) {
 	if l := a.recovered.Load(); l != nil {
 		a.providers.AddMetrics(into)
 		l.Slowest().AddTo(into, "slave/")
+		if c, ok := a.containers.(interface{ WithImages() int }); ok {
+			into["containerizer/mesos/filesystem/containers_new_rootfs"] = float64(c.WithImages())
+		}
 	}
 }
 

@@ -123,6 +123,14 @@ func (m *masterDaemon) considered(ctx context.Context) {
 // isReady reports whether a plugin is ready.
 func isReady(p *plugin.Plugin) bool { return p.Status().State == plugin.Ready }
 
+// filters returns how many of a framework's declines are in effect in a role.
+func (m *masterDaemon) filters(framework, role string) int {
+	if e := m.epoch.Load(); e != nil && e.driver != nil {
+		return e.driver.Filters(framework, role)
+	}
+	return 0
+}
+
 // addAllocator adds the allocator's metrics.
 func (e *epoch) addAllocator(into map[string]float64) {
 	if e.driver == nil {
@@ -130,6 +138,7 @@ func (e *epoch) addAllocator(into map[string]float64) {
 	}
 	into["allocator/mesos/allocation_runs"] = float64(e.driver.Stats().Rounds)
 	e.driver.Runs().AddTo(into, "allocator/mesos/allocation_run_ms")
+	e.driver.Waits().AddTo(into, "allocator/mesos/allocation_run_latency_ms")
 	queued := float64(e.driver.Stats().Queued)
 	into["allocator/event_queue_dispatches"], into["allocator/mesos/event_queue_dispatches"] = queued, queued
 }

@@ -56,7 +56,7 @@ func (m *masterDaemon) routes() error {
 		},
 		MaxSubscribers: m.conf.MaxOperatorEventStreamSubscribers,
 		Master:         m, Feed: &m.feed, Proxy: m.proxy, Leadership: m, Replies: m.replies, Considered: m.considered, Cluster: m.conf.Cluster,
-		Decorate: m.decorator(), Tracer: m.tracer, Throttles: throttles,
+		Decorate: m.decorator(), Tracer: m.tracer, Throttles: throttles, Filters: m.filters,
 	})
 	return nil
 }

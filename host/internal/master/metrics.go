@@ -1,6 +1,7 @@
 package master
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,23 @@ func (s *State) Metrics(now time.Time) map[string]float64 {
 	s.operationMetrics(m)
 	s.frameworkMetrics(m)
 	s.agentMetrics(m)
+	return m
+}
+
+// ZeroMetrics returns the names that Metrics always has, with the value 0.
+func ZeroMetrics() map[string]float64 {
+	m := map[string]float64{}
+	for _, name := range slices.Concat(externalMetrics, counterNames[:], []string{
+		"outstanding_offers", "frameworks_connected", "frameworks_disconnected", "frameworks_active", "frameworks_inactive",
+		"slaves_connected", "slaves_disconnected", "slaves_active", "slaves_inactive", "slaves_unreachable",
+		"tasks_staging", "tasks_starting", "tasks_running", "tasks_killing", "tasks_unreachable",
+	}) {
+		m["master/"+name] = 0
+	}
+	for _, name := range measured {
+		put(m, name, 0, 0)
+		put(m, name+"_revocable", 0, 0)
+	}
 	return m
 }
 

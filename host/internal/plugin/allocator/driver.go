@@ -43,6 +43,7 @@ type Driver struct {
 	master  Master
 	logger  *slog.Logger
 	queue   *queue
+	filters filters
 	conn    *plugin.Conn
 	explain allocatorv1.AllocatorServiceClient
 
@@ -101,7 +102,18 @@ func New(p *plugin.Plugin, m Master, logger *slog.Logger) *Driver {
 }
 
 // Update queues an update for the plugin. seq must grow with each call.
-func (d *Driver) Update(seq uint64, u contract.Update) { d.queue.update(seq, u) }
+func (d *Driver) Update(seq uint64, u contract.Update) {
+	d.filters.update(time.Now(), u)
+	d.queue.update(seq, u)
+}
+
+// Filters returns about how many of a framework's declines are still in effect in a role.
+func (d *Driver) Filters(framework, role string) int {
+	return d.filters.count(time.Now(), framework, role)
+}
+
+// Waits returns how long updates have waited before they were sent to the plugin.
+func (d *Driver) Waits() *timing.Timer { return &d.queue.waits }
 
 // Answer queues the master's answers to proposals of a generation. Answers for an earlier generation are dropped.
 func (d *Driver) Answer(generation uint64, answers []contract.Answer) {
@@ -221,6 +233,7 @@ func (d *Driver) startGeneration(ctx context.Context, stream *allocatorconv.Host
 		return err
 	}
 	d.queue.open()
+	d.filters.clear()
 	snapshot := d.master.Snapshot()
 	d.queue.skipTo(snapshot.Sequence)
 	d.mu.Lock()

@@ -3,7 +3,9 @@ package allocator
 import (
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry/timing"
 	contract "github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
@@ -18,6 +20,7 @@ type entry struct {
 // the same. A queue that overflows is emptied, and the plugin needs a new snapshot.
 type queue struct {
 	limit int
+	waits timing.Timer // how long the oldest entry had waited when it was taken
 
 	mu      sync.Mutex
 	live    bool   // false while no plugin is connected; entries are dropped then
@@ -25,6 +28,7 @@ type queue struct {
 	floor   uint64 // the snapshot includes updates up to this sequence
 	merging bool   // the floor is known, so updates below and above it can't be merged by mistake
 	entries []entry
+	oldest  time.Time      // when the first entry was added
 	latest  map[string]int // by agent, the index of its latest entry, if others may be merged into it
 	wake    chan struct{}  // has capacity 1
 }
@@ -102,6 +106,9 @@ func (q *queue) answer(answers []contract.Answer) {
 }
 
 func (q *queue) push(e entry) {
+	if len(q.entries) == 0 {
+		q.oldest = time.Now()
+	}
 	q.entries = append(q.entries, e)
 	if len(q.entries) > q.limit {
 		q.lost, q.entries, q.latest = true, nil, nil
@@ -120,7 +127,9 @@ func (q *queue) signal() {
 func (q *queue) take() (entries []entry, lost bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	entries, q.entries = q.entries, nil
+	if entries, q.entries = q.entries, nil; len(entries) > 0 {
+		q.waits.Add(time.Since(q.oldest))
+	}
 	clear(q.latest)
 	return entries, q.lost
 }

@@ -95,3 +95,15 @@ func addProcessUsage(usage map[string]containerizer.Usage, containers []*contain
 	}
 	return nil
 }
+
+// WithImages returns how many containers have an image, apart from nested ones.
+func (l *Launcher) WithImages() (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.containers {
+		if c.parent == nil && c.recorded().Image != nil {
+			n++
+		}
+	}
+	return n
+}
