@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -51,7 +52,7 @@ func TestImages(t *testing.T) {
 			continue
 		}
 		got := image(c.info)
-		if err != nil || (got == nil) != (c.want == nil) || got != nil && *got != *c.want {
+		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v (%v), want %+v", name, got, err, c.want)
 		}
 	}
