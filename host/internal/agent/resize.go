@@ -248,6 +248,9 @@ func (a *Agent) resized(ev Resized) {
 		wait = e.memoryGrace.end - a.now.Mono
 	}
 	a.setTimer(e.timer(TimerResize), wait)
+	if ev.Overdrawn && e.needs().resources.Amount("mem") > e.attempted.Amount("mem") {
+		return // tasks have arrived since, and the next Resize includes their memory
+	}
 	loop.Each(a.budget, slices.Clone(e.queue), func(g *group) {
 		a.refuseGroup(g, e.framework.dropped(mesos.TaskStatus_REASON_CONTAINER_UPDATE_FAILED, "Failed to update resources for container: "+ev.Err))
 	})

@@ -179,3 +179,20 @@ func TestRefusedTaskLeavesNoResources(t *testing.T) {
 	r.report(c, 1, mesos.TaskState_TASK_FINISHED, nil)
 	r.expectResizing("the first task's end", "resize")
 }
+
+// Toil's executor has no memory of its own, and gets its next task while the agent tries to shrink it.
+func TestTaskArrivesWhileExecutorShrinks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	c := r.runExecutor(inEng(t, "mem:1024"))
+	r.report(c, 0, mesos.TaskState_TASK_FINISHED, nil)
+	r.say(inExecutor("t2", false, inEng(t, "mem:512")))
+	next := r.a.frameworks["f1"].tasks["t2"]
+	if r.step(Resized{Container: c, Err: "no", Overdrawn: true}); terminal(next.state) {
+		t.Fatalf("the task is %s because of a size that didn't include it", next.state)
+	}
+	r.expectResizing("the first failure", "resize")
+	if r.step(Resized{Container: c, Err: "no", Overdrawn: true}); !terminal(next.state) {
+		t.Errorf("the task is %s, but the executor doesn't fit even with its memory", next.state)
+	}
+}
