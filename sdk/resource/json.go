@@ -1,6 +1,9 @@
 package resource
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"errors"
+)
 
 // jsonResource is mesos.v1's Resource in Mesos's JSON, limited to the fields this package supports. Unknown
 // fields are ignored.
@@ -31,6 +34,15 @@ type jsonRanges struct {
 type jsonRange struct {
 	Begin uint64 `json:"begin"`
 	End   uint64 `json:"end"`
+}
+
+// UnmarshalJSON also takes numbers in quotes, as Mesos does.
+func (r *jsonRange) UnmarshalJSON(text []byte) error {
+	ends := struct{ Begin, End json.Number }{"0", "0"}
+	if err := json.Unmarshal(text, &ends); err != nil {
+		return err
+	}
+	return errors.Join(json.Unmarshal([]byte(ends.Begin), &r.Begin), json.Unmarshal([]byte(ends.End), &r.End))
 }
 
 type jsonSet struct {

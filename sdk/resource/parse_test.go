@@ -182,3 +182,12 @@ func FuzzParseAttributes(f *testing.F) {
 		}
 	})
 }
+
+func TestParseQuotedNumbers(t *testing.T) {
+	t.Parallel()
+	got, err := Parse(`[{"name":"cpus","type":"SCALAR","scalar":{"value":"1.5"}},
+		{"name":"ports","type":"RANGES","ranges":{"range":[{"begin":"80","end":90}]}}]`, "*")
+	if want, _ := Parse("cpus:1.5;ports:[80-90]", "*"); err != nil || got.String() != want.String() {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}

@@ -35,6 +35,15 @@ func TestLenientInput(t *testing.T) {
 		"null after a value":                   {`{"type":"REVIVE","type":null}`, new(scheduler.Call), `{}`},
 		"64-bit integers as strings":           {`{"nanoseconds":"1795233158917677568"}`, new(mesos.TimeInfo), `{"nanoseconds":1795233158917677568}`},
 		"negative integer as a string":         {`{"nanoseconds":"-5"}`, new(mesos.TimeInfo), `{"nanoseconds":-5}`},
+		"quoted 32-bit integer":                {`{"port":" 5051 "}`, new(mesos.Address), `{"port":5051}`},
+		"quoted float for an integer":          {`{"number":"8.05e1"}`, new(mesos.Port), `{"number":80}`},
+		"quoted double":                        {`{"value":"0.5"}`, new(mesos.Value_Scalar), `{"value":0.5}`},
+		"quoted booleans":                      {`{"value":"u","executable":"true","extract":"false"}`, new(mesos.CommandInfo_URI), `{"value":"u","executable":true,"extract":false}`},
+		"base64 with spaces and no padding":    {`{"value":"YW Jj\tYQ"}`, new(mesos.UUID), `{"value":"YWJjYQ=="}`},
+		"base64 ends at the padding":           {`{"value":"YQ=YQ"}`, new(mesos.UUID), `{"value":"YQ=="}`},
+		"arrays in an array":                   {`{"roles":[["a",[]],"b",[[null,"c"]]]}`, new(scheduler.Call_Revive), `{"roles":["a","b","c"]}`},
+		"array for a map":                      {`{"role_constraints":[{"a":{}},{},{"b":{}}]}`, new(scheduler.OfferConstraints), `{"role_constraints":{"a":{},"b":{}}}`},
+		"empty array for a map":                {`{"role_constraints":[]}`, new(scheduler.OfferConstraints), `{}`},
 		"smallest int64":                       {`{"nanoseconds":-9223372036854775808}`, new(mesos.TimeInfo), `{"nanoseconds":-9223372036854775808}`},
 		"largest uint64":                       {`{"begin":0,"end":18446744073709551615}`, new(mesos.Value_Range), `{"begin":0,"end":18446744073709551615}`},
 		"uint64 as a string":                   {`{"begin":"-0","end":"18446744073709551615"}`, new(mesos.Value_Range), `{"begin":0,"end":18446744073709551615}`},
@@ -141,16 +150,14 @@ func TestConversionErrors(t *testing.T) {
 		`{"framework_id":{"value":{}}}`:       `Not expecting a JSON object for field 'framework_id.value'`,
 		`{"kill":{"task_id":{"value":true}}}`: `Not expecting a JSON boolean for field 'kill.task_id.value'`,
 		`{"suppress":{"roles":["a",1]}}`:      `Not expecting a JSON number for field 'suppress.roles'`,
-		`{"suppress":{"roles":[["a"]]}}`:      `Not expecting a JSON array for field 'suppress.roles'`,
 		`{"decline":{"offer_ids":[{"value":"o"},1]}}`:                                   `Not expecting a JSON number for field 'decline.offer_ids'`,
 		`{"decline":{"offer_ids":[{},{"value":1}]}}`:                                    `Not expecting a JSON number for field 'decline.offer_ids[1].value'`,
-		`{"decline":{"filters":{"refuse_seconds":"5"}}}`:                                `Not expecting a JSON string for field 'decline.filters.refuse_seconds'`,
+		`{"decline":{"filters":{"refuse_seconds":"5s"}}}`:                               `Failed to parse '5s' as a JSON number for field 'decline.filters.refuse_seconds'`,
 		`{"decline":{"filters":{"refuse_seconds":1e999}}}`:                              `Number out of range for field 'decline.filters.refuse_seconds'`,
 		`{"acknowledge":{"uuid":"%%"}}`:                                                 `Expecting base64 for field 'acknowledge.uuid'`,
-		`{"acknowledge":{"uuid":"YQ"}}`:                                                 `Expecting base64 for field 'acknowledge.uuid'`,
 		`{"acknowledge":{"uuid":1}}`:                                                    `Not expecting a JSON number for field 'acknowledge.uuid'`,
-		`{"subscribe":{"framework_info":{"checkpoint":"true"}}}`:                        `Not expecting a JSON string for field 'subscribe.framework_info.checkpoint'`,
-		`{"subscribe":{"offer_constraints":{"role_constraints":[]}}}`:                   `Not expecting a JSON array for field 'subscribe.offer_constraints.role_constraints'`,
+		`{"subscribe":{"framework_info":{"checkpoint":"True"}}}`:                        `Failed to parse 'True' as a JSON boolean for field 'subscribe.framework_info.checkpoint'`,
+		`{"subscribe":{"offer_constraints":{"role_constraints":[1]}}}`:                  `Not expecting a JSON number for field 'subscribe.offer_constraints.role_constraints'`,
 		`{"subscribe":{"offer_constraints":{"role_constraints":{"r":{"groups":[1]}}}}}`: `Not expecting a JSON number for field 'subscribe.offer_constraints.role_constraints[r].groups'`,
 	} {
 		var conversion *mesosjson.ConversionError
@@ -186,13 +193,13 @@ func TestIntegersOutOfRange(t *testing.T) {
 		}
 	}
 	for in, m := range map[string]proto.Message{
-		`{"nanoseconds":"1.5"}`: new(mesos.TimeInfo),
-		`{"nanoseconds":""}`:    new(mesos.TimeInfo),
-		`{"nanoseconds":"-"}`:   new(mesos.TimeInfo),
-		`{"port":"5051"}`:       new(mesos.Address),
-		`{"number":"80"}`:       new(mesos.Port),
+		`{"nanoseconds":"1."}`: new(mesos.TimeInfo),
+		`{"nanoseconds":""}`:   new(mesos.TimeInfo),
+		`{"nanoseconds":"-"}`:  new(mesos.TimeInfo),
+		`{"port":"50 51"}`:     new(mesos.Address),
+		`{"number":"0x50"}`:    new(mesos.Port),
 	} {
-		if err := mesosjson.Unmarshal([]byte(in), m); err == nil || !strings.HasPrefix(err.Error(), "Not expecting a JSON string for field '") {
+		if err := mesosjson.Unmarshal([]byte(in), m); err == nil || !strings.Contains(err.Error(), "' as a JSON number for field '") {
 			t.Errorf("%s: got error %v, want the string rejected", in, err)
 		}
 	}
@@ -256,5 +263,17 @@ func TestLimits(t *testing.T) {
 	}
 	if err := limits.Unmarshal(bytes.Repeat([]byte(" "), 1001), new(scheduler.Call)); err == nil || err.Error() != "Body has 1001 bytes, the limit is 1000" {
 		t.Errorf("1001 bytes: got error %v, want one about the limit", err)
+	}
+}
+
+// Quotes and brackets are no way around the limits.
+func TestLimitsOfLenientInput(t *testing.T) {
+	t.Parallel()
+	if err := (mesosjson.Limits{Floats: -1}).Unmarshal([]byte(`{"value":"0.5"}`), new(mesos.Value_Scalar)); err == nil {
+		t.Error("a quoted float isn't counted")
+	}
+	err := mesosjson.Unmarshal([]byte(`{"roles":`+strings.Repeat("[", 1<<20)), new(scheduler.Call_Revive))
+	if err == nil || err.Error() != "Nested deeper than 100" {
+		t.Errorf("got error %.100v, want it nested too deep", err)
 	}
 }

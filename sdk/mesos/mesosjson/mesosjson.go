@@ -13,9 +13,10 @@
 //
 // Decoding:
 //   - Unknown fields and unknown enum names are ignored, and null leaves a field unset.
-//   - 64-bit integers can be strings. Integers can be written as 3.6e+06; a fraction is cut off.
+//   - Numbers and booleans can be in quotes. Integers can be written as 3.6e+06; a fraction is cut off.
 //   - Doubles can be "Infinity", "-Infinity" or "NaN".
-//   - A repeated field can be a single value.
+//   - A repeated field can be a single value, and arrays in it are flattened. A map can be an array of objects.
+//   - Base64 can have whitespace, and needs no padding.
 //   - If a name appears twice, the last value counts.
 //
 // The package uses generated code instead of reflection, and imports only protobuf and sdk/mesos. Its

@@ -184,10 +184,11 @@ func (o *Object) name() bool {
 func (o *Object) Name() []byte { return o.key }
 
 // An Array iterates over the values of a repeated field. As in Mesos, a value that isn't an array counts as
-// an array with one element, and null as an empty array.
+// an array with one element, and null as an empty array. Arrays in arrays are flattened.
 type Array struct {
 	d     *Decoder
 	state arrayState
+	outer int // how many arrays are open around the current one
 }
 
 type arrayState int
@@ -203,8 +204,16 @@ func (d *Decoder) Array() Array { return Array{d: d} }
 
 // Next moves to the next element, skipping nulls.
 func (a *Array) Next() bool {
-	for a.advance() {
-		if !a.d.null() {
+	for a.d.err == nil {
+		switch {
+		case !a.advance():
+			if a.outer == 0 {
+				return false
+			}
+			a.outer, a.state = a.outer-1, arrayOpen
+		case a.d.peek() == '[':
+			a.outer, a.state = a.outer+1, arrayBefore
+		case !a.d.null():
 			return a.d.err == nil
 		}
 	}

@@ -1,15 +1,18 @@
 package jsonwire
 
 import (
+	"bytes"
 	"encoding/base64"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // The methods and functions in this file read the value of one field. For singular fields, they return
-// nil if the value is null, which leaves the field unset.
+// nil if the value is null, which leaves the field unset. Numbers and booleans can be in quotes.
 
 // String reads a string field.
 func (d *Decoder) String(name string) *string {
@@ -41,11 +44,19 @@ func (d *Decoder) Bool(name string) *bool {
 		d.literal("true")
 	case d.peek() == 'f':
 		d.literal("false")
+	case d.peek() == '"':
+		text := bytes.Trim(d.text(), space)
+		if v = string(text) == "true"; !v && string(text) != "false" {
+			d.fail(name, "Failed to parse '%s' as a JSON boolean", excerpt(text))
+		}
 	default:
 		d.unexpected(name)
 	}
 	return &v
 }
+
+// blanks are the whitespace that package base64 doesn't skip.
+const blanks = " \t\v\f"
 
 // Bytes reads a bytes field from standard base64. It returns nil only for null.
 func (d *Decoder) Bytes(name string) []byte {
@@ -57,8 +68,12 @@ func (d *Decoder) Bytes(name string) []byte {
 		return nil
 	}
 	text := d.text()
-	out := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
-	n, err := base64.StdEncoding.Decode(out, text)
+	text, _, _ = bytes.Cut(text, []byte("=")) // as in Mesos, the padding is optional, and ends the value
+	if bytes.ContainsAny(text, blanks) {
+		text = slices.DeleteFunc(appendLong(make([]byte, 0, len(text)), text), func(c byte) bool { return strings.IndexByte(blanks, c) >= 0 })
+	}
+	out := make([]byte, base64.RawStdEncoding.DecodedLen(len(text)))
+	n, err := base64.RawStdEncoding.Decode(out, text)
 	if err != nil {
 		d.fail(name, "Expecting base64")
 	}
@@ -68,7 +83,7 @@ func (d *Decoder) Bytes(name string) []byte {
 	return out[:n]
 }
 
-// Double reads a double field: a number, or "Infinity", "-Infinity" or "NaN" as a string.
+// Double reads a double field: a number, or a string with a number, "Infinity", "-Infinity" or "NaN".
 func (d *Decoder) Double(name string) *float64 {
 	if d.absent() {
 		return nil
@@ -82,16 +97,16 @@ func (d *Decoder) Int32(name string) *int32 {
 	if d.absent() {
 		return nil
 	}
-	v := int32(d.signed(name, math.MinInt32, math.MaxInt32, false))
+	v := int32(d.signed(name, math.MinInt32, math.MaxInt32))
 	return &v
 }
 
-// Int64 reads an int64 field, which can be a number or a string.
+// Int64 reads an int64 field.
 func (d *Decoder) Int64(name string) *int64 {
 	if d.absent() {
 		return nil
 	}
-	v := d.signed(name, math.MinInt64, math.MaxInt64, true)
+	v := d.signed(name, math.MinInt64, math.MaxInt64)
 	return &v
 }
 
@@ -100,24 +115,24 @@ func (d *Decoder) Uint32(name string) *uint32 {
 	if d.absent() {
 		return nil
 	}
-	v := uint32(d.unsigned(name, math.MaxUint32, false))
+	v := uint32(d.unsigned(name, math.MaxUint32))
 	return &v
 }
 
 // Uint32s reads a repeated uint32 field.
 func (d *Decoder) Uint32s(name string) (out []uint32) {
 	for a := d.Array(); a.Next(); {
-		out = append(out, uint32(d.unsigned(name, math.MaxUint32, false)))
+		out = append(out, uint32(d.unsigned(name, math.MaxUint32)))
 	}
 	return out
 }
 
-// Uint64 reads a uint64 field, which can be a number or a string.
+// Uint64 reads a uint64 field.
 func (d *Decoder) Uint64(name string) *uint64 {
 	if d.absent() {
 		return nil
 	}
-	v := d.unsigned(name, math.MaxUint64, true)
+	v := d.unsigned(name, math.MaxUint64)
 	return &v
 }
 
@@ -135,9 +150,9 @@ func (d *Decoder) Duration(name string) *durationpb.Duration {
 	for o := d.Object(); o.Next(); {
 		switch string(o.Name()) {
 		case "seconds":
-			out.Seconds = d.signed("seconds", math.MinInt64, math.MaxInt64, true)
+			out.Seconds = d.signed("seconds", math.MinInt64, math.MaxInt64)
 		case "nanos":
-			out.Nanos = int32(d.signed("nanos", math.MinInt32, math.MaxInt32, false))
+			out.Nanos = int32(d.signed("nanos", math.MinInt32, math.MaxInt32))
 		default:
 			d.Skip()
 		}
@@ -151,12 +166,8 @@ func (d *Decoder) StringMap(name string) map[string]string {
 	if d.absent() {
 		return nil
 	}
-	if d.peek() != '{' {
-		d.unexpected(name)
-		return nil
-	}
 	out := make(map[string]string)
-	for o := d.Object(); o.Next(); {
+	for o := d.mapEntries(name); o.Next(); {
 		key := toString(o.Name())
 		if d.null() || !d.countEntry(name) || !d.count() {
 			continue
@@ -221,12 +232,8 @@ func Map[T any, P Message[T]](d *Decoder, name string) map[string]*T {
 	if d.absent() {
 		return nil
 	}
-	if d.peek() != '{' {
-		d.unexpected(name)
-		return nil
-	}
 	out := make(map[string]*T)
-	for o := d.Object(); o.Next(); {
+	for o := d.mapEntries(name); o.Next(); {
 		key := toString(o.Name())
 		if !d.null() && d.countEntry(name) && d.EnterElement(name+"["+key[:min(len(key), longString)]+"]", -1) {
 			out[key] = new(T)
@@ -235,6 +242,31 @@ func Map[T any, P Message[T]](d *Decoder, name string) map[string]*T {
 		}
 	}
 	return out
+}
+
+// mapEntries iterates over the entries of a map. To Mesos, a map is a repeated field, so it can also be an array of objects.
+type mapEntries struct {
+	Object
+
+	name    string
+	objects Array
+}
+
+func (d *Decoder) mapEntries(name string) mapEntries {
+	return mapEntries{name: name, objects: d.Array()}
+}
+
+// Next moves to the next entry.
+func (m *mapEntries) Next() bool {
+	for m.d == nil || !m.Object.Next() {
+		if !m.objects.Next() {
+			return false
+		}
+		if m.Object = m.objects.d.Object(); m.d.peek() != '{' {
+			m.d.unexpected(m.name)
+		}
+	}
+	return true
 }
 
 // count counts one more message or string against the limit. It returns false if decoding must stop.

@@ -7,19 +7,12 @@ import (
 )
 
 func (d *Decoder) doubleValue(name string) float64 {
-	switch c := d.peek(); {
-	case c == '"':
-		return d.doubleText(name)
-	case c != '-' && (c < '0' || c > '9'):
-		d.unexpected(name)
-		return 0
+	if d.peek() != '"' {
+		tok, _ := d.plainNumber(name)
+		return d.float(name, tok)
 	}
-	tok, _ := d.number()
-	return d.float(name, tok)
-}
-
-func (d *Decoder) doubleText(name string) float64 {
-	switch string(d.text()) {
+	text := d.text()
+	switch string(text) {
 	case "Infinity":
 		return math.Inf(1)
 	case "-Infinity":
@@ -27,9 +20,35 @@ func (d *Decoder) doubleText(name string) float64 {
 	case "NaN":
 		return math.NaN()
 	}
-	d.fail(name, "Not expecting a JSON string")
-	return 0
+	tok, _ := d.quotedNumber(name, text)
+	return d.float(name, tok)
 }
+
+// plainNumber is like number, but says which field has another type of value.
+func (d *Decoder) plainNumber(name string) (tok []byte, integer bool) {
+	if c := d.peek(); c != '-' && (c < '0' || c > '9') {
+		d.unexpected(name)
+		return nil, false
+	}
+	return d.number()
+}
+
+// space is JSON's whitespace.
+const space = " \t\r\n"
+
+// quotedNumber is like number, for the text of a string.
+func (d *Decoder) quotedNumber(name string, text []byte) (tok []byte, integer bool) {
+	if text = bytes.Trim(text, space); isInteger(text) { // also with leading zeros
+		return text, true
+	}
+	inner := Decoder{data: text}
+	if tok, integer = inner.number(); inner.err != nil || len(tok) < len(text) {
+		d.fail(name, "Failed to parse '%s' as a JSON number", excerpt(text))
+	}
+	return tok, integer
+}
+
+func excerpt(text []byte) []byte { return bytes.ToValidUTF8(text[:min(len(text), nearBytes)], nil) }
 
 func (d *Decoder) float(name string, tok []byte) float64 {
 	if d.err != nil {
@@ -76,20 +95,13 @@ func isExtreme(tok []byte, v float64) bool {
 // integerText returns the text of the next value, which must be an integer. If it has a fraction or an
 // exponent (some clients write 3.6e+06), it is truncated like in Mesos and returned as a float, and isCut
 // is true.
-func (d *Decoder) integerText(name string, quoted bool) (tok []byte, cut float64, isCut bool) {
-	c := d.peek()
-	switch {
-	case c == '"' && quoted:
-		tok = d.text()
-		if !isInteger(tok) {
-			d.fail(name, "Not expecting a JSON string")
-		}
-		return tok, 0, false
-	case c != '-' && (c < '0' || c > '9'):
-		d.unexpected(name)
-		return nil, 0, false
+func (d *Decoder) integerText(name string) (tok []byte, cut float64, isCut bool) {
+	var integer bool
+	if d.peek() == '"' {
+		tok, integer = d.quotedNumber(name, d.text())
+	} else {
+		tok, integer = d.plainNumber(name)
 	}
-	tok, integer := d.number()
 	if integer || d.err != nil {
 		return tok, 0, false
 	}
@@ -106,8 +118,8 @@ func isInteger(tok []byte) bool {
 	return len(tok) > 0 && len(bytes.Trim(tok, "0123456789")) == 0
 }
 
-func (d *Decoder) signed(name string, low, high int64, quoted bool) int64 {
-	tok, cut, isCut := d.integerText(name, quoted)
+func (d *Decoder) signed(name string, low, high int64) int64 {
+	tok, cut, isCut := d.integerText(name)
 	if d.err != nil {
 		return 0
 	}
@@ -128,8 +140,8 @@ func (d *Decoder) signed(name string, low, high int64, quoted bool) int64 {
 	return v
 }
 
-func (d *Decoder) unsigned(name string, high uint64, quoted bool) uint64 {
-	tok, cut, isCut := d.integerText(name, quoted)
+func (d *Decoder) unsigned(name string, high uint64) uint64 {
+	tok, cut, isCut := d.integerText(name)
 	if d.err != nil {
 		return 0
 	}
