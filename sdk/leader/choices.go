@@ -21,6 +21,8 @@ type Intent struct {
 	Task *mesos.TaskInfo
 	// OS is the operating system of the task's agent. Empty means linux.
 	OS string
+	// Reserve also asks whether the framework may reserve disk space for its role.
+	Reserve bool
 }
 
 // Choices are the roles and users that policies allow for an Intent. If the intent's own role is allowed, it's the only one, and so is
@@ -28,6 +30,8 @@ type Intent struct {
 type Choices struct {
 	Roles []string `json:"roles"`
 	Users []string `json:"users"`
+	// CannotReserve says why policies deny the reservation, if the Intent has one and they do.
+	CannotReserve string `json:"cannot_reserve,omitempty"`
 }
 
 // Choices asks which roles and users the client may use. If the master doesn't know the question, as with Mesos, the answer is empty.
@@ -40,7 +44,11 @@ func (c *Client) Choices(ctx context.Context, in Intent) (Choices, error) {
 			Launch: &mesos.Offer_Operation_Launch{TaskInfos: []*mesos.TaskInfo{task}},
 		}}}
 	}
-	req, err := Post("/auth/choices?os="+url.QueryEscape(in.OS), call)
+	query := url.Values{"os": {in.OS}}
+	if in.Reserve {
+		query.Set("reserve", "true")
+	}
+	req, err := Post("/auth/choices?"+query.Encode(), call)
 	if err != nil {
 		return Choices{}, err
 	}

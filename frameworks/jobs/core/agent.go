@@ -21,6 +21,8 @@ type Agent struct {
 	// Attributes include "hostname", and may include "region" and "zone".
 	Attributes  map[string]string
 	Total, Free Room
+	// Pools has the other pools that jobs use, and the reservations with persistent volumes.
+	Pools map[Pool]Stock
 	// Closed agents take no tasks. From Draining ones, instances also move away.
 	Closed, Draining bool
 
@@ -32,6 +34,7 @@ type Room struct {
 	amounts [len(amountNames)]resource.Scalar
 	ports   portSet
 	taken   []int // of the ports
+	volumes int   // persistent ones
 }
 
 var amountNames = [...]string{"cpus", "mem", "disk", "gpus", "ports"}
@@ -46,6 +49,7 @@ func NewRoom(r resource.Resources) (room Room) {
 			room.ports = newPortSet(x.Ranges)
 		}
 	}
+	room.volumes = r.PersistentVolumes().Len()
 	room.amounts[len(amountNames)-1], _ = resource.Whole(room.ports.count()) // ports can always be counted
 	return room
 }
@@ -63,7 +67,7 @@ func needOf(t *job.Task) *need {
 			static[p.Static], ports = true, ports+1
 		}
 	}
-	for i, amount := range []float64{t.CPUs, t.Mem, t.Disk, float64(t.GPUs), float64(ports)} {
+	for i, amount := range []float64{t.CPUs, t.Mem, t.Disk + t.PersistentSize(), float64(t.GPUs), float64(ports)} {
 		n.amounts[i], _ = resource.ParseScalar(amount) // the task is valid
 	}
 	return n
@@ -119,6 +123,7 @@ func (c *Core) SetAgents(agents []*Agent) {
 	}
 	c.noteTwins(agents)
 	c.indexMachines(agents)
+	c.watchReleased()
 	for _, e := range c.find(func(e *entry) bool { return first && !e.Settled }) {
 		c.settleOld(e)
 	}
@@ -193,7 +198,7 @@ func (c *Core) usable(agent string) bool {
 // vacancies returns what is free on each agent, as if it were offered.
 func (c *Core) vacancies() (sites []*site) {
 	for _, a := range sorted(c.agents) {
-		sites = append(sites, &site{agent: a, room: a.Free})
+		sites = append(sites, &site{agent: a, room: a.Free, stock: a.Pools})
 	}
 	return sites
 }

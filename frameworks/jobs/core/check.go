@@ -91,6 +91,9 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 		if e := c.jobs[name]; e != nil && e.spec().Type != v.Spec.Type {
 			return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, name, e.spec().Type)
 		}
+		if err := c.checkResident(&v.Spec); err != nil {
+			return err
+		}
 		if v.Spec.Type == job.System && !c.listed {
 			return fmt.Errorf("%w: count the instances of system job %q: %s; try again", job.ErrUnavailable, name, unlisted)
 		}
@@ -156,6 +159,7 @@ func surgeOf(s *job.Spec) int {
 
 func sizeOfInstance(s *job.Spec) int {
 	size := instanceSize + 3*len(s.Name) + containerSize*len(s.Task.Containers)
+	size += rankOf(s.Task.Resident()) * (volumeSize + 3*len(s.Name))
 	for _, p := range s.Task.Ports {
 		size += portSize + 2*len(p.Name)
 	}

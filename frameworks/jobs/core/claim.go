@@ -152,6 +152,12 @@ func (p *placer) pinsOf(index int) (*claim, []machine) {
 
 // bestFor returns where the instance with an index should go, or nil.
 func (p *placer) bestFor(index int) *candidate {
+	if at, why := p.atHome(index); at != nil || why != "" {
+		if at == nil || slices.ContainsFunc(p.claims, func(cl *claim) bool { return cl.blocker(at.agent.machine()) != nil }) {
+			return nil
+		}
+		return at
+	}
 	homed := slices.ContainsFunc(p.claims, func(cl *claim) bool { _, known := cl.homes[index]; return known })
 	if p.exhausted && !homed {
 		return nil
@@ -175,6 +181,9 @@ func (p *placer) bestFor(index int) *candidate {
 func (p *placer) explainFor(index int) string {
 	if !p.listed {
 		return unlisted
+	}
+	if _, why := p.atHome(index); why != "" {
+		return why
 	}
 	pinned, pins := p.pinsOf(index)
 	m := cmp.Or(pins...)

@@ -49,6 +49,8 @@ type Task struct{ ID, Agent string }
 type Core struct {
 	// Quota limits the total size of the team's versions, jobs and instances, in bytes. Less than 64 MiB counts as that.
 	Quota int64
+	// ReserveIn is the role of the reservations of new jobs.
+	ReserveIn string
 
 	now       time.Time
 	connected time.Time // since when; zero without a master
@@ -65,6 +67,11 @@ type Core struct {
 	homes     map[string]map[string][]job.Home
 	homesSize int
 	writers   map[volumeID]map[*job.Instance]writer
+	// doomed says which released reservations are free to be destroyed, and wantsDoomed whether any is. missing has since when others
+	// haven't been listed.
+	doomed      map[string]bool
+	wantsDoomed bool
+	missing     map[string]time.Time
 
 	agents map[string]*Agent
 	// machines has the listed agents; see indexMachines.
@@ -161,6 +168,7 @@ func (c *Core) Step() Output {
 		c.review(e)
 	}
 	c.useOffers()
+	c.out.Wanting = c.wantsDoomed
 	for _, e := range c.jobs {
 		c.out.Wanting = c.out.Wanting || e.wanting()
 		c.out.Wake = earlier(c.out.Wake, e.wake)

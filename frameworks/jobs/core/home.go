@@ -207,7 +207,7 @@ func (c *Core) Abandon(name, host string) (job.Receipt, error) {
 		return r, fmt.Errorf("%w: %s; try again", job.ErrUnavailable, unlisted)
 	}
 	for volume, byJob := range c.homes {
-		if c.forgetHomes(name, volume, host) {
+		if volume != residence && c.forgetHomes(name, volume, host) {
 			found = true
 			for other := range byJob {
 				if c.jobs[other] == nil { // the job would go back for the data that a purged one has left

@@ -53,6 +53,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	c.edit(i)
 	if phase == job.Running && i.Started.IsZero() {
 		i.Started = c.now // even if it's being killed
+		c.noteUsed(i)
 	} else if neverRan(i, s) {
 		c.unsettle(i)
 	}

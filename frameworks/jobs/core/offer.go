@@ -26,10 +26,12 @@ type Offer struct {
 	Start, End time.Time
 }
 
-// Answer accepts an offer, or declines it if there are no launches.
+// Answer accepts an offer, or declines it if it has nothing to launch or release.
 type Answer struct {
 	Offer    string
 	Launches []Launch
+	// Release has reservations to give back, with their volumes.
+	Release []string
 }
 
 // Launch is a new instance.
@@ -38,6 +40,8 @@ type Launch struct {
 	Version  *job.Version
 	// Size is about how many bytes the task's copy of the version takes.
 	Size int
+	// Pool is where the resources come from, except for those that the instance has reserved.
+	Pool Pool
 }
 
 // site is room on an agent.
@@ -48,6 +52,9 @@ type site struct {
 	room  Room
 	// ports counts those of the launches.
 	ports int
+	// stock has the other pools, and rooms what is left of those that were looked at.
+	stock map[Pool]Stock
+	rooms map[Pool]*Room
 }
 
 // demand is instances that are missing.
@@ -82,9 +89,9 @@ func (c *Core) demand(e *entry, d *demand) {
 // Offered notes an offer. It's never kept for later.
 func (c *Core) Offered(o Offer) {
 	a := o.Agent
-	a.Total = a.Free
+	a.Total, a.Pools = a.Free, nil
 	if known := c.agents[a.ID]; known != nil {
-		a.Total, a.Free, a.Port, a.twin = known.Total, known.Free, known.Port, known.twin
+		a.Total, a.Free, a.Pools, a.Port, a.twin = known.Total, known.Free, known.Pools, known.Port, known.twin
 	}
 	c.agents[a.ID], c.draining = &a, c.draining || a.Draining
 	if n := c.notices[a.ID]; !o.Start.IsZero() && (n == nil || n.offer == "") {
@@ -92,7 +99,7 @@ func (c *Core) Offered(o Offer) {
 	} else if n != nil && n.offer == "" {
 		n.end = c.now
 	}
-	c.offers = append(c.offers, &site{Answer{Offer: o.ID}, &a, o.Agent.Free, 0})
+	c.offers = append(c.offers, &site{Answer: Answer{Offer: o.ID}, agent: &a, room: o.Agent.Free, stock: o.Agent.Pools})
 }
 
 // SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
@@ -135,6 +142,7 @@ func (c *Core) useOffers() {
 func (c *Core) answer(s *site) {
 	// What was killed in the meantime ends when the master says that it doesn't know the task.
 	s.Launches = slices.DeleteFunc(s.Launches, func(l Launch) bool { i := c.instances[l.Instance.ID]; return i == nil || !live(i) })
+	s.Release = c.doomedIn(s)
 	c.out.Answers = append(c.out.Answers, s.Answer)
 }
 
@@ -155,7 +163,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 	defer func() { d.indexes = append(d.indexes, stuck...) }()
 	for size, n := 0, 0; len(d.indexes) > 0; {
 		at := p.bestFor(d.indexes[0])
-		if at == nil && len(p.claims) == 0 {
+		if at == nil && len(p.claims) == 0 && p.residences == nil {
 			break
 		} else if at == nil { // another index may have another home
 			stuck, d.indexes = append(stuck, d.indexes[0]), d.indexes[1:]
@@ -169,7 +177,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 		if size == 0 {
 			size = sizeOf([]*job.Version{d.version})
 		}
-		p.occupy(at, c.launch(e, d, at.site, p.need, size))
+		p.occupy(at, c.launch(e, d, at, size))
 		c.launched, n = c.launched+size, n+1
 		if c.budget--; c.budget <= 0 && n >= minLaunches {
 			return false
@@ -178,18 +186,22 @@ func (c *Core) place(e *entry, d *demand) bool {
 	return true
 }
 
-func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) *job.Instance {
+func (c *Core) launch(e *entry, d *demand, s *candidate, size int) *job.Instance {
 	v := d.version
 	i := &job.Instance{
 		ID: strings.ReplaceAll(e.Name, "/", "_") + "." + c.newID(), Job: e.Name, Version: v.Number, Revision: v.Revision,
 		Run: e.LastRun().Number, Index: d.indexes[0], Agent: s.agent.ID, Host: s.agent.Host, Address: s.agent.Address,
 		Phase: job.Starting, TaskState: "TASK_STAGING", Launched: c.now, Since: c.now, Trial: e.Deployment.Trial && v == e.Current(),
 	}
-	i.Ports, i.Standby = s.room.take(n, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen && !c.inPlace(e)
+	i.Ports, i.Standby = s.room.take(s.need, i.ID), i.Trial && v.Spec.Update.Strategy == job.BlueGreen && !c.inPlace(e)
 	if s.ports += len(i.Ports); v.Spec.Task.HasVolume(named) {
 		i.AgentPort = s.agent.Port
 		c.addWriter(i, v)
 		c.settle(e, i, v, true)
+	}
+	if v.Spec.Task.Resident() {
+		i.AgentPort, e.Settled = s.agent.Port, true
+		c.reside(i, &v.Spec, s.reservation)
 	}
 	stage(i, &v.Spec.Task)
 	for check := range v.Spec.Task.Health {
@@ -200,7 +212,7 @@ func (c *Core) launch(e *entry, d *demand, s *site, n *need, size int) *job.Inst
 	}
 	c.instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.now, Job: e.Name, Instance: i}
 	d.indexes, d.peers, e.instances, e.revived = d.indexes[1:], append(d.peers, i), append(e.instances, i), false
-	s.Launches = append(s.Launches, Launch{*i, v, size})
+	s.Launches = append(s.Launches, Launch{*i, v, size, s.pool})
 	c.touch(e)
 	return i
 }

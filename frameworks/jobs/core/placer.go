@@ -121,12 +121,16 @@ func (t *tally) refusal() string {
 // placer chooses agents for the instances of a job.
 type placer struct {
 	need   *need
+	pools  []Pool
 	system bool
 	listed bool
 	// candidates are the sites that match. excluded counts the others, by the reason.
 	candidates []*candidate
 	excluded   map[string]int
 	tallies    []*tally
+
+	// residences is nil unless the job has persistent volumes.
+	residences *residences
 
 	// The rest is only for jobs with named volumes.
 	claims []*claim
@@ -141,6 +145,12 @@ type placer struct {
 // candidate has what is needed to compare sites without looking anything up.
 type candidate struct {
 	*site
+
+	// room and total are those of the pool, and need is what an instance takes of it. With a reservation, it returns to that.
+	pool        Pool
+	room, total *Room
+	need        *need
+	reservation string
 
 	full     bool
 	affinity int
@@ -166,20 +176,22 @@ func (c *Core) placerFor(s *job.Spec, sites []*site, peers, present []*job.Insta
 	for _, i := range peers {
 		*byAgent.of(i.Agent)++
 	}
+	homes := c.residencesOf(s, sites, peers, present, &byAgent)
 	p := &placer{need: needOf(&s.Task), system: s.Type == job.System, listed: c.listed, excluded: map[string]int{}, tallies: c.tallies(s, rules, byAgent.counts)}
 	p.claims, p.byMachine, p.rejected = claims, map[machine][]*candidate{}, map[machine]string{}
+	p.pools, p.residences = PoolsOf(s), homes
 	c.countLeaving(p.tallies, present, peers)
 	for _, at := range sites {
 		why := mismatch(rules, at.agent)
 		switch {
 		case len(p.tallies)+len(claims) > 0 && !c.listed: // where the peers are isn't known yet
-		case len(claims) > 0 && at.agent.Port == 0: // nor whose volumes this agent has
+		case (len(claims) > 0 || homes != nil) && at.agent.Port == 0: // nor whose volumes this agent has
 		case why != "":
 			p.reject(at.agent, why, why)
 		case at.agent.Closed || at.agent.Draining || len(claims) == 0 && c.leaving(at.agent.ID):
 			p.reject(at.agent, closed, "that is "+closed)
 		default:
-			p.add(&candidate{site: at, own: byAgent.of(at.agent.ID)}, affinities, c.leaving(at.agent.ID))
+			p.add(at.candidateIn(p.pools, p.need), byAgent.of(at.agent.ID), affinities, c.leaving(at.agent.ID))
 		}
 	}
 	c.chargeMatches()
@@ -247,7 +259,8 @@ func (c *Core) findOpen(t *tally, rules []rule) {
 	c.budget -= looks / looksPerChange
 }
 
-func (p *placer) add(at *candidate, affinities []rule, leaving bool) {
+func (p *placer) add(at *candidate, own *int, affinities []rule, leaving bool) {
+	at.own = own
 	for _, r := range affinities {
 		if r.matches(at.agent) {
 			at.affinity += r.Weight
@@ -277,6 +290,14 @@ func (p *placer) occupy(at *candidate, i *job.Instance) {
 		cl.take(i, at.agent.machine())
 	}
 	p.exhausted = p.exhausted && len(p.tallies) == 0 // group_by may admit more now
+	if at.reservation != "" {                        // it's counted already, but may have taken room from a candidate
+		for _, other := range p.candidates {
+			if other.site == at.site {
+				p.measure(other)
+			}
+		}
+		return
+	}
 	p.count(at, 1)
 	p.measure(at)
 }
@@ -330,9 +351,11 @@ func (p *placer) bestOf(among []*candidate, allowed func(*candidate) bool) (best
 
 // obstacle says why a candidate can't take an instance.
 func (p *placer) obstacle(at *candidate, objects func(*claim) bool) string {
-	switch never, t, n := at.agent.Total.lacks(p.need), p.objector(at), slices.IndexFunc(p.claims, objects); {
+	switch never, t, n := at.total.lacks(p.need), p.objector(at), slices.IndexFunc(p.claims, objects); {
 	case p.system && *at.own > 0:
 		return "with an instance already"
+	case never != "" && at.pool.Reserved:
+		return fmt.Sprintf("without %s reserved for the role %.60s", never, at.pool.Role)
 	case never != "":
 		return "that will never have " + never
 	case t != nil:

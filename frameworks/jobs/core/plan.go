@@ -19,14 +19,14 @@ type Planner func(state *job.State, s job.Submission, next func() error) ([]job.
 // Planner returns a function for the agents as they are now. Planning can take long, so the
 // function can be called from another goroutine.
 func (c *Core) Planner() Planner {
-	agents, region, quota := maps.Clone(c.agents), c.region, c.Quota
+	agents, region, quota, role := maps.Clone(c.agents), c.region, c.Quota, c.ReserveIn
 	for id, a := range agents {
 		agents[id] = new(*a)
 		agents[id].Draining = c.leaving(id)
 	}
 	return func(state *job.State, s job.Submission, next func() error) (plans []job.Plan, err error) {
 		trial := New(state, "")
-		trial.Quota = quota
+		trial.Quota, trial.ReserveIn = quota, role
 		trial.agents, trial.region, trial.listed, trial.draining = agents, region, true, true
 		trial.indexMachines(sorted(agents))
 		versions, err := trial.prepare(s)
@@ -89,7 +89,7 @@ func (c *Core) planUpdate(plan *job.Plan, v *job.Version, sites []*site, kept, o
 			"if several instances may do that, set shared = true; if not, use a rolling update", held.Name)
 	case note != "":
 		plan.Notes = append(plan.Notes, note)
-	case v.Spec.Type != job.Service:
+	case v.Spec.Type != job.Service || v.Spec.Task.Resident():
 	case rolling && v.Spec.Update.MaxUnavailable == 0 && slices.ContainsFunc(old, c.crowding(e, v, old, kept)):
 		plan.Notes = append(plan.Notes, "the old instance stops before the new one starts, because there is no room for both on the agent with their local volume")
 	default:
@@ -134,7 +134,7 @@ func (c *Core) checkSurge(v *job.Version, sites []*site, kept, old []*job.Instan
 	}
 	var copies []*site
 	for _, at := range sites {
-		copies = append(copies, new(*at))
+		copies = append(copies, at.fork())
 	}
 	p := c.placerFor(s, copies, kept, slices.Concat(kept, old), c.claimsOf(v, kept, true))
 	if left := p.fill(s, freeIndexes(kept, 0, extra, nil)); len(left) > 0 {
@@ -152,7 +152,7 @@ func (p *placer) fill(s *job.Spec, indexes []int) (left []int) {
 			continue
 		}
 		i := &job.Instance{ID: fmt.Sprint("instance ", index), Job: s.Name, Index: index, Phase: job.Starting}
-		at.room.take(p.need, i.ID)
+		at.room.take(at.need, i.ID)
 		p.occupy(at, i)
 	}
 	return left
@@ -160,26 +160,38 @@ func (p *placer) fill(s *job.Spec, indexes []int) (left []int) {
 
 // giveBack adds the room of some instances to their sites.
 func giveBack(sites []*site, e *entry, instances []*job.Instance) {
-	rooms := map[string]*Room{}
+	byAgent := map[string]*site{}
 	for _, at := range sites {
-		rooms[at.agent.ID] = &at.room
+		byAgent[at.agent.ID] = at
 	}
 	for _, i := range instances {
-		r := rooms[i.Agent]
-		if r == nil {
+		at, s := byAgent[i.Agent], &e.VersionOf(i).Spec
+		if at == nil {
 			continue
 		}
-		ports := r.ports.ranges()
-		for _, p := range i.PortNumbers() {
-			ports = append(ports, resource.Range{Begin: uint64(p), End: uint64(p)})
+		n := needOf(&s.Task)
+		if i.Reservation != "" {
+			own := at.roomIn(Pool{Reservation: i.Reservation})
+			*own = at.stock[Pool{Reservation: i.Reservation}].Total
+			n = n.beyond(own)
 		}
-		ports, err := resource.NewRanges(ports...)
-		if err != nil {
-			continue // the list of agents is older than the instance
+		for _, p := range PoolsOf(s) {
+			at.roomIn(p).putBack(i, n)
 		}
-		r.ports = newPortSet(ports)
-		for n, amount := range needOf(e.TaskOf(i)).amounts {
-			r.amounts[n] += amount
-		}
+	}
+}
+
+func (r *Room) putBack(i *job.Instance, n *need) {
+	ports := r.ports.ranges()
+	for _, p := range i.PortNumbers() {
+		ports = append(ports, resource.Range{Begin: uint64(p), End: uint64(p)})
+	}
+	ports, err := resource.NewRanges(ports...)
+	if err != nil {
+		return // the list of agents is older than the instance
+	}
+	r.ports = newPortSet(ports)
+	for at, amount := range n.amounts {
+		r.amounts[at] += amount
 	}
 }

@@ -10,17 +10,17 @@ import (
 
 // stateful reports whether a version's volumes decide where or when its instances can start. Each then replaces the one with its index.
 func stateful(v *job.Version) bool {
-	return v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Local() || o.Exclusive() })
+	return v.Spec.Task.Resident() || v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Local() || o.Exclusive() })
 }
 
 // anchored reports whether an instance would be replaced on its own agent, so that moving it is no use.
 func (c *Core) anchored(e *entry, i *job.Instance) bool {
-	return e.spec().Type != job.System && e.TaskOf(i).HasVolume(job.Volume.Local)
+	return i.Reservation != "" || e.spec().Type != job.System && e.TaskOf(i).HasVolume(job.Volume.Local)
 }
 
 // watchAnchored says why an instance doesn't leave an agent.
 func (c *Core) watchAnchored(e *entry, i *job.Instance) {
-	if live(i) && c.leaving(i.Agent) && c.anchored(e, i) {
+	if live(i) && c.leaving(i.Agent) && i.Reservation == "" && c.anchored(e, i) {
 		e.stall(fmt.Sprintf("%s stays on %.200s, which is leaving, because its local volume is there; to give up that data and move, run: mezzo job abandon %s %.200[2]s",
 			i.ID, i.Host, i.Job))
 	}
@@ -49,7 +49,7 @@ func (c *Core) makeWay(e *entry, g goal, old, staying []*job.Instance, needed in
 	slices.SortStableFunc(old, func(a, b *job.Instance) int { return rankOf(replaced[a.Index]) - rankOf(replaced[b.Index]) })
 	serving := count(old, (*job.Instance).Serving)
 	for _, i := range slices.Backward(old) {
-		early := e.spec().Update.MaxUnavailable == 0 && serving == needed && (clash(e.VersionOf(i), g.version) != nil || crowds(i))
+		early := e.spec().Update.MaxUnavailable == 0 && serving == needed && (i.Reservation != "" || clash(e.VersionOf(i), g.version) != nil || crowds(i))
 		if i.Serving() && serving <= needed && !early {
 			continue
 		}

@@ -163,7 +163,7 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 	if g.version.Spec.Type == job.System {
 		old, staying = c.dismissStrays(g, old), c.dismissStrays(g, staying)
 	} else if len(staying) > g.count {
-		c.sortByWorth(staying, healthyFor)
+		c.sortByWorth(staying, e.spec())
 		for _, i := range staying[g.count:] {
 			c.dismiss(i, "the job has enough instances")
 		}
@@ -171,7 +171,7 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 	}
 	healthy = count(staying, func(i *job.Instance) bool { return !i.Ready.IsZero() && c.due(e, i.Ready.Add(healthyFor)) })
 
-	c.sortByWorth(old, healthyFor)
+	c.sortByWorth(old, e.spec())
 	needed := e.enough(g.count) - u.MaxUnavailable - healthy
 	if stateful(g.version) {
 		c.makeWay(e, g, old, staying, needed)
@@ -227,7 +227,8 @@ func (c *Core) dismissStrays(g goal, all []*job.Instance) []*job.Instance {
 }
 
 // sortByWorth puts the instances first that should be kept longest. One that has only just become ready may be about to crash.
-func (c *Core) sortByWorth(all []*job.Instance, healthyFor time.Duration) {
+func (c *Core) sortByWorth(all []*job.Instance, s *job.Spec) {
+	healthyFor, order := s.Update.HealthyFor.Value(), map[string]int{job.Youngest: 1, job.Oldest: -1}[s.KillFirst]
 	rank := func(i *job.Instance) int {
 		switch {
 		case !i.Serving():
@@ -237,7 +238,9 @@ func (c *Core) sortByWorth(all []*job.Instance, healthyFor time.Duration) {
 		}
 		return 0
 	}
-	slices.SortStableFunc(all, func(a, b *job.Instance) int { return cmp.Or(rank(a)-rank(b), a.Index-b.Index) })
+	slices.SortStableFunc(all, func(a, b *job.Instance) int {
+		return cmp.Or(rank(a)-rank(b), order*a.Launched.Compare(b.Launched), a.Index-b.Index)
+	})
 }
 
 // freeIndexes returns the n lowest indexes from first on that no instance has, and that aren't done.

@@ -29,6 +29,9 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 			c.dismissNow(i, "killed on request")
 		}
 	}
+	for _, id := range s.Wipe {
+		c.wipe(id)
+	}
 	for n, v := range versions {
 		e := cmp.Or(c.jobs[v.Spec.Name], &entry{Job: job.Job{Name: v.Spec.Name}})
 		if s.Restart || !e.has(v) {
@@ -43,6 +46,9 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	for _, name := range s.Stop {
 		e := c.jobs[name]
 		e.Stopped, e.Purge, e.NextRun = true, s.Purge, time.Time{}
+		if s.Purge {
+			c.releaseAll(name)
+		}
 		c.endRun(e, job.Stopped, "the job was stopped")
 		c.begin(e, job.Deployment{ID: r.Deployment}, job.Running)
 		r.Versions[name] = e.Current().Number
@@ -72,6 +78,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Shares())
 		}
 		v.Spec.DropDefaults(v.ImageDefaults)
+		c.prepareResident(&v.Spec)
 		if v.Secrets, err = secretsOf(&spec, secrets); err != nil {
 			return nil, err
 		}
@@ -135,7 +142,7 @@ func (e *entry) has(v *job.Version) bool {
 func (e *entry) revisionOf(v *job.Version) int {
 	for _, o := range slices.Backward(e.Versions) {
 		if reflect.DeepEqual(o.Spec.Task, v.Spec.Task) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
-			o.ImageDefaults == v.ImageDefaults {
+			o.ImageDefaults == v.ImageDefaults && slices.Equal(o.Spec.OnlyRoles(), v.Spec.OnlyRoles()) {
 			return o.Revision
 		}
 	}

@@ -25,6 +25,8 @@ type world struct {
 	time     time.Time
 	machines []Agent
 	tasks    map[string]*process
+	// disks has the reservations, by ID. It's nil unless all jobs have persistent volumes.
+	disks    map[string]*disk
 	launches int
 	restarts int
 	last     Output
@@ -150,6 +152,9 @@ func (w *world) list() (all []*Agent) {
 		for _, port := range p.Instance.Ports {
 			t.Ports = append(t.Ports, job.Port{Static: port.Number})
 		}
+		if t.Resident() {
+			continue
+		}
 		room := &byID[p.Instance.Agent].Free
 		w.equal(room.lacks(needOf(&t)), "")
 		room.take(needOf(&t), "")
@@ -158,6 +163,7 @@ func (w *world) list() (all []*Agent) {
 		if at := slices.Index(a.Free.taken, 80); at >= 0 {
 			a.Free.ports, a.Free.taken = a.Free.ports[1:], slices.Delete(a.Free.taken, at, at+1)
 		}
+		w.addPools(a)
 	}
 	return all
 }

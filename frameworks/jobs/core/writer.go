@@ -74,7 +74,7 @@ func (c *Core) mayWrite(e *entry, i *job.Instance) bool {
 	if i.AgentPort != 0 && successor != nil && !successor.Closed && successor.ID != i.Agent {
 		return false
 	}
-	return v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Exclusive() && (o.Local() || !v.Shares().Peers) })
+	return i.Reservation != "" || v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Exclusive() && (o.Local() || !v.Shares().Peers) })
 }
 
 // watchUnreachable gives up on an unreachable instance when its time is up. If it comes back, it's a stranger and gets killed.
@@ -92,6 +92,9 @@ func (c *Core) watchUnreachable(e *entry, i *job.Instance) {
 }
 
 func waitingFor(i *job.Instance) string {
+	if i.Reservation != "" {
+		return i.ID + " is unreachable; wait for its agent, or kill it with wipe=true to delete its persistent volumes and start elsewhere"
+	}
 	return fmt.Sprintf("%s is unreachable, and may still write to its volume; wait for its agent, or make sure that the machine is off, "+
 		"and run: mezzo job abandon %s %.200s", i.ID, i.Job, i.Host)
 }

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -34,6 +35,17 @@ func (t *Task) PersistentSize() (size float64) {
 		size += float64(v.Size)
 	}
 	return size
+}
+
+// CheckPersistent refuses a next version with other persistent volumes.
+func (j *Job) CheckPersistent(next *Spec) error {
+	byPath := func(s *Spec) []Persistent {
+		return slices.SortedFunc(slices.Values(s.Task.Persistent), func(a, b Persistent) int { return strings.Compare(a.Path, b.Path) })
+	}
+	if !j.Purge && !slices.Equal(byPath(&j.Current().Spec), byPath(next)) {
+		return fmt.Errorf("%w %q: persistent volumes can't be added, changed or removed; create another app, and copy the data", ErrInvalid, j.Name)
+	}
+	return nil
 }
 
 // Residences returns the homes of a job's reservations, by index. The empty name returns those that are being given back.

@@ -77,7 +77,7 @@ func (c *call) statusOf(j *job.Job) appStatus {
 		})
 	}
 	if c.id == s.ID || c.embeds(".tasks") || c.embeds(".failures") {
-		s.lists["tasks"] = lazily(instances, func(i *job.Instance) task { return taskOf(j, i) })
+		s.lists["tasks"] = lazily(c.withSuspended(j), func(i *job.Instance) task { return taskOf(j, i) })
 	}
 	if i := j.LastFailure; i != nil {
 		s.LastTaskFailure = object{

@@ -141,6 +141,9 @@ func (c *call) commit(ch *change) (any, error) {
 		return nil, err
 	}
 	if c.flag("dryRun") {
+		if err := c.checkPlacement(ch); err != nil {
+			return nil, err
+		}
 		c.status = http.StatusOK
 		return c.withWarnings(ch, object{"steps": []object{{"actions": c.foresee(ch)}}}), nil
 	}
@@ -326,7 +329,8 @@ func (c *call) foresee(ch *change) []action {
 		if j := c.app("/" + s.Name); j != nil {
 			before = j.Current()
 		}
-		same := before != nil && !ch.Restart && reflect.DeepEqual(before.Spec.Task, s.Task) && slices.Equal(before.Spec.Constraints, s.Constraints)
+		same := before != nil && !ch.Restart && reflect.DeepEqual(before.Spec.Task, s.Task) && slices.Equal(before.Spec.Constraints, s.Constraints) &&
+			slices.Equal(before.Spec.OnlyRoles(), s.OnlyRoles())
 		actions = append(actions, action{actionName(before, same), "/" + s.Name}.forPod(len(s.Task.Containers) > 0))
 	}
 	return actions

@@ -50,12 +50,13 @@ type definition struct {
 		MaximumOverCapacity   float64 `json:"maximumOverCapacity"`
 	} `json:"upgradeStrategy"`
 	// UnreachableStrategy is "disabled" or an object.
-	UnreachableStrategy        any      `json:"unreachableStrategy,omitempty"`
-	KillSelection              string   `json:"killSelection"`
-	BackoffSeconds             float64  `json:"backoffSeconds"`
-	BackoffFactor              float64  `json:"backoffFactor"`
-	MaxLaunchDelaySeconds      float64  `json:"maxLaunchDelaySeconds"`
-	TaskKillGracePeriodSeconds *float64 `json:"taskKillGracePeriodSeconds,omitempty"`
+	UnreachableStrategy        any        `json:"unreachableStrategy,omitempty"`
+	Residency                  *residency `json:"residency,omitempty"`
+	KillSelection              string     `json:"killSelection"`
+	BackoffSeconds             float64    `json:"backoffSeconds"`
+	BackoffFactor              float64    `json:"backoffFactor"`
+	MaxLaunchDelaySeconds      float64    `json:"maxLaunchDelaySeconds"`
+	TaskKillGracePeriodSeconds *float64   `json:"taskKillGracePeriodSeconds,omitempty"`
 
 	// These are from before Marathon 1.5. modernize replaces them.
 	URIs      []string        `json:"uris,omitempty"`
@@ -120,10 +121,11 @@ type secretReference struct {
 }
 
 type volume struct {
-	ContainerPath string `json:"containerPath"`
-	HostPath      string `json:"hostPath,omitempty"`
-	Mode          string `json:"mode,omitempty"`
-	Secret        string `json:"secret,omitempty"`
+	ContainerPath string      `json:"containerPath"`
+	HostPath      string      `json:"hostPath,omitempty"`
+	Mode          string      `json:"mode,omitempty"`
+	Secret        string      `json:"secret,omitempty"`
+	Persistent    *persistent `json:"persistent,omitempty"`
 	External      *struct {
 		Name     string            `json:"name"`
 		Provider string            `json:"provider"`
@@ -251,6 +253,7 @@ func parse(fields object, base *definition) (*definition, error) {
 	if err := convert(merged, d); err != nil {
 		return nil, err
 	}
+	d.completeResident(merged)
 	err := d.modernize()
 	d.complete()
 	return d, err

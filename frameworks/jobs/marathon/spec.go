@@ -48,10 +48,7 @@ func (d *definition) spec(role string) (job.Spec, error) {
 	t := &translation{definition: d, task: &s.Task}
 	t.require(d.Cmd != "" || len(d.Args) > 0 || d.Container.Docker.Image != "", "cmd", "an app needs cmd, args or a container with an image")
 	t.require(d.Instances >= 0 && d.Instances <= job.MaxCount, "instances", "must be between 0 and %d", job.MaxCount)
-	t.require(d.Role == "" || d.Role == "*" || d.Role == role, "role", "the team's apps run in the role %q", role)
-	t.require(len(d.AcceptedResourceRoles) == 0 || slices.Contains(d.AcceptedResourceRoles, "*"), "acceptedResourceRoles",
-		`must include "*"; use constraints to choose agents`)
-	t.require(d.KillSelection == "YOUNGEST_FIRST", "killSelection", "only YOUNGEST_FIRST is supported")
+	t.addPlacement(&s, role)
 	if d.TaskKillGracePeriodSeconds != nil {
 		s.Task.KillTimeout = seconds(*d.TaskKillGracePeriodSeconds)
 	}
@@ -138,6 +135,8 @@ func (t *translation) addContainer() {
 	for _, v := range t.Container.Volumes {
 		if v.Secret != "" {
 			t.addSecret(v.Secret, job.Secret{File: v.ContainerPath})
+		} else if v.Persistent != nil {
+			t.addPersistent(v)
 		} else {
 			t.task.Volumes = append(t.task.Volumes, t.volume(v))
 		}

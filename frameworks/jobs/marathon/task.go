@@ -26,6 +26,7 @@ type task struct {
 	StartedAt          string         `json:"startedAt,omitempty"`
 	Version            string         `json:"version"`
 	HealthCheckResults []healthResult `json:"healthCheckResults,omitempty"`
+	LocalVolumes       []localVolume  `json:"localVolumes,omitempty"`
 	CheckResult        object         `json:"checkResult,omitempty"`
 }
 
@@ -53,7 +54,7 @@ func isHealthy(i *job.Instance) bool { return i.Phase == job.Running && i.Unmet 
 func taskOf(j *job.Job, i *job.Instance) task {
 	t := task{
 		ID: i.ID, AppID: "/" + i.Job, SlaveID: i.Agent, Host: i.Host, State: stateOf(i), StagedAt: stamp(i.Launched), StartedAt: stamp(i.Started),
-		Ports: each(i.Ports, func(p job.BoundPort) int { return p.Number }), IPAddresses: []ipAddress{},
+		Ports: each(i.Ports, func(p job.BoundPort) int { return p.Number }), IPAddresses: []ipAddress{}, LocalVolumes: localVolumesOf(j, i),
 	}
 	if strings.Contains(i.IP, ":") {
 		t.IPAddresses = []ipAddress{{i.IP, "IPv6"}}
@@ -101,7 +102,7 @@ func (c *call) listTasks() (any, error) {
 	return object{"tasks": lazy(func(yield func(any) bool) {
 		for _, j := range jobs {
 			ports := servicePortsOf(j)
-			for _, i := range c.state.Instances(j.Name) {
+			for _, i := range c.withSuspended(j) {
 				t := taskOf(j, i)
 				if t.ServicePorts = ports; (len(states) == 0 || states[t.State]) && !yield(t) {
 					return
@@ -138,7 +139,7 @@ func (c *call) killAppTasks() (any, error) {
 		return nil, noApp(c.id)
 	}
 	host := cmp.Or(c.query.Get("host"), "*")
-	chosen := slices.DeleteFunc(c.state.Instances(c.id[1:]), func(i *job.Instance) bool {
+	chosen := slices.DeleteFunc(c.withSuspended(c.app(c.id)), func(i *job.Instance) bool {
 		return c.item != "" && i.ID != c.item || host != "*" && i.Host != host
 	})
 	if c.item != "" && len(chosen) == 0 {
@@ -155,7 +156,7 @@ func (c *call) killTasks() (any, error) {
 	slices.Sort(body.IDs)
 	var chosen []*job.Instance
 	for _, j := range c.apps("/") {
-		for _, i := range c.state.Instances(j.Name) {
+		for _, i := range c.withSuspended(j) {
 			if _, found := slices.BinarySearch(body.IDs, i.ID); found {
 				chosen = append(chosen, i)
 			}
@@ -167,10 +168,13 @@ func (c *call) killTasks() (any, error) {
 // kill ends instances. They're replaced, unless the request has scale=true.
 func (c *call) kill(chosen []*job.Instance) (any, error) {
 	ch, tasks := newChange(), []task{}
+	if err := c.addWipes(ch, chosen); err != nil {
+		return nil, err
+	}
 	for _, i := range chosen {
 		j := c.state.Job(i.Job)
 		t := taskOf(j, i)
-		if tasks = append(tasks, t); t.State == "TASK_KILLING" { // a repeated request must not scale twice
+		if tasks = append(tasks, t); t.State == "TASK_KILLING" || !i.Phase.Active() { // a repeated request must not scale twice
 			continue
 		}
 		if ch.Kill = append(ch.Kill, i.ID); c.flag("scale") {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -32,12 +33,14 @@ func (s *session) watchAgents(ctx context.Context) error {
 	}
 }
 
-func (t *Team) listAgents(ctx context.Context) (agents []*core.Agent, err error) {
+func (t *Team) listAgents(ctx context.Context, planned ...job.Spec) (agents []*core.Agent, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
+	pools := t.pools(planned)
 	recovered, err := t.Masters.EachAgent(ctx, func(m *master.Response_GetAgents_Agent) {
-		a, total := describeAgent(m.GetAgentInfo(), ""), t.usable(m.GetTotalResources())
-		a.Total, a.Free = core.NewRoom(total), core.NewRoom(total.Minus(t.usable(m.GetAllocatedResources()).Unallocate()))
+		a, total := describeAgent(m.GetAgentInfo(), ""), usable(m.GetTotalResources())
+		free := total.Minus(usable(m.GetAllocatedResources()).Unallocate())
+		a.Total, a.Free, a.Pools = core.NewRoom(t.inPool(total, core.Pool{})), core.NewRoom(t.inPool(free, core.Pool{})), t.stock(total, free, pools)
 		a.Closed, a.Draining = !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
 		a.Port = portOf(m.GetAgentInfo())
 		agents = append(agents, &a)
@@ -74,16 +77,10 @@ func describeAgent(info *mesos.AgentInfo, address string) core.Agent {
 	return a
 }
 
-// usable returns the resources that the team's tasks can have.
-func (t *Team) usable(all []*mesos.Resource) resource.Resources {
-	r, _ := wire.FromMesos(all) // the master has checked them
-	return r.AllocatableTo(t.FrameworkRole()).Filter(func(x resource.Resource) bool { return x.Disk == nil && !x.Revocable && x.Provider == "" })
-}
-
-// pick returns a launch's part of an offer. It uses up reservations first.
-func pick(offered resource.Resources, l core.Launch) resource.Resources {
+// pick returns a launch's part of an offer, with some more disk space. It uses up reservations first.
+func pick(offered resource.Resources, l core.Launch, space float64) resource.Resources {
 	t, missing := &l.Version.Spec.Task, map[string]resource.Scalar{}
-	for name, amount := range map[string]float64{"cpus": t.CPUs, "mem": t.Mem, "disk": t.Disk, "gpus": float64(t.GPUs)} {
+	for name, amount := range map[string]float64{"cpus": t.CPUs, "mem": t.Mem, "disk": t.Disk + space, "gpus": float64(t.GPUs)} {
 		missing[name], _ = resource.ParseScalar(amount) // the job is valid
 	}
 	var parts []resource.Resource

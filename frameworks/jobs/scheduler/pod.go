@@ -17,7 +17,7 @@ func (t *Team) launchGroup(l core.Launch, used resource.Resources) *mesos.Offer_
 	pod, group := task{&l.Version.Spec.Task, &l.Instance, l.Version}, &mesos.TaskGroupInfo{}
 	for n := range pod.Containers {
 		c := &pod.Containers[n]
-		own := pick(used.Filter(func(r resource.Resource) bool { return r.Disk == nil }), launchOf(l, c, true))
+		own := pick(used.Filter(func(r resource.Resource) bool { return r.Disk == nil }), launchOf(l, c, true), 0)
 		group.Tasks, used = append(group.Tasks, t.describeContainer(l, c, own)), used.Minus(own)
 	}
 	executor := &mesos.ExecutorInfo{

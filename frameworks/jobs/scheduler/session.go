@@ -49,6 +49,8 @@ type session struct {
 	core       *core.Core
 	offers     map[string]resource.Resources
 	suppressed bool
+	// roles are those of the framework besides the team's own.
+	roles []string
 	// mustRevive is set while a REVIVE is due, but too many calls are waiting.
 	mustRevive bool
 	backlog    backlog
@@ -60,8 +62,11 @@ type session struct {
 }
 
 func newSession(t *Team, commit store.Commit) *session {
-	state := t.State()
-	f := framework.New(t.Masters, framework.Config{Info: t.frameworkInfo(), Suppressed: []string{t.FrameworkRole()}, ExplicitAcknowledgements: true, Log: t.Log})
+	state, info := t.State(), t.frameworkInfo()
+	if more := t.nextRoles.Swap(nil); more != nil {
+		info.Roles = append(info.Roles, *more...)
+	}
+	f := framework.New(t.Masters, framework.Config{Info: info, Suppressed: info.Roles, ExplicitAcknowledgements: true, Log: t.Log})
 	for _, i := range state.Export().Instances {
 		for _, id := range i.TaskIDs() {
 			if f.Track(id, i.Agent); i.Phase == job.Killing {
@@ -70,9 +75,9 @@ func newSession(t *Team, commit store.Commit) *session {
 		}
 	}
 	c := core.New(state, strings.ToLower(rand.Text()[:8]))
-	c.Quota = t.Quota
+	c.Quota, c.ReserveIn = t.Quota, t.reserveIn()
 	return &session{
-		team: t, commit: commit, framework: f, inbox: make(chan func(), inboxSize), suppressed: true,
+		team: t, commit: commit, framework: f, inbox: make(chan func(), inboxSize), suppressed: true, roles: slices.Clone(info.Roles[1:]),
 		core: c, offers: map[string]resource.Resources{}, unwanted: map[string]bool{},
 	}
 }
@@ -96,7 +101,7 @@ func (s *session) run(ctx context.Context) error {
 		}
 		return s.framework.Run(ctx, s.handlers())
 	}
-	for _, part := range []func(context.Context) error{subscribe, s.watchAgents, s.prober.run, s.loop} {
+	for _, part := range []func(context.Context) error{subscribe, s.watchAgents, s.watchRoles, s.prober.run, s.loop} {
 		group.Go(func() (err error) {
 			defer s.catchPanic(&err)
 			return part(ctx)
@@ -224,9 +229,12 @@ func (s *session) answer(answers []core.Answer) {
 		delete(s.offers, a.Offer)
 		var tasks []*mesos.TaskInfo
 		var ops []*mesos.Offer_Operation
+		for _, id := range a.Release {
+			ops = append(ops, giveUp(s.team.inPool(left, core.Pool{Reservation: id}))...)
+		}
 		for _, l := range a.Launches {
-			used := pick(left, l)
-			if left = left.Minus(used); len(l.Instance.Containers) > 0 {
+			used, first, rest := s.team.take(left, l)
+			if ops, left = append(ops, first...), rest; len(l.Instance.Containers) > 0 {
 				ops = append(ops, s.team.launchGroup(l, used))
 			} else {
 				tasks = append(tasks, describe(l, used, s.team.User, s.team.DefaultUser()))
@@ -236,10 +244,13 @@ func (s *session) answer(answers []core.Answer) {
 		if len(tasks) > 0 {
 			ops = append(ops, framework.Launch(tasks...))
 		}
-		if len(ops) == 0 {
+		switch offer := []*mesos.OfferID{{Value: &a.Offer}}; {
+		case len(ops) == 0:
 			s.unwanted[a.Offer] = true
-		} else {
-			s.framework.Accept([]*mesos.OfferID{{Value: &a.Offer}}, 0, ops...)
+		case len(a.Launches) == 0: // if the master denies the operations, don't repeat them at once
+			s.framework.Accept(offer, time.Second, ops...)
+		default:
+			s.framework.Accept(offer, 0, ops...)
 		}
 	}
 }
@@ -278,6 +289,7 @@ func (s *session) handlers() framework.Handlers {
 				clear(s.unwanted)
 			})
 		},
+		Rejected: s.rejected,
 		Update: func(status *mesos.TaskStatus) {
 			if status.GetState() == mesos.TaskState_TASK_STARTING && status.Uuid != nil {
 				s.framework.Acknowledge(status) // another update follows, and waits for this
@@ -303,18 +315,19 @@ func (s *session) handlers() framework.Handlers {
 
 // postOffers queues only what the loop needs. If tasks have split the ports, the messages take five times as much memory.
 func (s *session) postOffers(messages []*mesos.Offer) {
-	offers, usable := make([]core.Offer, len(messages)), make([]resource.Resources, len(messages))
+	offers, resources := make([]core.Offer, len(messages)), make([]resource.Resources, len(messages))
 	for n, o := range messages {
 		id, at := o.GetId().GetValue(), o.GetUrl().GetAddress().GetIp()
 		a := describeAgent(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Attributes: o.Attributes, Domain: o.Domain}, at)
-		usable[n] = s.team.usable(o.GetResources())
-		a.Free = core.NewRoom(usable[n])
+		resources[n] = usable(o.GetResources())
+		a.Free = core.NewRoom(s.team.inPool(resources[n], core.Pool{}))
 		start, end := period(o.GetUnavailability())
 		offers[n] = core.Offer{ID: id, Agent: a, Start: start, End: end}
 	}
 	s.post(func() {
+		pools := s.core.WantedPools()
 		for n, o := range offers {
-			s.offers[o.ID] = usable[n]
+			s.offers[o.ID], o.Agent.Pools = resources[n], s.team.stock(resources[n], resources[n], pools)
 			s.core.Offered(o)
 		}
 	})

@@ -50,6 +50,8 @@ type Team struct {
 	session atomic.Pointer[session]
 	problem atomic.Pointer[string]
 	added   atomic.Int64
+	// nextRoles has more roles for the next subscription; see session.rejected.
+	nextRoles atomic.Pointer[[]string]
 
 	// planning is held during a plan. Each needs a copy of all the team's instances.
 	planning sync.Mutex
@@ -105,7 +107,7 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 }
 
 func normalize(ctx context.Context, s *job.Submission) error {
-	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Secrets)) > MaxSubmission {
+	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Wipe), len(s.Secrets)) > MaxSubmission {
 		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, MaxSubmission)
 	}
 	s.Jobs, s.Secrets = slices.Clone(s.Jobs), maps.Clone(s.Secrets)
@@ -128,6 +130,9 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 	if err := normalize(ctx, &s); err != nil {
 		return job.Receipt{}, err
 	}
+	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
+		return job.Receipt{}, err
+	}
 	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
 	if err == nil {
 		t.logSubmission(s, r)
@@ -141,7 +146,7 @@ func (t *Team) logSubmission(s job.Submission, r job.Receipt) {
 		versions = append(versions, fmt.Sprintf("%s:%d", name, r.Versions[name]))
 	}
 	t.Log.Info("jobs submitted", "principal", s.Author,
-		"versions", display.List(versions), "stop", display.List(s.Stop), "kill", display.List(s.Kill), "secrets", len(s.Secrets))
+		"versions", display.List(versions), "stop", display.List(s.Stop), "kill", display.List(s.Kill), "wipe", display.List(s.Wipe), "secrets", len(s.Secrets))
 }
 
 // Plan says what Submit would do.
@@ -149,7 +154,10 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err := normalize(ctx, &s); err != nil {
 		return nil, err
 	}
-	agents, err := t.listAgents(ctx)
+	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
+		return nil, err
+	}
+	agents, err := t.listAgents(ctx, s.Jobs...)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", job.ErrUnavailable, err)
 	}

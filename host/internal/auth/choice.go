@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -31,6 +32,19 @@ func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, us
 		users = q.users(ctx, own)
 	}
 	return roles, users, q.err
+}
+
+// CannotReserve returns why a framework may not reserve disk space for its first role, or "" if it may. Policies see no agent.
+func (c *Control) CannotReserve(ctx context.Context, who Principal, f *Framework) (string, error) {
+	disk := resource.Resource{Name: "disk", Reservations: []resource.Reservation{
+		{Type: resource.Dynamic, Role: f.Roles[0], Principal: f.Principal, HasPrincipal: f.Principal != ""},
+	}}
+	disk.Scalar, _ = resource.Whole(1) // it's in range
+	v, err := c.Decide(ctx, who, authorizer.ReserveResources, &Resource{Resource: disk, Framework: f})
+	if denied, reason := v.Denied(); err == nil && denied >= 0 {
+		return cmp.Or(reason, "policies don't allow reserve_resources"), nil
+	}
+	return "", err
 }
 
 // chooser asks the questions of Choices. After the first error, it finds nothing.

@@ -44,9 +44,13 @@ func (e *Endpoint) Choices(w http.ResponseWriter, r *http.Request, who auth.Prin
 		ID: task.GetTaskId().GetValue(), Role: f.Roles[0], Framework: f, AgentAttributes: []resource.Attribute{system},
 		Info: func() *mesos.TaskInfo { return task },
 	})
+	answer := map[string]any{"roles": append([]string{}, roles...), "users": append([]string{}, users...)}
+	if err == nil && r.URL.Query().Get("reserve") == "true" {
+		answer["cannot_reserve"], err = e.Control.CannotReserve(r.Context(), who, f)
+	}
 	if err != nil {
 		return endpoint.AccessError(err)
 	}
 	w.Header().Set("Content-Type", endpoint.TypeJSON)
-	return json.NewEncoder(w).Encode(map[string][]string{"roles": append([]string{}, roles...), "users": append([]string{}, users...)})
+	return json.NewEncoder(w).Encode(answer)
 }

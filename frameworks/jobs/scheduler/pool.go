@@ -1,0 +1,146 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
+)
+
+// reservationLabel is the key of the label that has the ID of an instance's reservation.
+const reservationLabel = "mezzo_jobs_instance"
+
+var format = wire.Format{RefinedReservations: true, AllocationInfo: true}
+
+// reservationOf returns the ID of the reservation that a resource belongs to, or "".
+func reservationOf(x resource.Resource) string {
+	if x.IsDynamicallyReserved() {
+		for _, l := range x.Reservations[len(x.Reservations)-1].Labels {
+			if l.Key == reservationLabel {
+				return l.Value
+			}
+		}
+	}
+	return ""
+}
+
+// usable returns the resources that jobs can have, whatever their role.
+func usable(all []*mesos.Resource) resource.Resources {
+	r, _ := wire.FromMesos(all) // the master has checked them
+	return r.Filter(func(x resource.Resource) bool {
+		return (x.Disk == nil || reservationOf(x) != "") && !x.Revocable && x.Provider == ""
+	})
+}
+
+// inPool returns the part of usable resources that is in a pool.
+func (t *Team) inPool(r resource.Resources, p core.Pool) resource.Resources {
+	if p.Reservation != "" {
+		return r.Filter(func(x resource.Resource) bool { return reservationOf(x) == p.Reservation })
+	}
+	role := cmp.Or(p.Role, t.FrameworkRole())
+	return r.AllocatableTo(role).Filter(func(x resource.Resource) bool {
+		return (x.Role == "" || x.Role == role) && reservationOf(x) == "" &&
+			(!p.Reserved || x.ReservationRole() == role) && (!p.Unreserved || len(x.Reservations) == 0)
+	})
+}
+
+// stock returns the room in some pools, and in all reservations. It returns nil if there are none.
+func (t *Team) stock(total, free resource.Resources, pools []core.Pool) (all map[core.Pool]core.Stock) {
+	pools = slices.Clip(pools)
+	for x := range total.DynamicallyReserved().All() {
+		if id := reservationOf(x); id != "" {
+			pools = append(pools, core.Pool{Reservation: id})
+		}
+	}
+	if len(pools) > 0 {
+		all = map[core.Pool]core.Stock{}
+	}
+	for _, p := range pools {
+		if _, done := all[p]; !done {
+			all[p] = core.Stock{Total: core.NewRoom(t.inPool(total, p)), Free: core.NewRoom(t.inPool(free, p))}
+		}
+	}
+	return all
+}
+
+// take returns a launch's resources, the operations that must come before it, and what is left of the offer. An instance with persistent
+// volumes uses its reservation, which grows or shrinks to what it needs now. Ports aren't reserved.
+func (t *Team) take(offered resource.Resources, l core.Launch) (used resource.Resources, ops []*mesos.Offer_Operation, left resource.Resources) {
+	id, pool := l.Instance.Reservation, t.inPool(offered, l.Pool)
+	if id == "" {
+		used = pick(pool, l, 0)
+		return used, nil, offered.Minus(used)
+	}
+	own := t.inPool(offered, core.Pool{Reservation: id})
+	volumes, spec := own.PersistentVolumes(), &l.Version.Spec
+	own, space := own.Minus(volumes), 0.0
+	if volumes.IsEmpty() {
+		space = spec.Task.PersistentSize()
+	}
+	pool, _ = pool.Add(own) // they are parts of one offer
+	picked := pick(pool, l, space)
+	fresh := picked.Unreserved().Filter(func(x resource.Resource) bool { return x.Kind == resource.KindScalar })
+	reserved, _ := fresh.PushReservation(resource.Reservation{ // the role is valid
+		Type: resource.Dynamic, Role: spec.ReserveIn, Principal: t.Principal, HasPrincipal: t.Principal != "",
+		Labels: []resource.Label{{Key: reservationLabel, Value: id, HasValue: true}},
+	})
+	ops, left = giveUp(own.Minus(picked)), offered.Minus(picked).Minus(own).Minus(volumes)
+	if !reserved.IsEmpty() {
+		ops = append(ops, &mesos.Offer_Operation{
+			Type: mesos.Offer_Operation_RESERVE.Enum(), Reserve: &mesos.Offer_Operation_Reserve{Resources: wire.ToMesos(reserved, format)},
+		})
+	}
+	used, _ = picked.Minus(fresh).Add(reserved)
+	if volumes.IsEmpty() {
+		volumes, used = t.carve(used, spec.Task.Persistent, id)
+		ops = append(ops, &mesos.Offer_Operation{
+			Type: mesos.Offer_Operation_CREATE.Enum(), Create: &mesos.Offer_Operation_Create{Volumes: wire.ToMesos(volumes, format)},
+		})
+	}
+	used, _ = used.Add(volumes)
+	return used, ops, left
+}
+
+// carve makes volumes of the disk space in a new reservation.
+func (t *Team) carve(reserved resource.Resources, wanted []job.Persistent, id string) (volumes, rest resource.Resources) {
+	var parts []resource.Resource
+	rest = reserved
+	for x := range reserved.Filter(func(x resource.Resource) bool { return x.Name == "disk" }).All() {
+		for _, v := range wanted {
+			x.Scalar, _ = resource.ParseScalar(float64(v.Size)) // the job is valid
+			x.Disk = nil
+			space, _ := resource.New(x)
+			x.Disk = &resource.Disk{
+				Persistence: &resource.Persistence{ID: v.ID(id), Principal: t.Principal, HasPrincipal: t.Principal != ""},
+				Volume:      &resource.Volume{ContainerPath: v.Path},
+			}
+			parts, rest = append(parts, x), rest.Minus(space)
+		}
+	}
+	volumes, _ = resource.New(parts...)
+	return volumes, rest
+}
+
+// giveUp returns the operations that destroy the volumes among some reserved resources, and unreserve everything.
+func giveUp(reserved resource.Resources) (ops []*mesos.Offer_Operation) {
+	if volumes := reserved.PersistentVolumes(); !volumes.IsEmpty() {
+		ops = append(ops, &mesos.Offer_Operation{
+			Type: mesos.Offer_Operation_DESTROY.Enum(), Destroy: &mesos.Offer_Operation_Destroy{Volumes: wire.ToMesos(volumes, format)},
+		})
+	}
+	var parts []resource.Resource
+	for x := range reserved.All() {
+		x.Disk = nil
+		parts = append(parts, x)
+	}
+	if plain, _ := resource.New(parts...); !plain.IsEmpty() { // they are parts of valid resources
+		ops = append(ops, &mesos.Offer_Operation{
+			Type: mesos.Offer_Operation_UNRESERVE.Enum(), Unreserve: &mesos.Offer_Operation_Unreserve{Resources: wire.ToMesos(plain, format)},
+		})
+	}
+	return ops
+}

@@ -1,0 +1,168 @@
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+const (
+	// maxRoles limits a team's roles besides its own. Each adds to the list of agents.
+	maxRoles = 32
+	// roleRetry is how long a role that was denied isn't asked for again.
+	roleRetry = 30 * time.Second
+)
+
+// reserveIn returns the role of new reservations. Nothing can be reserved for the default role.
+func (t *Team) reserveIn() string {
+	if role := t.FrameworkRole(); role != resource.DefaultRole {
+		return role
+	}
+	return "jobs-" + t.Name
+}
+
+// pools returns the pools besides the team's own that its jobs use, with some more jobs.
+func (t *Team) pools(more []job.Spec) []core.Pool {
+	var specs []*job.Spec
+	for _, j := range t.State().Jobs() {
+		specs = append(specs, &j.Current().Spec)
+	}
+	for _, s := range more {
+		s.ReserveIn = t.reserveIn()
+		specs = append(specs, &s)
+	}
+	return core.OtherPools(specs)
+}
+
+// otherRoles returns the roles besides its own that the team needs offers for, sorted.
+func (t *Team) otherRoles(more []job.Spec) []string {
+	roles := map[string]bool{}
+	for _, p := range t.pools(more) {
+		roles[p.Role] = true
+	}
+	for _, h := range t.State().Residences("") {
+		roles[h.Role] = true
+	}
+	delete(roles, "")
+	delete(roles, t.FrameworkRole())
+	return slices.Sorted(maps.Keys(roles))
+}
+
+// obstacle asks the master why the team can't use a role, or reserve resources for it. It returns "" if it can.
+func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string, error) {
+	if err := resource.ValidateRole(role); err != nil {
+		return err.Error(), nil //nolint:nilerr // that is the answer
+	}
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	info := t.frameworkInfo()
+	info.Roles = []string{role}
+	allowed, err := t.Masters.Choices(ctx, leader.Intent{Framework: info, Reserve: reserve})
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%w: ask the master about the role %q: %w", job.ErrUnavailable, role, err)
+	case !slices.Contains(allowed.Roles, role):
+		return fmt.Sprintf("policies don't give the team the role %q", role), nil
+	}
+	return allowed.CannotReserve, nil
+}
+
+// CheckRoles refuses normalized jobs that need a role, or reservations, that policies deny the team. It doesn't ask again for what a job has
+// already, so that the job can still be scaled down.
+func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
+	cleared, counted, reserves := map[string]bool{t.FrameworkRole(): true}, false, false
+	for _, s := range specs {
+		if j := t.State().Job(s.Name); len(s.Roles) == 0 && !s.Task.Resident() ||
+			j != nil && !j.Purge && slices.Equal(j.Current().Spec.Roles, s.Roles) {
+			continue
+		}
+		if !counted && len(t.otherRoles(specs)) > maxRoles {
+			return fmt.Errorf("%w %q: a team's jobs can name %d roles", job.ErrInvalid, s.Name, maxRoles)
+		}
+		counted = true
+		if s.Task.Resident() && !reserves {
+			if why, err := t.obstacle(ctx, t.reserveIn(), true); why != "" || err != nil {
+				return cmp.Or(err, fmt.Errorf("%w %q: persistent volumes need reservations: %s", job.ErrInvalid, s.Name, why))
+			}
+			reserves = true
+		}
+		for _, role := range s.OnlyRoles() {
+			if cleared[role] {
+				continue
+			}
+			if why, err := t.obstacle(ctx, role, false); why != "" || err != nil {
+				return cmp.Or(err, fmt.Errorf("%w %q: %s", job.ErrInvalid, s.Name, why))
+			}
+			cleared[role] = true
+		}
+	}
+	return nil
+}
+
+// watchRoles adds the roles that jobs need to the framework, as far as policies allow. A session subscribes without them, because one
+// that is denied would stop all jobs.
+func (s *session) watchRoles(ctx context.Context) error {
+	var asked []string
+	for retry := (time.Time{}); ; {
+		wanted := s.team.otherRoles(nil)
+		if s.team.State().Framework != "" && (!slices.Equal(wanted, asked) || len(wanted) > 0 && time.Now().After(retry)) {
+			if allowed, err := s.team.allowedAmong(ctx, wanted); err == nil {
+				asked, retry = wanted, time.Now().Add(roleRetry)
+				s.post(func() { s.setRoles(allowed) })
+			}
+		}
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+}
+
+func (t *Team) allowedAmong(ctx context.Context, roles []string) (allowed []string, _ error) {
+	for _, role := range roles {
+		why, err := t.obstacle(ctx, role, false)
+		if err != nil {
+			return nil, err
+		}
+		if why == "" {
+			allowed = append(allowed, role)
+		}
+	}
+	return allowed, nil
+}
+
+// setRoles changes the framework's other roles.
+func (s *session) setRoles(roles []string) {
+	if slices.Equal(roles, s.roles) {
+		return
+	}
+	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.frameworkInfo()}
+	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
+	if s.suppressed {
+		update.SuppressedRoles = update.FrameworkInfo.Roles
+	}
+	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})
+}
+
+// rejected handles a call that the master didn't take. UPDATE_FRAMEWORK is invalid if the team's user has changed since the framework's
+// first subscription. The next session then subscribes with the roles.
+func (s *session) rejected(call *calls.Call, err error) {
+	s.team.Log.Error("call rejected", "error", err)
+	if u := call.GetUpdateFramework(); u != nil && leader.IsStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), "FrameworkInfo.user") {
+		s.team.nextRoles.Store(new(u.GetFrameworkInfo().GetRoles()[1:]))
+		s.end(errChosen)
+	} else if u != nil {
+		s.post(func() { s.roles = nil })
+	}
+}
