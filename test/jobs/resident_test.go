@@ -19,8 +19,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// until repeats a GET until its answer matches.
-func (d deployer) until(target, want string, header ...string) {
+// poll repeats a GET until its answer matches.
+func (d deployer) poll(target, want string, header ...string) {
 	d.t.Helper()
 	cluster.Within(d.t, 2*cluster.Timeout, target+" has "+want, func() error {
 		r := cluster.Ask(d.t, http.MethodGet, d.address, target, "", nil, header...)
@@ -40,8 +40,8 @@ type residentTask struct {
 // settled waits for the end of all deployments, and returns the tasks of an app, which has some running ones.
 func (d deployer) settled(app string, running int, header ...string) []residentTask {
 	d.t.Helper()
-	d.until("/v2/deployments", `^\[\]`, header...)
-	d.until("/v2/apps/"+app, fmt.Sprintf(`"tasksRunning":%d,`, running), header...)
+	d.poll("/v2/deployments", `^\[\]`, header...)
+	d.poll("/v2/apps/"+app, fmt.Sprintf(`"tasksRunning":%d,`, running), header...)
 	var answer struct{ Tasks []residentTask }
 	must(d.t, json.Unmarshal(d.ask("GET /v2/apps/"+app+"/tasks", "", "200 ", header...), &answer))
 	return answer.Tasks
@@ -82,7 +82,7 @@ func TestPersistentVolumesOfApps(t *testing.T) {
 	d.ask("POST /v2/apps", fmt.Sprintf(app, 20), `201 .*"minimumHealthCapacity":0.5.*"unreachableStrategy":"disabled"`)
 	first := d.settled("db", 3)
 	volumesHave(t, c, "0a", "1a", "2a")
-	master.until("/slaves", `"value":20(\.0)?}.*`+regexp.QuoteMeta(first[0].LocalVolumes[0].PersistenceID))
+	master.poll("/slaves", `"value":20(\.0)?}.*`+regexp.QuoteMeta(first[0].LocalVolumes[0].PersistenceID))
 	d.ask("PUT /v2/apps/db?dryRun=true", "{"+fmt.Sprintf(volumes, 30)+"}", "422 .*can't be added, changed or removed")
 	d.ask("PUT /v2/apps/db", "{"+fmt.Sprintf(volumes, 30)+"}", "422 .*can't be added, changed or removed")
 
@@ -95,7 +95,7 @@ func TestPersistentVolumesOfApps(t *testing.T) {
 	s.Kill()
 	s.Start()
 	s.AwaitLog("msg=subscribed")
-	d.until("/v2/apps/db/tasks", "TASK_RUNNING.*TASK_KILLED.*localVolumes.*TASK_KILLED")
+	d.poll("/v2/apps/db/tasks", "TASK_RUNNING.*TASK_KILLED.*localVolumes.*TASK_KILLED")
 	tasks := d.settled("db", 1)
 	d.ask("DELETE /v2/apps/db/tasks/"+tasks[2].ID+"?wipe=true&scale=true", "", "400 ")
 	d.ask("DELETE /v2/apps/db/tasks/"+tasks[2].ID+"?wipe=true", "", "200 ")
@@ -103,7 +103,7 @@ func TestPersistentVolumesOfApps(t *testing.T) {
 
 	// Other apps can't take the CPUs of the instance that is suspended.
 	d.ask("POST /v2/apps", fmt.Sprintf(`{"id": "big", "cmd": "sleep 1000", "cpus": 4, "constraints": [["hostname", "IS", %q]]}`, tasks[1].Host), "201 ")
-	d.until("/v2/queue", "4 cpus")
+	d.poll("/v2/queue", "4 cpus")
 	d.ask("DELETE /v2/apps/big?force=true", "", "200 ")
 
 	d.ask("PUT /v2/apps/db", `{"instances": 3}`, "200 ")
@@ -118,7 +118,7 @@ func TestPersistentVolumesOfApps(t *testing.T) {
 	s.Kill()
 	s.Start()
 	volumesHave(t, c)
-	master.until("/slaves", `"reserved_resources":\{\}.*"reserved_resources":\{\}`)
+	master.poll("/slaves", `"reserved_resources":\{\}.*"reserved_resources":\{\}`)
 }
 
 func TestAcceptedResourceRoles(t *testing.T) {
@@ -147,12 +147,12 @@ func TestAcceptedResourceRoles(t *testing.T) {
 	d.ask("POST /v2/apps", fmt.Sprintf(app, "edge", `"acceptedResourceRoles": ["public"], "instances": 2, "killSelection": "OLDEST_FIRST"`), "201 ", login...)
 	d.expect("tasks", d.settled("edge", 2, login...), `\[\{\S+ agent1 .*\{\S+ agent1 .*`)
 	d.ask("PUT /v2/apps/edge", `{"instances": 3}`, "200 ", login...)
-	d.until("/v2/queue", "1 without 0.4 cpus free, 1 without 0.4 cpus reserved for the role public", login...)
+	d.poll("/v2/queue", "1 without 0.4 cpus free, 1 without 0.4 cpus reserved for the role public", login...)
 	d.ask("PUT /v2/apps/edge?force=true", `{"instances": 2}`, "200 ", login...)
 
 	tasks := d.settled("edge", 2, login...)
 	d.ask("DELETE /v2/apps/edge/tasks/"+tasks[1].ID, "", "200 ", login...)
-	d.until("/v2/apps/edge/tasks", "TASK_RUNNING.*TASK_RUNNING", login...)
+	d.poll("/v2/apps/edge/tasks", "TASK_RUNNING.*TASK_RUNNING", login...)
 	d.ask("PUT /v2/apps/edge", `{"instances": 1}`, "200 ", login...)
 	if left := d.settled("edge", 1, login...); left[0].ID == tasks[0].ID {
 		t.Fatalf("the oldest task is left: %v", left)
