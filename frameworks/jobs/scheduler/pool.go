@@ -30,6 +30,11 @@ func reservationOf(x resource.Resource) string {
 
 // usable returns the resources that jobs can have, whatever their role.
 func usable(all []*mesos.Resource) resource.Resources {
+	for _, m := range all {
+		if len(m.GetReservations()) > 0 { // the list of agents also has the older format, and FromMesos takes only one
+			m.Role, m.Reservation = nil, nil //nolint:staticcheck // see above
+		}
+	}
 	r, _ := wire.FromMesos(all) // the master has checked them
 	return r.Filter(func(x resource.Resource) bool {
 		return (x.Disk == nil || reservationOf(x) != "") && !x.Revocable && x.Provider == ""
