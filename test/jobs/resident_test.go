@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -94,7 +95,13 @@ func TestPersistentVolumesOfApps(t *testing.T) {
 	d.settled("db", 1)
 	s.Kill()
 	s.Start()
-	s.AwaitLog("msg=subscribed")
+	u := newUser(t, leader.Login{}, s)
+	cluster.Eventually(t, "the scheduler takes changes", func() error {
+		if r := u.mezzo("job", "scale", "db", "1"); r.Status != 0 {
+			return fmt.Errorf("%s", r)
+		}
+		return nil
+	})
 	d.poll("/v2/apps/db/tasks", "TASK_RUNNING.*TASK_KILLED.*localVolumes.*TASK_KILLED")
 	tasks := d.settled("db", 1)
 	d.ask("DELETE /v2/apps/db/tasks/"+tasks[2].ID+"?wipe=true&scale=true", "", "400 ")

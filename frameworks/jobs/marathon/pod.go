@@ -125,7 +125,7 @@ func (c *call) killPodInstances(j *job.Job) (any, error) {
 		}
 	}
 	slices.Sort(ids)
-	chosen := slices.DeleteFunc(c.state.Instances(j.Name), func(i *job.Instance) bool {
+	chosen := slices.DeleteFunc(c.withSuspended(j), func(i *job.Instance) bool {
 		_, found := slices.BinarySearch(ids, i.ID)
 		return !found
 	})
