@@ -17,7 +17,7 @@ func (t *Team) launchGroup(l core.Launch, used resource.Resources) *mesos.Offer_
 	pod, group := task{&l.Version.Spec.Task, &l.Instance, l.Version}, &mesos.TaskGroupInfo{}
 	for n := range pod.Containers {
 		c := &pod.Containers[n]
-		own := pick(used.Filter(func(r resource.Resource) bool { return r.Disk == nil }), launchOf(l, c, true), 0)
+		own := pick(used.Filter(func(r resource.Resource) bool { return r.Disk == nil }), containerLaunch(l, c, true), 0)
 		group.Tasks, used = append(group.Tasks, t.describeContainer(l, c, own)), used.Minus(own)
 	}
 	executor := &mesos.ExecutorInfo{
@@ -27,8 +27,8 @@ func (t *Team) launchGroup(l core.Launch, used resource.Resources) *mesos.Offer_
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group}}
 }
 
-// launchOf returns the launch of a container as if it were a job, with its own ports or all of the pod's.
-func launchOf(l core.Launch, c *job.Container, ownPorts bool) core.Launch {
+// containerLaunch returns the launch of a container as if it were a job, with its own ports or all of the pod's.
+func containerLaunch(l core.Launch, c *job.Container, ownPorts bool) core.Launch {
 	v := *l.Version
 	v.Spec.Task = c.Task
 	v.Spec.Task.Ports = l.Version.Spec.Task.Ports
@@ -40,7 +40,7 @@ func launchOf(l core.Launch, c *job.Container, ownPorts bool) core.Launch {
 }
 
 func (t *Team) describeContainer(pod core.Launch, c *job.Container, used resource.Resources) *mesos.TaskInfo {
-	l := launchOf(pod, c, false)
+	l := containerLaunch(pod, c, false)
 	l.Version.Spec.Task.Args = nil // they would make it a container of type DOCKER, which a group can't have
 	info := describe(l, used, t.User, t.DefaultUser())
 	if info.Name = &c.Name; info.Discovery != nil {
