@@ -80,6 +80,25 @@ func TestPods(t *testing.T) {
 	})
 }
 
+func TestPodWithPersistentVolume(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, cluster.Site{Agents: 2})
+	c.Start()
+	d := deployer{t: t, address: c.StartJobs().Address}
+	const pod = `{"id": "/db", "scaling": {"instances": %d}, "volumes": [{"name": "data", "persistent": {"size": 10}}], "containers": [
+		{"name": "c", "exec": {"command": {"shell": "echo %s >>here/log; exec sleep 1000"}}, "volumeMounts": [{"name": "data", "mountPath": "here"}]}]}`
+	d.ask("POST /v2/pods", fmt.Sprintf(pod, 1, "a"), "201")
+	volumesHave(t, c, "a")
+	d.ask("PUT /v2/pods/db?force=true", fmt.Sprintf(pod, 1, "b"), "200")
+	volumesHave(t, c, "a b")
+	d.ask("PUT /v2/pods/db?force=true", fmt.Sprintf(pod, 0, "b"), "200")
+	d.poll("/v2/pods/db::status", `"persistenceId".*"status":"TERMINAL"`)
+	var status marathon.PodStatus
+	must(t, cluster.GetJSON(d.address, "/v2/pods/db::status", &status))
+	d.ask("DELETE /v2/pods/db::instances/"+status.Instances[0].ID+"?wipe=true", "", "200")
+	volumesHave(t, c)
+}
+
 // sitePod has a container that writes a page and finishes, one that serves it, and one whose health depends on a file in dir.
 func sitePod(dir string) string {
 	return fmt.Sprintf(`{"id": "/site", "scaling": {"kind": "fixed", "instances": 1}, "volumes": [{"name": "pages"}],

@@ -16,7 +16,7 @@ func timed(since time.Time, status object) object {
 }
 
 func (c *call) podStatus(j *job.Job) object {
-	instances, since, stable := c.state.Instances(j.Name), j.Current().Time, 0
+	instances, since, stable := c.withSuspended(j), j.Current().Time, 0
 	for _, i := range instances {
 		if since = slices.MaxFunc([]time.Time{since, i.Since, i.Ready}, time.Time.Compare); isHealthy(i) {
 			stable++
@@ -35,14 +35,16 @@ func (c *call) podStatus(j *job.Job) object {
 			if pods[v] == nil {
 				pods[v] = podOf(v)
 			}
-			return instanceStatus(i, v, pods[v], c.team.FrameworkRole())
+			return instanceStatus(j, i, v, pods[v], c.team.FrameworkRole())
 		}),
 	})
 }
 
-func instanceStatus(i *job.Instance, v *job.Version, p *pod, role string) object {
+func instanceStatus(j *job.Job, i *job.Instance, v *job.Version, p *pod, role string) object {
 	status := "DEGRADED"
 	switch {
+	case !i.Phase.Active():
+		status = "TERMINAL"
 	case i.Phase == job.Starting:
 		status = "STAGING"
 	case isHealthy(i):
@@ -55,13 +57,11 @@ func instanceStatus(i *job.Instance, v *job.Version, p *pod, role string) object
 	for n, s := range i.Containers[:min(len(i.Containers), len(p.Containers))] {
 		containers = append(containers, containerStatus(i, s, &p.Containers[n]))
 	}
-	return timed(i.Since, object{
+	return timed(cmp.Or(i.Since, i.Launched), object{
 		"id": i.ID, "status": status, "message": i.Message, "agentHostname": i.Host, "agentId": i.Agent, "role": role, "conditions": []object{},
 		"resources": resources{t.CPUs, t.Mem, t.Disk, t.GPUs}, "networks": networks, "containers": containers,
 		"specReference": "/v2/pods" + p.ID + "::versions/" + p.Version,
-		"localVolumes": each(t.Persistent, func(own job.Persistent) object {
-			return object{"runSpecId": p.ID, "containerPath": own.Path, "uuid": i.Reservation, "persistenceId": own.ID(i.Reservation)}
-		}),
+		"localVolumes":  append([]localVolume{}, localVolumesOf(j, i)...),
 	})
 }
 
@@ -118,7 +118,7 @@ func killedInstance(j *job.Job, i *job.Instance) object {
 	}
 	return object{
 		"instanceId": object{"idString": i.ID}, "agentInfo": object{"host": i.Host, "agentId": i.Agent, "attributes": []object{}},
-		"state": object{"condition": object{"str": conditionOf(i)}, "since": stamp(i.Since)}, "tasksMap": tasks, "runSpecVersion": version,
+		"state": object{"condition": object{"str": conditionOf(i)}, "since": stamp(cmp.Or(i.Since, i.Launched))}, "tasksMap": tasks, "runSpecVersion": version,
 	}
 }
 
