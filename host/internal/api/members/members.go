@@ -127,7 +127,9 @@ func (a *API) audited(path, action string, do func(ctx context.Context, name str
 		}
 		return respondJSON(w, r, result)
 	}
-	return endpoint.Route{Path: path, Exact: true, Methods: []string{http.MethodPost}, Realm: masterapi.RealmWrite, Handler: endpoint.LeaderOnly(a, handle)}
+	return endpoint.Route{
+		Path: path, Exact: true, Methods: []string{http.MethodPost}, Realm: masterapi.RealmWrite, NoGuests: true, Handler: endpoint.LeaderOnly(a, handle),
+	}
 }
 
 func respondJSON(w http.ResponseWriter, r *http.Request, v any) error {

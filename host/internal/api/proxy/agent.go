@@ -124,10 +124,16 @@ type Callers struct{ auth.Authenticator }
 
 // Authenticate implements auth.Authenticator.
 func (c Callers) Authenticate(r *http.Request) (auth.Principal, error) {
-	if who, ok := r.Context().Value(principalKey{}).(auth.Principal); ok && who.Name != "" {
-		return who, nil
+	who, _ := r.Context().Value(principalKey{}).(auth.Principal)
+	switch who.Name {
+	case "":
+		return c.Authenticator.Authenticate(r)
+	case auth.GuestName: // it has no credentials, so an agent that wants some decides by its own allow_anonymous
+		if _, err := c.Authenticator.Authenticate(r); err != nil {
+			return auth.Principal{}, err
+		}
 	}
-	return c.Authenticator.Authenticate(r)
+	return who, nil
 }
 
 // oneConn is a listener with a single connection.

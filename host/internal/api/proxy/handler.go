@@ -80,7 +80,7 @@ func defuse(resp *http.Response, agent string) error {
 	switch status := resp.StatusCode; {
 	case status == http.StatusUnauthorized:
 		return endpoint.Errorf(http.StatusForbidden,
-			"Agent %s requires authentication, but the master doesn't know who you are; add an authentication block to the master", agent)
+			"Agent %s requires authentication, but the master doesn't know who you are; sign in, or add an authentication block to the master", agent)
 	case status < 200, status/100 == 3, status == http.StatusProxyAuthRequired, status > 599:
 		return endpoint.Errorf(http.StatusBadGateway, "Agent %s responded with the unexpected status %d", agent, status)
 	}
