@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -20,7 +19,7 @@ import (
 // the operator API's events would include every task.
 func (s *session) watchAgents(ctx context.Context) error {
 	for failing := false; ; {
-		agents, err := s.team.listAgents(ctx)
+		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)
 		if err == nil {
 			s.post(func() { s.core.SetAgents(agents) })
 		} else if !failing && ctx.Err() == nil {
@@ -33,10 +32,9 @@ func (s *session) watchAgents(ctx context.Context) error {
 	}
 }
 
-func (t *Team) listAgents(ctx context.Context, planned ...job.Spec) (agents []*core.Agent, err error) {
+func (t *Team) listAgents(ctx context.Context, pools ...core.Pool) (agents []*core.Agent, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	pools := t.pools(planned)
 	recovered, err := t.Masters.EachAgent(ctx, func(m *master.Response_GetAgents_Agent) {
 		a, total := describeAgent(m.GetAgentInfo(), ""), usable(m.GetTotalResources())
 		free := total.Minus(usable(m.GetAllocatedResources()).Unallocate())

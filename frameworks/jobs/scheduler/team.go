@@ -157,7 +157,7 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
 		return nil, err
 	}
-	agents, err := t.listAgents(ctx, s.Jobs...)
+	agents, err := t.listAgents(ctx, t.pools(s.Jobs)...)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", job.ErrUnavailable, err)
 	}
