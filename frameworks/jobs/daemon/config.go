@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -141,10 +142,13 @@ func (c *Config) Normalize() error {
 	exposed := func(master string) bool {
 		return !strings.HasPrefix(master, "https://") && (c.CAFile == "" || strings.HasPrefix(master, "http://")) && !api.IsLoopback(strings.TrimPrefix(master, "http://"))
 	}
+	masters, err := address.Expand(strings.Join(c.Masters, ","))
 	switch {
+	case err != nil:
+		return fmt.Errorf("read the masters' addresses: %w", err)
 	case !c.Insecure && !api.IsLoopback(c.Listen) && c.CertFile == "":
 		return fmt.Errorf("other machines can reach %s: set cert_file and key_file, or insecure = true", c.Listen)
-	case !c.Insecure && slices.ContainsFunc(c.Masters, exposed):
+	case !c.Insecure && slices.ContainsFunc(strings.Split(masters, ","), exposed):
 		return errors.New("credentials and secrets would travel to the masters unencrypted: set ca_file, or insecure = true")
 	case len(c.Teams) == 0:
 		return errors.New(`there is no team; add: team "default" {}`)
