@@ -84,8 +84,10 @@ func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string,
 func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	cleared, counted, reserves := map[string]bool{t.FrameworkRole(): true}, false, false
 	for _, s := range specs {
-		if j := t.State().Job(s.Name); len(s.Roles) == 0 && !s.Task.Resident() ||
-			j != nil && !j.Purge && slices.Equal(j.Current().Spec.Roles, s.Roles) {
+		if len(s.Roles) == 0 && !s.Task.Resident() {
+			continue
+		}
+		if j := t.State().Job(s.Name); j != nil && !j.Purge && slices.Equal(j.Current().Spec.Roles, s.Roles) {
 			continue
 		}
 		if !counted && len(t.otherRoles(specs)) > maxRoles {
