@@ -58,8 +58,16 @@ func TestPods(t *testing.T) {
 
 	s.Kill()
 	s.Start()
-	cluster.Eventually(t, "the scheduler is back", func() error { return cluster.GetJSON(s.Address, "/v2/info", new(any)) })
-	d.ask("PUT /v2/pods/site", strings.Replace(sitePod(dir), `"instances": 1`, `"instances": 2`, 1), "200")
+	two := strings.Replace(sitePod(dir), `"instances": 1`, `"instances": 2`, 1)
+	cluster.Eventually(t, "the scheduler takes changes", func() error { // it answers reads a little earlier
+		if err := cluster.GetJSON(s.Address, "/v2/info", new(any)); err != nil {
+			return err
+		}
+		if r := cluster.Ask(t, http.MethodPut, s.Address, "/v2/pods/site", "application/json", []byte(two)); r.Status != http.StatusOK {
+			return fmt.Errorf("%d %s", r.Status, r.Body)
+		}
+		return nil
+	})
 	both := d.stablePod("site", 2, "TASK_FINISHED", "TASK_RUNNING", "TASK_RUNNING")
 	d.expect("the first instance is kept", slices.ContainsFunc(both, func(i *marathon.PodInstanceStatus) bool { return i.ID == first.ID }), "true")
 	d.expect("on different agents", both[0].AgentHostname != both[1].AgentHostname, "true")
