@@ -80,13 +80,14 @@ func (s *site) candidateIn(pools []Pool, n *need) *candidate {
 
 // OtherPools returns the pools of some jobs, without the zero Pool.
 func OtherPools(specs []*job.Spec) (pools []Pool) {
+	seen := map[Pool]bool{{}: true}
 	for _, s := range specs {
 		if len(s.Roles) == 0 && !s.Task.Resident() {
 			continue
 		}
 		for _, p := range PoolsOf(s) {
-			if p != (Pool{}) && !slices.Contains(pools, p) {
-				pools = append(pools, p)
+			if !seen[p] {
+				pools, seen[p] = append(pools, p), true
 			}
 		}
 	}
