@@ -1,8 +1,10 @@
 package marathon
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -207,7 +209,7 @@ func (c *call) prepare(ch *change) error {
 func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
 	spec, err := d.spec(c.team.FrameworkRole())
 	ch.warn(d.ID, d.warnings...)
-	if d.warnings = nil; err != nil {
+	if d.warnings = nil; err != nil && (ch.Restart || !c.onlyScales(d)) { // an earlier release may have accepted it
 		return spec, err
 	}
 	for _, s := range spec.Task.AllSecrets() { // the core doesn't see a dry run
@@ -217,11 +219,30 @@ func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
 	}
 	// An earlier release may have made another task of the same definition. Scaling the app must not replace its tasks.
 	if j := c.app(d.ID); j != nil && !ch.Restart {
-		if before, err := definitionOf(j.Current()).spec(c.team.FrameworkRole()); err == nil && reflect.DeepEqual(before.Task, spec.Task) {
+		before, _ := definitionOf(j.Current()).spec(c.team.FrameworkRole()) // see above
+		if sameJSON(before.Task, spec.Task) {
 			spec.Task = j.Current().Spec.Task
 		}
 	}
 	return spec, nil
+}
+
+// onlyScales reports whether a definition is that of an app with another valid number of instances.
+func (c *call) onlyScales(d *definition) bool {
+	j := c.app(d.ID)
+	if j == nil || isPod(j) || d.Instances < 0 || d.Instances > job.MaxCount {
+		return false
+	}
+	before := definitionOf(j.Current())
+	before.Instances = d.Instances
+	return before.encode() == d.encode()
+}
+
+// sameJSON compares tasks as they would be stored, where an empty list is the same as none.
+func sameJSON(a, b job.Task) bool {
+	x, _ := json.Marshal(a) // they came from JSON
+	y, _ := json.Marshal(b)
+	return bytes.Equal(x, y)
 }
 
 // predecessors returns the jobs that an app waits for. As in Marathon, dependencies only order the apps of one deployment, which

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
@@ -35,20 +36,50 @@ func TestDryRunNeedsSecrets(t *testing.T) {
 	}
 }
 
-// The first release gave such an app no port.
+// stateWithVersions returns a state whose only job has some versions.
+func stateWithVersions(t *testing.T, specs ...job.Spec) *job.State {
+	t.Helper()
+	j := &job.Job{Name: specs[0].Name, Deployment: job.Deployment{Phase: job.Succeeded}}
+	for n, s := range specs {
+		must(t, s.Normalize())
+		j.Versions = append(j.Versions, &job.Version{Number: n + 1, Revision: n + 1, Spec: s, Time: time.Unix(int64(n+1), 0)})
+	}
+	return job.NewState().Apply(job.Change{Jobs: []*job.Job{j}})
+}
+
 func TestScalingKeepsTasksOfEarlierRelease(t *testing.T) {
 	t.Parallel()
-	s := job.Spec{
-		Name: "web", Task: job.Task{Command: "x", Networks: []string{"bridge"}},
-		Meta: map[string]string{job.AppKey: `{"cmd": "x", "networks": [{"mode": "container/bridge"}]}`},
-	}
-	must(t, s.Normalize())
-	state := job.NewState().Apply(job.Change{Jobs: []*job.Job{{
-		Name: s.Name, Versions: []*job.Version{{Number: 1, Revision: 1, Spec: s}}, Deployment: job.Deployment{Phase: job.Succeeded},
-	}}})
-	for body, want := range map[string]string{`{"instances": 2}`: "ScaleApplication", `{"cmd": "y"}`: "RestartApplication"} {
-		if got := fmt.Sprint(dryRun(state, http.MethodPut, "/web", body).updateApp()); !strings.Contains(got, want) {
-			t.Errorf("%s: got %s, want %s", body, got, want)
+	const volume = `{"containerPath": "/%s", "external": {"name": "v", "provider": "dvdi", "options": {"dvdi/driver": "d"}}}`
+	for stored, updates := range map[string]map[string]string{
+		// The first release gave such an app no port.
+		`"networks": [{"mode": "container/bridge"}]`: {
+			`{"instances": 2}`: "ScaleApplication", `{"instances": 2, "args": []}`: "ScaleApplication", `{"cmd": "y"}`: "RestartApplication",
+		},
+		// It accepted this.
+		`"portDefinitions": [], "container": {"volumes": [` + fmt.Sprintf(volume, "a") + "," + fmt.Sprintf(volume, "b") + `]}`: {
+			`{"instances": 0}`: "ScaleApplication", `{"cmd": "y"}`: "not valid",
+		},
+	} {
+		state := stateWithVersions(t, job.Spec{
+			Name: "web", Task: job.Task{Command: "x", Networks: []string{"bridge"}}, Meta: map[string]string{job.AppKey: `{"cmd": "x", ` + stored + `}`},
+		})
+		for body, want := range updates {
+			if got := fmt.Sprint(dryRun(state, http.MethodPut, "/web", body).updateApp()); !strings.Contains(got, want) {
+				t.Errorf("%s, then %s: got %s, want %s", stored, body, got, want)
+			}
 		}
 	}
+}
+
+func TestPodWithVersionOfPlainJob(t *testing.T) {
+	t.Parallel()
+	d, err := parsePod(object{"id": "/web", "containers": []any{object{"name": "c", "exec": object{"command": object{"shell": "x"}}}}})
+	must(t, err)
+	s, err := d.spec("*")
+	must(t, err)
+	state := stateWithVersions(t, job.Spec{Name: "web", Task: job.Task{Command: "x"}}, s)
+	c := dryRun(state, http.MethodGet, "/web", "")
+	c.item = stamp(state.Job("web").Versions[0].Time)
+	_, err = c.getPodVersions(state.Job("web"))
+	must(t, err)
 }
