@@ -157,7 +157,11 @@ func runInCgroup(t *testing.T, i *Isolator, r isolator.LaunchRequest) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := os.Remove(group); err != nil {
+		err := os.Remove(group)
+		for deadline := time.Now().Add(time.Minute); errors.Is(err, syscall.EBUSY) && time.Now().Before(deadline); err = os.Remove(group) {
+			time.Sleep(10 * time.Millisecond) // a killed process leaves its cgroup a little later
+		}
+		if err != nil {
 			t.Error(err)
 		}
 	})

@@ -16,17 +16,17 @@ type Names map[string][]string
 func (n Names) Add(place string, names ...string) { n[place] = append(n[place], names...) }
 
 // AddTags adds the names that a struct and those in it have in an encoding, such as "hcl" or "json".
-func (n Names) AddTags(place string, t reflect.Type, encoding string) {
+func (n Names) AddTags(place string, t reflect.Type, encoding string, above ...reflect.Type) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map {
 		t = t.Elem()
 	}
-	if t.Kind() != reflect.Struct {
+	if t.Kind() != reflect.Struct || slices.Contains(above, t) { // a type can contain itself
 		return
 	}
 	for _, f := range reflect.VisibleFields(t) {
 		if name, _, _ := strings.Cut(f.Tag.Get(encoding), ","); name != "" && name != "-" {
 			n.Add(place, name)
-			n.AddTags(place+"."+name, f.Type, encoding)
+			n.AddTags(place+"."+name, f.Type, encoding, append(slices.Clip(above), t)...)
 		}
 	}
 }
