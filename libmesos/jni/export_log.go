@@ -1,3 +1,4 @@
+//nolint:revive // the JVM dictates the names, and each is the Java method of that name
 package jni
 
 import "C"
