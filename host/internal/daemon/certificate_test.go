@@ -86,6 +86,7 @@ func TestRunningDaemonWarnsOfExpiry(t *testing.T) {
 			t.Fatalf("35 days before the certificate expires, the log says %s", out)
 		}
 		time.Sleep(40 * day)
+		synctest.Wait() // the daily check is due at the same instant
 		for _, want := range []string{"agent.hcl:7:5: cert_file: the certificate expires in 20 days", "the certificate expired on", "renew it"} {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("the log lacks %q: %s", want, out)
