@@ -94,7 +94,7 @@ func OtherPools(specs []*job.Spec) (pools []Pool) {
 	return pools
 }
 
-// WantedPools returns the pools besides the zero Pool that offers need to describe.
+// WantedPools returns the pools that offers must describe, without the zero Pool.
 func (c *Core) WantedPools() []Pool {
 	var specs []*job.Spec
 	for _, e := range c.jobs {

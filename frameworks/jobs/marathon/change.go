@@ -227,7 +227,7 @@ func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
 	return spec, nil
 }
 
-// onlyScales reports whether a definition is that of an app with another valid number of instances.
+// onlyScales reports whether a definition changes only the number of instances, to a valid one.
 func (c *call) onlyScales(d *definition) bool {
 	j := c.app(d.ID)
 	if j == nil || isPod(j) || d.Instances < 0 || d.Instances > job.MaxCount {

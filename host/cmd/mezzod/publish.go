@@ -30,7 +30,7 @@ that begins with #! is for any platform that has no program of its own.
 The program for this machine is started to get the plugin's name, version and schema. If you don't publish one, pass a build
 for this machine as --describe. VERSION must be the plugin's own. A published version can't be changed.
 
-What is signed is plugin.json, which has that description and each program's SHA-256. The key is from 'mezzo plugin keygen' or
+The signature covers plugin.json, with that description and each program's SHA-256. The key is from 'mezzo plugin keygen' or
 'minisign -G'.`
 
 // publisher has the flags of `mezzo plugin publish`.
