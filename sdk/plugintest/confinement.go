@@ -73,7 +73,7 @@ func checkHiddenInVolumes(p *ablePlugin, shared string) {
 
 func checkChangeMount(p *ablePlugin) {
 	p.needsRoot()
-	const look = "cat data/file 2>/dev/null || echo missing; "
+	const look = `echo "$(cat data/file 2>/dev/null || echo missing)"; ` // it prints only once the file is closed, so the folder isn't busy
 	c, source := p.run(p.plan("mkdir data; echo running; "+untilTouched("mount")+look+untilTouched("unmount")+look)), p.folderWith("mounted\n")
 	want := "running\n"
 	p.prints(c, want)
