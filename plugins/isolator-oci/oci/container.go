@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -55,6 +56,7 @@ type Container struct {
 	first      int
 	started    chan struct{} // closed when the first process has its command
 	stdin      *os.File      // the command's input, or nil
+	writing    sync.RWMutex  // is read-locked until a request for input has its answer
 	theirStdin []first.Socket
 	files      *os.File       // the root filesystem, if the container has its own
 	namespaces []first.Socket // see namespaceFiles
@@ -329,6 +331,12 @@ func (c *Container) Wait() isolator.ExitStatus {
 	if c.SharedPID {
 		c.sweep()
 	}
+	// The input may be what has ended the command. Its sender must learn that it was taken, before the holder exits.
+	if c.stdin != nil {
+		_ = c.stdin.SetWriteDeadline(time.Now()) // ends a write that is waiting
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	// The socket has the status if it was the command that ended. Processes of the container can't keep it open.
 	_ = c.socket.SetReadDeadline(time.Now().Add(time.Second))
 	line, err := c.input.ReadSlice('\n')

@@ -144,6 +144,8 @@ func (c *Container) serve(caller *first.Conn) {
 	var answer reply
 	switch {
 	case r.Input != nil:
+		c.writing.RLock()
+		defer c.writing.RUnlock()
 		err = c.write(*r.Input)
 	case r.Tell != nil:
 		<-c.started
