@@ -29,6 +29,8 @@ type Status struct {
 	// Number and Reason are those of the current version.
 	Number int    `json:"version"`
 	Reason string `json:"reason"`
+	// Position is the job's place in the team's queue, from 1, or 0 if it isn't queued.
+	Position int `json:"position,omitempty"`
 	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
 	Serving   int             `json:"serving"`
 	Updated   int             `json:"updated"`
@@ -143,8 +145,11 @@ func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 
 func (t *Team) list(*http.Request) (any, error) {
 	state, all := t.State(), []Status{}
+	positions := state.Positions()
 	for _, j := range state.Jobs() {
-		all = append(all, t.describe(state, j, true))
+		s := t.describe(state, j, true)
+		s.Position = positions[j.Name]
+		all = append(all, s)
 	}
 	return all, nil
 }
@@ -156,7 +161,11 @@ func (t *Team) missing(r *http.Request) error {
 func (t *Team) status(r *http.Request) (any, error) {
 	state := t.State()
 	if j := state.Job(r.PathValue("name")); j != nil {
-		return t.describe(state, j, r.URL.Query().Has("brief")).pieces(), nil
+		s := t.describe(state, j, r.URL.Query().Has("brief"))
+		if j.Queued {
+			s.Position = state.Positions()[j.Name]
+		}
+		return s.pieces(), nil
 	}
 	return nil, t.missing(r)
 }

@@ -87,7 +87,7 @@ func (c *Core) countAttempt(e *entry, i *job.Instance) {
 		run.Succeeded++
 	case job.Failed:
 		run.Attempts[i.Index]++
-		if n := int(run.Attempts[i.Index]); n > e.spec().Restart.Retries {
+		if n := int(run.Attempts[i.Index]); n > e.spec().Restart.RetryLimit() {
 			c.endRun(e, job.Failed, fmt.Sprintf("attempt %d of instance %d failed: %s", n, i.Index, i.Message))
 		}
 	}

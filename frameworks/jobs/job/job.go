@@ -30,6 +30,8 @@ type Job struct {
 	// Wanted is how many instances there should be, and Waiting why some of them haven't been launched.
 	Wanted  int    `json:"wanted"`
 	Waiting string `json:"waiting,omitempty"`
+	// Queued is set while a batch job, or a service with a priority, waits for room.
+	Queued bool `json:"queued,omitempty"`
 	// Deployment is that of the current version. Batch jobs have Runs instead, the latest one last.
 	Deployment Deployment `json:"deployment,omitzero"`
 	Runs       []Run      `json:"runs,omitempty"`

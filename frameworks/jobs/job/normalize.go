@@ -100,6 +100,7 @@ func (s *Spec) normalize(p *problems) {
 		p.require(false, "there can be at most %d dependencies, files, networks and blocks of each kind, but %d ports", maxBlocks, MaxPorts)
 		return
 	}
+	s.normalizeQueue(p)
 	t.normalize(p)
 	s.Update.normalize(p, s.Type)
 	s.Restart.normalize(p, s.Type)
@@ -238,8 +239,8 @@ func (r *Restart) normalize(p *problems, t Type) {
 	p.duration("restart.timeout", &r.Timeout, "0s")
 	r.Factor = cmp.Or(r.Factor, 2)
 	p.require(r.Factor >= 1 && r.Factor <= 1000, "restart.factor must be between 1 and 1000")
-	p.between("restart.retries", r.Retries, 0, 100)
-	p.require(t == Batch || r.Retries == 0 && r.Timeout.Value() == 0, "only batch jobs have retries and a timeout; others always restart")
+	p.between("restart.retries", r.RetryLimit(), 0, 100)
+	p.require(t == Batch || r.RetryLimit() == 0 && r.Timeout.Value() == 0, "only batch jobs have retries and a timeout; others always restart")
 }
 
 // selects reports whether the constraint looks only at an agent, and not at other instances.

@@ -40,6 +40,13 @@ type Spec struct {
 	After []string `json:"after,omitempty" hcl:"after,optional"`
 	// Rebalance moves the instances of a service, one at a time, if there is a better place, such as a new machine.
 	Rebalance bool `json:"rebalance,omitempty" hcl:"rebalance,optional"`
+	// Gang starts all instances of a batch job together, or none. If one fails, all start again. See docs/jobs.md#gangs-and-the-queue.
+	Gang bool `json:"gang,omitempty" hcl:"gang,optional"`
+	// Priority orders the team's queue, from -1000 to 1000. The highest comes first.
+	Priority int `json:"priority,omitempty" hcl:"priority,optional"`
+	// Preemptible lets jobs with a higher priority stop the instances of this batch job. They have `kill_timeout` to save their work, and
+	// return to the queue without using a retry.
+	Preemptible bool `json:"preemptible,omitempty" hcl:"preemptible,optional"`
 	// Meta has your own notes. Changing it restarts nothing. The key "marathon" is reserved.
 	Meta map[string]string `json:"meta,omitempty" hcl:"meta,optional"`
 
@@ -319,9 +326,10 @@ type Restart struct {
 	// Unreachable is how long to wait after the master has marked an instance's agent as unreachable. An instance that returns later is
 	// killed, so both can run for a while. The writer of a volume is always waited for.
 	Unreachable Duration `json:"unreachable,omitempty" hcl:"unreachable,optional"`
-	// Retries is how often each instance of a batch job can fail. Losing its machine isn't a failure.
-	Retries int `json:"retries,omitempty" hcl:"retries,optional"`
-	// Timeout is how long an attempt of a batch job may run. "0s" means no limit.
+	// Retries is how often each instance of a batch job can fail. Losing its machine isn't a failure. For a gang, it counts the failures
+	// of all instances, and is 3 by default.
+	Retries *int `json:"retries,omitempty" hcl:"retries,optional"`
+	// Timeout is how long an attempt of a batch job may run. "0s" means no limit. A short one lets the job pass others in the queue.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
 }
 

@@ -103,6 +103,9 @@ func summary(s api.Status) (text string) {
 			text += fmt.Sprintf(", %d old", s.Old)
 		}
 	}
+	if s.Position > 0 && s.Waiting != "" {
+		text += fmt.Sprintf("; number %d in the queue", s.Position)
+	}
 	if s.Waiting != "" {
 		text += "; " + s.Waiting
 	}

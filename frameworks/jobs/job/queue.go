@@ -1,0 +1,71 @@
+package job
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// GangPort is the name of the port where the instances of a gang meet on the agents' network.
+	GangPort = "gang"
+	// gangRetries is the default of Restart.Retries for a gang.
+	gangRetries = 3
+	maxPriority = 1000
+	// maxVariable is how long Linux lets a variable be. TF_CONFIG lists a whole gang, with up to peerSize bytes for each besides the job's name.
+	maxVariable, peerSize = 128 << 10, 64
+)
+
+// normalizeQueue checks the fields for gangs and the queue. It adds to the task, so it comes before that is normalized.
+func (s *Spec) normalizeQueue(p *problems) {
+	t, plain := &s.Task, len(s.Roles)+len(s.Task.Containers) == 0 && !s.Task.Resident()
+	p.between("priority", s.Priority, -maxPriority, maxPriority)
+	p.require(s.Type == Batch || !s.Gang && !s.Preemptible, `gang and preemptible need type = "batch"`)
+	p.require(s.Type != System || s.Priority == 0, "system jobs always come first; remove priority")
+	p.require(plain || !s.Queues() && !s.Preemptible, "gang, priority and preemptible don't work with roles, pods and persistent volumes")
+	if !s.Gang {
+		if s.Restart.RetryLimit() == 0 {
+			s.Restart.Retries = nil
+		}
+		return
+	}
+	p.between("the count of this gang", *s.Count, 0, maxVariable/(len(s.Name)+peerSize))
+	s.Restart.Retries = cmp.Or(s.Restart.Retries, new(gangRetries))
+	if len(t.Networks) == 0 && t.PortIndex(GangPort) < 0 {
+		t.Ports = append(t.Ports, Port{Name: GangPort})
+	}
+}
+
+// RetryLimit returns the number in Retries.
+func (r *Restart) RetryLimit() int { return *cmp.Or(r.Retries, new(0)) }
+
+// Queues reports whether room is kept for the job when it's the first in the queue.
+func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }
+
+// InOrder compares jobs by which gets room first: system jobs, then by priority, services before batch jobs, and then by age.
+func InOrder(a, b *Job) int {
+	rank := func(j *Job) (priority, kind int, since time.Time) {
+		switch v := j.Current(); v.Spec.Type {
+		case System:
+			return maxPriority + 1, 0, v.Time
+		case Batch:
+			return v.Spec.Priority, 1, j.LastRun().Started
+		default:
+			return v.Spec.Priority, 0, v.Time
+		}
+	}
+	priorityA, kindA, sinceA := rank(a)
+	priorityB, kindB, sinceB := rank(b)
+	return cmp.Or(priorityB-priorityA, kindA-kindB, sinceA.Compare(sinceB), cmp.Compare(a.Name, b.Name))
+}
+
+// Positions returns the place in the queue of each job that waits for room, by name. The first is 1.
+func (s *State) Positions() map[string]int {
+	waiting := slices.DeleteFunc(s.Jobs(), func(j *Job) bool { return !j.Queued })
+	slices.SortFunc(waiting, InOrder)
+	positions := make(map[string]int, len(waiting))
+	for n, j := range waiting {
+		positions[j.Name] = n + 1
+	}
+	return positions
+}
