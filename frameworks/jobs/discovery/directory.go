@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -41,6 +41,9 @@ type Service struct {
 type Directory struct {
 	Store *store.Store
 	Team  string
+
+	// waiting counts the queries for single instances.
+	waiting atomic.Int64
 
 	mu sync.Mutex
 	// state is a weak pointer, so that an idle Directory doesn't keep old jobs in memory.
@@ -97,8 +100,8 @@ func (d *Directory) find(name string) (*Service, error) {
 	return d.services[name], nil
 }
 
-// sample returns up to maxRecords endpoints for a job's DNS name, in random order. It doesn't use the cache or its lock:
-// all teams' queries wait in one line, and a team could force a rebuild before every query.
+// sample returns up to maxRecords endpoints for the DNS name of a job or an instance, in random order. It doesn't use the cache or its
+// lock: all teams' queries wait in one line, and a team could force a rebuild before every query.
 func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
 	if !d.Store.CaughtUp() {
 		return nil, errStarting
@@ -106,7 +109,7 @@ func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
 	state, _ := d.Store.State(d.Team)
 	j := state.JobInDNS(dnsName)
 	if j == nil {
-		return nil, job.ErrNotFound
+		return d.instance(dnsName, startWait)
 	}
 	chosen := listed(state.InstancesFrom(j.Name, rand.N(1<<30)), maxRecords)
 	rand.Shuffle(len(chosen), func(a, b int) { chosen[a], chosen[b] = chosen[b], chosen[a] }) // many clients use only the first
@@ -146,7 +149,7 @@ func endpointsOf(j *job.Job, instances []*job.Instance) []Endpoint {
 			continue
 		}
 		// An executor can report anything as its IP address. The DNS server would cache anything else as a host name.
-		if _, err := netip.ParseAddr(i.IP); err == nil {
+		if isAddress(i.IP) {
 			all[n].Address = i.IP
 		}
 	}

@@ -30,7 +30,7 @@ const (
 // errLongDatagram is WSAEMSGSIZE, which Windows returns if a datagram doesn't fit into the buffer. Other systems just cut the datagram off.
 const errLongDatagram = syscall.Errno(10040)
 
-// DNS answers for JOB.TEAM.DOMAIN and _PORT._tcp.JOB.TEAM.DOMAIN. It refuses other domains.
+// DNS answers for JOB.TEAM.DOMAIN, INSTANCE.JOB.TEAM.DOMAIN and _PORT._tcp.JOB.TEAM.DOMAIN. It refuses other domains.
 type DNS struct {
 	// Domain is in lowercase, and ends with a dot.
 	Domain string

@@ -1,0 +1,57 @@
+package discovery
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// startWait is how long a query waits for an instance's address. Resolvers give up after 5 s, and musl asks again after 2.5 s.
+	startWait = 2 * time.Second
+	// maxWaiting is how many queries wait for a team's instances. Each takes about 10 KB, and anybody can send them.
+	maxWaiting = 2048
+)
+
+// likeInstance matches the names that instances get.
+var likeInstance = regexp.MustCompile(`^[a-z2-7]{8}-[0-9]+\.`)
+
+var errNoAddress = fmt.Errorf("%w: the instance has no address yet", job.ErrUnavailable)
+
+// instance returns the endpoint for an instance's own name. Peers that start together ask for each other too early, so it waits while the
+// instance has no address. It also waits for an unknown one, because a follower's store can be behind.
+func (d *Directory) instance(dnsName string, wait time.Duration) ([]Endpoint, error) {
+	if d.waiting.Add(1) > maxWaiting {
+		wait = 0
+	}
+	defer d.waiting.Add(-1)
+	for timeout := time.After(wait); ; {
+		state, changed := d.Store.State(d.Team)
+		i, j := state.InstanceInDNS(dnsName)
+		err := errNoAddress
+		switch {
+		case i == nil && (j == nil || !likeInstance.MatchString(dnsName)):
+			return nil, job.ErrNotFound
+		case i == nil:
+			err = job.ErrNotFound
+		case len(j.TaskOf(i).Networks) == 0:
+			return []Endpoint{{Address: i.Address, Ports: i.Ports}}, nil
+		case isAddress(i.IP):
+			return []Endpoint{{Address: i.IP}}, nil // its Ports are the agent's
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return nil, err
+		}
+	}
+}
+
+// isAddress reports whether what an executor has reported is an IP address.
+func isAddress(reported string) bool {
+	_, err := netip.ParseAddr(reported)
+	return err == nil
+}
