@@ -29,6 +29,8 @@ type Status struct {
 	// Number and Reason are those of the current version.
 	Number int    `json:"version"`
 	Reason string `json:"reason"`
+	// Autoscale is that of the current version.
+	Autoscale *job.Autoscale `json:"autoscale,omitempty"`
 	// Position is the job's place in the team's queue, from 1, or 0 if it isn't queued.
 	Position int `json:"position,omitempty"`
 	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
@@ -124,7 +126,7 @@ func (t *Team) submit(ctx context.Context, s job.Submission) (job.Receipt, error
 
 func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 	v := j.Current()
-	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Instances: state.Instances(j.Name)}
+	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
 	s.Versions, s.Waiting = nil, cmp.Or(t.Problem(), s.Waiting)
 	for _, i := range s.Instances {
 		if i.Serving() {

@@ -175,7 +175,7 @@ func sizeOfInstance(s *job.Spec) int {
 // most returns how many instances a job counts as.
 func (c *Core) most(s *job.Spec) int {
 	if s.Type != job.System {
-		return *s.Count
+		return mostOf(s)
 	}
 	if e := c.jobs[s.Name]; e != nil && !c.listed {
 		return e.Wanted

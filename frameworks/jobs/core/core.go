@@ -113,6 +113,7 @@ type entry struct {
 	// revived is set if all offers were asked for since the demands last changed.
 	revived bool
 	move    move
+	scaler  scaler
 	// stalled is set if the job waits for a change of the agents, even without demands.
 	stalled bool
 	// strangers are tasks that may write to the job's volumes, and are being killed.
@@ -196,6 +197,7 @@ func (c *Core) review(e *entry) {
 	default:
 		c.reviewService(e)
 	}
+	c.keepCount(e)
 	c.watchInstances(e)
 	c.chargeMatches()
 	c.budget -= 1 + len(e.instances)/looksPerChange

@@ -128,7 +128,7 @@ func noteOnClash(e *entry, v *job.Version, old []*job.Instance) string {
 // checkSurge says if there is no room for the instances that an update starts before it stops any.
 func (c *Core) checkSurge(v *job.Version, sites []*site, kept, old []*job.Instance, stopping int) string {
 	s := &v.Spec
-	extra := trialSize(s)
+	extra := c.trialSize(s)
 	if s.Update.Strategy == job.Rolling {
 		extra = 1 - s.Update.MaxUnavailable - stopping
 	}

@@ -59,7 +59,7 @@ func (c *Core) reviewService(e *entry) {
 // wanted returns how many instances a job should have.
 func (c *Core) wanted(s *job.Spec) int {
 	if s.Type != job.System {
-		return *s.Count
+		return c.countOf(s)
 	}
 	return len(c.newPlacer(s, c.vacancies(), nil).candidates)
 }
@@ -79,11 +79,11 @@ func (e *entry) canGoBack() bool {
 }
 
 // trialSize returns how many new instances start before an update is promoted.
-func trialSize(s *job.Spec) int {
+func (c *Core) trialSize(s *job.Spec) int {
 	if s.Update.Strategy == job.Canary {
-		return min(s.Update.Canaries, *s.Count)
+		return min(s.Update.Canaries, c.countOf(s))
 	}
-	return *s.Count
+	return c.countOf(s)
 }
 
 // inPlace reports whether the instances on trial replace old ones, because they need their volumes.
@@ -95,13 +95,13 @@ func (c *Core) inPlace(e *entry) bool {
 // heldFromTrial returns a volume that the instances on trial wouldn't get by replacing old ones, because other old ones write to it, too.
 // stable can be nil.
 func (c *Core) heldFromTrial(stable, next *job.Version) *job.Volume {
-	size := trialSize(&next.Spec)
-	if stable == nil || size == 0 || size >= *stable.Spec.Count {
+	size := c.trialSize(&next.Spec)
+	if stable == nil || size == 0 || size >= c.countOf(&stable.Spec) {
 		return nil
 	}
 	return clashAmong(stable, next, func(v job.Volume) bool {
 		homes, tried := c.homes[v.Name][next.Spec.Name], map[machine]bool{}
-		for index, h := range homes[:min(len(homes), *stable.Spec.Count)] {
+		for index, h := range homes[:min(len(homes), c.countOf(&stable.Spec))] {
 			if index < size {
 				tried[c.locate(h)] = h != job.Home{}
 			} else if tried[c.locate(h)] {
@@ -114,13 +114,13 @@ func (c *Core) heldFromTrial(stable, next *job.Version) *job.Volume {
 
 // reviewTrial runs the new version beside the complete old one, or else in place of its first instances.
 func (c *Core) reviewTrial(e *entry) {
-	current, stable, size := e.Current(), e.Version(e.Stable), trialSize(e.spec())
+	current, stable, size := e.Current(), e.Version(e.Stable), c.trialSize(e.spec())
 	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0
 	if c.inPlace(e) {
 		isTried, replaced = func(i *job.Instance) bool { return i.Index < size }, size
 	}
 	tried, rest := split(e.instances, isTried)
-	c.converge(e, rest, goal{stable, max(0, *stable.Spec.Count-replaced), false, replaced})
+	c.converge(e, rest, goal{stable, max(0, c.countOf(&stable.Spec)-replaced), false, replaced})
 	healthy := c.converge(e, tried, goal{current, size, false, 0})
 	if clash(stable, current) == nil {
 		c.watchCrowded(e, rest, tried, size)

@@ -43,6 +43,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 		}
 		r.Versions[e.Name] = e.Current().Number
 	}
+	c.scale(s, r)
 	for _, name := range s.Stop {
 		e := c.jobs[name]
 		e.Stopped, e.Purge, e.NextRun = true, s.Purge, time.Time{}
@@ -92,7 +93,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 		versions = append(versions, v)
 	}
-	return versions, cmp.Or(c.checkTargets(s), c.checkVersions(versions, s), c.checkHomes(versions),
+	return versions, cmp.Or(c.checkTargets(s), c.checkScale(s), c.checkVersions(versions, s), c.checkHomes(versions),
 		checkStored("secrets", secrets), checkStored("notes", job.Merge(c.notes, s.Notes)))
 }
 

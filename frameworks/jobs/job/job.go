@@ -32,6 +32,8 @@ type Job struct {
 	Waiting string `json:"waiting,omitempty"`
 	// Queued is set while a batch job, or a service with a priority, waits for room.
 	Queued bool `json:"queued,omitempty"`
+	// Scaling is set if the job autoscales.
+	Scaling Scaling `json:"scaling,omitzero"`
 	// Deployment is that of the current version. Batch jobs have Runs instead, the latest one last.
 	Deployment Deployment `json:"deployment,omitzero"`
 	Runs       []Run      `json:"runs,omitempty"`
@@ -246,6 +248,8 @@ type Submission struct {
 	// Stop names jobs to stop. With Purge, they are then forgotten.
 	Stop  []string `json:"stop,omitempty"`
 	Purge bool     `json:"purge,omitempty"`
+	// Scale sets the counts of jobs that autoscale, by name. It makes no new versions.
+	Scale map[string]int `json:"scale,omitempty"`
 	// Kill names instances to end. They are replaced, unless Jobs lowers their count.
 	Kill []string `json:"kill,omitempty"`
 	// Wipe names instances whose persistent volumes to delete. They end if they haven't yet, and their replacements get empty ones.

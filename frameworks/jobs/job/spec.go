@@ -27,7 +27,7 @@ func (d Duration) Value() time.Duration {
 	return v
 }
 
-// Spec describes a job. After Normalize, only Cron and the pointers in Task can be nil.
+// Spec describes a job. After Normalize, only Autoscale, Cron and the pointers in Task can be nil.
 type Spec struct {
 	// Name is a path, such as "web" or "shop/db".
 	Name string `json:"name" hcl:"name,label"`
@@ -62,6 +62,8 @@ type Spec struct {
 	Update *Update `json:"update,omitempty" hcl:"update,block"`
 	// Restart says what happens when instances fail.
 	Restart *Restart `json:"restart,omitempty" hcl:"restart,block"`
+	// Autoscale lets the count of a service follow its use of CPUs or memory.
+	Autoscale *Autoscale `json:"autoscale,omitempty" hcl:"autoscale,block"`
 	// Cron repeats a batch job.
 	Cron *Cron `json:"cron,omitempty" hcl:"cron,block"`
 

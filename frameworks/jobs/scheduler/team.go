@@ -107,7 +107,7 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 }
 
 func normalize(ctx context.Context, s *job.Submission) error {
-	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Wipe), len(s.Secrets)) > MaxSubmission {
+	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Wipe), len(s.Scale), len(s.Secrets)) > MaxSubmission {
 		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, MaxSubmission)
 	}
 	s.Jobs, s.Secrets = slices.Clone(s.Jobs), maps.Clone(s.Secrets)

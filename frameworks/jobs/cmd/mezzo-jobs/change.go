@@ -75,7 +75,7 @@ func (a *app) newScale() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("the count must be a number, not %q", args[1])
 			}
-			return a.resubmit(ctx, args[0], func(s *job.Submission) { s.Jobs[0].Count = &count })
+			return a.resubmit(ctx, args[0], func(s *job.Submission) { s.SetCount(count) })
 		}))
 }
 

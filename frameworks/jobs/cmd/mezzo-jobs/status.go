@@ -48,6 +48,7 @@ func (a *app) printStatus(s api.Status) {
 	if s.Deployment.Rollback {
 		say("It went %s", s.Reason)
 	}
+	printAutoscale(s)
 	if f := s.LastFailure; f != nil {
 		say("Last failure: %s at %s: %s", f.ID, clock(f.Since), f.Message)
 	}

@@ -1,0 +1,242 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Autoscaling follows Kubernetes' Horizontal Pod Autoscaler. Each round of measurements results in a count that would bring the average
+// use to its target. A higher count applies at once. A lower one applies only if no round of the last down_after has asked for more.
+const (
+	// tolerance is how far the use can be from its target without a change.
+	tolerance = 0.1
+	// One round can double the count, or add leastStep instances if that is more.
+	leastStep = 4
+)
+
+// Usage is a measurement of an instance. CPU and Mem are nil if its agent doesn't measure them.
+type Usage struct {
+	// Time is from the agent's clock.
+	Time time.Time
+	// CPU is in seconds since the instance started, and Mem in MB.
+	CPU, Mem *float64
+}
+
+// scaler is what autoscaling remembers between rounds. It isn't stored, so a new leader waits a whole down_after.
+type scaler struct {
+	// previous has the last round's measurements, by instance.
+	previous map[string]Usage
+	// asked has the counts of recent rounds, except those that a later round has reached. So the first is the highest.
+	asked []askedCount
+}
+
+type askedCount struct {
+	count int
+	at    time.Time
+}
+
+// highest notes a round's count, and returns the highest one within a window.
+func (s *scaler) highest(count int, now time.Time, window time.Duration) int {
+	s.asked = slices.DeleteFunc(s.asked, func(a askedCount) bool { return a.count <= count || now.Sub(a.at) >= window })
+	s.asked = append(s.asked, askedCount{count, now})
+	return s.asked[0].count
+}
+
+// countOf returns how many instances a job should have with a spec.
+func (c *Core) countOf(s *job.Spec) int {
+	if s.Autoscale == nil {
+		return *s.Count
+	}
+	if e := c.jobs[s.Name]; e != nil { // a job that has just got the block continues with the instances that it has
+		return s.Autoscale.Limit(cmp.Or(e.Scaling.Count, e.Wanted, *s.Count))
+	}
+	return *s.Count
+}
+
+// mostOf returns the highest count that a spec allows.
+func mostOf(s *job.Spec) int {
+	if s.Autoscale != nil {
+		return s.Autoscale.Max
+	}
+	return *s.Count
+}
+
+// ruling returns the spec that sets the number of instances that serve. Until an update gets past its trial, that is the stable one.
+func ruling(j *job.Job) *job.Spec {
+	d, stable := j.Deployment, j.Version(j.Stable)
+	if stable != nil && (d.Trial || d.Phase == job.Pending || d.Phase == job.Failed && stable.Revision != j.Current().Revision) {
+		return &stable.Spec
+	}
+	return &j.Current().Spec
+}
+
+// Autoscales reports whether Measured needs the usage of a job's instances.
+func Autoscales(j *job.Job) bool { return !j.Stopped && ruling(j).Autoscale != nil }
+
+// keepCount stores the count of a job that autoscales. An update's limits don't change it before the update has succeeded.
+func (c *Core) keepCount(e *entry) {
+	switch s, deployed := e.spec(), e.Stable == e.Current().Number; {
+	case e.Stopped, s.Autoscale == nil && deployed:
+		e.Scaling, e.scaler = job.Scaling{}, scaler{}
+	case s.Autoscale != nil && (deployed || e.Scaling.Count == 0):
+		e.Scaling.Count = c.countOf(s)
+	}
+}
+
+// Measured takes a round of measurements, and scales the jobs. failures says why agents haven't answered.
+func (c *Core) Measured(usage map[Task]Usage, failures map[string]string) {
+	for _, e := range c.find(func(e *entry) bool { return Autoscales(&e.Job) }) {
+		c.changed[e.Name] = e
+		c.autoscale(e, c.loadOf(e, usage), failures)
+	}
+}
+
+// load is what a job's instances use, in percent of what they have asked for.
+type load struct {
+	cpu, mem []float64
+	// instances includes those without data.
+	instances int
+}
+
+// loadOf leaves out the use of instances that don't serve, or have just started to: a start can take much more than the work does.
+func (c *Core) loadOf(e *entry, usage map[Task]Usage) (l load) {
+	warmUp, previous := e.spec().Update.HealthyFor.Value(), e.scaler.previous
+	e.scaler.previous = map[string]Usage{}
+	for _, i := range e.instances {
+		if !live(i) {
+			continue
+		}
+		l.instances++
+		u, found := usage[Task{i.ID, i.Agent}]
+		if !found || !i.Serving() || c.now.Sub(i.Ready) < warmUp {
+			continue
+		}
+		task, before := e.TaskOf(i), previous[i.ID]
+		if e.scaler.previous[i.ID] = u; u.Mem != nil {
+			l.mem = append(l.mem, 100**u.Mem/task.Mem)
+		}
+		if u.CPU != nil && before.CPU != nil && *u.CPU >= *before.CPU && u.Time.After(before.Time) {
+			l.cpu = append(l.cpu, 100*(*u.CPU-*before.CPU)/u.Time.Sub(before.Time).Seconds()/task.CPUs)
+		}
+	}
+	return l
+}
+
+// needed returns the count that would bring the average use to a target, and that average. Without data, it keeps the count.
+func needed(used []float64, instances, count int, target float64) (int, *int) {
+	if len(used) == 0 {
+		return count, nil
+	}
+	sum := 0.0
+	for _, percent := range used {
+		sum += percent
+	}
+	average, now := sum/float64(len(used)), float64(count)
+	// Instances without data count as idle for growing, and as busy for shrinking. The extra ones of an update don't add to the result.
+	least := average * float64(min(len(used), count)) / target
+	most := (sum + float64(instances-len(used))*max(100, target)) / target
+	switch {
+	case least > now*(1+tolerance):
+		count = int(math.Ceil(min(least, max(2*now, now+leastStep))))
+	case most < now*(1-tolerance) && average < target*(1-tolerance):
+		count = int(math.Ceil(most))
+	}
+	return count, new(int(math.Round(min(average, math.MaxInt32))))
+}
+
+func (c *Core) autoscale(e *entry, l load, failures map[string]string) {
+	a, s := ruling(&e.Job).Autoscale, &e.Scaling
+	count, want, why, missing := c.countOf(ruling(&e.Job)), -1, "", false
+	weigh := func(name string, used []float64, target float64) *int {
+		if target == 0 {
+			return nil
+		}
+		n, average := needed(used, l.instances, count, target)
+		if missing = missing || average == nil; n > want && average != nil {
+			why = fmt.Sprintf("%s was at %d%%, and the target is %g%%", name, *average, target)
+		}
+		want = max(want, n)
+		return average
+	}
+	s.CPU, s.Mem = weigh("cpu", l.cpu, a.CPU), weigh("mem", l.mem, a.Mem)
+	if len(e.scaler.asked) == 0 {
+		e.scaler.highest(count, c.now, 0)
+	}
+	next := min(e.scaler.highest(a.Limit(want), c.now, a.DownAfter.Value()), max(count, a.Limit(want)))
+	switch s.Note = ""; {
+	case missing:
+		s.Note = "no data, so the count stays: " + e.whyNoData(failures)
+	case want > a.Max && next == count:
+		s.Note = "the job is at its maximum"
+	case a.Limit(want) >= count:
+	case e.Deployment.Phase.Active():
+		next, s.Note = count, "it scales down after the deployment"
+	case next == count:
+		s.Note = fmt.Sprintf("it scales down if the use stays low for %s", a.DownAfter)
+	}
+	if next = a.Limit(next); next != count {
+		s.Note = ""
+		c.rescale(e, count, next, why)
+	}
+}
+
+func (e *entry) whyNoData(failures map[string]string) string {
+	why := "no instance is ready"
+	for _, i := range e.instances {
+		u, measured := e.scaler.previous[i.ID]
+		switch {
+		case !i.Serving():
+		case failures[i.Agent] != "":
+			return fmt.Sprintf("ask agent %s: %.300s", i.Host, failures[i.Agent])
+		case measured && (u.CPU == nil || u.Mem == nil):
+			return fmt.Sprintf("agent %s doesn't measure its tasks; on Linux, it needs isolator-cgroups", i.Host)
+		default:
+			why = "the instances haven't been measured yet"
+		}
+	}
+	return why
+}
+
+func (c *Core) rescale(e *entry, from, to int, why string) {
+	e.Scaling.Count, e.Scaling.Decided, e.Scaling.Decision = to, c.now, fmt.Sprintf("from %d to %d: %s", from, to, why)
+	c.touch(e)
+}
+
+// checkScale checks Submission.Scale.
+func (c *Core) checkScale(s job.Submission) error {
+	for name, n := range s.Scale {
+		e, err := c.job(name)
+		switch {
+		case err != nil:
+			return err
+		case len(s.Jobs)+len(s.Stop)+len(s.Secrets) > 0:
+			return fmt.Errorf("%w: a request with scale can't also change jobs or secrets", job.ErrInvalid)
+		case e.Stopped:
+			return fmt.Errorf("%w: job %q is stopped; start it with `mezzo job restart %[2]s`", job.ErrConflict, name)
+		case e.spec().Autoscale == nil:
+			return fmt.Errorf("%w: job %q doesn't autoscale; change its count", job.ErrConflict, name)
+		case e.spec().Autoscale.Limit(n) != n:
+			return fmt.Errorf("%w: job %q autoscales between %d and %d instances; for %d, change min or max in its file",
+				job.ErrConflict, name, e.spec().Autoscale.Min, e.spec().Autoscale.Max, n)
+		}
+	}
+	return nil
+}
+
+// scale carries out Submission.Scale. Autoscaling takes each count as if a round had asked for it.
+func (c *Core) scale(s job.Submission, r job.Receipt) {
+	for _, name := range slices.Sorted(maps.Keys(s.Scale)) {
+		e, n := c.jobs[name], s.Scale[name]
+		e.scaler.asked, r.Versions[name] = []askedCount{{n, c.now}}, e.Current().Number
+		c.rescale(e, c.countOf(e.spec()), n, "on request")
+		if e.Deployment.Phase == job.Succeeded { // so that clients can wait for the new instances
+			c.begin(e, job.Deployment{ID: r.Deployment}, job.Running)
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package job
+
+import (
+	"cmp"
+	"time"
+)
+
+// Autoscale adds and removes instances of a service, so that their average use stays near a target.
+type Autoscale struct {
+	// Min is the fewest instances. A new job starts with this many, unless it has a `count`.
+	Min int `json:"min,omitempty" hcl:"min,optional"`
+	// Max is the most instances. The team's limits count this many.
+	Max int `json:"max" hcl:"max"`
+	// CPU is the target, in percent of the task's `cpus`. Set this, `mem` or both; the one that needs more instances wins.
+	CPU float64 `json:"cpu,omitempty" hcl:"cpu,optional"`
+	// Mem is the target, in percent of the task's `mem`. Cached files don't count.
+	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
+	// DownAfter is how long fewer instances must have been enough before some end.
+	DownAfter Duration `json:"down_after,omitempty" hcl:"down_after,optional"`
+}
+
+// Scaling is what Autoscale has seen and done.
+type Scaling struct {
+	// Count is the number of instances. It replaces that of the versions that have Autoscale.
+	Count int `json:"count"`
+	// Decision says how and why Count last changed, and Decided when.
+	Decision string    `json:"decision,omitempty"`
+	Decided  time.Time `json:"decided,omitzero"`
+	// CPU and Mem are the latest average use, in percent of what the task asks for. They are nil without data or a target.
+	CPU *int `json:"cpu,omitempty"`
+	Mem *int `json:"mem,omitempty"`
+	// Note says what keeps Count from following the use.
+	Note string `json:"note,omitempty"`
+}
+
+// Limit returns the allowed count that is closest to n.
+func (a *Autoscale) Limit(n int) int { return min(max(n, a.Min), a.Max) }
+
+// normalizeAutoscale must come before Count gets its default.
+func (s *Spec) normalizeAutoscale(p *problems) {
+	a := s.Autoscale
+	if a == nil {
+		return
+	}
+	a.Min = cmp.Or(a.Min, 1)
+	s.Count = cmp.Or(s.Count, new(a.Min))
+	p.require(s.Type == Service, "only services can autoscale")
+	p.between("autoscale.min", a.Min, 1, MaxCount)
+	p.between("autoscale.max", a.Max, a.Min, MaxCount)
+	p.require(a.Max < a.Min || a.Limit(*s.Count) == *s.Count, "count must be between autoscale.min and autoscale.max; or remove it")
+	p.require(a.CPU != 0 || a.Mem != 0, "autoscale needs a target, such as cpu = 70 or mem = 80")
+	p.require(a.CPU == 0 || a.CPU >= 1 && a.CPU <= 10_000, "autoscale.cpu must be a percentage between 1 and 10000, such as 70")
+	p.require(a.Mem == 0 || a.Mem >= 1 && a.Mem <= 100, "autoscale.mem must be a percentage between 1 and 100, such as 80")
+	p.duration("autoscale.down_after", &a.DownAfter, "5m")
+}
+
+// SetCount changes the count of the submission's only job. One that autoscales gets no new version, and continues from that count.
+func (s *Submission) SetCount(n int) {
+	if spec := &s.Jobs[0]; spec.Autoscale == nil {
+		spec.Count = &n
+	} else {
+		s.Jobs, s.Scale = nil, map[string]int{spec.Name: n}
+	}
+}

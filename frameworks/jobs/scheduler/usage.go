@@ -1,0 +1,127 @@
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
+)
+
+const (
+	// usageInterval is the pause between rounds of measurements, and also how long an agent may take to answer.
+	usageInterval = 10 * time.Second
+	// usageCalls is how many agents are asked at once.
+	usageCalls = 8
+	// maxUsage limits an agent's answer, in bytes. A container takes about 500.
+	maxUsage = 8 << 20
+)
+
+// watchUsage measures the instances of the jobs that autoscale.
+func (s *session) watchUsage(ctx context.Context) error {
+	for {
+		if err := backoff.Sleep(ctx, usageInterval); err != nil {
+			return err
+		}
+		state := s.team.State()
+		if agents, needed := agentsToMeasure(state); needed {
+			usage, failures := s.team.measure(ctx, state.Framework, agents)
+			s.post(func() { s.core.Measured(usage, failures) })
+		}
+	}
+}
+
+// agentsToMeasure returns the agents where instances of jobs that autoscale serve, and whether there is any such job.
+func agentsToMeasure(state *job.State) (agents map[string]bool, needed bool) {
+	agents = map[string]bool{}
+	for _, j := range state.Jobs() {
+		if !core.Autoscales(j) {
+			continue
+		}
+		needed = true
+		for i := range state.InstancesFrom(j.Name, 0) {
+			if i.Serving() {
+				agents[i.Agent] = true
+			}
+		}
+	}
+	return agents, needed
+}
+
+// measure returns the usage, and the errors by agent.
+func (t *Team) measure(ctx context.Context, framework string, agents map[string]bool) (usage map[core.Task]core.Usage, failures map[string]string) {
+	usage, failures = map[core.Task]core.Usage{}, map[string]string{}
+	var mu sync.Mutex
+	var asking errgroup.Group
+	asking.SetLimit(usageCalls)
+	for id := range agents {
+		asking.Go(func() error {
+			found, err := t.usageOn(ctx, framework, id)
+			mu.Lock()
+			defer mu.Unlock()
+			if maps.Copy(usage, found); err != nil {
+				failures[id] = err.Error()
+			}
+			return nil
+		})
+	}
+	_ = asking.Wait() // the errors are in failures
+	return usage, failures
+}
+
+// usageOn asks an agent through the master, so the scheduler needs no route to it, and the agent never sees the team's secret.
+func (t *Team) usageOn(ctx context.Context, framework, agentID string) (map[core.Task]core.Usage, error) {
+	ctx, cancel := context.WithTimeout(ctx, usageInterval)
+	defer cancel()
+	request, err := leader.Post("/agents/"+url.PathEscape(agentID)+"/api/v1", &agent.Call{Type: agent.Call_GET_CONTAINERS.Enum()})
+	if err != nil {
+		return nil, err
+	}
+	response, err := t.Masters.Do(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	response.Body = http.MaxBytesReader(nil, response.Body, maxUsage)
+	data, err := leader.Read(response)
+	if err != nil {
+		return nil, err
+	}
+	var answer agent.Response
+	if err := proto.Unmarshal(data, &answer); err != nil {
+		return nil, fmt.Errorf("decode its containers: %w", err)
+	}
+	usage := map[core.Task]core.Usage{}
+	for _, c := range answer.GetGetContainers().GetContainers() {
+		if c.GetFrameworkId().GetValue() == framework { // an instance's executor has its ID
+			usage[core.Task{ID: c.GetExecutorId().GetValue(), Agent: agentID}] = usageOf(c.GetResourceStatistics())
+		}
+	}
+	return usage, nil
+}
+
+func usageOf(s *mesos.ResourceStatistics) core.Usage {
+	u := core.Usage{Time: time.UnixMicro(int64(s.GetTimestamp() * 1e6))}
+	if s == nil {
+		return u
+	}
+	if s.CpusUserTimeSecs != nil {
+		u.CPU = new(s.GetCpusUserTimeSecs() + s.GetCpusSystemTimeSecs())
+	}
+	if bytes := cmp.Or(s.MemRssBytes, s.MemTotalBytes); bytes != nil { // the total includes cached files, which fill any limit
+		u.Mem = new(float64(*bytes) / (1 << 20))
+	}
+	return u
+}
