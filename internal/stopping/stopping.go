@@ -113,9 +113,11 @@ func Children(pid int) (children []int) {
 	return children
 }
 
-// isShell reports whether a process is a shell. That of a script has its interpreter as the first argument.
-func isShell(pid int) bool {
-	program, _, _ := strings.Cut(read("/proc/"+strconv.Itoa(pid)+"/cmdline"), "\x00")
+func isShell(pid int) bool { return IsShell(read("/proc/" + strconv.Itoa(pid) + "/cmdline")) }
+
+// IsShell reports whether /proc/PID/cmdline is that of a shell. That of a script has its interpreter as the first argument.
+func IsShell(cmdline string) bool {
+	program, _, _ := strings.Cut(cmdline, "\x00")
 	switch strings.TrimPrefix(program[strings.LastIndexByte(program, '/')+1:], "-") {
 	case "sh", "ash", "bash", "dash", "ksh", "mksh", "zsh":
 		return true

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -121,6 +122,9 @@ func addNesting(l *initclient.Launch) error {
 func (*system) Join(session *initclient.Container, p *initproto.Plan) error {
 	if p.Namespaces = true; p.Users != nil {
 		p.Users.Existing = keepUsers(session)
+	}
+	if parent := session.Parent; p.Path == initproto.ReplaceFiles {
+		p.Env = []string{strconv.Itoa(parent.Pid), cmp.Or(parent.Heritage.Inside, parent.Heritage.Sandbox)}
 	}
 	kinds := []isolator.NamespaceType{isolator.NetworkNamespace, isolator.UTSNamespace, isolator.IPCNamespace, isolator.PIDNamespace}
 	if p.Cgroup == "" {

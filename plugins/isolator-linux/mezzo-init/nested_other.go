@@ -41,6 +41,8 @@ func sweepNamespace() { os.Exit(failedStatus) }
 
 func visit(*initproto.Plan) error { return errNeedsLinux }
 
+func replaceFiles(*initproto.Plan) error { return errNeedsLinux }
+
 func awaitExit(int) {}
 
 func openTerminal(*initproto.Plan) (master, slave int, err error) { return -1, -1, errNeedsLinux }

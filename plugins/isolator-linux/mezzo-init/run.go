@@ -22,6 +22,9 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 	if plan.Idle {
 		return s.idle(socket)
 	}
+	if plan.Outside() && plan.Path == initproto.ReplaceFiles {
+		return replace(plan, socket)
+	}
 	var pid int
 	signs, err := signConnections(plan)
 	if err == nil {
@@ -67,6 +70,17 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		record(status, initproto.Spawned, 0)
 	}
 	return s.await(status, s.guests.ended)
+}
+
+// replace stands in for the command initproto.ReplaceFiles.
+func replace(plan *initproto.Plan, socket *os.File) syscall.WaitStatus {
+	_, _ = socket.Write([]byte{initproto.ReplySpawned})
+	if err := replaceFiles(plan); err != nil {
+		_, _ = os.Stderr.WriteString(err.Error() + "\n")
+		return failedStatus << 8
+	}
+	_, _ = os.Stdout.WriteString(initproto.Replaced) // fails if the client is gone
+	return 0
 }
 
 // group is the process group of a command.

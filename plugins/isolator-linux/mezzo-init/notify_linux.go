@@ -1,0 +1,89 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/stopping"
+)
+
+// notifier sends a signal to the topmost processes of a container that handle it. The whole process group would be too much: the signal
+// would end a shell that only waits for the server, and also the server's workers.
+type notifier struct {
+	signal unix.Signal
+	// mounts identifies the container's mount namespace. Nested containers have others.
+	mounts uint64
+}
+
+// notify sends a signal below the container's mezzo-init, whose process ID on the machine is first.
+func notify(first, name string) error {
+	n := notifier{signal: unix.SignalNum(name), mounts: inodeIn(int(realProc), "thread-self/ns/mnt")}
+	if n.signal == 0 {
+		return errors.New("there is no signal " + name)
+	}
+	// The command comes first. Then come servers that have left it, and checks.
+	for _, child := range childrenOf(first) {
+		if n.send(child, first) {
+			return nil
+		}
+	}
+	return errors.New("no process handles " + name)
+}
+
+// send signals a process if it handles the signal, or else its descendants. It reports whether any has got the signal.
+func (n notifier) send(pid, parent string) (sent bool) {
+	process, err := unix.Openat(int(realProc), pid, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer closeAll(process)
+	status := readIn(process, "status")
+	if fieldOf(status, "PPid") != parent || inodeIn(process, "ns/mnt") != n.mounts { // another process may have the ID by now
+		return false
+	}
+	// A process that blocks the signal reads it when it's ready. But shells block signals, too, while they start a command.
+	if n.in(fieldOf(status, "SigCgt")) || n.in(fieldOf(status, "SigBlk")) && !stopping.IsShell(readIn(process, "cmdline")) {
+		return unix.PidfdSendSignal(process, n.signal, nil, 0) == nil
+	}
+	for _, child := range childrenOf(pid) {
+		sent = n.send(child, pid) || sent
+	}
+	return sent
+}
+
+func (n notifier) in(set string) bool {
+	bits, err := strconv.ParseUint(set, 16, 64)
+	return err == nil && bits>>(n.signal-1)&1 == 1
+}
+
+// fieldOf returns a value from /proc/PID/status.
+func fieldOf(status, name string) string {
+	_, rest, _ := strings.Cut(status, "\n"+name+":\t")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
+// childrenOf returns the children of all threads of a process, the oldest first.
+func childrenOf(pid string) (children []string) {
+	fd, err := unix.Openat(int(realProc), pid+"/task", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil
+	}
+	folder := os.NewFile(uintptr(fd), "threads")
+	defer folder.Close()                  //nolint:errcheck // only read
+	threads, _ := folder.Readdirnames(-1) // it may have ended
+	for _, t := range threads {
+		children = append(children, strings.Fields(readIn(fd, t+"/children"))...)
+	}
+	return children
+}
+
+func inodeIn(folder int, path string) uint64 {
+	var s unix.Stat_t
+	_ = unix.Fstatat(folder, path, &s, 0) // then it's 0
+	return s.Ino
+}
