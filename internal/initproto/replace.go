@@ -9,5 +9,8 @@ package initproto
 // Schedulers use it with agents of other releases, so the arguments never change. Other runtimes don't find such a program.
 const ReplaceFiles = "mezzo:replace-files"
 
-// Replaced is the output of ReplaceFiles.
-const Replaced = "replaced\n"
+// The output of ReplaceFiles. Unhandled is followed by the name of a signal, and the files are replaced then, too.
+const (
+	Replaced  = "replaced\n"
+	Unhandled = "no process handles "
+)

@@ -93,7 +93,7 @@ func (c *Core) countAttempt(e *entry, i *job.Instance) {
 	}
 }
 
-// blocker returns which other job this one waits for, if any.
+// blocker returns which other job, or which template, this one waits for, if any.
 func (c *Core) blocker(e *entry) string {
 	for _, name := range e.spec().After {
 		before := c.jobs[name]
@@ -113,7 +113,7 @@ func (c *Core) blocker(e *entry) string {
 			return "it comes after " + name
 		}
 	}
-	return ""
+	return e.unrendered(e.Current())
 }
 
 // touchDependents must not search all jobs, because one request can call it thousands of times.

@@ -198,6 +198,7 @@ func (c *Core) review(e *entry) {
 		c.reviewService(e)
 	}
 	c.keepCount(e)
+	c.reviewTemplates(e)
 	c.watchInstances(e)
 	c.chargeMatches()
 	c.budget -= 1 + len(e.instances)/looksPerChange
@@ -231,7 +232,7 @@ func (c *Core) collect() {
 		before := e.stored
 		e.stored = clone(e.Job)
 		j := e.stored
-		j.Versions = c.unstored(e, before.Versions)
+		j.Versions, j.Renderings = c.unstored(e, before.Versions), unstoredRenderings(e.Renderings, before.Renderings)
 		c.dropStoredHistory(&j, &before)
 		c.out.Change.Jobs = append(c.out.Change.Jobs, &j)
 	}

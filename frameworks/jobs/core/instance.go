@@ -82,10 +82,13 @@ func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
 
 // Trim removes what Update doesn't read from a status. An executor can put megabytes into each of these fields.
 func Trim(s *mesos.TaskStatus) {
-	ip, imageCheck := addressOf(s), hasImageCheck(s)
+	ip, id, imageCheck := addressOf(s), containerID(s), hasImageCheck(s)
 	s.Data, s.Labels, s.Limitation, s.ContainerStatus, s.Message = nil, nil, nil, nil, new(shorten(s.GetMessage()))
 	if ip != "" {
 		s.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: &ip}}}}}
+	}
+	if id != nil {
+		s.ContainerStatus = &mesos.ContainerStatus{ContainerId: id, NetworkInfos: s.ContainerStatus.GetNetworkInfos()}
 	}
 	if imageCheck {
 		s.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(job.ImageHealthLabel), Value: new("true")}}}
@@ -154,6 +157,7 @@ func addressOf(s *mesos.TaskStatus) string {
 // observe reads the address and the results of checks. What a status leaves out stays as it was.
 func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 	i.IP = cmp.Or(addressOf(s), i.IP)
+	noteContainer(i, s)
 	if !i.ImageCheck && hasImageCheck(s) {
 		i.ImageCheck = true
 		c.meet(i, job.Healthy, s.GetHealthy())

@@ -73,6 +73,8 @@ func (e *entry) wanting() bool {
 func (c *Core) demand(e *entry, d *demand) {
 	switch {
 	case len(d.indexes) == 0:
+	case e.unrendered(d.version) != "":
+		e.Waiting = e.unrendered(d.version)
 	case !c.due(e, e.NotBefore):
 		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
 	default:
@@ -175,7 +177,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 			break
 		}
 		if size == 0 {
-			size = sizeOf([]*job.Version{d.version})
+			size = sizeOf([]*job.Version{d.version}) + e.Rendering(d.version.Revision).Size()
 		}
 		p.occupy(at, c.launch(e, d, at, size))
 		c.launched, n = c.launched+size, n+1
@@ -203,6 +205,7 @@ func (c *Core) launch(e *entry, d *demand, s *candidate, size int) *job.Instance
 		i.AgentPort, e.Settled = s.agent.Port, true
 		c.reside(i, &v.Spec, s.reservation)
 	}
+	v = e.withFiles(i, v)
 	stage(i, &v.Spec.Task)
 	for check := range v.Spec.Task.Health {
 		i.Unmet |= job.Healthy << check

@@ -209,6 +209,8 @@ func (c *Core) outdated(e *entry, i *job.Instance, g goal) string {
 		return "its agent is leaving"
 	case i.ID == e.move.instance && !c.due(e, e.move.until):
 		return "moved to balance the job"
+	case e.inRound(i):
+		return "its files have changed"
 	}
 	return ""
 }

@@ -44,6 +44,8 @@ type Job struct {
 	LastFailure *Instance `json:"last_failure,omitempty"`
 	// Ended holds the most recently ended instances. Like LastFailure, they keep only their first port.
 	Ended []*Instance `json:"ended,omitempty"`
+	// Renderings has the content of templates, for the revisions that need it. In a Change, nil keeps those that the job has.
+	Renderings []*Rendering `json:"renderings,omitzero"`
 	// Settled is set once State.Homes has had the job's local volumes. Format 3 of the store has no homes.
 	Settled bool `json:"settled,omitempty"`
 }
@@ -206,6 +208,8 @@ type Instance struct {
 	// Trial is set until the instance is promoted. With Standby, it gets no requests until then.
 	Trial   bool `json:"trial,omitempty"`
 	Standby bool `json:"standby,omitempty"`
+	// Templated is set if the instance has files that are templates.
+	Templated Templated `json:"templated,omitzero"`
 	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure.
 	Dismissed bool `json:"dismissed,omitempty"`
 }

@@ -106,6 +106,7 @@ func (s *Spec) normalize(p *problems) {
 	s.Update.normalize(p, s.Type)
 	s.Restart.normalize(p, s.Type)
 	s.checkPlacement(p)
+	s.normalizeTemplates(p)
 	if s.PatternCost() > regexcost.Budget {
 		p.require(false, `the regular expressions are too complex together; use fewer or shorter ones with fewer groups and alternatives, and avoid \p and (?i), above all with characters beyond ASCII`)
 		return

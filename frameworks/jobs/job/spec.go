@@ -149,7 +149,7 @@ type Task struct {
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
 	// Files has the contents of read-only files, by their path in the sandbox or the image. Their mode is 0444, or 0400 in older jobs.
 	Files map[string]string `json:"files,omitempty" hcl:"files,optional"`
-	// FileBlocks are more files, which can have a mode.
+	// FileBlocks are more files, which can have a mode, or be templates.
 	FileBlocks []File `json:"file,omitempty" hcl:"file,block"`
 
 	// Health checks replace an instance that keeps failing them. The agent runs the first one. The scheduler runs the others, so they
@@ -215,6 +215,17 @@ type File struct {
 	// Mode is the file's permissions, up to "0777". By default, they're as for `files`. The file is read-only, and belongs to the task's
 	// user.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
+	// Template makes `content` an HCL template. `endpoints("web")` lists the ready instances of the team's job web by index, each with its
+	// `address`, first `port`, `ports` by name, `index` and `instance`. There are also `length(LIST)` and `join(SEPARATOR, LIST)`. A
+	// job's templates can make 64 KiB. See docs/jobs.md#templates.
+	Template bool `json:"template,omitempty" hcl:"template,optional"`
+	// OnChange is what happens when a template's result changes. "restart" replaces the instances, as in a rolling update. "none" replaces
+	// the file in the running ones, and "signal" also sends `signal`. By default, it's "signal" with a `signal`, "none" for a batch job, and
+	// otherwise "restart".
+	OnChange string `json:"on_change,omitempty" hcl:"on_change,optional"`
+	// Signal is "SIGHUP", which is the default, "SIGUSR1", "SIGUSR2" or "SIGWINCH". The command gets it, or if that doesn't handle it, its
+	// nearest descendants that do.
+	Signal string `json:"signal,omitempty" hcl:"signal,optional"`
 }
 
 // Secret puts one of the team's secrets into a variable or a file, or uses it to pull the image.

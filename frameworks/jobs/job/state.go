@@ -186,6 +186,11 @@ func (c Change) complete(j Job, old *Job) *Job {
 		earlier := slices.DeleteFunc(slices.Clone(old.Versions), func(v *Version) bool { return !slices.Contains(kept, v.Number) })
 		j.Versions = append(earlier, j.Versions...)
 	}
+	if j.Renderings == nil {
+		j.Renderings = old.Renderings
+	} else if len(j.Renderings) == 0 {
+		j.Renderings = nil
+	}
 	if h, found := c.History[j.Name]; found {
 		j.Runs, j.Ended = extend(old.Runs, h.Runs, j.Runs), extend(old.Ended, h.Ended, j.Ended)
 	}

@@ -1,4 +1,5 @@
-// Package jobfile reads jobs in HCL. Only clients use it: the scheduler never evaluates HCL. It imports packages job and hclfile.
+// Package jobfile reads jobs in HCL, and the templates in their files. Only clients read jobs, and only the scheduler fills in templates.
+// It imports packages job and hclfile.
 package jobfile
 
 import (
@@ -31,6 +32,8 @@ type File struct {
 	body hcl.Body
 	// dir is where the function file looks. It's empty for files that mustn't read others.
 	dir string
+	// included has the paths of the files that the function has read, by their content.
+	included map[string]string
 }
 
 // Variable is a setting of a file. It has what installers ask; package hclfile finds the value.
@@ -53,7 +56,7 @@ func Open(path string) (*File, error) {
 	defer r.Close()
 	f, err := Read(path, r)
 	if err == nil {
-		f.dir = filepath.Dir(path)
+		f.dir, f.included = filepath.Dir(path), map[string]string{}
 	}
 	return f, err
 }
@@ -116,6 +119,9 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 		if err := s.Normalize(); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
+		if err := CheckTemplates(s, f.included); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.name, err)
+		}
 	}
 	return content.Jobs, nil
 }
@@ -130,7 +136,9 @@ func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	}
 	defer r.Close()
 	data, err := ReadAtMost(r, job.MaxSize)
-	return cty.StringVal(string(data)), err
+	text := cty.StringVal(string(data))
+	f.included[text.AsString()] = args[0].AsString()
+	return text, err
 }
 
 // explain returns the first few problems, one in each line.

@@ -111,7 +111,7 @@ func checkTokens(tokens hclsyntax.Tokens) error {
 			}
 		}
 		if depth > maxDepth || operators > maxOperators {
-			return fmt.Errorf("%s: a job file can have %d levels and %d operators", t.Range, maxDepth, maxOperators)
+			return fmt.Errorf("%s: a job file or a template can have %d levels and %d operators", t.Range, maxDepth, maxOperators)
 		}
 	}
 	return nil

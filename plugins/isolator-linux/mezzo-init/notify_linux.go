@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/stopping"
 )
 
@@ -31,7 +32,7 @@ func notify(first, name string) error {
 			return nil
 		}
 	}
-	return errors.New("no process handles " + name)
+	return errors.New(initproto.Unhandled + name)
 }
 
 // send signals a process if it handles the signal, or else its descendants. It reports whether any has got the signal.

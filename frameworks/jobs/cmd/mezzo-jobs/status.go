@@ -49,6 +49,9 @@ func (a *app) printStatus(s api.Status) {
 		say("It went %s", s.Reason)
 	}
 	printAutoscale(s)
+	for _, note := range s.Templates {
+		say("Templates: %s", note)
+	}
 	if f := s.LastFailure; f != nil {
 		say("Last failure: %s at %s: %s", f.ID, clock(f.Since), f.Message)
 	}

@@ -1,0 +1,185 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The values of File.OnChange.
+const (
+	OnChangeRestart = "restart"
+	OnChangeSignal  = "signal"
+	OnChangeNone    = "none"
+)
+
+// Rendering has the content of a revision's templates. It isn't part of a Version, so its changes leave the history alone.
+type Rendering struct {
+	Revision int            `json:"revision"`
+	Files    []RenderedFile `json:"files"`
+	// Generation counts the changes of Files, and Changed is the time of the latest.
+	Generation int       `json:"generation,omitempty"`
+	Changed    time.Time `json:"changed,omitzero"`
+	// Round is the generation at which the latest round of replacements began. It replaces the instances that were launched before, if they
+	// need it. Rounds counts the recent ones.
+	Round  int `json:"round,omitempty"`
+	Rounds int `json:"rounds,omitempty"`
+	// Loop is another job, or this one, if no more rounds begin because the two keep replacing each other.
+	Loop string `json:"loop,omitempty"`
+	// Undelivered says why an instance couldn't get its files, until another one does.
+	Undelivered string `json:"undelivered,omitempty"`
+}
+
+// RenderedFile is the result of a template.
+type RenderedFile struct {
+	Path string `json:"path"`
+	// Content is the last good one. It's from the generation Since, which is 0 if there is none.
+	Content string `json:"content,omitempty"`
+	Since   int    `json:"since,omitempty"`
+	// Problem says why the template fails now.
+	Problem string `json:"problem,omitempty"`
+	// Jobs are those whose endpoints the template reads, and Missing is one of them that doesn't exist.
+	Jobs    []string `json:"jobs,omitempty"`
+	Missing string   `json:"missing,omitempty"`
+}
+
+// Templated says which content of its templates an instance has.
+type Templated struct {
+	// Launched is the Rendering's generation at its launch, and Delivered the latest that it has got since.
+	Launched  int `json:"launched"`
+	Delivered int `json:"delivered"`
+	// Undelivered is set while it can't get a later one.
+	Undelivered bool `json:"undelivered,omitempty"`
+	// Container is the ID of its container, once it runs.
+	Container string `json:"container,omitempty"`
+}
+
+// ValidName reports whether a job can have a name.
+func ValidName(name string) bool { return len(name) <= 128 && jobName.MatchString(name) }
+
+// Templates returns the files that are templates. Rendering.Files has the same order.
+func (t *Task) Templates() (all []File) {
+	for _, f := range t.FileBlocks {
+		if f.Template {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// Rendering returns that of a revision, or nil.
+func (j *Job) Rendering(revision int) *Rendering {
+	if n := slices.IndexFunc(j.Renderings, func(r *Rendering) bool { return r.Revision == revision }); n >= 0 {
+		return j.Renderings[n]
+	}
+	return nil
+}
+
+// Templating returns a version of each revision that has templates, and has instances or may get some.
+func (j *Job) Templating(instances []*Instance) (all []*Version) {
+	if j.Stopped {
+		return nil
+	}
+	for _, v := range slices.Backward(j.Versions) {
+		if len(v.Spec.Task.Templates()) == 0 || slices.ContainsFunc(all, func(o *Version) bool { return o.Revision == v.Revision }) {
+			continue
+		}
+		if run := j.LastRun(); v == j.Current() || v.Number == j.Stable || v.Number == run.Version && run.Phase.Active() ||
+			slices.ContainsFunc(instances, func(i *Instance) bool { return i.Revision == v.Revision }) {
+			all = append(all, v)
+		}
+	}
+	return all
+}
+
+// Size returns about how many bytes the files take. r can be nil.
+func (r *Rendering) Size() (size int) {
+	for _, f := range cmp.Or(r, &Rendering{}).Files {
+		size += len(f.Path) + len(f.Content) + len(f.Problem) + len(f.Missing)
+		for _, name := range f.Jobs {
+			size += len(name)
+		}
+	}
+	return size
+}
+
+// Deliverable returns the files that a running instance has yet to get, and the signals that it gets then.
+func (r *Rendering) Deliverable(templates []File, has Templated) (files []RenderedFile, signals []string) {
+	for n, f := range r.Files {
+		if t := templates[n]; f.Since > has.Delivered && t.OnChange != OnChangeRestart {
+			if files = append(files, f); t.Signal != "" && !slices.Contains(signals, t.Signal) {
+				signals = append(signals, t.Signal)
+			}
+		}
+	}
+	return files, signals
+}
+
+// TemplateNotes says what is wrong with a job's templates, and how many of its instances wait for a change.
+func (j *Job) TemplateNotes(instances []*Instance) (notes []string) {
+	for _, v := range j.Templating(instances) {
+		r, templates, behind := j.Rendering(v.Revision), v.Spec.Task.Templates(), 0
+		if r == nil {
+			continue
+		}
+		for _, i := range instances {
+			if files, _ := r.Deliverable(templates, i.Templated); i.Revision == r.Revision && len(files) > 0 {
+				behind++
+			}
+		}
+		if behind > 0 {
+			notes = append(notes, fmt.Sprintf("%d of the instances don't have the latest files yet", behind))
+		}
+		notes = append(notes, r.notes(&v.Spec)...)
+	}
+	slices.Sort(notes)
+	return slices.Compact(notes)
+}
+
+func (r *Rendering) notes(s *Spec) (notes []string) {
+	for _, f := range r.Files {
+		if f.Problem != "" && f.Since > 0 { // otherwise, the job says why it waits
+			notes = append(notes, fmt.Sprintf("%.200s keeps its last good content, because its template fails: %s", f.Path, f.Problem))
+		}
+		if f.Missing != "" {
+			notes = append(notes, fmt.Sprintf("%.200s lists the endpoints of %q, but there is no such job", f.Path, f.Missing))
+		}
+	}
+	if r.Undelivered != "" && s.Type == Batch {
+		notes = append(notes, "running instances can't get new files: "+r.Undelivered)
+	} else if r.Undelivered != "" {
+		notes = append(notes, "running instances can't get new files, so they are replaced: "+r.Undelivered)
+	}
+	if r.Loop != "" {
+		notes = append(notes, fmt.Sprintf(`instances keep their old files, because replacing them changes the endpoints that %s reads, `+
+			`which replaces them again; use on_change = "signal"`, r.Loop))
+	}
+	return notes
+}
+
+// normalizeTemplates doesn't look at the content. Package jobfile checks that.
+func (s *Spec) normalizeTemplates(p *problems) {
+	for _, c := range s.Task.Containers {
+		p.require(len(c.Task.Templates()) == 0, "the files of a pod can't be templates")
+	}
+	for n := range s.Task.FileBlocks {
+		f := &s.Task.FileBlocks[n]
+		if !f.Template {
+			p.require(f.OnChange+f.Signal == "", "file %.40q: on_change and signal need template = true", f.Path)
+			continue
+		}
+		switch {
+		case f.Signal != "":
+			f.OnChange = cmp.Or(f.OnChange, OnChangeSignal)
+		case s.Type == Batch:
+			f.OnChange = cmp.Or(f.OnChange, OnChangeNone)
+		}
+		p.choice("file.on_change", &f.OnChange, OnChangeRestart, OnChangeSignal, OnChangeNone)
+		p.require(s.Type != Batch || f.OnChange != OnChangeRestart, `file %.40q: a batch job can't have on_change = "restart"`, f.Path)
+		p.require(f.Signal == "" || f.OnChange == OnChangeSignal, `file %.40q: signal needs on_change = "signal"`, f.Path)
+		if f.OnChange == OnChangeSignal {
+			p.choice("file.signal", &f.Signal, "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH")
+		}
+	}
+}

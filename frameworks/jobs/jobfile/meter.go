@@ -1,0 +1,167 @@
+package jobfile
+
+import (
+	"errors"
+	"regexp"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/zclconf/go-cty/cty"
+)
+
+const (
+	// maxSteps is enough for a few lines about each of 2,000 endpoints. A step takes about a microsecond.
+	maxSteps = 500_000
+	// bytesPerStep is how much text takes as long as a step, and stepsPerNumber is how long it takes to print a number.
+	bytesPerStep   = 16
+	stepsPerNumber = 8
+	// maxNumberBits limits the binary exponent of a number, which decides how long it is in print.
+	maxNumberBits = 64
+)
+
+// meter limits the time and memory of a template. Templates need loops, so the limits of job files aren't enough. Every expression pays
+// for the size of its result, and HCL does nothing with a result that takes much longer than reading it. HCL can't be stopped, and goes on
+// after errors, so the meter panics when the steps are used up.
+type meter struct{ left int }
+
+func (m *meter) spend(steps int) {
+	if m.left -= steps; m.left < 0 {
+		panic("it takes too many steps; use fewer nested loops, or fewer endpoints")
+	}
+}
+
+// rule returns an error for a value that would be expensive where it's used.
+type rule func(cty.Value) error
+
+// attach makes the operands of a node metered. It refuses the kinds of nodes that it doesn't know.
+func (m *meter) attach(n hclsyntax.Node) error {
+	switch e := n.(type) {
+	case *hclsyntax.LiteralValueExpr, hclsyntax.ChildScope:
+	case *hclsyntax.ScopeTraversalExpr:
+		return checkKeys(e.Traversal)
+	case *hclsyntax.RelativeTraversalExpr:
+		m.wrap(nil, &e.Source)
+		return checkKeys(e.Traversal)
+	case *hclsyntax.TemplateExpr:
+		m.wrapAll(e.Parts)
+	case *hclsyntax.TupleConsExpr:
+		m.wrapAll(e.Exprs)
+	case *hclsyntax.FunctionCallExpr:
+		m.wrapAll(e.Args)
+	case *hclsyntax.TemplateWrapExpr:
+		m.wrap(nil, &e.Wrapped)
+	case *hclsyntax.TemplateJoinExpr:
+		m.wrap(nil, &e.Tuple)
+	case *hclsyntax.ParenthesesExpr:
+		m.wrap(nil, &e.Expression)
+	case *hclsyntax.IndexExpr:
+		m.wrap(nil, &e.Collection)
+		m.wrap(safeAsNumber, &e.Key)
+	case *hclsyntax.UnaryOpExpr:
+		m.wrap(safeAsNumber, &e.Val)
+	case *hclsyntax.BinaryOpExpr:
+		m.wrap(safeAsNumber, &e.LHS, &e.RHS)
+	case *hclsyntax.ConditionalExpr:
+		m.wrap(primitive, &e.Condition, &e.TrueResult, &e.FalseResult)
+	case *hclsyntax.ForExpr:
+		if e.KeyExpr != nil {
+			return errors.New("a template can't make maps")
+		}
+		m.wrap(nil, &e.CollExpr, &e.ValExpr, &e.CondExpr)
+	default:
+		return errors.New("a template can't have maps or [*]; use a for expression in [ ]")
+	}
+	return nil
+}
+
+func (m *meter) wrap(check rule, operands ...*hclsyntax.Expression) {
+	for _, e := range operands {
+		if *e != nil {
+			*e = metered{*e, m, check}
+		}
+	}
+}
+
+func (m *meter) wrapAll(operands []hclsyntax.Expression) {
+	for n := range operands {
+		m.wrap(nil, &operands[n])
+	}
+}
+
+type metered struct {
+	hclsyntax.Expression
+
+	meter *meter
+	check rule
+}
+
+// Value implements hcl.Expression.
+func (e metered) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
+	v, problems := e.Expression.Value(ctx)
+	for _, d := range problems {
+		e.meter.spend(1 + len(d.Detail)/bytesPerStep)
+	}
+	if problems.HasErrors() { // the first is enough, and the value isn't to be used
+		return cty.DynamicVal, problems[:1]
+	}
+	err := e.meter.charge(v)
+	if err == nil && e.check != nil {
+		err = e.check(v)
+	}
+	if err != nil {
+		return cty.DynamicVal, hcl.Diagnostics{{Severity: hcl.DiagError, Summary: "Unsupported value", Detail: err.Error(), Subject: e.Range().Ptr()}}
+	}
+	return v, nil
+}
+
+// charge pays for a value, with all that is in it.
+func (m *meter) charge(v cty.Value) error {
+	switch m.spend(1); {
+	case v.IsNull() || !v.IsKnown():
+	case v.Type() == cty.String:
+		m.spend(len(v.AsString()) / bytesPerStep)
+	case v.Type() == cty.Number:
+		number := v.AsBigFloat()
+		if e := number.MantExp(nil); max(e, -e) > maxNumberBits || number.IsInf() {
+			return errors.New("the number has too many digits")
+		}
+		m.spend(stepsPerNumber * max(1, int(number.Prec()/64))) //nolint:gosec // at most 512 bits
+	case v.CanIterateElements():
+		for items := v.ElementIterator(); items.Next(); {
+			_, item := items.Element()
+			if err := m.charge(item); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// hugeNumber matches texts that take long to convert to a number, or have a billion digits afterwards, such as "1e999999999".
+var hugeNumber = regexp.MustCompile(`^[-+]?([0-9.]{40}|[0-9.]+[eEpP][-+]?[0-9]{3})`)
+
+func safeAsNumber(v cty.Value) error {
+	if v.Type() == cty.String && v.IsKnown() && !v.IsNull() && hugeNumber.MatchString(v.AsString()) {
+		return errors.New("the number has too many digits")
+	}
+	return nil
+}
+
+func checkKeys(path hcl.Traversal) error {
+	for _, step := range path {
+		if index, ok := step.(hcl.TraverseIndex); ok {
+			if err := safeAsNumber(index.Key); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// primitive refuses lists, because finding one type for both results of a condition takes quadratic time.
+func primitive(v cty.Value) error {
+	if v.CanIterateElements() {
+		return errors.New("a condition can only choose between texts, numbers, true and false")
+	}
+	return nil
+}

@@ -1,0 +1,212 @@
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
+)
+
+const (
+	// maxCouriers is how many agents get files at once. Each gets those of one instance at a time.
+	maxCouriers     = 32
+	deliveryTimeout = 30 * time.Second
+	// A delivery has failed for good after maxRefusals refusals, or after any errors for deliveryPatience. An agent that stays away becomes
+	// unreachable sooner, and its instances get their files when it's back.
+	maxRefusals      = 3
+	deliveryPatience = 5 * time.Minute
+	maxDeliveryPause = 15 * time.Second
+)
+
+// courier brings the content of templates into running containers, through sessions with the team's own rights. It compares what is
+// stored with what each instance is known to have, so the next leader continues where this one ends. An instance may get a signal twice.
+type courier struct {
+	session *session
+	// pending has the instances that are behind, and busy the agents that are getting files.
+	pending map[string]*delivery
+	busy    map[string]bool
+}
+
+// delivery is what an instance has yet to get. While its agent is busy, it belongs to that one's goroutine.
+type delivery struct {
+	instance   *job.Instance
+	generation int
+	arguments  []string
+	// Since the last success, there were so many failures and refusals, the first at failing.
+	failures, refusals int
+	failing, next      time.Time
+}
+
+// refusedError is a failure that waiting is unlikely to repair.
+type refusedError struct{ error }
+
+func (s *session) deliver(ctx context.Context) error {
+	c, done := &courier{session: s, busy: map[string]bool{}}, make(chan string, maxCouriers)
+	var running sync.WaitGroup
+	defer running.Wait()
+	due := map[string][]*delivery{}
+	for rounds := time.Tick(templateRound); ; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case id := <-done:
+			delete(c.busy, id)
+		case now := <-rounds:
+			due = c.list(s.team.State(), now)
+		}
+		for id, all := range due {
+			if len(c.busy) == maxCouriers {
+				break
+			}
+			delete(due, id)
+			c.busy[id] = true
+			running.Go(func() {
+				defer s.catchPanic(new(error))
+				c.visit(ctx, all)
+				done <- id
+			})
+		}
+	}
+}
+
+// list returns the deliveries to try now, by agent.
+func (c *courier) list(state *job.State, now time.Time) map[string][]*delivery {
+	known, due := c.pending, map[string][]*delivery{}
+	c.pending = map[string]*delivery{}
+	for _, j := range state.Jobs() {
+		if len(j.Renderings) == 0 {
+			continue
+		}
+		for i := range state.InstancesFrom(j.Name, 0) {
+			r := j.Rendering(i.Revision)
+			if r == nil || i.Phase != job.Running || i.Templated.Delivered == r.Generation {
+				continue
+			}
+			files, signals := r.Deliverable(j.TaskOf(i).Templates(), i.Templated)
+			if len(files) == 0 {
+				continue
+			}
+			d := cmp.Or(known[i.ID], &delivery{})
+			if c.pending[i.ID] = d; c.busy[i.Agent] || now.Before(d.next) {
+				continue
+			}
+			d.instance, d.generation, d.arguments = i, r.Generation, []string{initproto.ReplaceFiles, strings.Join(signals, " ")}
+			for _, f := range files {
+				d.arguments = append(d.arguments, f.Path, f.Content)
+			}
+			due[i.Agent] = append(due[i.Agent], d)
+		}
+	}
+	return due
+}
+
+// visit makes the deliveries to one agent, and returns when their results are stored.
+func (c *courier) visit(ctx context.Context, all []*delivery) {
+	t := c.session.team
+	for _, d := range all {
+		err := t.send(ctx, d)
+		if ctx.Err() != nil {
+			return
+		}
+		problem, final := d.judge(err, time.Now(), t.Problem() == "")
+		if d.failures == 1 {
+			t.Log.Warn("cannot update an instance's files", "instance", d.instance.ID, "error", err)
+		}
+		if final {
+			_, _ = ask(ctx, t, func(c *core.Core) (none struct{}, _ error) { // it fails only if the session has ended
+				c.Delivered(d.instance.ID, d.generation, problem)
+				return none, nil
+			})
+		}
+		if err != nil && !errors.As(err, new(refusedError)) {
+			return // the others would wait for the same timeout
+		}
+	}
+}
+
+// judge notes the result of an attempt, and reports whether the core should know it. It's tried again even then.
+func (d *delivery) judge(err error, now time.Time, connected bool) (problem string, final bool) {
+	if err == nil {
+		d.failures, d.refusals = 0, 0
+		return "", true
+	}
+	if d.failures++; d.failures == 1 || !connected {
+		d.failing = now
+	}
+	// A program that is still starting may not handle its signal yet.
+	if errors.As(err, new(refusedError)) && (d.instance.Unmet == 0 || !strings.HasPrefix(err.Error(), initproto.Unhandled)) {
+		d.refusals++
+	}
+	d.next = now.Add(min(time.Duration(d.failures)*time.Second, maxDeliveryPause))
+	return err.Error(), !d.instance.Templated.Undelivered && (d.refusals >= maxRefusals || now.Sub(d.failing) >= deliveryPatience)
+}
+
+// send has an agent's runtime replace the files, and send the signals.
+func (t *Team) send(ctx context.Context, d *delivery) error {
+	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
+	defer cancel()
+	request, err := leader.Post("/agents/"+url.PathEscape(d.instance.Agent)+"/api/v1?input=false", &agent.Call{
+		Type: agent.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(), LaunchNestedContainerSession: &agent.Call_LaunchNestedContainerSession{
+			ContainerId: &mesos.ContainerID{Value: new("files-" + rand.Text()), Parent: &mesos.ContainerID{Value: &d.instance.Templated.Container}},
+			Command:     &mesos.CommandInfo{Shell: new(false), Value: &d.arguments[0], Arguments: d.arguments},
+		},
+	})
+	if err != nil {
+		return err
+	}
+	response, err := t.Masters.Do(ctx, request)
+	if err != nil {
+		return err
+	}
+	if status := response.StatusCode; status/100 != 2 {
+		if _, err = leader.Read(response); status == http.StatusBadRequest || status == http.StatusForbidden {
+			return refusedError{err}
+		}
+		return err
+	}
+	defer response.Body.Close()
+	output, err := readOutput(response.Body)
+	switch {
+	case output == initproto.Replaced:
+		return nil
+	case err != nil:
+		return fmt.Errorf("read the agent's response: %w", err)
+	case strings.Contains(output, initproto.ReplaceFiles):
+		return refusedError{errors.New("only the isolator-linux of this release or a later one can replace files, and it doesn't run the instance")}
+	}
+	return refusedError{errors.New(cmp.Or(strings.TrimSpace(output), "the agent's runtime has ended the session"))}
+}
+
+// readOutput returns the beginning of what a session has printed.
+func readOutput(body io.Reader) (output string, _ error) {
+	const most = 16 << 10
+	for records := recordio.NewReader(body, most); len(output) < most; {
+		var message agent.ProcessIO
+		record, err := records.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err = cmp.Or(err, proto.Unmarshal(record, &message)); err != nil {
+			return output, err
+		}
+		output += string(message.GetData().GetData())
+	}
+	return output, nil
+}

@@ -1,0 +1,191 @@
+package scheduler
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+const (
+	// templateRound is how often templates and their instances are looked at.
+	templateRound = 200 * time.Millisecond
+	// A change of endpoints counts when they have stayed the same for settleTime, or at the latest after maxSettleTime. That's less
+	// than the default of update.drain, so a balancer drops an instance before it's killed.
+	settleTime    = time.Second
+	maxSettleTime = 3 * time.Second
+	// renderRest is how many times longer than it has worked a team's renderer rests.
+	renderRest = 4
+	// maxRendered limits the content of all of a team's templates, in bytes.
+	maxRendered = 64 << 20
+)
+
+// renderer evaluates a team's templates when the endpoints that they read change. It works beside the loop, from what is stored.
+type renderer struct {
+	watched map[revision]*watch
+	// These belong to one pass.
+	state    *job.State
+	services map[string]*service
+	room     int
+}
+
+type revision struct {
+	job    string
+	number int
+}
+
+// watch has the tags of a revision's endpoints: the one that was rendered, and the latest one.
+type watch struct {
+	rendered, seen string
+	// first and last are when changes were seen that aren't rendered yet.
+	first, last time.Time
+}
+
+// due notes the current tag, and reports whether it's time to render it.
+func (w *watch) due(tag string, now time.Time) bool {
+	if w.seen == w.rendered {
+		w.first = now
+	}
+	if tag != w.seen {
+		w.seen, w.last = tag, now
+	}
+	return tag != w.rendered && (now.Sub(w.last) >= settleTime || now.Sub(w.first) >= maxSettleTime)
+}
+
+// service has the endpoints of a job, and a tag that changes with them.
+type service struct {
+	endpoints []jobfile.Endpoint
+	exists    bool
+	tag       []byte
+}
+
+func (s *session) render(ctx context.Context) error {
+	r := &renderer{}
+	for {
+		began := time.Now()
+		results := r.pass(s.team.State(), began)
+		rest := max(templateRound, renderRest*time.Since(began))
+		if len(results) > 0 { // the next pass must see them
+			if _, err := ask(ctx, s.team, func(c *core.Core) (none struct{}, _ error) {
+				for v, files := range results {
+					c.Rendered(v, files)
+				}
+				return none, nil
+			}); err != nil {
+				return err
+			}
+		}
+		if err := backoff.Sleep(ctx, rest); err != nil {
+			return err
+		}
+	}
+}
+
+// pass renders what is due, as far as one step of the core should store it. The rest stays due.
+func (r *renderer) pass(state *job.State, now time.Time) map[*job.Version][]job.RenderedFile {
+	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
+	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()
+	known := r.watched
+	*r = renderer{watched: map[revision]*watch{}, state: state, services: map[string]*service{}, room: maxRendered}
+	defer func() { r.state, r.services = nil, nil }()
+	for _, j := range jobs {
+		for _, stored := range j.Renderings {
+			r.room -= stored.Size()
+		}
+	}
+	for _, j := range jobs {
+		for _, v := range templating(state, j) {
+			key, stored := revision{j.Name, v.Revision}, j.Rendering(v.Revision)
+			w := known[key]
+			if w == nil {
+				w = &watch{}
+			}
+			r.watched[key] = w
+			if stored != nil && !w.due(r.tag(stored.Files), now) || size >= mostBytes || time.Since(began) >= mostTime {
+				continue
+			}
+			results[v] = r.evaluate(v, stored)
+			w.rendered = r.tag(results[v])
+			w.seen, size = w.rendered, size+(&job.Rendering{Files: results[v]}).Size()
+		}
+	}
+	return results
+}
+
+// templating is like Job.Templating, but doesn't copy the instances of a job without templates.
+func templating(state *job.State, j *job.Job) []*job.Version {
+	if len(j.Renderings)+len(j.Current().Spec.Task.Templates()) == 0 && (j.Version(j.Stable) == nil || len(j.Version(j.Stable).Spec.Task.Templates()) == 0) {
+		return nil
+	}
+	return j.Templating(state.Instances(j.Name))
+}
+
+func (r *renderer) service(name string) *service {
+	if r.services[name] == nil {
+		endpoints, instances, exists := discovery.ByIndex(r.state, name)
+		s, hash := &service{exists: exists}, sha256.New()
+		fmt.Fprintln(hash, exists)
+		for n, e := range endpoints {
+			s.endpoints = append(s.endpoints, jobfile.Endpoint{Instance: e.Instance, Address: e.Address, Index: instances[n].Index, Ports: e.Ports})
+			fmt.Fprintln(hash, e.Instance, e.Address, instances[n].Index)
+		}
+		s.tag, r.services[name] = hash.Sum(nil), s
+	}
+	return r.services[name]
+}
+
+// tag changes with the endpoints that some templates read.
+func (r *renderer) tag(files []job.RenderedFile) string {
+	hash := sha256.New()
+	for _, f := range files {
+		for _, name := range f.Jobs {
+			hash.Write(r.service(name).tag)
+		}
+	}
+	return string(hash.Sum(nil))
+}
+
+// evaluate renders a version's templates. stored can be nil.
+func (r *renderer) evaluate(v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
+	room := job.MaxSize // a session's command must have room for all files
+	for n, template := range v.Spec.Task.Templates() {
+		f, had := r.evaluateFile(template), 0
+		if stored != nil {
+			had = len(stored.Files[n].Content)
+		}
+		if len(f.Content) > room {
+			f.Content, f.Problem = "", fmt.Sprintf("%.200s: the job's templates make more than %d KiB", f.Path, job.MaxSize>>10)
+		} else if len(f.Content)-had > max(0, r.room) {
+			f.Content, f.Problem = "", fmt.Sprintf("%.200s: the team's templates make more than %d MiB", f.Path, maxRendered>>20)
+		}
+		if f.Problem == "" {
+			had, r.room = len(f.Content), r.room+had-len(f.Content)
+		}
+		files, room = append(files, f), room-had
+	}
+	return files
+}
+
+func (r *renderer) evaluateFile(template job.File) job.RenderedFile {
+	f := job.RenderedFile{Path: template.Path}
+	t, err := jobfile.ParseTemplate(f.Path, template.Content)
+	if err == nil {
+		f.Jobs = t.Jobs
+		f.Content, err = t.Render(func(name string) []jobfile.Endpoint { return r.service(name).endpoints })
+	}
+	if err != nil {
+		f.Problem = err.Error()
+	}
+	for _, name := range f.Jobs {
+		if !r.service(name).exists {
+			f.Missing = name
+		}
+	}
+	return f
+}
