@@ -31,13 +31,16 @@ type Agent struct {
 
 // Room is resources that the team can use.
 type Room struct {
-	amounts [len(amountNames)]resource.Scalar
+	amounts amounts
 	ports   portSet
 	taken   []int // of the ports
 	volumes int   // persistent ones
 }
 
 var amountNames = [...]string{"cpus", "mem", "disk", "gpus", "ports"}
+
+// gpus is its place in amountNames.
+const gpus = 3
 
 // NewRoom returns the room in some resources.
 func NewRoom(r resource.Resources) (room Room) {
@@ -56,7 +59,7 @@ func NewRoom(r resource.Resources) (room Room) {
 
 // need is what a task takes of a Room.
 type need struct {
-	amounts [len(amountNames)]resource.Scalar
+	amounts amounts
 	ports   []job.Port
 }
 
@@ -121,6 +124,7 @@ func (c *Core) SetAgents(agents []*Agent) {
 		c.agents[a.ID], c.draining = a, c.draining || a.Draining
 		drain = drain || a.Draining != (known[a.ID] != nil && known[a.ID].Draining)
 	}
+	c.findOthers()
 	c.noteTwins(agents)
 	c.indexMachines(agents)
 	c.watchReleased()

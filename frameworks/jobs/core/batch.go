@@ -29,7 +29,11 @@ func (c *Core) reviewBatch(e *entry) {
 		c.endRun(e, job.Succeeded, "")
 		return
 	}
-	c.demand(e, &demand{e.Version(run.Version), freeIndexes(own, 0, e.Wanted-len(own), run.Attempts), own})
+	if v := e.Version(run.Version); v.Spec.Gang {
+		c.reviewGang(e, v, own)
+	} else {
+		c.demand(e, &demand{version: v, indexes: freeIndexes(own, 0, e.Wanted-len(own), run.Attempts), peers: own})
+	}
 }
 
 // trigger starts a run if the schedule says so, or if the batch jobs that come before have all run again. Times that were missed

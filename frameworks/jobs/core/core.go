@@ -89,6 +89,8 @@ type Core struct {
 	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
 
+	queueState
+
 	queue    []*entry // to look at
 	budget   int
 	patterns patterns
@@ -127,6 +129,7 @@ func New(s *job.State, seed string) *Core {
 		agents: map[string]*Agent{}, notices: map[string]*notice{}, changed: map[string]*entry{}, edited: map[string]job.Event{},
 		dependents: map[string][]*entry{}, homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{},
 	}
+	c.queueState = queueState{limit: unlimited(), others: map[string]amounts{}, freed: map[string]amounts{}, promised: map[string][]Launch{}}
 	c.loadHomes(s.Homes)
 	for _, j := range s.Jobs() {
 		e := &entry{Job: clone(*j), stored: *j, size: sizeOf(j.Versions)}
@@ -169,7 +172,7 @@ func (c *Core) Step() Output {
 		c.review(e)
 	}
 	c.useOffers()
-	c.out.Wanting = c.wantsDoomed
+	c.out.Wanting = c.wantsDoomed || len(c.promised) > 0
 	for _, e := range c.jobs {
 		c.out.Wanting = c.out.Wanting || e.wanting()
 		c.out.Wake = earlier(c.out.Wake, e.wake)
@@ -188,7 +191,8 @@ func (c *Core) Step() Output {
 func (c *Core) review(e *entry) {
 	c.changed[e.Name] = e
 	e.instances = slices.DeleteFunc(e.instances, func(i *job.Instance) bool { return !i.Phase.Active() })
-	e.wake, e.demands, e.Waiting, e.stalled = time.Time{}, nil, "", false
+	e.wake, e.demands, e.Waiting, e.Queued, e.stalled = time.Time{}, nil, "", false, false
+	c.replan = c.replan || e.spec().Queues() || c.booking != nil && c.booking.head == e
 	switch {
 	case e.Stopped:
 		c.reviewStopped(e)

@@ -266,7 +266,7 @@ func (c *Core) dismissNow(i *job.Instance, why string) {
 	switch {
 	case i.Phase == job.Unreachable && !c.mayWrite(c.jobs[i.Job], i):
 		c.end(i, job.Lost)
-	case i.Serving() && len(i.Ports) > 0:
+	case i.Serving() && len(i.Ports) > 0 && !c.jobs[i.Job].VersionOf(i).Spec.Gang:
 		c.enter(i, job.Draining)
 	default:
 		c.kill(i)
@@ -307,6 +307,7 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 	}
 	c.enter(i, phase)
 	delete(c.instances, i.ID)
+	c.noteFreed(e, i)
 	c.removeWriter(i, e.TaskOf(i))
 	// Keep the job small: users only see the first port.
 	kept := new(*i)
@@ -322,7 +323,11 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 		e.Deployment.Failures++
 	}
 	if run := e.LastRun(); run.Phase == job.Running && run.Number == i.Run {
-		c.countAttempt(e, i)
+		if e.Version(run.Version).Spec.Gang {
+			c.countMember(e, i)
+		} else {
+			c.countAttempt(e, i)
+		}
 	}
 }
 

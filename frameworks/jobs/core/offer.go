@@ -32,6 +32,8 @@ type Answer struct {
 	Launches []Launch
 	// Release has reservations to give back, with their volumes.
 	Release []string
+	// Again asks for a declined offer to be repeated at once.
+	Again bool
 }
 
 // Launch is a new instance.
@@ -42,6 +44,8 @@ type Launch struct {
 	Size int
 	// Pool is where the resources come from, except for those that the instance has reserved.
 	Pool Pool
+	// Peers has all instances of a gang, by index.
+	Peers []job.Instance
 }
 
 // site is room on an agent.
@@ -63,6 +67,8 @@ type demand struct {
 	indexes []int
 	// peers are the instances that count for constraints and spread.
 	peers []*job.Instance
+	// hopeless is set for a gang that can never start, and gathers for one that lacks only offers.
+	hopeless, gathers bool
 }
 
 func (e *entry) wanting() bool {
@@ -77,11 +83,15 @@ func (c *Core) demand(e *entry, d *demand) {
 		e.Waiting = e.unrendered(d.version)
 	case !c.due(e, e.NotBefore):
 		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
+	case d.version.Spec.Gang:
+		e.demands, e.Waiting = append(e.demands, d), c.judgeGang(e, d)
+		e.Queued = !d.hopeless
 	default:
-		e.demands = append(e.demands, d)
+		e.demands, e.Queued = append(e.demands, d), e.spec().Type == job.Batch || e.spec().Queues()
 		p := c.placerOf(e, d, c.vacancies())
 		if slices.ContainsFunc(d.indexes, func(index int) bool { return p.bestFor(index) != nil }) {
 			e.Waiting = job.WaitingForOffers
+			c.explainQueue(e, d, p)
 		} else if !e.stalled || e.Waiting == "" {
 			e.Waiting = p.explainFor(d.indexes[0])
 		}
@@ -110,6 +120,7 @@ func (c *Core) SetUnsent(size int) { c.unsent = size }
 // Rescinded forgets an offer. If it has launches already, the next step answers it, and the master will report them as dropped.
 // It returns whether there will be such an answer.
 func (c *Core) Rescinded(offer string) (answered bool) {
+	c.held = slices.DeleteFunc(c.held, func(s *site) bool { return s.Offer == offer })
 	if n := slices.IndexFunc(c.offers, func(s *site) bool { return s.Offer == offer }); n >= 0 {
 		if s := c.offers[n]; len(s.Launches) > 0 {
 			c.answer(s)
@@ -122,15 +133,21 @@ func (c *Core) Rescinded(offer string) (answered bool) {
 // useOffers lets each job choose from the offers, and then answers them. That can take several steps. An offer can be accepted
 // only once, so answering in between would cost a round trip for each step.
 func (c *Core) useOffers() {
-	if len(c.offers) > 0 && len(c.turns) == 0 {
-		// System jobs come first, because they can't go elsewhere.
-		c.turns = append(c.find(func(e *entry) bool { return e.wanting() && e.spec().Type == job.System }),
-			c.find(func(e *entry) bool { return e.wanting() && e.spec().Type != job.System })...)
+	replanned := c.replan
+	if replanned {
+		c.planQueue()
+	}
+	if released := c.watchHold(); len(c.turns) == 0 && (len(c.offers) > 0 || len(c.held) > 0 && (replanned || released)) {
+		c.takeHeld()
+		c.deliver()
+		c.turns = c.waitingInOrder()
 	}
 	for ; len(c.turns) > 0; c.turns = withoutFirst(c.turns) {
 		e := c.turns[0]
 		for _, d := range e.demands {
-			if !c.place(e, d) {
+			if d.version.Spec.Gang && c.budget > 0 {
+				c.placeGang(e, d)
+			} else if !c.place(e, d) {
 				return
 			}
 		}
@@ -160,7 +177,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 	if c.instances[e.move.instance] != nil && c.now.Before(e.move.until) && len(d.indexes) == 1 {
 		sites = slices.DeleteFunc(slices.Clone(sites), func(s *site) bool { return s.agent.ID != e.move.agent })
 	}
-	p := c.placerOf(e, d, sites)
+	p := c.placerOf(e, d, sites).within(c.allowanceOf(e, &d.version.Spec))
 	var stuck []int
 	defer func() { d.indexes = append(d.indexes, stuck...) }()
 	for size, n := 0, 0; len(d.indexes) > 0; {
@@ -215,7 +232,7 @@ func (c *Core) launch(e *entry, d *demand, s *candidate, size int) *job.Instance
 	}
 	c.instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.now, Job: e.Name, Instance: i}
 	d.indexes, d.peers, e.instances, e.revived = d.indexes[1:], append(d.peers, i), append(e.instances, i), false
-	s.Launches = append(s.Launches, Launch{*i, v, size, s.pool})
+	s.Launches = append(s.Launches, Launch{Instance: *i, Version: v, Size: size, Pool: s.pool})
 	c.touch(e)
 	return i
 }

@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -124,6 +125,9 @@ type placer struct {
 	pools  []Pool
 	system bool
 	listed bool
+	// gang fills the candidates in their order. tight fills those with the fewest GPUs left, which keeps whole agents free for gangs.
+	gang, tight bool
+	allowance   *allowance
 	// candidates are the sites that match. excluded counts the others, by the reason.
 	candidates []*candidate
 	excluded   map[string]int
@@ -152,8 +156,11 @@ type candidate struct {
 	need        *need
 	reservation string
 
-	full     bool
-	affinity int
+	// chosen is set once it has got an instance.
+	full, chosen bool
+	affinity     int
+	// earlier is how many launches the site had at first.
+	earlier int
 	// own is the number of instances on the agent, and counts has its number in each tally.
 	own    *int
 	counts []*int
@@ -179,7 +186,7 @@ func (c *Core) placerFor(s *job.Spec, sites []*site, peers, present []*job.Insta
 	homes := c.residencesOf(s, sites, peers, present, &byAgent)
 	p := &placer{need: needOf(&s.Task), system: s.Type == job.System, listed: c.listed, excluded: map[string]int{}, tallies: c.tallies(s, rules, byAgent.counts)}
 	p.claims, p.byMachine, p.rejected = claims, map[machine][]*candidate{}, map[machine]string{}
-	p.pools, p.residences = PoolsOf(s), homes
+	p.pools, p.residences, p.gang, p.tight = PoolsOf(s), homes, s.Gang, s.Type == job.Batch && s.Task.GPUs > 0
 	c.countLeaving(p.tallies, present, peers)
 	for _, at := range sites {
 		why := mismatch(rules, at.agent)
@@ -260,7 +267,7 @@ func (c *Core) findOpen(t *tally, rules []rule) {
 }
 
 func (p *placer) add(at *candidate, own *int, affinities []rule, leaving bool) {
-	at.own = own
+	at.own, at.earlier = own, len(at.Launches)
 	for _, r := range affinities {
 		if r.matches(at.agent) {
 			at.affinity += r.Weight
@@ -281,11 +288,27 @@ func (p *placer) add(at *candidate, own *int, affinities []rule, leaving bool) {
 }
 
 func (p *placer) measure(at *candidate) {
-	at.full = at.room.lacks(p.need) != "" || len(at.Launches) >= maxLaunches || at.ports >= maxLaunchedPorts
+	crowded := len(at.Launches) >= maxLaunches || at.ports >= maxLaunchedPorts
+	if p.gang { // a trial adds no launches, and must have the same result
+		crowded = at.earlier+*at.own >= p.perOffer()
+	}
+	at.full = crowded || at.room.lacks(p.need) != "" || !p.allowance.admits(at.agent.ID, p.need)
+}
+
+// within limits what the placer takes, and takes it from the allowance, too.
+func (p *placer) within(a *allowance) *placer {
+	if p.allowance = a; a != nil {
+		for _, at := range slices.Concat(append(slices.Collect(maps.Values(p.byMachine)), p.candidates)...) {
+			p.measure(at)
+		}
+	}
+	return p
 }
 
 // occupy notes that an instance has taken its room.
 func (p *placer) occupy(at *candidate, i *job.Instance) {
+	at.chosen = true
+	p.allowance.take(at.agent.ID, p.need)
 	for _, cl := range p.claims {
 		cl.take(i, at.agent.machine())
 	}
@@ -313,7 +336,14 @@ func (p *placer) count(at *candidate, change int) {
 
 // cost orders candidates by affinity, then by spread, and then by the instances on the agent.
 func (p *placer) cost(at *candidate) int64 {
-	cost := -int64(at.affinity)<<44 + int64(*at.own)
+	cost := -int64(at.affinity) << 44
+	switch {
+	case p.gang:
+	case p.tight:
+		cost += int64(at.room.amounts[gpus].Float())
+	default:
+		cost += int64(*at.own)
+	}
 	for n, t := range p.tallies {
 		if t.MaxPer == 0 && !t.Same {
 			cost += int64(*at.counts[n]) << 20
@@ -337,12 +367,15 @@ func (p *placer) best() *candidate { return p.bestOf(p.candidates, nil) }
 
 // bestOf is like best. If the job has claims, it takes only candidates that are allowed.
 func (p *placer) bestOf(among []*candidate, allowed func(*candidate) bool) (best *candidate) {
+	if !p.allowance.admits("", p.need) {
+		return nil
+	}
 	lowest := int64(math.MaxInt64)
 	for _, at := range among {
 		if at.full || p.system && *at.own > 0 || p.objector(at) != nil || len(p.claims) > 0 && !allowed(at) {
 			continue
 		}
-		if cost := p.cost(at); cost < lowest || cost == lowest && at.room.amounts[0] > best.room.amounts[0] {
+		if cost := p.cost(at); cost < lowest || cost == lowest && !p.gang && at.room.amounts[0] > best.room.amounts[0] {
 			best, lowest = at, cost
 		}
 	}
@@ -360,6 +393,8 @@ func (p *placer) obstacle(at *candidate, objects func(*claim) bool) string {
 		return "that will never have " + never
 	case t != nil:
 		return t.refusal()
+	case n < 0 && at.room.lacks(p.need) == "" && p.gang:
+		return fmt.Sprintf("with %d instances, the most of a gang", p.perOffer())
 	case n < 0:
 		return "without " + at.room.lacks(p.need) + " free"
 	case len(p.claims[n].found) == 0 && p.claims[n].blocker(at.agent.machine()) != nil:

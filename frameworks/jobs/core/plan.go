@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -70,6 +71,10 @@ func (c *Core) plan(v *job.Version, sites []*site) job.Plan {
 		c.planUpdate(&plan, v, sites, kept, old)
 	}
 	giveBack(sites, e, old)
+	if s.Gang {
+		plan.Problem = c.planGang(v, sites)
+		return plan
+	}
 	p := c.placerFor(s, sites, kept, nil, c.claimsOf(v, kept, true))
 	// The instances of a batch job can take turns.
 	if left := p.fill(s, freeIndexes(kept, 0, wanted-plan.Keep, nil)); len(left) > 0 && (s.Type != job.Batch || len(left) == wanted) {
@@ -78,6 +83,17 @@ func (c *Core) plan(v *job.Version, sites []*site) job.Plan {
 		plan.Problem = p.explain()
 	}
 	return plan
+}
+
+// planGang takes a gang's room from the sites, or says why it can't.
+func (c *Core) planGang(v *job.Version, sites []*site) (problem string) {
+	d := &demand{version: v, indexes: freeIndexes(nil, 0, *v.Spec.Count, nil)}
+	f := c.try(d, d.indexes, sites, nil)
+	if len(f.missing) > 0 {
+		return cmp.Or(c.neverFits(d), fmt.Sprintf("no room for %d of the gang's %d instances, so it would wait in the queue", len(f.missing), len(d.indexes)))
+	}
+	c.placerFor(&v.Spec, f.sites, nil, nil, c.claimsOf(v, nil, true)).fill(&v.Spec, d.indexes)
+	return ""
 }
 
 // planUpdate says if old instances have to end first, or are in the way.

@@ -196,7 +196,7 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 	if stateful(g.version) {
 		indexes = g.nextIndexes(group, staying, missing)
 	}
-	c.demand(e, &demand{g.version, indexes, staying})
+	c.demand(e, &demand{version: g.version, indexes: indexes, peers: staying})
 	return healthy
 }
 

@@ -157,6 +157,8 @@ type Run struct {
 	Started   time.Time `json:"started"`
 	Ended     time.Time `json:"ended,omitzero"`
 	Succeeded int       `json:"succeeded"`
+	// Failures counts the failed attempts of a gang.
+	Failures int `json:"failures,omitempty"`
 	// Attempts has, while the run is active, the number of failures for each index, or Done.
 	Attempts []byte `json:"attempts,omitempty"`
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
@@ -19,6 +20,10 @@ import (
 // the operator API's events would include every task.
 func (s *session) watchAgents(ctx context.Context) error {
 	for failing := false; ; {
+		if limits, err := s.team.roleLimits(ctx); err == nil {
+			s.post(func() { s.core.SetLimit(limits) })
+		}
+		s.post(s.core.Listing)
 		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)
 		if err == nil {
 			s.post(func() { s.core.SetAgents(agents) })
@@ -36,7 +41,9 @@ func (t *Team) listAgents(ctx context.Context, pools ...core.Pool) (agents []*co
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	recovered, err := t.Masters.EachAgent(ctx, func(m *master.Response_GetAgents_Agent) {
-		a, total := describeAgent(m.GetAgentInfo(), ""), usable(m.GetTotalResources())
+		_, endpoint, _ := strings.Cut(m.GetPid(), "@")
+		address, _, _ := net.SplitHostPort(endpoint)
+		a, total := describeAgent(m.GetAgentInfo(), address), usable(m.GetTotalResources())
 		free := total.Minus(usable(m.GetAllocatedResources()).Unallocate())
 		a.Total, a.Free, a.Pools = core.NewRoom(t.inPool(total, core.Pool{})), core.NewRoom(t.inPool(free, core.Pool{})), t.stock(total, free, pools)
 		a.Closed, a.Draining = !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil

@@ -113,7 +113,7 @@ func (p *prober) list(state *job.State) {
 			for n := 1; n < len(t.Health); n++ {
 				add(t, i, job.Healthy<<n, t.Health[n])
 			}
-			if n := slices.IndexFunc(t.Ports, func(p job.Port) bool { return p.Protocol != "udp" }); n >= 0 && i.Unmet&^job.Reachable == 0 {
+			if n := slices.IndexFunc(t.Ports, func(p job.Port) bool { return p.Protocol != "udp" }); n >= 0 && t.Ports[n].Name != job.GangPort && i.Unmet&^job.Reachable == 0 {
 				add(t, i, job.Reachable, job.Check{Port: t.Ports[n].Name, Timeout: "1s"})
 			}
 		}

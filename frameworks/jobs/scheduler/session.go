@@ -245,6 +245,8 @@ func (s *session) answer(answers []core.Answer) {
 			ops = append(ops, framework.Launch(tasks...))
 		}
 		switch offer := []*mesos.OfferID{{Value: &a.Offer}}; {
+		case len(ops) == 0 && a.Again:
+			s.framework.Accept(offer, 0)
 		case len(ops) == 0:
 			s.unwanted[a.Offer] = true
 		case len(a.Launches) == 0: // if the master denies the operations, don't repeat them at once

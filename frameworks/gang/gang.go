@@ -1,0 +1,94 @@
+// Package gang has the rules for placing tasks that must start together: which agents to choose, and how long to keep offers that aren't
+// enough yet. The job scheduler and `mezzo mpirun` share them. It has no clock, and does no I/O.
+package gang
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Place is an agent that may get members of a gang.
+type Place[T any] struct {
+	Agent T
+	// Room is how many members fit.
+	Room int
+	// Group is the same for agents that can have members of one gang, such as those in a rack.
+	Group string
+}
+
+// Arrange returns the groups that have room for n members. The smallest comes first, which leaves the larger ones for larger gangs.
+// If no group has enough room, it returns the largest. Filling a group's places in their order uses as few agents as possible.
+func Arrange[T any](places []Place[T], n int) (groups [][]Place[T]) {
+	members, room := map[string][]Place[T]{}, map[string]int{}
+	var names []string
+	for _, p := range places {
+		if members[p.Group] == nil {
+			names = append(names, p.Group)
+		}
+		members[p.Group], room[p.Group] = append(members[p.Group], p), room[p.Group]+p.Room
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(room[a], room[b]) })
+	for at, name := range names {
+		if room[name] >= n || at == len(names)-1 {
+			groups = append(groups, pack(members[name], n))
+		}
+	}
+	return groups
+}
+
+// pack puts the largest places first, up to the one that completes the gang. That one is the smallest that does.
+func pack[T any](places []Place[T], n int) []Place[T] {
+	slices.SortStableFunc(places, func(a, b Place[T]) int { return b.Room - a.Room })
+	for at := range places {
+		if places[at].Room < n {
+			n -= places[at].Room
+			continue
+		}
+		smallest := at
+		for other := at; other < len(places) && places[other].Room >= n; other++ {
+			if places[other].Room < places[smallest].Room {
+				smallest = other
+			}
+		}
+		places[at], places[smallest] = places[smallest], places[at]
+		break
+	}
+	return places
+}
+
+// Period is the shortest time for which a Hold keeps offers, and the shortest pause afterward. Each lasts up to twice as long.
+const Period = 2 * time.Second
+
+// maxDoublings is how often the pause doubles while holds fail. The more gangs compete, the longer each must stay away.
+const maxDoublings = 3
+
+// Hold decides when to keep offers. Two gangs that kept half of the cluster each would wait forever, and frameworks don't know of each
+// other. So each gives its offers back after a random time, and keeps none for a while. The zero value is ready to use.
+type Hold struct {
+	// Began is when the current hold began. It's zero if there is none.
+	Began time.Time
+	// Until is when the hold or the pause ends.
+	Until time.Time
+
+	doublings int
+}
+
+// Keeps reports whether to keep offers now. chance is a random number from 0 to 1.
+func (h *Hold) Keeps(now time.Time, chance float64) bool {
+	switch length := Period + time.Duration(chance*float64(Period)); {
+	case now.Before(h.Until):
+	case h.Began.IsZero():
+		h.Began, h.Until = now, now.Add(length)
+	default:
+		*h = Hold{Until: now.Add(length << h.doublings), doublings: min(h.doublings+1, maxDoublings)}
+	}
+	return !h.Began.IsZero()
+}
+
+// Stop ends a hold that is no longer needed. A pause goes on.
+func (h *Hold) Stop() {
+	if !h.Began.IsZero() {
+		*h = Hold{}
+	}
+}

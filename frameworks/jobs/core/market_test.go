@@ -1,0 +1,404 @@
+package core
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/gang"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// market is a master with several teams. Unlike a world, it makes an offer to one team at a time, and keeps filters and quotas. A task's
+// command is the number of seconds that it runs. It checks the rules for gangs and preemption as time passes.
+type market struct {
+	testing.TB
+
+	random *rand.Rand
+	now    time.Time
+	agents []Agent
+	teams  []*tenant
+	tasks  map[string]*simTask
+	offers map[string]*simOffer
+	serial int
+	// crashes is the chance that a scheduler is killed after a step that launches or kills, and failures that a task fails in a second.
+	crashes, failures float64
+	// seen counts what has happened, so that a test can tell that it has tried something.
+	seen map[string]int
+}
+
+type tenant struct {
+	*Core
+
+	name    string
+	state   *job.State
+	quota   map[string]float64
+	wanting bool
+	filters map[string]filter
+	// broken has since when a gang has had only some of its tasks, and started when a job first had any.
+	broken, started map[string]time.Time
+}
+
+type filter struct {
+	refused amounts
+	until   time.Time
+}
+
+type simTask struct {
+	Launch
+
+	team    *tenant
+	need    *need
+	running bool
+	ends    time.Time
+	killed  bool
+}
+
+type simOffer struct {
+	team  *tenant
+	agent string
+	room  amounts
+	since time.Time
+}
+
+// newMarket returns agents with 8 GPUs each, in racks of four.
+func newMarket(t testing.TB, seed uint64, agents, teams int) *market {
+	t.Helper()
+	m := &market{
+		TB: t, random: rand.New(rand.NewPCG(seed, 0)), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), //nolint:gosec // it must repeat
+		tasks: map[string]*simTask{}, offers: map[string]*simOffer{}, seen: map[string]int{},
+	}
+	r, _ := resource.Parse("cpus:64;mem:100000;gpus:8;ports:[1000-30000]", "*")
+	for n := range agents {
+		id := fmt.Sprint("a", n)
+		m.agents = append(m.agents, Agent{ID: id, Host: id, Port: 5051, Total: NewRoom(r), Attributes: map[string]string{"rack": strconv.Itoa(n / 4), "hostname": id}})
+	}
+	for n := range teams {
+		m.teams = append(m.teams, &tenant{name: fmt.Sprint("t", n), state: job.NewState(), broken: map[string]time.Time{}, started: map[string]time.Time{}})
+		m.restart(m.teams[n])
+	}
+	m.pass(1)
+	return m
+}
+
+// restart replaces a team's core by one that knows only what is stored, and reconciles.
+func (m *market) restart(t *tenant) {
+	m.serial++
+	t.Core, t.filters = New(t.state, fmt.Sprint(t.name, "r", m.serial)), map[string]filter{}
+	maps.DeleteFunc(m.offers, func(_ string, o *simOffer) bool { return o.team == t })
+	t.Advance(m.now)
+	t.Subscribed(t.name, "")
+	for _, i := range t.state.Export().Instances {
+		if m.tasks[i.ID] == nil {
+			m.report(t, i.ID, mesos.TaskState_TASK_UNKNOWN)
+		} else if i.Phase == job.Killing {
+			m.kill(t, i.ID)
+		}
+	}
+}
+
+func (m *market) report(t *tenant, id string, state mesos.TaskState) {
+	s := &mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: &state}
+	if t.Update(s); !phaseOf(s).Active() {
+		delete(m.tasks, id)
+	}
+}
+
+func (m *market) kill(t *tenant, id string) {
+	if p := m.tasks[id]; p == nil {
+		m.report(t, id, mesos.TaskState_TASK_UNKNOWN)
+	} else if !p.killed {
+		p.killed, p.ends = true, m.now.Add(time.Duration(m.random.Int64N(int64(p.Version.Spec.Task.KillTimeout.Value()))))
+	}
+}
+
+// batch returns a job whose instances take some GPUs for some seconds.
+func batch(name string, instances, gpus, seconds int, changes ...func(*job.Spec)) job.Spec {
+	s := job.Spec{Name: name, Type: job.Batch, Count: &instances, Restart: &job.Restart{}, Task: job.Task{Command: strconv.Itoa(seconds), CPUs: float64(gpus), GPUs: gpus}}
+	for _, change := range changes {
+		change(&s)
+	}
+	return s
+}
+
+func ganged(s *job.Spec)      { s.Gang = true }
+func preemptible(s *job.Spec) { s.Preemptible = true }
+func inOneRack(s *job.Spec) {
+	s.Constraints = append(s.Constraints, job.Constraint{Attribute: "rack", Same: true})
+}
+
+func onePerAgent(s *job.Spec) {
+	s.Constraints = append(s.Constraints, job.Constraint{Attribute: "hostname", MaxPer: 1})
+}
+func priority(n int) func(*job.Spec) { return func(s *job.Spec) { s.Priority = n } }
+func timeout(seconds int) func(*job.Spec) {
+	return func(s *job.Spec) { s.Restart.Timeout = job.Duration(fmt.Sprint(seconds, "s")) }
+}
+
+func (m *market) submit(t *tenant, s job.Spec) {
+	m.Helper()
+	if err := s.Normalize(); err != nil {
+		m.Fatal(err)
+	}
+	m.now = m.now.Add(time.Millisecond) // the order of the queue
+	t.Advance(m.now)
+	if _, err := t.Submit(job.Submission{Jobs: []job.Spec{s}}); err != nil {
+		m.Fatal(err)
+	}
+	m.step(t)
+}
+
+func (m *market) step(t *tenant) {
+	for range 1000 {
+		out := t.Step()
+		if !out.Change.IsEmpty() {
+			var change job.Change
+			data, _ := json.Marshal(out.Change) //nolint:errchkjson // Unmarshal would fail
+			if err := json.Unmarshal(data, &change); err != nil {
+				m.Fatal(err)
+			}
+			t.state = t.state.Apply(change)
+		}
+		if t.wanting = out.Wanting; !m.carryOut(t, out) {
+			m.seen["crashes"]++
+			m.restart(t)
+		} else if len(t.queue) == 0 && (out.Wake.IsZero() || out.Wake.After(m.now)) {
+			return
+		}
+	}
+	m.Fatal("the core doesn't come to rest")
+}
+
+// carryOut returns false if the scheduler is killed midway.
+func (m *market) carryOut(t *tenant, out Output) bool {
+	for _, ev := range out.Events {
+		m.checkPreemption(t, ev)
+	}
+	for _, a := range out.Answers {
+		if len(a.Launches) > 0 && m.random.Float64() < m.crashes {
+			return false
+		}
+		o := m.offers[a.Offer]
+		if delete(m.offers, a.Offer); len(a.Launches) == 0 && !a.Again {
+			t.filters[o.agent] = filter{o.room, m.now.Add(5 * time.Second)}
+		}
+		for _, l := range a.Launches {
+			m.launch(t, o, l)
+		}
+	}
+	for _, k := range out.Kill {
+		if m.random.Float64() < m.crashes {
+			return false
+		}
+		m.kill(t, k.ID)
+	}
+	if out.Revive {
+		clear(t.filters)
+	}
+	return true
+}
+
+func (m *market) launch(t *tenant, o *simOffer, l Launch) {
+	s := &l.Version.Spec
+	n := needOf(&s.Task)
+	if !o.room.covers(n.amounts) || o.agent != l.Instance.Agent {
+		m.Fatalf("%s doesn't fit its offer", l.Instance.ID)
+	}
+	for _, peer := range l.Peers {
+		if slices.ContainsFunc(s.Constraints, func(c job.Constraint) bool { return c.Same }) && m.rackOf(peer.Agent) != m.rackOf(o.agent) {
+			m.Fatalf("%s is in several racks", s.Name)
+		}
+	}
+	if s.Gang && (len(l.Peers) != *s.Count || l.Peers[l.Instance.Index].ID != l.Instance.ID) {
+		m.Fatalf("%s has the peers %v", l.Instance.ID, l.Peers)
+	}
+	seconds, _ := strconv.Atoi(s.Task.Command)
+	o.room, m.tasks[l.Instance.ID] = o.room.minus(n.amounts), &simTask{Launch: l, team: t, need: n, ends: m.now.Add(time.Duration(seconds) * time.Second)}
+	if t.started[s.Name].IsZero() {
+		t.started[s.Name] = m.now
+	}
+}
+
+func (m *market) rackOf(agent string) int {
+	n, _ := strconv.Atoi(agent[1:])
+	return n / 4
+}
+
+func (m *market) checkPreemption(t *tenant, ev job.Event) {
+	var by string
+	if ev.Instance == nil || ev.Before == nil || ev.Before.Dismissed {
+		return
+	} else if n, _ := fmt.Sscanf(ev.Instance.Message, "preempted by %s", &by); n == 0 {
+		return
+	}
+	m.seen["preemptions"]++
+	if victim := t.jobs[ev.Job].spec(); !victim.Preemptible || victim.Priority >= t.jobs[by].spec().Priority {
+		m.Fatalf("%s has preempted %s", by, ev.Job)
+	}
+}
+
+// list returns the agents, without what tasks use.
+func (m *market) list() (all []*Agent) {
+	used := map[string]amounts{}
+	for _, p := range m.tasks {
+		used[p.Instance.Agent] = used[p.Instance.Agent].plus(p.need.amounts)
+	}
+	for _, a := range m.agents {
+		a.Free = Room{amounts: a.Total.amounts.minus(used[a.ID]), ports: a.Total.ports}
+		all = append(all, &a)
+	}
+	return all
+}
+
+// headroom returns what is left of a team's quota. Offers count.
+func (m *market) headroom(t *tenant) amounts {
+	var quota Core
+	quota.SetLimit(t.quota)
+	for _, p := range m.tasks {
+		if p.team == t && t.quota != nil {
+			quota.limit = quota.limit.minus(p.need.amounts)
+		}
+	}
+	for _, o := range m.offers {
+		if o.team == t {
+			quota.limit = quota.limit.minus(o.room)
+		}
+	}
+	return quota.limit
+}
+
+// allocate offers each agent's free resources to a team, and returns whether there were any.
+func (m *market) allocate() (offered bool) {
+	for _, a := range m.list() {
+		for _, o := range m.offers {
+			if o.agent == a.ID {
+				a.Free.amounts = a.Free.amounts.minus(o.room)
+			}
+		}
+		for _, n := range m.random.Perm(len(m.teams)) {
+			t := m.teams[n]
+			room, f := a.Free.amounts.minus(a.Free.amounts.minus(m.headroom(t))), t.filters[a.ID]
+			if !t.wanting || room[0] == 0 || f.until.After(m.now) && f.refused.covers(room) {
+				continue
+			}
+			m.serial++
+			id := strconv.Itoa(m.serial)
+			m.offers[id], a.Free.amounts, offered = &simOffer{t, a.ID, room, m.now}, room, true
+			if t.Offered(Offer{ID: id, Agent: *a}); m.random.IntN(2) == 0 { // offers don't come all at once
+				m.step(t)
+			}
+			break
+		}
+	}
+	for _, t := range m.teams {
+		m.step(t)
+	}
+	return offered
+}
+
+func (m *market) pass(seconds int) {
+	for range seconds {
+		m.now = m.now.Add(time.Second)
+		for _, t := range m.teams {
+			t.Advance(m.now)
+			t.Listing()
+		}
+		lists := make([][]*Agent, len(m.teams)) // they are out of date when they arrive
+		for n := range lists {
+			lists[n] = m.list()
+		}
+		m.runTasks()
+		for n, t := range m.teams {
+			t.SetLimit(t.quota)
+			t.SetAgents(lists[n])
+			m.step(t)
+		}
+		for n := 0; n < 10 && m.allocate(); n++ {
+			m.seen["allocations"]++
+		}
+		m.checkGangs()
+	}
+}
+
+func (m *market) runTasks() {
+	for _, p := range sorted(m.tasks) {
+		switch id, over := p.Instance.ID, !m.now.Before(p.ends); {
+		case p.killed && over:
+			m.report(p.team, id, mesos.TaskState_TASK_KILLED)
+		case p.killed:
+		case !p.running:
+			p.running = true
+			m.report(p.team, id, mesos.TaskState_TASK_RUNNING)
+		case over:
+			m.report(p.team, id, mesos.TaskState_TASK_FINISHED)
+		case m.random.Float64() < m.failures:
+			m.seen["failures"]++
+			m.report(p.team, id, mesos.TaskState_TASK_FAILED)
+		}
+	}
+}
+
+// checkGangs checks that no offer is held for long, and that no gang keeps running with only some of its tasks.
+func (m *market) checkGangs() {
+	for _, o := range m.offers {
+		if m.seen["held offers"]++; m.now.Sub(o.since) > 2*gang.Period+time.Second {
+			m.Fatalf("%s has held an offer since %v", o.team.name, o.since)
+		}
+	}
+	for _, t := range m.teams {
+		running, before := map[string]int{}, t.broken
+		for _, p := range m.tasks {
+			if p.team == t && !p.killed && p.Version.Spec.Gang {
+				running[p.Instance.Job]++
+			}
+		}
+		t.broken = map[string]time.Time{}
+		for name, n := range running {
+			if e := t.jobs[name]; n+e.LastRun().Succeeded != *e.spec().Count {
+				t.broken[name] = earlier(before[name], m.now)
+				if t.quota == nil || m.now.Sub(t.broken[name]) > patience {
+					m.Fatalf("%s has %d tasks", name, n)
+				}
+			}
+		}
+	}
+}
+
+// finish waits until all jobs have succeeded.
+func (m *market) finish(seconds int) {
+	m.Helper()
+	for _, t := range m.teams {
+		for _, j := range t.state.Jobs() {
+			for ; t.state.Job(j.Name).LastRun().Phase != job.Succeeded; seconds-- {
+				if j = t.state.Job(j.Name); seconds < 0 || j.LastRun().Phase == job.Failed {
+					m.Fatalf("%s of %s: %+v: %s", j.Name, t.name, j.LastRun(), j.Waiting)
+				}
+				m.pass(1)
+			}
+		}
+	}
+}
+
+// running returns how many tasks each job has, except for those that are being killed.
+func (m *market) running() map[string]int {
+	counts := map[string]int{}
+	for _, p := range m.tasks {
+		if !p.killed {
+			counts[p.Instance.Job]++
+		}
+	}
+	return counts
+}
+
+func (m *market) expect(got any, want string) {
+	if m.Helper(); fmt.Sprint(got) != want {
+		m.Fatalf("got %v, want %s", got, want)
+	}
+}

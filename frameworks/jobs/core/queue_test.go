@@ -1,0 +1,259 @@
+package core
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// randomJob returns a gang or a small job that fits two racks. Half of them have a timeout.
+func (m *market) randomJob(name string, changes ...func(*job.Spec)) job.Spec {
+	r := m.random
+	seconds := 5 + r.IntN(60)
+	if r.IntN(2) == 0 {
+		changes = append(changes, timeout(seconds+5+r.IntN(seconds)))
+	}
+	switch r.IntN(6) {
+	case 0:
+		return batch(name, 2+r.IntN(3), 8, seconds, append(changes, ganged, inOneRack)...)
+	case 1:
+		return batch(name, 2+r.IntN(5), 1<<r.IntN(4), seconds, append(changes, ganged, onePerAgent)...)
+	default:
+		return batch(name, 1+r.IntN(3), 1<<r.IntN(3), seconds, changes...)
+	}
+}
+
+// Three teams, one with a quota, submit jobs with priorities, while tasks fail and schedulers are killed. The market checks the rules.
+func TestSimulatedQueues(t *testing.T) {
+	t.Parallel()
+	seen := map[string]int{}
+	for seed := range uint64(12) {
+		t.Log("seed", seed)
+		m := newMarket(t, seed, 8, 3)
+		m.crashes, m.failures, m.teams[0].quota = 0.03, 0.001, map[string]float64{"cpus": 56, "gpus": 56}
+		for n := range 45 {
+			team, rank, yields := m.teams[n%3], m.random.IntN(3), m.random.IntN(2) == 0
+			m.submit(team, m.randomJob(fmt.Sprint(team.name, "-", n), func(s *job.Spec) { s.Priority, s.Preemptible, s.Restart.Retries = rank, yields, new(100) }))
+			m.pass(m.random.IntN(6))
+		}
+		m.finish(3000)
+		for what, n := range m.seen {
+			seen[what] += n
+		}
+	}
+	for _, what := range []string{"crashes", "failures", "preemptions", "held offers"} {
+		if seen[what] < 20 {
+			t.Errorf("there were only %d %s", seen[what], what)
+		}
+	}
+}
+
+// Once a job is the head of the queue, nothing that starts later delays it.
+func TestSimulatedBackfill(t *testing.T) {
+	t.Parallel()
+	passed := 0
+	for seed := range uint64(12) {
+		m := newMarket(t, seed, 8, 1)
+		team, booked := m.teams[0], map[string]time.Time{}
+		for n := range 80 {
+			m.submit(team, m.randomJob(fmt.Sprint("j", n), timeout(70)))
+		}
+		for team.wanting {
+			if b := team.booking; b != nil && booked[b.head.Name].IsZero() {
+				booked[b.head.Name] = b.start
+			}
+			m.pass(1)
+		}
+		for name, latest := range booked {
+			if late := team.started[name].Sub(latest); late > 10*time.Second { // it may be in a pause between holds
+				t.Errorf("seed %d: %s started %v late", seed, name, late)
+			}
+			for other, started := range team.started {
+				if started.Before(team.started[name]) && job.InOrder(team.state.Job(name), team.state.Job(other)) < 0 {
+					passed++
+				}
+			}
+		}
+	}
+	if passed < 100 {
+		t.Errorf("only %d jobs passed a head", passed)
+	}
+}
+
+func TestGangsOfSeveralTeamsTakeTurns(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		m := newMarket(t, seed, 8, 4)
+		for _, team := range m.teams {
+			m.submit(team, batch("all-"+team.name, 8, 8, 10, ganged))
+		}
+		m.finish(300)
+	}
+}
+
+func TestBackfill(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 2, 1)
+	team := m.teams[0]
+	m.submit(team, batch("first", 1, 8, 95, timeout(100)))
+	m.pass(2)
+	m.submit(team, batch("head", 2, 6, 50, ganged))
+	m.submit(team, batch("endless", 1, 4, 500))
+	m.submit(team, batch("long", 1, 4, 200, timeout(300)))
+	m.submit(team, batch("short", 1, 4, 20, timeout(30)))
+	m.submit(team, batch("beside", 1, 2, 500))
+	m.pass(10)
+	m.expect(m.running(), "map[beside:1 first:1 short:1]")
+	m.expect(team.state.Positions(), "map[endless:2 head:1 long:3]")
+	m.expect(team.state.Job("head").Waiting, "all 2 instances must start together, and there is room for 0")
+	m.pass(20)
+	m.expect(team.state.Job("long").Waiting, "the free room is kept for head, which is ahead; a job can pass it if its restart.timeout is short enough")
+	m.pass(70)
+	m.expect(m.running(), "map[beside:1 head:2]")
+}
+
+// Jobs without a priority don't wait for each other.
+func TestPlainJobsPassEachOther(t *testing.T) {
+	t.Parallel()
+	for rank, want := range []string{"map[first:1 small:1]", "map[first:1]"} {
+		m := newMarket(t, 1, 1, 1)
+		for _, s := range []job.Spec{batch("first", 1, 4, 100), batch("large", 1, 8, 100, priority(rank)), batch("small", 1, 4, 100)} {
+			m.submit(m.teams[0], s)
+			m.pass(7)
+		}
+		m.expect(m.running(), want)
+	}
+}
+
+func TestPreemption(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 4, 1)
+	team := m.teams[0]
+	for _, s := range []job.Spec{
+		batch("firm", 1, 8, 1000, priority(-5)), batch("low", 2, 8, 1000, ganged, preemptible, priority(-1)), batch("middle", 1, 8, 1000, preemptible),
+		batch("too-large", 4, 8, 10, ganged, priority(1)), batch("peer", 1, 8, 10, priority(-1)),
+	} {
+		m.submit(team, s)
+		m.pass(5)
+	}
+	m.expect(m.running(), "map[firm:1 low:2 middle:1]") // too-large would gain nothing
+	m.submit(team, batch("urgent", 1, 8, 60, priority(9)))
+	m.expect(m.running(), "map[firm:1 middle:1]")
+	m.restart(team)
+	m.pass(20)
+	m.expect(m.running(), "map[firm:1 middle:1 urgent:1]")
+	m.expect(team.state.Positions(), "map[low:2 peer:3 too-large:1]")
+	m.finish(5000)
+	m.expect(team.state.Job("low").LastRun().Failures, "0")
+}
+
+// With a quota, the cluster has room, but the team hasn't. Each agent's offer uses up the quota's CPUs.
+func TestQueueWithinQuota(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 8, 1)
+	team := m.teams[0]
+	team.quota = map[string]float64{"cpus": 12}
+	m.submit(team, batch("low", 3, 4, 1000, preemptible))
+	m.pass(5)
+	m.submit(team, batch("never", 4, 4, 10, ganged, priority(2)))
+	m.expect(team.state.Job("never").Waiting, "the gang can never start: the team's quota allows only 3 of its 4 instances")
+	m.submit(team, batch("high", 2, 4, 100, ganged, onePerAgent, priority(1)))
+	m.pass(30)
+	m.expect(m.running(), "map[high:2 low:1]")
+	m.expect(m.seen["preemptions"], "2")
+}
+
+func TestServicePreempts(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 1, 1)
+	m.submit(m.teams[0], batch("low", 8, 1, 1000, preemptible))
+	m.pass(5)
+	m.submit(m.teams[0], batch("web", 2, 1, 1000, priority(1), func(s *job.Spec) { s.Type = job.Service }))
+	m.pass(20)
+	m.expect(m.running(), "map[low:6 web:2]")
+	m.expect(m.seen["preemptions"], "2")
+}
+
+func TestGangThatNeverFits(t *testing.T) {
+	t.Parallel()
+	const never = "the gang can never start on these agents: "
+	for want, s := range map[string]job.Spec{
+		"they have room for only 0 of its 2 instances; no agent fits: 8 that will never have 9 gpus":               batch("big", 2, 9, 1, ganged),
+		"they have room for only 8 of its 9 instances; no agent fits: 8 at the limit of 1 per hostname":            batch("big", 9, 1, 1, ganged, onePerAgent),
+		"its constraints leave room for only 4 of its 5 instances":                                                 batch("big", 5, 8, 1, ganged, inOneRack),
+		"they have room for only 400 of its 401 instances; no agent fits: 8 with 50 instances, the most of a gang": batch("big", 401, 0, 1, ganged),
+	} {
+		m := newMarket(t, 1, 8, 1)
+		m.submit(m.teams[0], s)
+		m.expect(m.teams[0].state.Job("big").Waiting, never+want)
+		m.submit(m.teams[0], batch("small", 8, 8, 10))
+		m.pass(2)
+		m.expect(m.running(), "map[small:8]")
+	}
+}
+
+func TestGangRestartsTogether(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 2, 1)
+	team := m.teams[0]
+	m.submit(team, batch("train", 3, 2, 1000, ganged, func(s *job.Spec) { s.Restart.Retries = new(1) }))
+	end := func(states ...mesos.TaskState) {
+		m.pass(30)
+		m.expect(m.running(), "map[train:3]")
+		old := slices.Sorted(maps.Keys(m.tasks))
+		m.expect(m.tasks[old[0]].Instance.Agent, m.tasks[old[2]].Instance.Agent)
+		for n, state := range states {
+			m.report(team, old[n], state)
+		}
+		m.step(team)
+		m.expect(m.running(), "map[]")
+	}
+	end(mesos.TaskState_TASK_GONE, mesos.TaskState_TASK_FAILED)
+	end(mesos.TaskState_TASK_FINISHED, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_FAILED)
+	m.expect(team.state.Job("train").LastRun().Phase, "running")
+	end(mesos.TaskState_TASK_FAILED)
+	m.expect(team.state.Job("train").LastRun().Phase, "failed")
+}
+
+// gpuQueue runs a fixed queue on 32 agents with 8 GPUs each. Every eighth job is a gang of 2 to 16 agents, and the others take 1 to 4 GPUs.
+// They run for 1 to 10 minutes, and their timeouts are up to twice that. It returns the share of GPUs in use until the last job starts, and
+// the longest time for which a gang was the head.
+func gpuQueue(t testing.TB) (used float64, longest time.Duration) {
+	t.Helper()
+	const agents = 32
+	m := newMarket(t, 1, agents, 1)
+	team, r, heads := m.teams[0], m.random, map[string]time.Duration{}
+	for n := range 400 {
+		seconds := 60 + r.IntN(540)
+		s := batch(fmt.Sprint("j", n), 1, 1<<r.IntN(3), seconds, timeout(seconds+5+r.IntN(seconds)))
+		if n%8 == 0 {
+			s.Gang, s.Count, s.Task.GPUs = true, new(2<<r.IntN(4)), 8
+		}
+		m.submit(team, s)
+	}
+	seconds := 0
+	for ; team.wanting; seconds++ {
+		m.pass(1)
+		for _, p := range m.tasks {
+			used += p.need.amounts[gpus].Float()
+		}
+		if b := team.booking; b != nil {
+			heads[b.head.Name] += time.Second
+		}
+	}
+	m.finish(600)
+	return used / float64(seconds*agents*8), slices.Max(slices.Collect(maps.Values(heads)))
+}
+
+func BenchmarkGPUQueue(b *testing.B) {
+	for b.Loop() {
+		used, longest := gpuQueue(b)
+		b.ReportMetric(100*used, "%-in-use")
+		b.ReportMetric(longest.Seconds(), "s-at-head")
+	}
+}

@@ -1,0 +1,73 @@
+package scheduler
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
+)
+
+// meetingPort is where the instances of a gang with networks meet, unless the job has a port named job.GangPort. It's PyTorch's default.
+const meetingPort = 29500
+
+// gangVariables returns what tells an instance of a gang its rank and its peers, or nil. domain is that of the team's names in DNS.
+func gangVariables(l core.Launch, domain string) map[string]string {
+	if len(l.Peers) == 0 {
+		return nil
+	}
+	t := &l.Version.Spec.Task
+	named, workers := t.PortIndex(job.GangPort), make([]string, len(l.Peers))
+	for n := range l.Peers {
+		peer := &l.Peers[n]
+		host, port := peer.Address, meetingPort
+		if named >= 0 {
+			port = cmp.Or(t.Ports[named].To, peer.Ports[named].Number)
+		}
+		if len(t.Networks) > 0 { // its address there isn't known until it runs
+			host = job.InstanceDNSName(peer) + "." + domain
+		}
+		workers[n] = net.JoinHostPort(host, strconv.Itoa(port))
+	}
+	config, _ := json.Marshal(map[string]any{ //nolint:errchkjson // only plain values
+		"cluster": map[string]any{"worker": workers}, "task": map[string]any{"type": "worker", "index": l.Instance.Index},
+	})
+	host, port, _ := net.SplitHostPort(workers[0])
+	rank, size := strconv.Itoa(l.Instance.Index), strconv.Itoa(len(workers))
+	return map[string]string{
+		"RANK": rank, "NODE_RANK": rank, "WORLD_SIZE": size, "LOCAL_RANK": "0", "LOCAL_WORLD_SIZE": "1", "MASTER_ADDR": host, "MASTER_PORT": port,
+		// torchrun reads its options from these, and sets the ones above again for each of its processes.
+		"PET_NODE_RANK": rank, "PET_NNODES": size, "PET_NPROC_PER_NODE": strconv.Itoa(max(1, t.GPUs)), "PET_MASTER_ADDR": host, "PET_MASTER_PORT": port,
+		"TF_CONFIG": string(config),
+	}
+}
+
+// roleLimits returns the lowest quota limits of the team's role and its ancestors. It doesn't ask unless a job's place in the queue depends on
+// them.
+func (t *Team) roleLimits(ctx context.Context) (map[string]float64, error) {
+	limits := map[string]float64{}
+	if !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool { return !j.Stopped && j.Current().Spec.Queues() }) {
+		return limits, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	answer, err := t.Masters.Operator(ctx, &master.Call{Type: master.Call_GET_QUOTA.Enum()})
+	for _, quota := range answer.GetGetQuota().GetStatus().GetConfigs() {
+		if !strings.HasPrefix(t.FrameworkRole()+"/", quota.GetRole()+"/") {
+			continue
+		}
+		for name, limit := range quota.GetLimits() {
+			if known, found := limits[name]; !found || limit.GetValue() < known {
+				limits[name] = limit.GetValue()
+			}
+		}
+	}
+	return limits, err
+}
