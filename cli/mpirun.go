@@ -60,6 +60,7 @@ func newMpirun(o *Options) *cobra.Command {
 	fl.Lookup("user").Usage = "`USER` to run as (default: your username or your team's user)"
 	fl.IntVarP(&job.Ranks, "ranks", "n", 0, "number of processes")
 	fl.IntVar(&job.PerAgent, "per-agent", 0, "most ranks on one agent (default: as many as fit)")
+	fl.StringVar(&job.Same, "same", "", "use only agents with the same value of an `ATTRIBUTE`, such as rack")
 	fl.Float64Var(&f.cpus, "cpus", 1, "CPUs of each rank")
 	fl.Float64Var(&f.mem, "mem", 256, "memory of each rank in MB")
 	fl.StringVar(&job.Mpiexec, "mpiexec", "mpiexec", "`PROGRAM` on the agents that starts the ranks, such as mpiexec.mpich")

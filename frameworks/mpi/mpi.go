@@ -40,6 +40,8 @@ type Job struct {
 	Rank client.Job
 	// Ranks is the number of processes, and PerAgent the most on one agent; 0 means no limit.
 	Ranks, PerAgent int
+	// Same names an attribute, such as "rack", whose value all agents must share. It may be empty.
+	Same string
 	// Command is the program and its arguments.
 	Command []string
 	// Mpiexec names the launcher in the tasks.

@@ -13,13 +13,11 @@ import (
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/gang"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
-
-// holdTime is about how long offers are kept that aren't enough yet. Two jobs that kept half of the cluster each would wait forever.
-const holdTime = 3 * time.Second
 
 // share is what one agent can contribute.
 type share struct {
@@ -48,15 +46,37 @@ func (j Job) divide(offers []*mesos.Offer) (used []*share, placed int) {
 			byAgent[o.GetAgentId().GetValue()] = &share{offer: &framework.Offer{Offer: o}, ids: []*mesos.OfferID{o.Id}}
 		}
 	}
-	for _, s := range byAgent {
-		s.ranks = sort.Search(cmp.Or(j.PerAgent, j.Ranks), func(n int) bool { return !j.sized(n + 1).Fits(s.offer) })
+	var places []gang.Place[*share]
+	for _, id := range slices.Sorted(maps.Keys(byAgent)) {
+		s := byAgent[id]
+		room := sort.Search(cmp.Or(j.PerAgent, j.Ranks), func(n int) bool { return !j.sized(n + 1).Fits(s.offer) })
+		if group, found := j.groupOf(s.offer); found {
+			places = append(places, gang.Place[*share]{Agent: s, Room: room, Group: group})
+		}
 	}
-	for _, s := range slices.SortedFunc(maps.Values(byAgent), func(a, b *share) int { return b.ranks - a.ranks }) {
-		if s.ranks = min(s.ranks, j.Ranks-placed); s.ranks > 0 {
-			used, placed = append(used, s), placed+s.ranks
+	groups := gang.Arrange(places, j.Ranks)
+	if len(groups) == 0 {
+		return nil, 0
+	}
+	for _, p := range groups[0] {
+		if p.Agent.ranks = min(p.Room, j.Ranks-placed); p.Agent.ranks > 0 {
+			used, placed = append(used, p.Agent), placed+p.Agent.ranks
 		}
 	}
 	return used, placed
+}
+
+// groupOf returns an agent's value of the attribute that all ranks must share, and whether it has one.
+func (j Job) groupOf(o *framework.Offer) (value string, found bool) {
+	for _, a := range o.GetAttributes() {
+		if a.GetName() == j.Same {
+			return client.AttributeText(a), true
+		}
+	}
+	if j.Same == "hostname" {
+		return o.GetHostname(), true
+	}
+	return "", j.Same == ""
 }
 
 // checkRoom returns an error if the job wouldn't even fit an idle cluster.
@@ -83,29 +103,35 @@ func (r *runner) checkRoom(ctx context.Context) error {
 	if _, err := r.client.Room(ctx, r.Rank); err != nil {
 		return fmt.Errorf("%w; pass --wait to wait for suitable agents", err)
 	}
-	return fmt.Errorf("the cluster has room for only %d of %d ranks; ask for less, or pass --wait to wait for more agents", room, r.Ranks)
+	where := "the cluster has"
+	if r.Same != "" {
+		where = "the agents with the same " + r.Same + " have"
+	}
+	return fmt.Errorf("%s room for only %d of %d ranks; ask for less, or pass --wait to wait for more agents", where, room, r.Ranks)
 }
 
 // place collects offers until all ranks fit, and then launches all nodes at once.
 func (r *runner) place(ctx context.Context) error {
 	var held []*mesos.Offer
-	release, reported := time.After(holdTime), -1
-	for {
+	var hold gang.Hold
+	for reported := -1; ; {
 		shares, placed := r.divide(held)
 		if placed == r.Ranks {
 			r.launch(shares, held)
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-release:
-			if placed > reported {
+		if was := !hold.Began.IsZero(); !hold.Keeps(time.Now(), rand.Float64()) { //nolint:gosec // it only breaks ties between jobs
+			if was && placed > reported {
 				r.Say("waiting: there is room for %d of %d ranks (for details, run `mezzo explain %s`)", placed, r.Ranks, r.framework.ID())
 				reported = placed
 			}
 			r.decline(held)
-			held, release = nil, time.After(holdTime+rand.N(holdTime)) //nolint:gosec // it only breaks ties between jobs
+			held = nil
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Until(hold.Until)):
 		case e := <-r.events:
 			held = append(slices.DeleteFunc(held, func(o *mesos.Offer) bool {
 				return e.Subscribed != nil || proto.Equal(o.Id, e.GetRescind().GetOfferId())
@@ -137,6 +163,6 @@ func (r *runner) decline(offers []*mesos.Offer) {
 		ids = append(ids, o.Id)
 	}
 	if len(ids) > 0 {
-		r.framework.Accept(ids, holdTime/2)
+		r.framework.Accept(ids, gang.Period/2)
 	}
 }

@@ -74,6 +74,7 @@ func TestMpirun(t *testing.T) {
 		for arguments, says := range map[string]string{
 			"-- true":                     "as in -n 16.*exit 2",
 			"-n 19 -- true":               "room for only 18 of 19 ranks.*exit 125",
+			"-n 1 --same rack -- true":    "same rack have room for only 0 of 1 ranks.*exit 125",
 			"-n 1 --cpus 7 -- true":       "no agent has 7 CPUs.*exit 125",
 			"-n 7 --mpiexec nope -- true": "nope is missing on the agent.*exit 125",
 			"-n 7 --user root -- true":    "only administrators as root.*exit 125",
