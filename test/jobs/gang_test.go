@@ -45,8 +45,7 @@ func TestGangs(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Agents: 2})
 	c.Start()
-	s, dir := c.StartJobs(), cluster.Folder(t)
-	must(t, os.Chmod(dir, 0o777))
+	s, dir := c.StartJobs(), t.TempDir()
 	u := newUser(t, leader.Login{}, s)
 
 	huge := `type = "batch";  gang = true;  count = 2;  constraint "rack" { same = true };  task {;  cpus = 3;  command = "true";  }`

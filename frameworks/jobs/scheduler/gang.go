@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -18,11 +19,18 @@ import (
 // meetingPort is where the instances of a gang with networks meet, unless the job has a port named job.GangPort. It's PyTorch's default.
 const meetingPort = 29500
 
-// gangVariables returns what tells an instance of a gang its rank and its peers, or nil. domain is that of the team's names in DNS.
-func gangVariables(l core.Launch, domain string) map[string]string {
-	if len(l.Peers) == 0 {
-		return nil
+// withRank adds the variables of an instance of a gang to its launch. Those that the job sets itself win.
+func (t *Team) withRank(l core.Launch) core.Launch {
+	if len(l.Peers) > 0 {
+		v, env := *l.Version, gangVariables(l, t.Domain)
+		maps.Copy(env, v.Spec.Task.Env)
+		v.Spec.Task.Env, l.Version = env, &v
 	}
+	return l
+}
+
+// gangVariables returns what tells an instance its rank and its peers. domain is that of the team's names in DNS.
+func gangVariables(l core.Launch, domain string) map[string]string {
 	t := &l.Version.Spec.Task
 	named, workers := t.PortIndex(job.GangPort), make([]string, len(l.Peers))
 	for n := range l.Peers {

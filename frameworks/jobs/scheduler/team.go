@@ -38,6 +38,8 @@ type Team struct {
 	Name, Role, User string
 	// LocalUser, if set, runs the tasks that get no user from their job, User or their image.
 	LocalUser string
+	// Domain follows job.DNSName and job.InstanceDNSName in the full names of the team's jobs, as ml.mezzo does.
+	Domain string
 	// Masters signs in as Principal.
 	Principal string
 	Masters   *leader.Client
