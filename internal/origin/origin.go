@@ -3,6 +3,7 @@
 package origin
 
 import (
+	"net"
 	"net/http"
 	"strings"
 )
@@ -41,3 +42,21 @@ const Refusal = "Pages on other sites may not use this endpoint; if you followed
 
 // SessionCookie is part of the names of the web UI's cookies. Browsers send those to all ports of the master's host.
 const SessionCookie = "mezzo-session"
+
+// The cookies of a single sign-on: one while it's under way, and one that says why it has failed.
+const (
+	AttemptCookie = SessionCookie + "-attempt"
+	ErrorCookie   = SessionCookie + "-error"
+)
+
+// CookieName returns the name of one of those cookies at a host. It contains the port, because all ports of a host share their cookies.
+// With the prefix __Host-, other hosts in the domain can't set the cookie.
+func CookieName(base, host string, secure bool) string {
+	if _, port, err := net.SplitHostPort(host); err == nil {
+		base += "-" + port
+	}
+	if secure {
+		return "__Host-" + base
+	}
+	return base
+}

@@ -1,7 +1,6 @@
 package signin
 
 import (
-	"net"
 	"net/http"
 	"time"
 
@@ -17,22 +16,13 @@ type cookie struct {
 var (
 	sessionCookie = cookie{origin.SessionCookie, http.SameSiteStrictMode}
 	// attemptCookie has to come along when a provider sends the browser back.
-	attemptCookie = cookie{origin.SessionCookie + "-attempt", http.SameSiteLaxMode}
+	attemptCookie = cookie{origin.AttemptCookie, http.SameSiteLaxMode}
 	// errorCookie says why the last single sign-on failed. If the reason were in the URL, anybody could send a link with a fake one.
-	errorCookie = cookie{origin.SessionCookie + "-error", http.SameSiteStrictMode}
+	errorCookie = cookie{origin.ErrorCookie, http.SameSiteStrictMode}
 )
 
-// name contains the port, because all ports of a host share their cookies. With the prefix __Host-, other hosts in the domain
-// can't set the cookie.
 func (c cookie) name(r *http.Request) string {
-	name := c.base
-	if _, port, err := net.SplitHostPort(r.Host); err == nil {
-		name += "-" + port
-	}
-	if origin.Secure(r) {
-		return "__Host-" + name
-	}
-	return name
+	return origin.CookieName(c.base, r.Host, origin.Secure(r))
 }
 
 func (c cookie) get(r *http.Request) string {

@@ -65,10 +65,14 @@ func task(_ context.Context, s *census.Sight, params url.Values) func() parts {
 	}
 }
 
-// taskDetails shows no more than the API does. The command isn't part of that: it may have passwords.
+// taskDetails shows what the API does, and the command. It leaves out the environment, which may have passwords.
 func taskDetails(s *master.State, t *census.Task) object {
-	o, m := taskRow(t), view.TaskMessage(t.Task)
-	image := m.GetContainer().GetMesos().GetImage()
+	o, m, info := taskRow(t), view.TaskMessage(t.Task), t.Info()
+	image, command := m.GetContainer().GetMesos().GetImage(), info.GetCommand()
+	o["command"], o["url"] = text(command.GetValue()), text(t.Owner.Info().GetWebuiUrl())
+	if !command.GetShell() {
+		o["arguments"] = some(command.GetArguments(), text)
+	}
 	o["image"] = text(cmp.Or(image.GetDocker().GetName(), image.GetAppc().GetName(), m.GetContainer().GetDocker().GetImage()))
 	o["user"] = census.Short(view.TaskObject(s, t.Task, view.FrameworkObject(t.Owner)).Field("user").Text())
 	o["executor"], o["labels"], o["steps"] = cmp.Or(m.GetExecutorId().GetValue(), t.ID), labels(m.GetLabels()), timeline(t)

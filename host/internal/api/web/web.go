@@ -1,4 +1,4 @@
-// Package web serves the master's web UI. The files in static/ are the whole client, and need no build step. A page asks
+// Package web serves the master's web UI. The client is in static/, on top of the files of internal/webui. A page asks
 // /ui/live for views, such as one page of a table, and is sent their parts whenever they change. For everything else, it
 // uses the same endpoints as the command line.
 //
@@ -19,6 +19,7 @@ package web
 
 import (
 	"context"
+	"embed"
 	"net/http"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
@@ -27,7 +28,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/webui"
 )
+
+//go:embed static
+var static embed.FS
 
 // Config configures the UI. Its functions must be safe for concurrent use.
 type Config struct {
@@ -72,10 +77,20 @@ func (u *UI) Run(ctx context.Context) {
 
 // Routes returns the endpoints.
 func (u *UI) Routes() []endpoint.Route {
-	get, c := []string{http.MethodGet, http.MethodHead}, newClient(u.Masters)
+	get, c := []string{http.MethodGet, http.MethodHead}, webui.New(static)
+	page := func(w http.ResponseWriter, _ *http.Request, _ auth.Principal) error {
+		c.ServePage(w, u.Masters()...)
+		return nil
+	}
+	file := func(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
+		if !c.ServeFile(w, r.URL.Path, r.Header.Get("Accept-Encoding") != "" && endpoint.Accepts(r.Header, "Accept-Encoding", "gzip")) {
+			return endpoint.NotFound()
+		}
+		return nil
+	}
 	return []endpoint.Route{
-		{Path: "/", Exact: true, Methods: get, Handler: u.atLeader(c.servePage)},
-		{Path: staticPath, Methods: get, Handler: c.serveFile},
+		{Path: "/", Exact: true, Methods: get, Handler: u.atLeader(page)},
+		{Path: webui.StaticPath, Methods: get, Handler: file},
 		{Path: "/ui/live", Exact: true, Methods: get[:1], Realm: u.Realm, NoGuests: true, Class: endpoint.In(admit.Streams), Handler: u.live},
 		{Path: "/ui/input", Exact: true, Methods: get[:1], Realm: u.Realm, NoGuests: true, Class: endpoint.In(admit.Streams), Handler: u.input},
 	}

@@ -25,6 +25,12 @@ export function useLive(name, params) {
   return result;
 }
 
+// useMay returns whether policies allow an action, and if they don't, the reason.
+export function useMay(action, object) {
+  const { data, error } = useLive('may', { action, ...object });
+  return data ?? { allowed: false, reason: error?.message };
+}
+
 // useConnection returns "connecting", "live", "lost" or "signed out". Only one component may use it.
 export function useConnection() {
   const [state, set] = useState('connecting');

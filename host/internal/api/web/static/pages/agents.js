@@ -1,11 +1,12 @@
-import { Action, useMay } from '../action.js';
+import { Action } from '../action.js';
 import { at, call, usePoll } from '../api.js';
 import { amounts, count, number, ratio, resources } from '../format.js';
 import { html } from '../html.js';
-import { useLive } from '../live.js';
+import { List } from '../list.js';
+import { useLive, useMay } from '../live.js';
 import { Ago, Bar, Capacity, Card, Facts, Head, Missing, State, Tabs, Waiting, agentLink, chips, code, frameworkLink, taskLink } from '../parts.js';
 import { link } from '../route.js';
-import { List, Pager, Table, pageSize } from '../table.js';
+import { Pager, Table, pageSize } from '../table.js';
 import { Metrics } from './diagnosis.js';
 import { DaemonLog, Files } from './files.js';
 import { DrainProgress, Service } from './maintenance.js';

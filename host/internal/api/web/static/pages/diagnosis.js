@@ -1,8 +1,9 @@
 // The metrics and the log level of an agent, or of the master.
-import { Action, useMay } from '../action.js';
+import { Action } from '../action.js';
 import { at, post, usePoll } from '../api.js';
 import { number } from '../format.js';
 import { html } from '../html.js';
+import { useMay } from '../live.js';
 import { Card, Search, Waiting } from '../parts.js';
 import { Pager, Table, pageSize } from '../table.js';
 

@@ -1,12 +1,12 @@
-import { Action, useMay } from '../action.js';
+import { Action } from '../action.js';
 import { post } from '../api.js';
 import { amounts, count, duration, number, percent, resources } from '../format.js';
 import { html } from '../html.js';
-import { useLive } from '../live.js';
+import { List } from '../list.js';
+import { useLive, useMay } from '../live.js';
 import { Ago, Bar, Card, Facts, Head, Missing, State, Tabs, Waiting, agentLink, chips, code, frameworkLink } from '../parts.js';
-import { List } from '../table.js';
 import { counts } from './overview.js';
-import { TaskList } from './tasks.js';
+import { TaskList, WebUI, webUI } from './tasks.js';
 import { Explanation } from './why.js';
 
 const columns = [
@@ -43,12 +43,6 @@ const Teardown = ({ f }) => html`<${Action} label="Tear down" question="Tear dow
 
 const when = at => at && html`<${Ago} at=${at} />`;
 
-// A tenant chooses the URL. A link to this master would send a request with the viewer's rights, so that is only text.
-function webUI(url) {
-  if (!/^https?:\/\//.test(url) || !URL.canParse(url)) return null;
-  return new URL(url).host === location.host ? url : html`<a href=${url} rel="noreferrer">${url}</a>`;
-}
-
 const Details = ({ f }) => html`<${Card}><${Facts} of=${{
   ID: code(f.id), Tasks: counts(f.tasks), Allocated: amounts(f.used), Roles: chips(f.roles), 'Suppressed roles': chips(f.suppressed),
   Principal: f.principal, User: f.user, Host: f.host,
@@ -65,7 +59,7 @@ export function Framework({ path: [id, tab = ''] }) {
   const exists = f.state !== 'completed';
   return html`
     <${Head} title=${f.name || id} parent="frameworks" state=${f.state} about="${count(f.active, 'active task')}, with ${percent(f.share)} of the cluster.">
-      ${exists && html`<${Teardown} f=${f} />`}
+      <${WebUI} url=${f.url} />${exists && html`<${Teardown} f=${f} />`}
     <//>
     <${Tabs} base=${['frameworks', id]} current=${tab} tabs=${{ '': 'Tasks', details: 'Details', ...exists && { offers: 'Offers', why: 'Why no offers?' } }} />
     ${tab === '' && html`<${TaskList} framework=${id} />`}

@@ -1,12 +1,13 @@
 // Taking agents and machines out of service.
-import { Action, useMay } from '../action.js';
+import { Action } from '../action.js';
 import { at, call, request, usePoll } from '../api.js';
 import { duration } from '../format.js';
 import { html, useState } from '../html.js';
-import { useLive } from '../live.js';
+import { List } from '../list.js';
+import { useLive, useMay } from '../live.js';
 import { Card, Empty, Facts, Head, State, Waiting, chips, frameworkLink } from '../parts.js';
 import { link } from '../route.js';
-import { List, Table, pageSize } from '../table.js';
+import { Table, pageSize } from '../table.js';
 
 const send = (url, value) => request(url, { method: 'POST', body: JSON.stringify(value) });
 const nanoseconds = ms => ({ nanoseconds: `${Math.round(ms)}000000` });

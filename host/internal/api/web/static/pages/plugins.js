@@ -1,8 +1,8 @@
-import { Action, useMay } from '../action.js';
+import { Action } from '../action.js';
 import { at, post, usePoll } from '../api.js';
 import { bytes, capital, count, duration, number } from '../format.js';
 import { html } from '../html.js';
-import { useLive } from '../live.js';
+import { useLive, useMay } from '../live.js';
 import { Ago, Card, Empty, Facts, Head, Notice, State, Tabs, Waiting, code } from '../parts.js';
 import { Table } from '../table.js';
 import { Metrics } from './diagnosis.js';

@@ -1,9 +1,9 @@
 // Quotas, and the dialog that changes them and weights.
-import { Dialog, useMay } from '../action.js';
+import { Dialog } from '../action.js';
 import { call } from '../api.js';
 import { number, ratio, resources } from '../format.js';
 import { html, useState } from '../html.js';
-import { useLive } from '../live.js';
+import { useLive, useMay } from '../live.js';
 import { Bar, Card, Notice, Waiting } from '../parts.js';
 import { link, route } from '../route.js';
 import { Table } from '../table.js';

@@ -1,8 +1,8 @@
 import { amounts, number, percent } from '../format.js';
 import { html, useState } from '../html.js';
+import { List } from '../list.js';
 import { Bar, Empty, Head } from '../parts.js';
 import { link } from '../route.js';
-import { List } from '../table.js';
 import { EditRole, Quotas, editColumn } from './quota.js';
 
 const roleLink = r => html`<a href=${link(['tasks'], { role: r.id })}>${r.id === '*' ? '* (default)' : r.id}</a>`;

@@ -1,11 +1,11 @@
-import { Action, useMay } from '../action.js';
+import { Action } from '../action.js';
 import { post } from '../api.js';
-import { amounts, capital, clock, duration, resources, words } from '../format.js';
+import { amounts, capital, clock, commandLine, duration, resources, words } from '../format.js';
 import { html } from '../html.js';
-import { useLive } from '../live.js';
-import { Ago, Card, Choice, Facts, Head, Missing, State, Tabs, Waiting, agentLink, chips, code, frameworkLink, taskLink, tone } from '../parts.js';
-import { link, sandbox } from '../route.js';
-import { List } from '../table.js';
+import { List } from '../list.js';
+import { useLive, useMay } from '../live.js';
+import { Ago, Card, Choice, Facts, Head, Icon, Missing, State, Tabs, Waiting, agentLink, chips, code, frameworkLink, taskLink, tone } from '../parts.js';
+import { link, query, sandbox } from '../route.js';
 import { Files, Log } from './files.js';
 import { Terminal } from './terminal.js';
 import { Usage } from './usage.js';
@@ -32,6 +32,18 @@ export const Tasks = ({ params: { role } }) => html`
   <${Head} title=${role ? `Tasks of role ${role}` : 'Tasks'} parent=${role && 'roles'} about="What runs now, and what has ended recently." />
   <${TaskList} role=${role} />`;
 
+// A tenant chooses the URL. A link to this master would send a request with the viewer's rights, so that is only text.
+const isWeb = url => /^https?:\/\//.test(url) && URL.canParse(url);
+const isLink = url => isWeb(url) && new URL(url).host !== location.host;
+export const webUI = url => isLink(url) ? html`<a href=${url} rel="noreferrer">${url}</a>` : isWeb(url) && url;
+
+// WebUI links to a framework's own pages. The job scheduler's can find a task's job.
+export function WebUI({ url, task }) {
+  if (!isLink(url)) return null;
+  const [title, params] = url.endsWith('#/jobs') ? [task ? 'Job' : 'Jobs', query({ task })] : ['Web UI', ''];
+  return html`<a class="button" href=${url + params} rel="noreferrer"><${Icon} name="cluster" />${title}<small>${new URL(url).host}</small></a>`;
+}
+
 const Timeline = ({ steps }) => html`<ol class="timeline">${steps.map((step, i) => html`<li class=${tone(step.state)}>
   <div><b>${capital(words(step.state))}</b><small>${i > 0 && `+${duration(step.at - steps[i - 1].at)} · `}${clock(step.at)}</small></div>
   <p>${step.message || capital(words(step.reason))}</p>
@@ -42,7 +54,7 @@ const Summary = ({ task }) => html`
   <div class="columns">
     <${Card} title="Timeline"><${Timeline} steps=${task.steps} /><//>
     <${Card} title="Details"><${Facts} of=${{
-      ID: code(task.id), Image: code(task.image), User: task.user,
+      ID: code(task.id), Image: code(task.image), Command: code(task.command), Arguments: code(commandLine(task.arguments)), User: task.user,
       Role: html`<a href=${link(['tasks'], { role: task.role })}>${task.role}</a>`,
       Resources: amounts(task.has), Ports: task.ports, Limits: chips(task.limits), Health: task.health,
       Addresses: chips(task.addresses), Executor: task.executor !== task.id && code(task.executor),
@@ -71,7 +83,7 @@ export function Task({ path: [framework, id, tab = ''], params }) {
   return html`
     <${Head} title=${task.name || id} parent="tasks" state=${task.state}
       about=${html`Launched by ${frameworkLink(task.framework)} on ${agentLink(task.agent)}, <${Ago} at=${task.started} />.`}>
-      ${!task.ended && html`<${Kill} task=${task} />`}
+      <${WebUI} url=${task.url} task=${id} />${!task.ended && html`<${Kill} task=${task} />`}
     <//>
     <${Tabs} base=${['tasks', framework, id]} current=${tab} tabs=${{ '': 'Summary', logs: 'Logs', files: 'Files', terminal: 'Terminal' }} />
     ${tab === '' && html`<${Summary} task=${task} />`}

@@ -1,5 +1,5 @@
-import { useMay } from '../action.js';
 import { html, useEffect, useRef, useState } from '../html.js';
+import { useMay } from '../live.js';
 import { Card, Empty, Notice } from '../parts.js';
 import { shell } from '../shell.js';
 

@@ -1,10 +1,10 @@
 import { at, usePoll } from '../api.js';
 import { capital, count, duration, number, words } from '../format.js';
 import { html } from '../html.js';
+import { List } from '../list.js';
 import { useLive } from '../live.js';
 import { Ago, Card, Empty, Head, State, Tabs, Waiting, agentLink, code } from '../parts.js';
 import { link } from '../route.js';
-import { List } from '../table.js';
 
 const headlines = {
   framework_inactive: "It isn't connected", suppressed: 'It asked for no offers', filtered: 'It declined these agents',

@@ -4,6 +4,8 @@ import { capital, duration, percent, ratio, resources, words } from './format.js
 import { html, useEffect, useState } from './html.js';
 import { change, link, route } from './route.js';
 
+export const logo = new URL('logo.svg', import.meta.url).href;
+
 const icons = {
   overview: 'M4 18a9 9 0 1 1 16 0M12 14l4-5',
   topology: 'M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z',
@@ -15,6 +17,10 @@ const icons = {
   offers: 'M4 8h15M15 4l4 4l-4 4M20 16H5M9 12l-4 4l4 4',
   why: 'M12 3a9 9 0 1 0 .01 0M9.5 9.5a2.5 2.5 0 1 1 2.5 2.5v1.5M12 17h.01',
   plugins: 'M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4',
+  jobs: 'M4 8h16v11H4zM9 8V5h6v3M4 13h16',
+  deployments: 'M12 16V4M7 9l5-5l5 5M4 15v5h16v-5',
+  queue: 'M9 6h11M9 12h11M9 18h11M4 6h1M4 12h1M4 18h1',
+  cluster: 'M14 4h6v6M20 4l-9 9M18 14v6H4V6h6',
   search: 'M11 4a7 7 0 1 0 .01 0M16 16l5 5',
   good: 'M12 3a9 9 0 1 0 .01 0M8 12l3 3l5-6',
   bad: 'M12 4l9 16H3zM12 10v4M12 17h.01',
@@ -56,7 +62,8 @@ export const Waiting = ({ error }) => error
 export const Missing = ({ what }) => html`<${Head} title="No such ${what}" parent="${what}s" />
   <${Card}><${Empty}>The master doesn't know this ${what}, or you may not see it.<//><//>`;
 
-const tones = {
+// tones has the states of each color. Others are bad. An application can add its own.
+export const tones = {
   good: ['running', 'healthy', 'active', 'ready'],
   busy: ['staging', 'starting', 'killing', 'recovering', 'draining', 'scheduled'],
   warn: ['disconnected', 'unhealthy', 'deactivated', 'drained', 'down'],
@@ -115,9 +122,9 @@ export const Tabs = ({ base, tabs, current }) => html`<nav class="tabs" aria-lab
   ${Object.entries(tabs).map(([tab, title]) => html`<a href=${link([...base, tab])} aria-current=${tab === current ? 'page' : null}>${title}</a>`)}
 </nav>`;
 
-// Choice sets a parameter of the page. options maps values to titles; the first is the default.
-export function Choice({ label, param, options }) {
-  const current = route().params[param] ?? Object.keys(options)[0];
+// Choice sets a parameter of the page. options maps values to titles; the first is the default, unless one is chosen.
+export function Choice({ label, param, options, chosen }) {
+  const current = chosen ?? route().params[param] ?? Object.keys(options)[0];
   return html`<div class="choice" role="group" aria-label=${label}>${Object.entries(options).map(([value, title]) => html`
     <button aria-pressed=${String(value === current)} onClick=${() => change({ [param]: value })}>${title}</button>`)}
   </div>`;

@@ -1,14 +1,17 @@
-import { request, usePoll } from '../api.js';
-import { html, useEffect, useState } from '../html.js';
-import { reconnect } from '../live.js';
-import { Card, Notice, Waiting } from '../parts.js';
+// Signing in and out.
+import { request, usePoll } from './api.js';
+import { html, useEffect, useState } from './html.js';
+import { Card, Notice, Waiting, logo } from './parts.js';
+import { query } from './route.js';
 
 const session = '/auth/session';
 const basic = ({ principal, secret }) => `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${principal}:${secret}`)))}`;
 
-// enter loads the page that the viewer asked for.
+// wanted returns the page that the viewer asked for.
+const wanted = () => `/${query({ ...Object.fromEntries(new URLSearchParams(location.search)), signin_error: '' })}${location.hash}`;
+
 function enter() {
-  history.replaceState(null, '', `/${location.hash}`);
+  history.replaceState(null, '', wanted());
   location.reload();
 }
 
@@ -27,12 +30,13 @@ function Method({ method: { type, name, url }, fail }) {
     token: html`<form onSubmit=${submit(form => `Bearer ${form.token.trim()}`)}>
       <${Field} label="Token" type="password" autocomplete="off" /><button class="button">Sign in with a token</button>
     </form>`,
-    oidc: html`<a class="button primary" href="${url}&next=${encodeURIComponent(`/${location.hash}`)}">Continue with ${name}</a>`,
+    oidc: html`<a class="button primary" href="${url}&next=${encodeURIComponent(wanted())}">Continue with ${name}</a>`,
     certificate: html`<small>To sign in with a client certificate, add it to your browser and restart the browser.</small>`,
   }[type];
 }
 
-export function SignIn({ logo }) {
+// SignIn offers the master's ways to sign in. replaced has, by their type, what to show in place of some.
+export function SignIn({ replaced }) {
   const { data, error } = usePoll(session, 5000); // the viewer may sign in on another tab
   const [failure, set] = useState();
   // Anybody can send a link, so the address only says whether to show the master's reason.
@@ -43,14 +47,14 @@ export function SignIn({ logo }) {
   }, [data]);
   return html`<main class="signin">
     <img src=${logo} alt="" width="48" height="48" /><h1>Sign in to Mezzo</h1>
-    <${Card}>${data ? data.methods.map(method => html`<${Method} method=${method} fail=${e => set(e.message)} />`) : html`<${Waiting} error=${error} />`}<//>
+    <${Card}>${data ? data.methods.map(method => replaced?.[method.type] ?? html`<${Method} method=${method} fail=${e => set(e.message)} />`) : html`<${Waiting} error=${error} />`}<//>
     <div role="alert">${refusal && html`<${Notice}>Signing in failed: ${refusal}<//>`}</div>
   </main>`;
 }
 
-export function Account({ name }) {
+export function Account({ name, signedOut }) {
   const { data } = usePoll(session, 60_000);
   return html`<div class="account"><b>${name}</b>
-    ${data?.can_sign_out && html`<button class="quiet" onClick=${() => request(session, { method: 'DELETE' }).then(reconnect)}>Sign out</button>`}
+    ${data?.can_sign_out && html`<button class="quiet" onClick=${() => request(session, { method: 'DELETE' }).then(signedOut)}>Sign out</button>`}
   </div>`;
 }

@@ -1,6 +1,5 @@
 // Buttons that change the cluster.
 import { html, useLayoutEffect, useRef, useState } from './html.js';
-import { useLive } from './live.js';
 import { Notice } from './parts.js';
 
 export function Dialog({ label, onClose, children }) {
@@ -13,12 +12,6 @@ export function Dialog({ label, onClose, children }) {
   return html`<dialog ref=${dialog} aria-label=${label} onClose=${onClose} closedby="any">${children}</dialog>`;
 }
 
-// useMay returns whether policies allow an action, and if they don't, the reason.
-export function useMay(action, object) {
-  const { data, error } = useLive('may', { action, ...object });
-  return data ?? { allowed: false, reason: error?.message };
-}
-
 // Action is a button that asks before it calls run. Its children say what will happen.
 export function Action({ label, may, ...rest }) {
   const [asking, ask] = useState(false);
@@ -29,7 +22,8 @@ export function Action({ label, may, ...rest }) {
   </div>`;
 }
 
-function Confirm({ label, question, run, close, children }) {
+// Confirm asks a question, and stays open with the error if run fails.
+export function Confirm({ label, question, run, close, children }) {
   const [{ busy, error }, set] = useState({});
   const confirm = () => {
     set({ busy: true });

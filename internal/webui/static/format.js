@@ -36,3 +36,6 @@ export const clock = at => new Date(at).toLocaleTimeString([], { hourCycle: 'h23
 // words turns a name such as TASK_GONE_BY_OPERATOR into "gone by operator".
 export const words = name => name.replace(/^(TASK|REASON)_/, '').replaceAll('_', ' ').toLowerCase();
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
+
+// commandLine joins a program's arguments, with quotes where they're needed.
+export const commandLine = list => list?.map(word => /^[\w@%+=:,./-]+$/.test(word) ? word : JSON.stringify(word)).join(' ');

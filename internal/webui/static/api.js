@@ -1,4 +1,4 @@
-// Requests to the master. Agents are reached through it.
+// Requests to the server. Agents are reached through the master.
 import { useEffect, useState } from './html.js';
 import { query } from './route.js';
 

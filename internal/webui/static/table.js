@@ -2,8 +2,7 @@
 // the smallest screen that shows it: "medium" or "wide".
 import { count, number } from './format.js';
 import { html, useRef, useState } from './html.js';
-import { useLive } from './live.js';
-import { Card, Choice, Empty, Search, Waiting } from './parts.js';
+import { Empty } from './parts.js';
 import { change, route } from './route.js';
 
 const classes = column => [column.from, column.kind].filter(Boolean).join(' ');
@@ -50,15 +49,3 @@ export const Pager = ({ total, page, noun }) => total > 0 && html`<div class="pa
     <button class="button" disabled=${page === 0} onClick=${() => change({ page: page - 1 })}>Previous</button>
     <button class="button" disabled=${(page + 1) * pageSize >= total} onClick=${() => change({ page: page + 1 })}>Next</button>`}
 </div>`;
-
-// List is a table that the master searches, sorts and pages. only has parameters that the viewer can't change.
-export function List({ noun, columns, states, only, empty }) {
-  const { q, state, sort, reverse, page } = route().params;
-  const { data, error } = useLive(`${noun}s`, { q, state, sort, reverse, page, ...only });
-  return html`<${Card}>
-    <div class="tools"><${Search} label="Search ${noun}s" />${states && html`<${Choice} label="State" param="state" options=${states} />`}</div>
-    ${data ? html`
-      <${Table} label="${noun}s" columns=${columns} rows=${data.rows} empty=${q || state ? `No ${noun}s match.` : empty} />
-      <${Pager} total=${data.total} page=${data.page} noun=${noun} />` : html`<${Waiting} error=${error} />`}
-  <//>`;
-}

@@ -1,41 +1,10 @@
-// Shortcuts, and the dialog that finds anything.
+// The dialog that finds anything.
 import { Dialog } from './action.js';
-import { html, useLayoutEffect, useState } from './html.js';
+import { html, useState } from './html.js';
+import { step } from './keyboard.js';
 import { useLive } from './live.js';
 import { Empty, Icon } from './parts.js';
 import { link } from './route.js';
-
-// step moves the focus to the next or previous element that matches a selector.
-function step(selector, by) {
-  const all = [...document.querySelectorAll(selector)];
-  all[Math.max(0, all.indexOf(document.activeElement) + by)]?.focus();
-}
-
-const rows = 'main td:first-child a';
-
-export function useShortcuts(pages, openFinder) {
-  useLayoutEffect(() => {
-    const search = () => document.querySelector('main [type=search]');
-    const keys = { '/': () => search() ? search().focus() : openFinder(), '?': openFinder, j: () => step(rows, 1), k: () => step(rows, -1) };
-    for (const page of pages) keys[`g ${page.key}`] = () => { location.hash = link([page.name]); };
-    let previous;
-    const find = e => {
-      if (e.target.closest('dialog, .screen')) return;
-      if (e.ctrlKey || e.metaKey || e.altKey) return e.key === 'k' && openFinder;
-      if (e.target.matches('input, select')) return e.target.type === 'search' && ['Enter', 'ArrowDown'].includes(e.key) && keys.j;
-      return keys[`${previous} ${e.key}`] ?? keys[e.key];
-    };
-    const pressed = e => {
-      const run = find(e);
-      previous = e.key;
-      if (!run) return;
-      e.preventDefault();
-      run();
-    };
-    addEventListener('keydown', pressed);
-    return () => removeEventListener('keydown', pressed);
-  }, []);
-}
 
 const Result = ({ path, name, children }) => html`<a href=${link(path)}><${Icon} name=${path[0]} /><span>${name}</span><small>${children}</small></a>`;
 
