@@ -144,7 +144,7 @@ func (s *Server) recheck(ctx context.Context, principal, credentials string) (id
 		s.outages.Add(1)
 		return s.remember(credentials, known)
 	}
-	s.identities.Remove(sha256.Sum256([]byte(credentials))) // a master is up, and may just be slow to reject the credentials
+	s.forget(credentials) // a master is up, and may just be slow to reject the credentials
 	return identity{}, errForgotten
 }
 
@@ -189,6 +189,8 @@ func (s *Server) remember(credentials string, who identity) (identity, error) {
 	return who, nil
 }
 
+func (s *Server) forget(credentials string) { s.identities.Remove(sha256.Sum256([]byte(credentials))) }
+
 // makeRoom forgets the least recently used credentials of the principal that has the most. A tenant can write its credentials in any
 // number of ways. If those pushed other tenants out of the cache, these tenants would be locked out during the next outage.
 func (s *Server) makeRoom() {
@@ -212,11 +214,8 @@ func (s *Server) askMaster(ctx context.Context, credentials string, patience tim
 	// The client must not be able to fake an outage by hanging up.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
-	who, request := identity{confirmed: time.Now()}, leader.Request{Method: http.MethodGet, Path: sessionPath}
-	if credentials != "" {
-		request.Header = http.Header{"Authorization": {credentials}}
-	}
-	answer, err := s.Masters.Do(ctx, request)
+	who := identity{confirmed: time.Now()}
+	answer, err := s.describeCaller(ctx, credentials)
 	if err != nil {
 		return who, err
 	}

@@ -33,6 +33,8 @@ type Status struct {
 	Autoscale *job.Autoscale `json:"autoscale,omitempty"`
 	// Position is the job's place in the team's queue, from 1, or 0 if it isn't queued.
 	Position int `json:"position,omitempty"`
+	// Demand is set while it's queued.
+	Demand *Demand `json:"demand,omitempty"`
 	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
 	Serving   int             `json:"serving"`
 	Updated   int             `json:"updated"`
@@ -55,7 +57,7 @@ func (t *Team) addRoutes() {
 		"GET /v1/jobs/{name...}":      t.status,
 		"GET /v1/history/{name...}":   t.history,
 		"POST /v1/rollback/{name...}": t.rollback,
-		"POST /v1/promote/{name...}":  func(r *http.Request) (any, error) { return t.Promote(r.Context(), r.PathValue("name")) },
+		"POST /v1/promote/{name...}":  t.promote,
 		"POST /v1/abandon/{name...}":  t.abandon,
 		"GET /v1/secrets": func(*http.Request) (any, error) {
 			return append([]string{}, slices.Sorted(maps.Keys(t.State().Secrets))...), nil
@@ -127,7 +129,7 @@ func (t *Team) submit(ctx context.Context, s job.Submission) (job.Receipt, error
 func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 	v := j.Current()
 	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
-	s.Versions, s.Waiting = nil, cmp.Or(t.Problem(), s.Waiting)
+	s.Versions, s.Waiting, s.Demand = nil, cmp.Or(t.Problem(), s.Waiting), demandOf(j)
 	for _, i := range s.Instances {
 		if i.Serving() {
 			s.Serving++
@@ -204,7 +206,11 @@ func (t *Team) rollback(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, refusal{http.StatusBadRequest, "the version must be a number"}
 	}
-	return t.Rollback(r.Context(), r.PathValue("name"), version, Principal(r.Context()))
+	expect, err := expected(r)
+	if err != nil {
+		return nil, err
+	}
+	return t.Rollback(r.Context(), r.PathValue("name"), version, Principal(r.Context()), expect)
 }
 
 func (t *Team) abandon(r *http.Request) (any, error) {

@@ -95,9 +95,12 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /health", handler(s.health))
 	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error { return reply(w, s.Store.Members(r.Context()), nil) }))
 	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
+	mux.Handle("GET /v1/teams", handler(s.listTeams))
+	mux.Handle(sessionPath, handler(s.signIn))
 	mux.Handle("/", handler(s.serveTeam))
+	s.addPages(mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if origin.Foreign(w, r) {
+		if origin.Foreign(w, r) && !isEntrance(r) {
 			http.Error(w, origin.Refusal, http.StatusForbidden)
 			return
 		}
@@ -113,6 +116,7 @@ func (s *Server) Handler() http.Handler {
 		if strings.HasPrefix(r.URL.Path, "/v2/") {
 			r.URL.Path = strings.ReplaceAll(r.URL.Path, "//", "/")
 		}
+		useSession(r)
 		mux.ServeHTTP(w, r)
 	})
 }
@@ -308,6 +312,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, target *url.URL
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(target)
 			p.Out.Header.Set(forwardedHeader, "1")
+			p.Out.Header.Del("Origin")                                   // it has been checked, and the leader has another address
 			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // the proxy removes any field that the client names in Connection
 		},
 		ModifyResponse: func(answer *http.Response) error {
@@ -359,7 +364,9 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	refused := refusal{status: http.StatusServiceUnavailable}
 	switch {
-	case errors.As(err, &refused) && refused.status == http.StatusUnauthorized:
+	case errors.As(err, &refused) && refused.status == http.StatusUnauthorized && fromPage(r):
+		w.Header().Set("WWW-Authenticate", strings.TrimSpace(sessionScheme)) // for Basic, the browser would ask in its own dialog
+	case refused.status == http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", `Basic realm="mezzo-jobs"`)
 	case errors.Is(err, job.ErrInvalid):
 		refused.status = http.StatusBadRequest

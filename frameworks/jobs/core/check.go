@@ -61,6 +61,11 @@ func (c *Core) checkTargets(s job.Submission) error {
 	return nil
 }
 
+// Expect returns an error unless jobs have these versions, as in a Submission.
+func (c *Core) Expect(versions map[string]int) error {
+	return c.checkTargets(job.Submission{Expect: versions})
+}
+
 // CheckChange returns an error if the new versions of some jobs are too large for one submission.
 func CheckChange(jobs, size int) error {
 	if size > maxChange {

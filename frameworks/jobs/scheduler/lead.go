@@ -57,6 +57,7 @@ func (t *Team) report(problem string) {
 func (t *Team) frameworkInfo() *mesos.FrameworkInfo {
 	info := framework.Info("jobs-"+t.Name, t.FrameworkRole())
 	info.User, info.Principal, info.FailoverTimeout = new(t.DefaultUser()), optional(t.Principal), new(failoverTimeout.Seconds())
+	info.WebuiUrl = optional(t.WebUI)
 	if id := t.State().Framework; id != "" {
 		info.Id = &mesos.FrameworkID{Value: &id}
 	}

@@ -45,6 +45,8 @@ type Team struct {
 	Masters   *leader.Client
 	Store     *store.Store
 	Log       *slog.Logger
+	// WebUI is the URL of the team's pages, for the master's links. It may be empty.
+	WebUI string
 	// Quota is that of core.Core.
 	Quota int64
 
@@ -179,14 +181,24 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	return plan(t.State(), s, func() error { return context.Cause(ctx) })
 }
 
-// Rollback deploys an earlier version of a job. 0 means the one that was stable before the current one.
-func (t *Team) Rollback(ctx context.Context, name string, version int, author string) (job.Receipt, error) {
-	return ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Rollback(name, version, author) })
+// Rollback deploys an earlier version of a job. 0 means the one that was stable before the current one. expect is as in a Submission.
+func (t *Team) Rollback(ctx context.Context, name string, version int, author string, expect map[string]int) (job.Receipt, error) {
+	return t.change(ctx, expect, func(c *core.Core) (job.Receipt, error) { return c.Rollback(name, version, author) })
 }
 
 // Promote continues a canary or blue-green update.
-func (t *Team) Promote(ctx context.Context, name string) (job.Receipt, error) {
-	return ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Promote(name) })
+func (t *Team) Promote(ctx context.Context, name string, expect map[string]int) (job.Receipt, error) {
+	return t.change(ctx, expect, func(c *core.Core) (job.Receipt, error) { return c.Promote(name) })
+}
+
+// change calls the core if the jobs have the expected versions.
+func (t *Team) change(ctx context.Context, expect map[string]int, call func(*core.Core) (job.Receipt, error)) (job.Receipt, error) {
+	return ask(ctx, t, func(c *core.Core) (job.Receipt, error) {
+		if err := c.Expect(expect); err != nil {
+			return job.Receipt{}, err
+		}
+		return call(c)
+	})
 }
 
 // Abandon gives up a job's local volumes and unreachable instances on a host.

@@ -1,0 +1,119 @@
+package api
+
+import (
+	"embed"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/webui"
+)
+
+// static has the pages, on top of the files of internal/webui. They poll the API. test/web tests them.
+//
+//go:embed static
+var static embed.FS
+
+const oidcPath = "/auth/oidc/"
+
+// isEntrance reports whether other sites may send a browser to a request's address. The page has no data, and the master checks the steps
+// of a single sign-on.
+func isEntrance(r *http.Request) bool {
+	return r.Method == http.MethodGet && (r.URL.Path == "/" || strings.HasPrefix(r.URL.EscapedPath(), oidcPath))
+}
+
+func (s *Server) addPages(mux *http.ServeMux) {
+	client := webui.New(static)
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { client.ServePage(w) })
+	mux.HandleFunc("GET "+webui.StaticPath+"/", func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))
+		if !client.ServeFile(w, r.URL.Path, strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")) {
+			http.NotFound(w, r)
+		}
+	})
+	mux.Handle("GET "+oidcPath, handler(s.signIn))
+}
+
+// viewer says what a client can use.
+type viewer struct {
+	Principal string `json:"principal"`
+	// Master is the URL at which the scheduler reaches a master.
+	Master string       `json:"master"`
+	Teams  []listedTeam `json:"teams"`
+}
+
+type listedTeam struct {
+	Name      string `json:"name"`
+	Framework string `json:"framework"`
+	// Own is set if the client is the team's principal.
+	Own bool `json:"own,omitempty"`
+}
+
+func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
+	who, err := s.authenticate(r)
+	if err != nil {
+		return err
+	}
+	v := viewer{Principal: who.Principal, Master: s.Masters.Last().String(), Teams: []listedTeam{}}
+	for _, t := range s.Teams {
+		if t.admits(who) || who.in(s.Admins) {
+			v.Teams = append(v.Teams, listedTeam{t.Name, t.State().Framework, who.Principal == t.Principal})
+		}
+	}
+	payer := outsiders
+	if len(v.Teams) > 0 {
+		payer = v.Teams[0].Name
+	}
+	return s.admitted(payer, func(w http.ResponseWriter, _ *http.Request) error { return reply(w, v, nil) })(w, r)
+}
+
+// outsiders is the gate's principal for clients without a team.
+const outsiders = "(outsiders)"
+
+// Demand is what a job in the queue asks for. The resources are those of each instance.
+type Demand struct {
+	Priority    int       `json:"priority,omitempty"`
+	Gang        bool      `json:"gang,omitempty"`
+	Preemptible bool      `json:"preemptible,omitempty"`
+	CPUs        float64   `json:"cpus"`
+	Mem         float64   `json:"mem"`
+	Disk        float64   `json:"disk,omitempty"`
+	GPUs        int       `json:"gpus,omitempty"`
+	Since       time.Time `json:"since"`
+}
+
+// demandOf returns nil unless a job is in the queue.
+func demandOf(j *job.Job) *Demand {
+	if !j.Queued {
+		return nil
+	}
+	v := j.Current()
+	s, t := &v.Spec, &v.Spec.Task
+	d := &Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, v.Time}
+	if s.Type == job.Batch {
+		d.Since = j.LastRun().Started
+	}
+	return d
+}
+
+// expected returns the version that a request expects its job to have, as in job.Submission.Expect.
+func expected(r *http.Request) (map[string]int, error) {
+	if !r.URL.Query().Has("expect") {
+		return map[string]int{}, nil
+	}
+	version, err := strconv.Atoi(r.URL.Query().Get("expect"))
+	if err != nil {
+		return nil, refusal{http.StatusBadRequest, "expect must be the number of a version"}
+	}
+	return map[string]int{r.PathValue("name"): version}, nil
+}
+
+func (t *Team) promote(r *http.Request) (any, error) {
+	expect, err := expected(r)
+	if err != nil {
+		return nil, err
+	}
+	return t.Promote(r.Context(), r.PathValue("name"), expect)
+}

@@ -1,0 +1,146 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/origin"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// Browsers sign in with the leading master, through the scheduler. The master keeps the session, so all schedulers know it, and none
+// stores a password. The scheduler only renames the cookies, whose names depend on the address.
+
+const (
+	// sessionScheme comes before a session's ID in credentials.
+	sessionScheme = "Mezzo-Session "
+	// signInTime is how long the master may take, including its calls to an identity provider.
+	signInTime = 30 * time.Second
+)
+
+var cookies = []string{origin.SessionCookie, origin.AttemptCookie, origin.ErrorCookie}
+
+// fromPage reports whether a script of the scheduler's pages has sent a request. Pages of other origins can't set the field.
+func fromPage(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "mezzo" }
+
+func cookieOf(r *http.Request, base string) string {
+	if c, err := r.Cookie(origin.CookieName(base, r.Host, origin.Secure(r))); err == nil {
+		return c.Value
+	}
+	return ""
+}
+
+// useSession makes a page's cookie its credentials, unless it has others.
+func useSession(r *http.Request) {
+	if id := cookieOf(r, origin.SessionCookie); id != "" && fromPage(r) && r.Header.Get("Authorization") == "" {
+		r.Header.Set("Authorization", sessionScheme+id)
+	}
+}
+
+// leadingMaster returns the master that has the sessions. Others redirect their first page to it.
+func (s *Server) leadingMaster(ctx context.Context) (*url.URL, error) {
+	answer, err := s.Masters.Do(ctx, leader.Request{Method: http.MethodHead, Path: "/"})
+	if err != nil {
+		return nil, err
+	}
+	return &url.URL{Scheme: answer.Request.URL.Scheme, Host: answer.Request.URL.Host}, answer.Body.Close()
+}
+
+// describeCaller asks a master who has some credentials.
+func (s *Server) describeCaller(ctx context.Context, credentials string) (*http.Response, error) {
+	request := leader.Request{Method: http.MethodGet, Path: sessionPath, Header: http.Header{}}
+	id, isSession := strings.CutPrefix(credentials, sessionScheme)
+	if !isSession {
+		if credentials != "" {
+			request.Header.Set("Authorization", credentials)
+		}
+		return s.Masters.Do(ctx, request)
+	}
+	master, err := s.leadingMaster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Cookie", origin.CookieName(origin.SessionCookie, master.Host, master.Scheme == "https")+"="+url.QueryEscape(id))
+	return s.Masters.Send(ctx, master, request)
+}
+
+// signIn passes a request below /auth on to the master.
+func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
+	if r.URL.Path != path.Clean(r.URL.Path) { // escaped dots must not lead to the master's other endpoints
+		return job.ErrNotFound
+	}
+	address, _, _ := net.SplitHostPort(r.RemoteAddr)
+	stranger, err := s.Gate.Admit(r.Context(), admit.Strangers, address, 0)
+	if err != nil {
+		return err
+	}
+	defer stranger.Done()
+	if r.Method == http.MethodDelete {
+		defer s.forget(sessionScheme + cookieOf(r, origin.SessionCookie))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), signInTime)
+	defer cancel()
+	master, err := s.leadingMaster(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
+	}
+	out, rename := signInRequest(ctx, r, master)
+	answer, err := s.Peers.RoundTrip(out)
+	if err != nil {
+		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
+	}
+	defer answer.Body.Close()
+	for _, c := range answer.Cookies() {
+		if c.Name, c.Secure = rename[c.Name], origin.Secure(r); c.Name != "" {
+			http.SetCookie(w, c)
+		}
+	}
+	copyFields(w.Header(), answer.Header, "Content-Type", "Cache-Control", "Location", "Retry-After", "Www-Authenticate")
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(signInTime))
+	w.WriteHeader(answer.StatusCode)
+	_, _ = io.Copy(w, answer.Body) // the status is out
+	return nil
+}
+
+// signInRequest returns the request for the master, and the browser's name for each of the master's cookies.
+func signInRequest(ctx context.Context, r *http.Request, master *url.URL) (_ *http.Request, rename map[string]string) {
+	target := &url.URL{Scheme: master.Scheme, Host: master.Host, Path: r.URL.Path, RawQuery: r.URL.RawQuery}
+	out := (&http.Request{Method: r.Method, URL: target, Host: master.Host, Header: http.Header{}}).WithContext(ctx)
+	if r.URL.Path == sessionPath {
+		copyFields(out.Header, r.Header, "Authorization")
+	} else {
+		// The provider must send the browser back here. The master checks where a single sign-on begins.
+		out.Host = r.Host
+		copyFields(out.Header, r.Header, "Origin", "Sec-Fetch-Site")
+	}
+	secure := origin.Secure(r) || master.Scheme == "https"
+	if secure {
+		out.Header.Set("X-Forwarded-Proto", "https")
+	}
+	rename = map[string]string{}
+	for _, base := range cookies {
+		name := origin.CookieName(base, out.Host, secure)
+		rename[name] = origin.CookieName(base, r.Host, origin.Secure(r))
+		if value := cookieOf(r, base); value != "" {
+			out.AddCookie(&http.Cookie{Name: name, Value: value}) //nolint:gosec // a request's cookie has no attributes
+		}
+	}
+	return out, rename
+}
+
+func copyFields(to, from http.Header, names ...string) {
+	for _, name := range names {
+		if values := from[name]; values != nil {
+			to[name] = values
+		}
+	}
+}

@@ -1,0 +1,41 @@
+// Changes of a job. Each is made from what the page showed when it asked, and is refused if the job has a newer version by then.
+import { pathOf, send } from './data.js';
+import { count } from './format.js';
+import { html } from './html.js';
+import { isBatch, isDeploying } from './status.js';
+
+const submit = ({ number, spec }, fields) => send('/v1/jobs', {}, { expect: { [spec.name]: number }, ...fields });
+
+export function scale(job, current) {
+  const { spec } = current;
+  const field = {};
+  async function run() {
+    if (!/^\d{1,9}$/.test(field.current.value)) throw new Error('Enter a whole number, such as 3.');
+    const n = Number(field.current.value);
+    return submit(current, spec.autoscale ? { scale: { [spec.name]: n } } : { jobs: [{ ...spec, count: n }] });
+  }
+  const effect = spec.autoscale ? `It goes on scaling by itself, between ${spec.autoscale.min} and ${spec.autoscale.max}.`
+    : job.stopped ? 'This starts the job again.' : 'The instances that remain keep running.';
+  return {
+    label: 'Scale', question: `Scale ${job.name}?`, run,
+    children: html`${effect}<label>Instances<input class="field" inputmode="numeric" ref=${field} defaultValue=${spec.autoscale ? job.wanted : spec.count} /></label>`,
+  };
+}
+
+export function restart(job, current) {
+  const run = () => submit(current, { jobs: [current.spec], restart: true });
+  if (isBatch(job)) return { label: 'Run now', question: `Run ${job.name} now?`, run, children: 'This starts a new run, and stops one that is under way.' };
+  if (job.stopped) return { label: 'Start', question: `Start ${job.name}?`, run, children: `It runs with the settings of version ${current.number}.` };
+  return { label: 'Restart', question: `Restart ${job.name}?`, run, children: `This replaces ${count(job.wanted, 'instance')}, as an update does.` };
+}
+
+export const promote = job => ({
+  label: 'Promote', question: `Promote version ${job.version} of ${job.name}?`, children: `It replaces ${count(job.old, 'old instance')}.`,
+  run: () => send(pathOf('promote', job.name), { expect: job.version }),
+});
+
+export const rollBack = (job, version) => ({
+  label: 'Roll back', question: `Roll ${job.name} back to version ${version}?`,
+  children: `Its settings and secrets become version ${job.version + 1}. ${isDeploying(job) ? 'This ends the deployment that is under way.' : ''}`,
+  run: () => send(pathOf('rollback', job.name), { version, expect: job.version }),
+});

@@ -1,0 +1,71 @@
+// The scheduler's API. The team is in the query of the page's address, so that every link keeps it.
+import { repeat, request } from './api.js';
+import { useEffect, useState } from './html.js';
+import { link, query } from './route.js';
+
+export const team = () => new URLSearchParams(location.search).get('team');
+const urlOf = (path, params) => path + query({ ...params, team: team() });
+export const pathOf = (what, job) => `/v1/${what}/${encodeURIComponent(job)}`;
+
+const patience = 20_000;
+const watchers = new Set();
+let report = () => {};
+
+// useTrouble returns an error that keeps the page from being up to date, if there is one. Only one component may use it.
+export function useTrouble() {
+  const [error, set] = useState();
+  // Signing in loads the page again.
+  report = () => set(old => old?.status === 401 ? old : [...watchers].map(w => w.trouble).find(Boolean));
+  return error;
+}
+
+// refresh reads everything again now.
+export const refresh = () => watchers.forEach(w => w.start());
+
+// useData keeps reading a document, and returns its data, an error, or at first neither. The data stays while the scheduler is
+// unavailable. With a stamp, it's read again only when that changes.
+export function useData(path, stamp) {
+  const [result, set] = useState({});
+  useEffect(() => {
+    let stop;
+    const read = async signal => {
+      try {
+        const data = await (await request(urlOf(path), { signal: AbortSignal.any([signal, AbortSignal.timeout(patience)]) })).json();
+        if (signal.aborted) return;
+        watcher.trouble = null;
+        set({ data });
+        if (stamp) stop();
+      } catch (error) {
+        if (signal.aborted) return;
+        const refused = [400, 403, 404].includes(error.status);
+        watcher.trouble = !refused && error;
+        if (refused) set({ error });
+      }
+      report();
+    };
+    const watcher = { start() { stop?.(); stop = repeat(1500, read); } };
+    watchers.add(watcher);
+    watcher.start();
+    return () => {
+      stop();
+      watchers.delete(watcher);
+      report();
+    };
+  }, [path, stamp]);
+  return result;
+}
+
+// send makes a change.
+export const send = (path, params, body) => request(urlOf(path, params), {
+  method: 'POST', body: JSON.stringify(body), headers: { 'Content-Type': 'application/json' },
+}).finally(refresh);
+
+const isLoopback = host => /^(localhost|127\..*|\[::1\])$/.test(host);
+
+// atMaster returns the address of one of the master's pages. A master on the scheduler's loopback is on the scheduler's machine.
+export function atMaster({ master }, path) {
+  if (!URL.canParse(master)) return;
+  const url = new URL(master);
+  if (isLoopback(url.hostname) && !isLoopback(location.hostname)) url.hostname = location.hostname;
+  return `${url.origin}/${link(path)}`;
+}

@@ -1,0 +1,137 @@
+// The page of one job.
+import { Confirm } from './action.js';
+import { promote, restart, rollBack, scale } from './change.js';
+import { atMaster, pathOf, useData } from './data.js';
+import { capital, commandLine, count, duration, number, ratio } from './format.js';
+import { html, useState } from './html.js';
+import { Paged, matches, note, traitsOf } from './jobs.js';
+import { Ago, Bar, Card, Choice, Empty, Facts, Head, Notice, Search, State, Tabs, Waiting, chips, code } from './parts.js';
+import { link } from './route.js';
+import { Meter, brief, isActive, isBatch, isDeploying, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
+import { Versions } from './versions.js';
+
+const when = at => at && html`<${Ago} at=${at} />`;
+
+// taskAt returns the address of an instance's page at the master. A pod's is that of its first container.
+const taskAt = (session, { id, containers }, ...tab) => atMaster(session, ['tasks', session.framework, containers ? `${id}.${containers[0].name}` : id, ...tab]);
+
+function Problems({ job, session }) {
+  const failure = job.last_failure;
+  const ended = isBatch(job) ? lastRun(job) : job.deployment;
+  return html`
+    ${ended?.phase === 'failed' && html`<${Notice}><b>${isBatch(job) ? `Run ${ended.number}` : `Version ${job.version}`} failed:</b> ${brief(ended.message)}<//>`}
+    ${job.deployment?.rollback && html`<${Notice} tone="warn">It went ${brief(job.reason)}<//>`}
+    ${job.waiting && html`<${Notice} tone="warn">
+      ${job.position ? html`<a href=${link(['queue'])}>Number ${job.position} in the queue:</a>` : html`<b>Waiting:</b>`} ${brief(job.waiting, 1000)}<//>`}
+    ${job.failures > 0 && failure && html`<${Notice} tone="warn">
+      <b>An instance failed</b> ${when(failure.since)}: ${brief(failure.message)} <a href=${taskAt(session, failure, 'logs')}>Logs</a><//>`}`;
+}
+
+function Progress({ job, spec }) {
+  const { done, of, word } = progressOf(job);
+  const run = lastRun(job);
+  const d = job.deployment ?? {};
+  const title = isBatch(job) ? (run.number ? `Run ${run.number}` : 'Runs') : isDeploying(job) ? `Deployment of version ${job.version}` : 'Health';
+  const running = job.instances?.length ?? 0;
+  return html`<${Card} title=${title}>
+    ${of > 0 && html`<div class="tile progress">
+      <p><strong>${number(done)}</strong> of ${number(of)} ${word}</p>
+      <${Bar} used=${ratio(done, of)} offered=${ratio(Math.max(0, Math.min(of - done, isBatch(job) ? running : running - job.old - job.updated)), of)} />
+    </div>`}
+    ${isBatch(job) && !run.number && !job.next_run && html`<${Empty}>It hasn't run yet.<//>`}
+    <${Facts} of=${isBatch(job) ? {
+      Running: isActive(run.phase) && count(running, 'instance'), Started: when(run.started), Ended: when(run.ended),
+      'Next run': job.next_run && new Date(job.next_run).toLocaleString(),
+    } : {
+      Serving: count(job.serving, 'instance'), 'Old versions': job.old && count(job.old, 'instance'),
+      Strategy: spec?.update.strategy, Failures: d.failures, 'Stable version': job.stable,
+      [isDeploying(job) ? 'Last progress' : 'Deployed']: when(d.progress), Message: d.phase !== 'failed' && brief(d.message),
+      Next: d.phase === 'paused' && 'Promote the new version, or roll it back.',
+    }} />
+  <//>`;
+}
+
+function autoscaling({ autoscale: a, scaling: s = {} }) {
+  const use = (name, key) => a[key] && `${name} ${key in s ? `at ${s[key]}%` : 'unknown'} (target ${a[key]}%)`;
+  return a && {
+    Autoscale: [`${a.min} to ${a.max} instances`, use('CPU', 'cpu'), use('memory', 'mem'), s.note].filter(Boolean).join(', '),
+    'Last scaled': s.decision && html`${when(s.decided)}, ${s.decision}`,
+  };
+}
+
+const Details = ({ job, spec, spec: { task } }) => html`<${Card} title="Details"><${Facts} of=${{
+  Image: code(brief(task.image)), Command: code(brief(task.command || commandLine(task.args), 1000)), Containers: chips(task.containers?.map(c => c.name)),
+  Resources: resourcesOf(task), Priority: spec.priority, Placement: chips(traitsOf(spec)), ...autoscaling(job),
+  Schedule: code(spec.cron?.schedule), After: chips(spec.after?.map(name => jobLink({ name }))), Ports: chips(task.port?.slice(0, 20).map(p => p.name)),
+  Networks: chips(task.networks), Volumes: chips(task.volume?.map(v => brief(v.path))), Secrets: chips(task.secret?.map(s => s.name)),
+}} /><//>`;
+
+function Instances({ job, session, params }) {
+  const { state = isBatch(job) && !job.instances ? 'ended' : 'active' } = params;
+  const all = (state === 'ended' ? job.ended?.toReversed() : job.instances) ?? [];
+  const options = { active: 'Active', ended: 'Ended' };
+  return html`<${Card}>
+    <div class="tools"><${Search} label="Search instances" /><${Choice} label="State" param="state" options=${options} chosen=${state} /></div>
+    <${Paged} noun="instance" rows=${all.filter(i => matches(i.id, i.host, stateOfInstance(i)))} empty=${all.length ? 'No instances match.' : `No ${state === 'ended' ? state : 'active'} instances.`}
+      columns=${[
+        { title: 'Instance', cell: i => html`<a href=${taskAt(session, i)} title=${i.id}>${i.id}</a>` },
+        { title: 'State', cell: i => html`<${State} of=${stateOfInstance(i)} />` },
+        { title: 'Index', kind: 'number', from: 'medium', cell: i => i.index },
+        { title: 'Version', kind: 'number', from: 'medium', cell: i => i.version },
+        { title: 'Agent', from: 'medium', cell: i => html`<a href=${atMaster(session, ['agents', i.agent])}>${i.host}</a>${i.ports && `:${i.ports[0].number}`}` },
+        { title: 'Since', from: 'wide', cell: i => when(i.since) },
+        { title: 'Message', from: 'wide', cell: i => note(i.message) },
+        { title: 'Output', cell: i => html`<a class="link" href=${taskAt(session, i, 'logs')}>Logs</a>` },
+      ]} />
+  <//>`;
+}
+
+const Runs = ({ job }) => html`<${Card}><${Paged} noun="run" rows=${(job.runs ?? []).map(r => ({ ...r, key: r.number })).reverse()} empty="It hasn't run yet." columns=${[
+  { title: 'Run', cell: r => r.number },
+  { title: 'State', cell: r => html`<${State} of=${r.phase} />` },
+  { title: 'Instances', cell: r => sizeOf(r) ? html`<${Meter} done=${r.succeeded} of=${sizeOf(r)} word="done" />` : `${number(r.succeeded)} done` },
+  { title: 'Version', kind: 'number', from: 'medium', cell: r => r.version },
+  { title: 'Started', from: 'medium', cell: r => when(r.started) },
+  { title: 'Took', kind: 'number', from: 'medium', cell: r => r.ended ? duration(new Date(r.ended) - new Date(r.started)) : '–' },
+  { title: 'Message', from: 'wide', cell: r => note(r.message) },
+]} /><//>`;
+
+function changesOf(job, history) {
+  const current = history.at(-1);
+  const earlier = history.find(v => v.number === (current.previous || current.number - 1));
+  return [
+    job.deployment?.phase === 'paused' && promote(job), job.type === 'service' && scale(job, current), restart(job, current),
+    earlier && !isBatch(job) && rollBack(job, earlier.number),
+  ].filter(Boolean);
+}
+
+function Known({ job, tab, ...page }) {
+  const { data: history, error } = useData(pathOf('history', job.name), job.version);
+  const [asking, ask] = useState();
+  const spec = history?.at(-1).spec;
+  const tabs = { '': 'Summary', ...isBatch(job) && { runs: 'Runs' }, versions: 'Versions' };
+  const shown = Object.hasOwn(tabs, tab) ? tab : '';
+  return html`
+    <${Head} title=${job.name} parent="jobs" state=${stateOf(job)} about="${capital(job.type)}${job.type === 'service' ? '' : ' job'}, version ${job.version}.">
+      ${history && changesOf(job, history).map(change => html`
+        <button key=${change.label} class="button ${change.label === 'Promote' ? 'primary' : ''}" disabled=${history.at(-1).number !== job.version}
+          onClick=${() => ask(change)}>${change.label}</button>`)}
+    <//>
+    <${Tabs} base=${['jobs', job.name]} current=${shown} tabs=${tabs} />
+    ${shown === '' && html`
+      <${Problems} job=${job} ...${page} />
+      <div class="columns"><${Progress} job=${job} spec=${spec} />${spec && html`<${Details} job=${job} spec=${spec} />`}</div>
+      <${Instances} job=${job} ...${page} />`}
+    ${shown === 'runs' && html`<${Runs} job=${job} />`}
+    ${shown === 'versions' && (history ? html`<${Versions} job=${job} history=${history} ask=${ask} />` : html`<${Waiting} error=${error} />`)}
+    ${asking && html`<${Confirm} key="confirm" ...${asking} close=${() => ask()} />`}`;
+}
+
+export function Job({ path: [name, tab], ...page }) {
+  const { data, error } = useData(pathOf('jobs', name));
+  // A name such as ".." leads to another endpoint.
+  if (error?.status === 404 || data && data.name !== name) {
+    return html`<${Head} title="No such job" parent="jobs" /><${Card}><${Empty}>The team has no job with this name. It may have been purged.<//><//>`;
+  }
+  return data ? html`<${Known} job=${data} tab=${tab} ...${page} />` : html`<${Waiting} error=${error} />`;
+}

@@ -1,0 +1,77 @@
+// Lists of jobs.
+import { useData } from './data.js';
+import { number } from './format.js';
+import { html, useEffect } from './html.js';
+import { Ago, Card, Choice, Head, Notice, Search, State, Waiting, chips } from './parts.js';
+import { link, route } from './route.js';
+import { Meter, brief, isDeploying, jobLink, noteOf, progressOf, resourcesOf, stateOf } from './status.js';
+import { Pager, Table, pageSize } from './table.js';
+
+// Paged is a table that shows one page of its rows.
+export function Paged({ noun, rows, ...table }) {
+  const page = Math.max(0, Math.min(Math.floor(route().params.page) || 0, Math.ceil(rows.length / pageSize) - 1));
+  return html`<${Table} label="${noun}s" rows=${rows.slice(page * pageSize, (page + 1) * pageSize)} ...${table} />
+    <${Pager} total=${rows.length} page=${page} noun=${noun} />`;
+}
+
+// matches reports whether some texts have all words of the page's search.
+export function matches(...texts) {
+  const all = texts.join(' ').toLowerCase();
+  return (route().params.q ?? '').toLowerCase().split(' ').every(word => all.includes(word));
+}
+
+export const note = text => html`<span title=${brief(text, 1000)}>${brief(text)}</span>`;
+
+function List({ select, columns, states, empty, children }) {
+  const { data, error } = useData('/v1/jobs');
+  const { q, state } = route().params;
+  const rows = data && select(data).filter(j => matches(j.name, j.type, stateOf(j))).map(j => ({ ...j, key: j.name }));
+  return html`${data && children?.(data)}<${Card}>
+    <div class="tools"><${Search} label="Search jobs" />${states && html`<${Choice} label="State" param="state" options=${states} />`}</div>
+    ${data ? html`<${Paged} noun="job" columns=${columns} rows=${rows} empty=${q || state ? 'No jobs match.' : empty} />` : html`<${Waiting} error=${error} />`}
+  <//>`;
+}
+
+const name = { title: 'Job', cell: jobLink };
+const state = { title: 'State', cell: j => html`<${State} of=${stateOf(j)} />` };
+const progress = { title: 'Instances', cell: j => html`<${Meter} ...${progressOf(j)} />` };
+const version = { title: 'Version', kind: 'number', from: 'medium', cell: j => j.version };
+const message = { title: 'Message', from: 'wide', cell: j => note(noteOf(j)) };
+
+const filters = {
+  active: j => !['stopped', 'succeeded', 'failed', 'idle', 'scheduled'].includes(stateOf(j)),
+  waiting: j => j.waiting || ['pending', 'on trial'].includes(stateOf(j)),
+  failed: j => ['failed', 'degraded'].includes(stateOf(j)),
+  ended: j => ['stopped', 'succeeded'].includes(stateOf(j)),
+};
+
+// OwnerOf goes to the job of a task. The task's ID begins with the job's name.
+function OwnerOf({ task, jobs }) {
+  const owner = jobs.findLast(j => task.startsWith(`${j.name.replaceAll('/', '_')}.`));
+  useEffect(() => { if (owner) location.replace(link(['jobs', owner.name])); }, [owner]);
+  return !owner && html`<${Notice} tone="warn">The task's job no longer exists.<//>`;
+}
+
+export const Jobs = ({ params }) => html`<${Head} title="Jobs" about="The team's services and batch jobs." />
+  <${List} select=${all => all.filter(Object.hasOwn(filters, params.state) ? filters[params.state] : () => true)}
+    states=${{ '': 'All', active: 'Active', waiting: 'Waiting', failed: 'Failed', ended: 'Ended' }}
+    columns=${[name, state, { title: 'Type', from: 'medium', cell: j => j.type }, progress, version, message]}
+    empty=${html`No jobs yet. To start one: <code>mezzo job run FILE</code>`}
+    children=${jobs => params.task && html`<${OwnerOf} task=${params.task} jobs=${jobs} />`} />`;
+
+export const Deployments = () => html`<${Head} title="Deployments" about="New versions that are under way, wait to be promoted, or have failed." />
+  <${List} select=${all => all.filter(j => isDeploying(j) || j.deployment?.phase === 'failed')} empty="All services are deployed." columns=${[
+    name, state, progress, { title: 'Old', kind: 'number', from: 'medium', cell: j => number(j.old) }, version,
+    { title: 'Last progress', from: 'medium', cell: j => html`<${Ago} at=${j.deployment.progress} />` }, message,
+  ]} />`;
+
+export const traitsOf = ({ gang, preemptible }) => [gang && 'gang', preemptible && 'preemptible'].filter(Boolean);
+
+export const Queue = () => html`<${Head} title="Queue" about="Jobs that wait for room, in the order in which they get it." />
+  <${List} select=${all => all.filter(j => j.position).sort((a, b) => a.position - b.position)} empty="No job waits for room." columns=${[
+    { title: 'Job', cell: j => html`<small class="position">${j.position}</small> ${jobLink(j)}` },
+    { title: 'Priority', kind: 'number', from: 'medium', cell: j => j.demand.priority ?? 0 },
+    { title: 'Needs', from: 'medium', cell: j => html`${number(j.wanted)} × ${resourcesOf(j.demand)} ${chips(traitsOf(j.demand))}` },
+    { title: 'Since', from: 'wide', cell: j => html`<${Ago} at=${j.demand.since} />` },
+    { title: 'Waits for', kind: 'prose', cell: j => note(j.waiting) },
+  ]} />`;

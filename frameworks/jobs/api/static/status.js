@@ -1,0 +1,52 @@
+// What the status of a job means.
+import { amounts, number, ratio } from './format.js';
+import { html } from './html.js';
+import { Bar, tones } from './parts.js';
+import { link } from './route.js';
+
+tones.good.push('succeeded');
+tones.busy.push('deploying', 'rolling back', 'pending', 'stopping', 'canary', 'standby');
+tones.warn.push('degraded', 'on trial', 'queued', 'not ready', 'not healthy');
+tones.plain.push('stopped', 'idle');
+
+export const isActive = phase => Boolean(phase) && !['succeeded', 'failed', 'stopped', 'lost'].includes(phase);
+export const isBatch = job => job.type === 'batch';
+export const isDeploying = job => !job.stopped && isActive(job.deployment?.phase);
+export const lastRun = job => job.runs?.at(-1) ?? {};
+
+export function stateOf(job) {
+  const { phase, rollback } = job.deployment ?? {};
+  if (job.stopped) return isActive(phase) ? 'stopping' : 'stopped';
+  if (job.position && !job.serving) return 'queued';
+  if (isBatch(job)) return lastRun(job).phase || (job.next_run ? 'scheduled' : 'idle');
+  if (phase === 'succeeded') return job.serving < job.wanted ? 'degraded' : 'running';
+  if (phase === 'running') return rollback ? 'rolling back' : 'deploying';
+  return phase === 'paused' ? 'on trial' : phase;
+}
+
+// unmet has a bit for each condition; those of health checks begin at 4.
+export function stateOfInstance({ phase, unmet, standby, trial }) {
+  if (phase !== 'running') return phase;
+  if (unmet) return unmet >= 4 ? 'not healthy' : 'not ready';
+  return standby ? 'standby' : trial ? 'canary' : phase;
+}
+
+// sizeOf returns how many instances a run has, if that is known.
+export const sizeOf = run => run.attempts ? atob(run.attempts).length : run.phase === 'succeeded' ? run.succeeded : undefined;
+
+// progressOf returns how many instances are ready or done, of how many.
+export function progressOf(job) {
+  if (isBatch(job)) return { done: lastRun(job).succeeded, of: sizeOf(lastRun(job)), word: 'done' };
+  return { done: isDeploying(job) ? job.updated : job.serving, of: job.wanted, word: 'ready' };
+}
+
+export const Meter = ({ done, of, word }) => of > 0
+  ? html`<span class="meter"><${Bar} used=${ratio(done, of)} /><span>${number(done)} of ${number(of)}<span class="medium"> ${word}</span></span></span>`
+  : '–';
+
+// noteOf returns what a job waits for, or what went wrong.
+export const noteOf = job => job.waiting || (isBatch(job) ? lastRun(job).message : job.deployment?.message);
+
+export const resourcesOf = ({ cpus, mem, disk, gpus }) => amounts([cpus, mem, disk, gpus]);
+export const jobLink = ({ name }) => html`<a href=${link(['jobs', name])} title=${name}>${name}</a>`;
+export const brief = (text, most = 300) => text?.length > most ? `${text.slice(0, most)}…` : text;
