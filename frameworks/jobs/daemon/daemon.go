@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -109,6 +110,7 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 		if err != nil {
 			return nil, fmt.Errorf("team %q: %w", t.Name, err)
 		}
+		team.Domain = t.Name + "." + strings.TrimSuffix(c.DNSDomain, ".")
 		server.Teams = append(server.Teams, team)
 	}
 	return server, nil
