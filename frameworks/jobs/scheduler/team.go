@@ -17,6 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
 	"github.com/mezzo-cluster/mezzo/internal/display"
@@ -123,6 +124,9 @@ func normalize(ctx context.Context, s *job.Submission) error {
 	}
 	for n := range s.Jobs {
 		if err := cmp.Or(s.Jobs[n].Normalize(), context.Cause(ctx)); err != nil {
+			return err
+		}
+		if err := jobfile.CheckTemplates(&s.Jobs[n], nil); err != nil {
 			return err
 		}
 	}
