@@ -31,6 +31,9 @@ type Status struct {
 	Reason string `json:"reason"`
 	// Autoscale is that of the current version.
 	Autoscale *job.Autoscale `json:"autoscale,omitempty"`
+	// Parameters and DispatchOf are those of the current version. Lists leave out the values of a dispatch.
+	Parameters []job.Parameter `json:"parameters,omitempty"`
+	DispatchOf string          `json:"dispatch_of,omitempty"`
 	// Position is the job's place in the team's queue, from 1, or 0 if it isn't queued.
 	Position int `json:"position,omitempty"`
 	// Demand is set while it's queued.
@@ -59,6 +62,7 @@ func (t *Team) addRoutes() {
 		"POST /v1/rollback/{name...}": t.rollback,
 		"POST /v1/promote/{name...}":  t.promote,
 		"POST /v1/abandon/{name...}":  t.abandon,
+		"POST /v1/dispatch/{name...}": t.dispatch,
 		"GET /v1/secrets": func(*http.Request) (any, error) {
 			return append([]string{}, slices.Sorted(maps.Keys(t.State().Secrets))...), nil
 		},
@@ -130,6 +134,9 @@ func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 	v := j.Current()
 	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
 	s.Versions, s.Waiting, s.Demand = nil, cmp.Or(t.Problem(), s.Waiting), demandOf(j)
+	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
+		s.Parameters = v.Spec.Parameters
+	}
 	for _, i := range s.Instances {
 		if i.Serving() {
 			s.Serving++

@@ -18,11 +18,14 @@ func (c *Core) reviewBatch(e *entry) {
 	}
 	if run.Phase == job.Pending && len(others) == 0 {
 		if e.Waiting = c.blocker(e); e.Waiting == "" {
-			run.Phase, run.Started, run.Version, run.Attempts = job.Running, c.now, e.Current().Number, make([]byte, *e.spec().Count)
-			e.forgetFailures()
+			c.beginRun(e, run)
 		}
 	}
 	if e.Wanted = 0; run.Phase != job.Running {
+		return
+	}
+	if run.Array.Count > 0 {
+		c.reviewArray(e, own)
 		return
 	}
 	if e.Wanted = len(run.Attempts) - run.Succeeded; e.Wanted == 0 {
@@ -36,12 +39,22 @@ func (c *Core) reviewBatch(e *entry) {
 	}
 }
 
+// beginRun lets a pending run launch instances.
+func (c *Core) beginRun(e *entry, run *job.Run) {
+	run.Phase, run.Started, run.Version = job.Running, c.now, e.Current().Number
+	if e.forgetFailures(); e.spec().IsArray() {
+		c.beginArray(e, run)
+	} else {
+		run.Attempts, run.Array, run.Succeeded = make([]byte, *e.spec().Count), job.Array{}, 0
+	}
+}
+
 // trigger starts a run if the schedule says so, or if the batch jobs that come before have all run again. Times that were missed
 // result in one run.
 func (c *Core) trigger(e *entry) {
 	cron, busy := e.spec().Cron, e.LastRun().Phase.Active()
 	if cron == nil {
-		if !busy && c.hasNewInput(e) {
+		if !busy && len(e.spec().Parameters) == 0 && c.hasNewInput(e) {
 			c.startRun(e)
 		}
 		return
@@ -69,14 +82,19 @@ func (c *Core) hasNewInput(e *entry) (found bool) {
 	return found
 }
 
+// startRun replaces the latest run. A parameterized job gets no new one.
 func (c *Core) startRun(e *entry) {
 	c.endRun(e, job.Stopped, "replaced by the next run")
+	if e.LastRun().Array = (job.Array{}); e.spec().IsParameterized() {
+		return
+	}
 	e.Runs = last(append(e.Runs, job.Run{Number: e.LastRun().Number + 1, Version: e.Current().Number, Phase: job.Pending, Started: c.now}), keptRuns)
 }
 
 // endRun ends the active run, if there is one.
 func (c *Core) endRun(e *entry, phase job.Phase, message string) {
 	if run := e.LastRun(); run.Phase.Active() {
+		e.interruptArray()
 		run.Phase, run.Message, run.Ended, run.Attempts, e.demands = phase, message, c.now, nil, nil
 		c.touchDependents(e) // first, so that they see this run before the next one starts
 		c.touch(e)

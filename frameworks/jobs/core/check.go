@@ -96,6 +96,9 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 		if e := c.jobs[name]; e != nil && e.spec().Type != v.Spec.Type {
 			return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, name, e.spec().Type)
 		}
+		if s.Restart && v.Spec.IsParameterized() {
+			return fmt.Errorf("%w %q: it has parameters; run it with `mezzo job dispatch`", job.ErrInvalid, name)
+		}
 		if err := c.checkResident(&v.Spec); err != nil {
 			return err
 		}
@@ -107,10 +110,10 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 	}
 	for name, e := range c.jobs {
 		if size += e.size; specs[name] == nil {
-			if specs[name] = e.spec(); !e.Stopped {
+			if specs[name] = e.spec(); !e.Stopped && !e.spent() {
 				instances += max(c.most(e.spec()), c.earlierCount(name))
 			}
-			memory += c.memoryOf(e.spec(), e.Stopped)
+			memory += c.memoryOf(e.spec(), e.Stopped || e.spent()) + e.arraySize()
 		}
 	}
 	quota := max(c.Quota, leastQuota)
@@ -179,6 +182,9 @@ func sizeOfInstance(s *job.Spec) int {
 
 // most returns how many instances a job counts as.
 func (c *Core) most(s *job.Spec) int {
+	if s.Type == job.Batch {
+		return s.AtOnce()
+	}
 	if s.Type != job.System {
 		return mostOf(s)
 	}
@@ -198,7 +204,10 @@ func (c *Core) earlierCount(name string) int {
 	if stable := e.Version(e.Stable); stable != nil {
 		return c.most(&stable.Spec)
 	}
-	return len(e.LastRun().Attempts)
+	if run := e.LastRun(); run.Phase == job.Running {
+		return e.Version(run.Version).Spec.AtOnce()
+	}
+	return 0
 }
 
 // checkOrder refuses dependencies that can never be met.
@@ -208,6 +217,9 @@ func checkOrder(versions []*job.Version, specs map[string]*job.Spec) error {
 		for _, name := range v.Spec.After {
 			if specs[name] == nil {
 				return fmt.Errorf("%w %q: it comes after %q, but there is no such job", job.ErrInvalid, v.Spec.Name, name)
+			}
+			if specs[name].IsParameterized() {
+				return fmt.Errorf("%w %q: it comes after %q, which has parameters and never runs by itself", job.ErrInvalid, v.Spec.Name, name)
 			}
 		}
 		if circle := findCircle(specs, cleared, nil, v.Spec.Name); circle != nil {

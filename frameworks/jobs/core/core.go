@@ -150,7 +150,8 @@ func New(s *job.State, seed string) *Core {
 func clone(j job.Job) job.Job {
 	j.Runs, j.Ended = slices.Clone(j.Runs), slices.Clone(j.Ended)
 	for n := range j.Runs {
-		j.Runs[n].Attempts = slices.Clone(j.Runs[n].Attempts)
+		r := &j.Runs[n]
+		r.Attempts, r.Array.Again, r.Array.Failed = slices.Clone(r.Attempts), slices.Clone(r.Array.Again), slices.Clone(r.Array.Failed)
 	}
 	return j
 }
@@ -193,6 +194,7 @@ func (c *Core) review(e *entry) {
 	e.instances = slices.DeleteFunc(e.instances, func(i *job.Instance) bool { return !i.Phase.Active() })
 	e.wake, e.demands, e.Waiting, e.Queued, e.stalled = time.Time{}, nil, "", false, false
 	c.replan = c.replan || e.spec().Queues() || c.booking != nil && c.booking.head == e
+	c.expireDispatches(e)
 	switch {
 	case e.Stopped:
 		c.reviewStopped(e)

@@ -2,7 +2,6 @@ package core
 
 import (
 	"cmp"
-	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -315,14 +314,16 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 	e.Ended, e.revived = last(append(e.Ended, kept), keptEnded), false
 	if phase == job.Failed || phase == job.Lost {
 		e.LastFailure, e.move = kept, move{} // its replacement can go anywhere
-		if i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running {
+		if (i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running) && (phase == job.Lost || !e.inArray(i)) {
 			c.backOff(e, i)
 		}
 	}
 	if phase == job.Failed && i.Revision == e.Current().Revision && e.Deployment.Phase.Active() {
 		e.Deployment.Failures++
 	}
-	if run := e.LastRun(); run.Phase == job.Running && run.Number == i.Run {
+	if run := e.LastRun(); e.inArray(i) {
+		c.countInArray(e, i)
+	} else if run.Phase == job.Running && run.Number == i.Run {
 		if e.Version(run.Version).Spec.Gang {
 			c.countMember(e, i)
 		} else {
@@ -339,9 +340,6 @@ func (c *Core) backOff(e *entry, i *job.Instance) {
 	if !i.Started.IsZero() && c.now.Sub(i.Started) >= proven {
 		e.Failures = 0
 	}
-	e.Failures, e.NotBefore = e.Failures+1, c.now
-	if r := e.spec().Restart; e.Failures > 1 && r.Delay.Value() > 0 {
-		delay := float64(r.Delay.Value()) * math.Pow(r.Factor, float64(e.Failures-2))
-		e.NotBefore = c.now.Add(time.Duration(min(delay, float64(r.MaxDelay.Value()))))
-	}
+	e.Failures++
+	e.NotBefore = c.now.Add(delayAfter(e.Failures, e.spec().Restart))
 }

@@ -88,8 +88,11 @@ func (c *Core) demand(e *entry, d *demand) {
 		e.Queued = !d.hopeless
 	default:
 		e.demands, e.Queued = append(e.demands, d), e.spec().Type == job.Batch || e.spec().Queues()
-		p := c.placerOf(e, d, c.vacancies())
-		if slices.ContainsFunc(d.indexes, func(index int) bool { return p.bestFor(index) != nil }) {
+		p, different := c.placerOf(e, d, c.vacancies()), d.indexes
+		if len(p.claims) == 0 && p.residences == nil {
+			different = different[:1] // without volumes, all fit in the same places
+		}
+		if slices.ContainsFunc(different, func(index int) bool { return p.bestFor(index) != nil }) {
 			e.Waiting = job.WaitingForOffers
 			c.explainQueue(e, d, p)
 		} else if !e.stalled || e.Waiting == "" {
@@ -223,6 +226,9 @@ func (c *Core) launch(e *entry, d *demand, s *candidate, size int) *job.Instance
 		c.reside(i, &v.Spec, s.reservation)
 	}
 	v = e.withFiles(i, v)
+	if e.inArray(i) {
+		i.Failures = e.LastRun().Array.Take(i.Index)
+	}
 	stage(i, &v.Spec.Task)
 	for check := range v.Spec.Task.Health {
 		i.Unmet |= job.Healthy << check

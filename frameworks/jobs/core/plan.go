@@ -54,12 +54,18 @@ func (c *Core) Planner() Planner {
 func (c *Core) plan(v *job.Version, sites []*site) job.Plan {
 	s, e := &v.Spec, c.jobs[v.Spec.Name]
 	plan, wanted := job.Plan{Job: s.Name, Notes: notesOn(v)}, c.wanted(s)
+	if s.Type == job.Batch {
+		wanted = s.AtOnce()
+	}
 	var kept, old []*job.Instance
 	if e != nil {
 		plan.Version, plan.Changes = e.Current().Number, job.Diff(e.Current(), v)
 		alive, _ := split(e.instances, live)
 		kept, old = split(alive, func(i *job.Instance) bool { return i.Revision == v.Revision && s.Type != job.Batch })
-		if s.Type == job.Batch && e.has(v) {
+		if e.resumes(v) {
+			plan.Notes = append(plan.Notes, fmt.Sprintf("the %d indexes that have succeeded don't run again", e.LastRun().Succeeded))
+		}
+		if s.Type == job.Batch && e.has(v) || e.resumes(v) && e.LastRun().Phase == job.Running {
 			plan.Keep = len(alive)
 			return plan
 		}

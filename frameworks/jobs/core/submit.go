@@ -35,9 +35,12 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	for n, v := range versions {
 		e := cmp.Or(c.jobs[v.Spec.Name], &entry{Job: job.Job{Name: v.Spec.Name}})
 		if s.Restart || !e.has(v) {
+			resumes := !s.Restart && n < len(s.Jobs) && e.resumes(v)
 			c.deploy(e, v, r.Deployment)
 			// Those after s.Jobs are here for their secrets, which can wait for the next run.
-			if v.Spec.Type == job.Batch && n < len(s.Jobs) && (v.Spec.Cron == nil || s.Restart) {
+			if resumes {
+				c.resume(e)
+			} else if v.Spec.Type == job.Batch && n < len(s.Jobs) && (v.Spec.Cron == nil || s.Restart) {
 				c.startRun(e)
 			}
 		}
@@ -68,14 +71,14 @@ func union[T any](a, b map[string]T) map[string]T {
 // prepare checks a submission, and returns the versions that it results in.
 func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 	secrets, specs := job.Merge(c.secrets, s.Secrets), slices.Clone(s.Jobs)
-	for _, e := range c.find(func(e *entry) bool { return !e.Stopped && e.uses(s.Secrets) }) {
+	for _, e := range c.find(func(e *entry) bool { return !e.Stopped && e.spec().DispatchOf == "" && e.uses(s.Secrets) }) {
 		if !slices.Contains(s.Stop, e.Name) && !slices.ContainsFunc(s.Jobs, func(o job.Spec) bool { return o.Name == e.Name }) {
 			specs = append(specs, c.withoutPurged(*e.spec()))
 		}
 	}
 	for n, spec := range specs {
 		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true, Sharing: &job.Sharing{}}
-		if e := c.jobs[spec.Name]; e != nil && !e.Purge {
+		if e := cmp.Or(c.jobs[spec.Name], c.jobs[spec.DispatchOf]); e != nil && !e.Purge {
 			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Shares())
 		}
 		v.Spec.DropDefaults(v.ImageDefaults)

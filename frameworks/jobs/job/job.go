@@ -161,6 +161,8 @@ type Run struct {
 	Failures int `json:"failures,omitempty"`
 	// Attempts has, while the run is active, the number of failures for each index, or Done.
 	Attempts []byte `json:"attempts,omitempty"`
+	// Array replaces Attempts for an array. Only the latest run has it.
+	Array Array `json:"array,omitzero"`
 }
 
 // Done marks an index of a Run that has succeeded.
@@ -175,6 +177,8 @@ type Instance struct {
 	Revision int    `json:"revision"`
 	Run      int    `json:"run,omitempty"`
 	Index    int    `json:"index"`
+	// Failures counts the earlier failures of this index in an array.
+	Failures int `json:"failures,omitempty"`
 
 	Agent string `json:"agent"`
 	Host  string `json:"host"`

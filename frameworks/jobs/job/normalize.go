@@ -92,7 +92,7 @@ func (s *Spec) normalize(p *problems) {
 	p.choice("type", (*string)(&s.Type), string(Service), string(Batch), string(System))
 	s.normalizeAutoscale(p)
 	s.Count, s.Update, s.Restart = cmp.Or(s.Count, new(1)), cmp.Or(s.Update, &Update{}), cmp.Or(s.Restart, &Restart{})
-	p.between("count", *s.Count, 0, MaxCount)
+	s.normalizeCount(p)
 	p.require(s.Type != System || *s.Count == 1, "a system job has one instance on each agent; remove count")
 	p.require(s.Type == Service || !s.Rebalance, "only services can rebalance")
 	t := &s.Task
@@ -102,6 +102,7 @@ func (s *Spec) normalize(p *problems) {
 		return
 	}
 	s.normalizeQueue(p)
+	s.normalizeParameters(p)
 	t.normalize(p)
 	s.Update.normalize(p, s.Type)
 	s.Restart.normalize(p, s.Type)

@@ -34,8 +34,11 @@ type Spec struct {
 	// Type says how the job runs. A "service" is kept running. A "system" job is a service with one instance on every matching agent,
 	// new ones included. A "batch" job runs to its end.
 	Type Type `json:"type,omitempty" hcl:"type,optional"`
-	// Count is the number of instances.
+	// Count is the number of instances, up to 10,000. An array can have 1,000,000.
 	Count *int `json:"count,omitempty" hcl:"count,optional"`
+	// MaxParallel makes a batch job an array, of which this many instances run at once. With a count above 10,000, that is the default.
+	// See docs/jobs.md#arrays.
+	MaxParallel int `json:"max_parallel,omitempty" hcl:"max_parallel,optional"`
 	// After names jobs that must be deployed, or have succeeded, before this one starts or is updated.
 	After []string `json:"after,omitempty" hcl:"after,optional"`
 	// Rebalance moves the instances of a service, one at a time, if there is a better place, such as a new machine.
@@ -66,11 +69,15 @@ type Spec struct {
 	Autoscale *Autoscale `json:"autoscale,omitempty" hcl:"autoscale,block"`
 	// Cron repeats a batch job.
 	Cron *Cron `json:"cron,omitempty" hcl:"cron,block"`
+	// Parameters make a batch job run only through `mezzo job dispatch`. Each is an environment variable of the task.
+	Parameters []Parameter `json:"parameter,omitempty" hcl:"parameter,block"`
 
 	// Roles has the roles whose reservations the instances can use. With "*", they can also use what the team's other jobs can.
 	Roles []string `json:"roles,omitempty"`
 	// ReserveIn is the role of the reservations for Task.Persistent. The scheduler sets it.
 	ReserveIn string `json:"reserve_in,omitempty"`
+	// DispatchOf is the job that this one was dispatched from. The defaults of its Parameters are then their values.
+	DispatchOf string `json:"dispatch_of,omitempty"`
 	// KillFirst says which of equally healthy instances end first: Youngest, Oldest, or by default those with the highest index.
 	KillFirst string `json:"kill_first,omitempty"`
 }
@@ -342,6 +349,9 @@ type Restart struct {
 	// Retries is how often each instance of a batch job can fail. Losing its machine isn't a failure. For a gang, it counts the failures
 	// of all instances, and is 3 by default.
 	Retries *int `json:"retries,omitempty" hcl:"retries,optional"`
+	// MaxFailed is how many indexes of an array can use up their retries while the others go on, up to 1,000. By default, it's 100. The
+	// run fails in the end even if only one has.
+	MaxFailed *int `json:"max_failed,omitempty" hcl:"max_failed,optional"`
 	// Timeout is how long an attempt of a batch job may run. "0s" means no limit. A short one lets the job pass others in the queue.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
 }
@@ -354,6 +364,13 @@ type Cron struct {
 	TimeZone string `json:"time_zone,omitempty" hcl:"time_zone,optional"`
 	// Overlap is what happens if the previous run hasn't ended: "skip", "wait" or "replace".
 	Overlap string `json:"overlap,omitempty" hcl:"overlap,optional"`
+}
+
+// Parameter is a value that each dispatch of a job can choose.
+type Parameter struct {
+	Name string `json:"name" hcl:"name,label"`
+	// Default is the value if a dispatch has none. Without it, the parameter is required.
+	Default *string `json:"default,omitempty" hcl:"default,optional"`
 }
 
 // PortIndex returns the position of a port in Ports, or -1. The empty name means the first port.

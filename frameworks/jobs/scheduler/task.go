@@ -137,6 +137,9 @@ func (t task) environment() map[string]string {
 	for alias, name := range t.EnvAliases {
 		env[alias] = env[name]
 	}
+	for _, p := range t.version.Spec.Parameters {
+		env[p.Name] = *cmp.Or(p.Default, new(""))
+	}
 	maps.Copy(env, t.Env)
 	return env
 }

@@ -1,0 +1,101 @@
+package job
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// dispatchMark is between the name of a parameterized job and the ID of a dispatch.
+const dispatchMark = "/dispatch-"
+
+// maxDispatchID is the longest ID, and maxParameterized leaves room for it in the name of a job.
+const (
+	maxDispatchID    = 40
+	maxParameterized = 128 - len(dispatchMark) - maxDispatchID
+)
+
+var (
+	parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
+	dispatchID    = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
+)
+
+// Dispatch asks for a run of a parameterized job.
+type Dispatch struct {
+	// ID is the end of the new job's name. If that job exists, the request changes nothing, so it's safe to repeat. By default, it's random.
+	ID string `json:"id,omitempty"`
+	// Parameters has values, by name.
+	Parameters map[string]string `json:"parameters,omitempty"`
+}
+
+// Dispatched is the result of a Dispatch.
+type Dispatched struct {
+	Job     string `json:"job"`
+	Version int    `json:"version"`
+}
+
+// IsParameterized reports whether the job never runs by itself, but is dispatched.
+func (s *Spec) IsParameterized() bool { return len(s.Parameters) > 0 && s.DispatchOf == "" }
+
+func (s *Spec) normalizeParameters(p *problems) {
+	if len(s.Parameters) == 0 && s.DispatchOf == "" {
+		return
+	}
+	p.require(s.Type == Batch && s.Cron == nil, `parameters need type = "batch", and no cron`)
+	p.between("the number of parameters", len(s.Parameters), 1, maxBlocks)
+	p.require(!s.IsParameterized() || len(s.Name) <= maxParameterized, "the name of a job with parameters has up to %d characters", maxParameterized)
+	p.require(s.IsParameterized() || strings.HasPrefix(s.Name, s.DispatchOf+dispatchMark), "only the scheduler sets dispatch_of")
+	seen := map[string]bool{}
+	for _, param := range s.Parameters {
+		name := param.Name
+		_, inEnv := s.Task.Env[name]
+		p.require(parameterName.MatchString(name) && !strings.HasPrefix(name, "MEZZO_") && !strings.HasPrefix(name, "MESOS_"),
+			"parameter %.40q: a name has letters, digits and underscores, and doesn't begin with a digit, MEZZO_ or MESOS_", name)
+		p.require(!seen[name] && !inEnv && !slices.ContainsFunc(s.Task.Secrets, func(o Secret) bool { return o.Env == name }),
+			"parameter %.40q has the name of another parameter or variable", name)
+		p.require(param.Default == nil || !strings.Contains(*param.Default, "\x00"), "the value of parameter %.40q has a zero byte", name)
+		seen[name] = true
+	}
+}
+
+// Dispatch returns the normalized job for a dispatch of this one.
+func (s *Spec) Dispatch(d Dispatch) (Spec, error) {
+	switch {
+	case !s.IsParameterized():
+		return Spec{}, fmt.Errorf("%w %q: it has no parameter blocks, or is a dispatch; to run a batch job again, use `mezzo job restart`", ErrInvalid, s.Name)
+	case len(d.ID) > maxDispatchID || !dispatchID.MatchString(d.ID):
+		return Spec{}, fmt.Errorf("%w %q: the ID of a dispatch has up to %d lowercase letters, digits and dashes", ErrInvalid, s.Name, maxDispatchID)
+	}
+	var p problems
+	for _, name := range slices.Sorted(maps.Keys(d.Parameters)) {
+		p.require(slices.ContainsFunc(s.Parameters, func(o Parameter) bool { return o.Name == name }), "it has no parameter %.70q", name)
+	}
+	child := *s
+	child.Name, child.DispatchOf, child.Parameters = s.Name+dispatchMark+d.ID, s.Name, slices.Clone(s.Parameters)
+	for n, param := range s.Parameters {
+		value, given := d.Parameters[param.Name]
+		if p.require(given || param.Default != nil, "the parameter %s is missing", param.Name); given {
+			child.Parameters[n].Default = &value
+		}
+	}
+	if len(p) > 0 {
+		return Spec{}, fmt.Errorf("%w %q: %s; it takes %s", ErrInvalid, s.Name, strings.Join(p, "; "), Usage(s.Parameters))
+	}
+	err := child.Normalize()
+	return child, err
+}
+
+// Usage returns a parameterized job's parameters as in `INPUT=... [MODE="fast"]`.
+func Usage(parameters []Parameter) string {
+	var parts []string
+	for _, p := range parameters {
+		if p.Default == nil {
+			parts = append(parts, p.Name+"=...")
+		} else {
+			parts = append(parts, fmt.Sprintf("[%s=%.40q]", p.Name, *p.Default))
+		}
+	}
+	return strings.Join(parts, " ")
+}
