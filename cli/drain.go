@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -33,22 +34,38 @@ type drainStatus struct {
 
 func newDrain(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "drain AGENT", Short: "End an agent's tasks, and stop offering it",
-		Long: `Stops the offers of an agent and kills its tasks, each with its own grace period. Until they have ended, it shows what is
-still running and whose it is. Ctrl-C stops watching, but the drain goes on. To hurry it, drain again with a shorter --grace.
+		Use: "drain AGENT", Short: "Move an agent's services, end its other tasks, and stop offering it",
+		Long: `Stops the offers of an agent, and lets the job scheduler move its services: replacements start before instances stop, unless
+a volume, a constraint or a lack of room forbids it. This needs the rights to deactivate the agent and to change the maintenance
+schedule. Ctrl-C stops it, and leaves the agent deactivated.
+
+Then the agent kills its remaining tasks, each with its own grace period. Until they have ended, the command shows what is still
+running and whose it is. Ctrl-C now only stops watching. To hurry the drain, repeat it with a shorter --grace.
 
 The agent stays drained, even after a reboot, until you run 'mezzo agent reactivate'.`,
-		Example: "  mezzo agent drain web-3.example\n  mezzo agent drain web-3.example --grace 30s\n  mezzo agent drain S7 --gone --detach",
+		Example: "  mezzo agent drain web-3.example\n  mezzo agent drain web-3.example --grace 30s\n  mezzo agent drain S7 --now --gone --detach",
 	}
 	grace := cmd.Flags().Duration("grace", 0, "longest `DURATION` that a task gets to end (default: the master's drain_max_grace_period)")
 	gone := cmd.Flags().Bool("gone", false, "remove the agent permanently once it's drained")
-	detach := cmd.Flags().BoolP("detach", "d", false, "don't wait until it's drained")
+	detach := cmd.Flags().BoolP("detach", "d", false, "don't wait for the tasks that remain after services have moved")
+	timeout := cmd.Flags().Duration("move-timeout", 10*time.Minute, "longest `DURATION` that services get to move")
+	now := cmd.Flags().Bool("now", false, "kill all tasks at once, without moving services first")
 	return o.aboutAgent(cmd, func(c *client.Client, id string) error {
 		drain := &operator.Call_DrainAgent{AgentId: &mesos.AgentID{Value: &id}, MarkGone: gone}
 		if cmd.Flags().Changed("grace") {
 			drain.MaxGracePeriod = durationpb.New(*grace)
 		}
-		if _, err := c.Operator(cmd.Context(), &operator.Call{Type: operator.Call_DRAIN_AGENT.Enum(), DrainAgent: drain}); err != nil {
+		if *timeout < 0 {
+			return errors.New("--move-timeout must not be negative")
+		}
+		e, err := newEvacuation(cmd, c, id)
+		if err == nil && !*now && *grace >= 0 { // the master refuses a negative one
+			err = e.run(cmd.Context(), *timeout)
+		}
+		if err == nil {
+			err = e.drain(cmd.Context(), drain)
+		}
+		if err != nil {
 			return fmt.Errorf("drain agent %s: %w", id, err)
 		}
 		s, err := followDrain(cmd, c, id, *detach)

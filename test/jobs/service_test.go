@@ -127,7 +127,7 @@ func TestMachinesComeAndGo(t *testing.T) {
 	stop()
 }
 
-// A drain sends SIGTERM at once. A server that keeps answering for a moment loses no request.
+// With --now, a drain sends SIGTERM at once. A server that keeps answering for a moment loses no request.
 func TestDrain(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Agents: 2})
@@ -138,7 +138,7 @@ func TestDrain(t *testing.T) {
 		return len(s.Instances) == 2 && s.Serving == 2 && s.Instances[0].Host != s.Instances[1].Host
 	})
 	defer u.visit("web")()
-	says(t, c.Mezzo("agent", "drain", "agent1"), 0)
+	says(t, c.Mezzo("agent", "drain", "agent1", "--now"), 0)
 	u.serving("web", 2)
 }
 

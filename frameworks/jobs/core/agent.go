@@ -25,6 +25,8 @@ type Agent struct {
 	Pools map[Pool]Stock
 	// Closed agents take no tasks. From Draining ones, instances also move away.
 	Closed, Draining bool
+	// Deactivated agents were closed by an operator.
+	Deactivated bool
 
 	twin string // see machine
 }
@@ -151,6 +153,7 @@ func (c *Core) Announce(offer, agent string, start, end time.Time) {
 
 // Retract notes that an inverse offer was rescinded.
 func (c *Core) Retract(offer string) {
+	c.retractDrain(offer)
 	for _, n := range c.notices {
 		if n.offer == offer {
 			n.end = c.now

@@ -81,8 +81,9 @@ type Core struct {
 	listed   bool   // whether agents is complete
 	// draining is true if any agent may be draining.
 	draining bool
-	// notices has announced maintenance, by agent.
+	// notices has announced maintenance, and drains the announced drains, by agent.
 	notices map[string]*notice
+	drains  map[string]*drain
 	offers  []*site
 	// turns has the jobs that have yet to choose from the offers.
 	turns []*entry
@@ -166,6 +167,7 @@ func (c *Core) Full() bool { return c.added >= fullStep }
 func (c *Core) Step() Output {
 	c.budget = stepBudget
 	c.watchNotices()
+	c.watchDrains()
 	c.touchAll(func(e *entry) bool { return !e.wake.IsZero() && !e.wake.After(c.now) })
 	for n := len(c.queue); n > 0 && c.budget > stepBudget/2 && !c.Full(); n-- {
 		e := c.queue[0]
@@ -205,6 +207,7 @@ func (c *Core) review(e *entry) {
 	}
 	c.keepCount(e)
 	c.reviewTemplates(e)
+	c.reviewDrained(e)
 	c.watchInstances(e)
 	c.chargeMatches()
 	c.budget -= 1 + len(e.instances)/looksPerChange

@@ -172,7 +172,7 @@ func (c *Core) converge(e *entry, group []*job.Instance, g goal) (healthy int) {
 	healthy = count(staying, func(i *job.Instance) bool { return !i.Ready.IsZero() && c.due(e, i.Ready.Add(healthyFor)) })
 
 	c.sortByWorth(old, e.spec())
-	needed := e.enough(g.count) - u.MaxUnavailable - healthy
+	needed := e.enough(g.count) - c.maxUnavailable(e, g, old) - healthy
 	if stateful(g.version) {
 		c.makeWay(e, g, old, staying, needed)
 	} else {
@@ -205,6 +205,8 @@ func (c *Core) outdated(e *entry, i *job.Instance, g goal) string {
 	switch {
 	case i.Revision != g.version.Revision && !g.mixed:
 		return "replaced by another version"
+	case c.movesOff(e, i):
+		return whyMoved(e, i)
 	case c.leaving(i.Agent) && !c.anchored(e, i):
 		return "its agent is leaving"
 	case i.ID == e.move.instance && !c.due(e, e.move.until):

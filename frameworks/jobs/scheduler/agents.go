@@ -47,7 +47,7 @@ func (t *Team) listAgents(ctx context.Context, pools ...core.Pool) (agents []*co
 		free := total.Minus(usable(m.GetAllocatedResources()).Unallocate())
 		a.Total, a.Free, a.Pools = core.NewRoom(t.inPool(total, core.Pool{})), core.NewRoom(t.inPool(free, core.Pool{})), t.stock(total, free, pools)
 		a.Closed, a.Draining = !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
-		a.Port = portOf(m.GetAgentInfo())
+		a.Port, a.Deactivated = portOf(m.GetAgentInfo()), m.GetDeactivated()
 		agents = append(agents, &a)
 	})
 	if err != nil {

@@ -151,7 +151,7 @@ func (s *session) setRoles(roles []string) {
 	}
 	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.frameworkInfo()}
 	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
-	if s.suppressed {
+	if s.drains.sent = ""; s.suppressed { // the update has no reports
 		update.SuppressedRoles = update.FrameworkInfo.Roles
 	}
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})
@@ -160,6 +160,9 @@ func (s *session) setRoles(roles []string) {
 // rejected handles a call that the master didn't take. UPDATE_FRAMEWORK is invalid if the team's user has changed since the framework's
 // first subscription. The next session then subscribes with the roles.
 func (s *session) rejected(call *calls.Call, err error) {
+	if s.reportRejected(call, err) {
+		return
+	}
 	s.team.Log.Error("call rejected", "error", err)
 	if u := call.GetUpdateFramework(); u != nil && leader.IsStatus(err, http.StatusBadRequest) && strings.Contains(err.Error(), "FrameworkInfo.user") {
 		s.team.nextRoles.Store(new(u.GetFrameworkInfo().GetRoles()[1:]))

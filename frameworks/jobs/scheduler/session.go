@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -54,6 +55,7 @@ type session struct {
 	// mustRevive is set while a REVIVE is due, but too many calls are waiting.
 	mustRevive bool
 	backlog    backlog
+	drains     drainLabel
 	// unwanted has the offers that haven't been declined yet, because too many calls are waiting.
 	unwanted map[string]bool
 	// updates and askers wait for the next commit.
@@ -197,6 +199,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 			Type: calls.Call_ACCEPT_INVERSE_OFFERS.Enum(), AcceptInverseOffers: &calls.Call_AcceptInverseOffers{InverseOfferIds: []*mesos.OfferID{{Value: &id}}},
 		})
 	}
+	s.reportDrains()
 	for _, ev := range out.Events {
 		s.team.publish(ev)
 		s.prober.hurry(ctx, ev)
@@ -345,8 +348,7 @@ func (s *session) forget(offer string) {
 
 func (s *session) handle(e *calls.Event) {
 	for _, o := range e.GetInverseOffers().GetInverseOffers() {
-		start, end := period(o.GetUnavailability())
-		s.core.Announce(o.GetId().GetValue(), o.GetAgentId().GetValue(), start, end)
+		s.announce(o)
 	}
 	if r := e.GetRescind(); r != nil {
 		s.forget(r.GetOfferId().GetValue())
@@ -356,7 +358,11 @@ func (s *session) handle(e *calls.Event) {
 	}
 }
 
+// period returns the times of planned maintenance.
 func period(u *mesos.Unavailability) (start, end time.Time) {
+	if evacuate.IsWindow(u) {
+		return start, end
+	}
 	if u != nil {
 		start = time.Unix(0, u.GetStart().GetNanoseconds())
 	}

@@ -1,0 +1,52 @@
+// Package evacuate has what `mezzo agent drain` and the job scheduler tell each other, so that services leave an agent before it kills
+// its tasks. Both talk only to the master, which knows nothing of this. It imports only the SDK's types.
+//
+// The command puts the agent's machine into the maintenance schedule with a Window, and deactivates the agent. It takes both, because a
+// machine can have several agents. A framework that has the Label gets the window as an inverse offer, moves its tasks, and keeps a
+// Report in that label. When no report has anything left, the command removes the window and sends DRAIN_AGENT.
+package evacuate
+
+import (
+	"encoding/json"
+	"time"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// Label is the label of a framework that takes part. Its value is empty, or a JSON object with a Report for each agent's ID.
+const Label = "mezzo.drain"
+
+// Report says how far a framework has come with an agent.
+type Report struct {
+	// Start is that of the window.
+	Start time.Time `json:"start"`
+	// Left is how many tasks the drain should still wait for.
+	Left int `json:"left"`
+	// Notes are for the operator.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// Window returns a window that gives frameworks some time to move their tasks. They count it from when they learn of the window, so
+// clocks don't have to agree. It starts one nanosecond after a full second, which tells it from planned maintenance.
+func Window(now time.Time, timeout time.Duration) *mesos.Unavailability {
+	return &mesos.Unavailability{
+		Start:    &mesos.TimeInfo{Nanoseconds: new(now.Truncate(time.Second).UnixNano() + 1)},
+		Duration: &mesos.DurationInfo{Nanoseconds: new(timeout.Nanoseconds())},
+	}
+}
+
+// IsWindow reports whether u, which may be nil, comes from Window.
+func IsWindow(u *mesos.Unavailability) bool {
+	return u.GetDuration() != nil && u.GetStart().GetNanoseconds()%int64(time.Second) == 1
+}
+
+// Reports returns a framework's reports by agent, and whether it takes part.
+func Reports(info *mesos.FrameworkInfo) (reports map[string]Report, takesPart bool) {
+	for _, l := range info.GetLabels().GetLabels() {
+		if l.GetKey() == Label {
+			_ = json.Unmarshal([]byte(l.GetValue()), &reports) // it has none then
+			return reports, true
+		}
+	}
+	return nil, false
+}
