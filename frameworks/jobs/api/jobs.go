@@ -38,6 +38,8 @@ type Status struct {
 	Position int `json:"position,omitempty"`
 	// Demand is set while it's queued.
 	Demand *Demand `json:"demand,omitempty"`
+	// Templates says what is wrong with the files that are templates, and whether instances wait for a change.
+	Templates []string `json:"templates,omitempty"`
 	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
 	Serving   int             `json:"serving"`
 	Updated   int             `json:"updated"`
@@ -137,6 +139,7 @@ func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
 		s.Parameters = v.Spec.Parameters
 	}
+	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	for _, i := range s.Instances {
 		if i.Serving() {
 			s.Serving++

@@ -183,6 +183,3 @@ func (s *Spec) normalizeTemplates(p *problems) {
 		}
 	}
 }
-
-// Templates yields nothing. A status that has notes on templates hides it with a field.
-func (*Job) Templates(func(int, string) bool) {}
