@@ -52,6 +52,14 @@ func (a *app) printStatus(s api.Status) {
 	for _, note := range s.Templates {
 		say("Templates: %s", note)
 	}
+	if s.DispatchOf != "" {
+		for _, p := range s.Parameters {
+			say("Parameter %s=%.200q", p.Name, *cmp.Or(p.Default, new("")))
+		}
+	}
+	if failed := s.LastRun().Array.ListFailed(); failed != "" {
+		say("Failed indexes: %s", failed)
+	}
 	if f := s.LastFailure; f != nil {
 		say("Last failure: %s at %s: %s", f.ID, clock(f.Since), f.Message)
 	}
@@ -92,6 +100,8 @@ func summary(s api.Status) (text string) {
 		text = "stopping"
 	case s.Stopped:
 		text = "stopped"
+	case len(s.Parameters) > 0 && s.DispatchOf == "":
+		text = fmt.Sprintf("ready for: mezzo job dispatch %s %s", s.Name, job.Usage(s.Parameters))
 	case s.Type == job.Batch:
 		text = runSummary(s)
 	case d.Phase == job.Succeeded:
@@ -123,7 +133,10 @@ func runSummary(s api.Status) string {
 	case "":
 		text = "scheduled"
 	case job.Running:
-		text = fmt.Sprintf("run %d, %d of %d done", r.Number, r.Succeeded, len(r.Attempts))
+		text = fmt.Sprintf("run %d, %d of %d done", r.Number, r.Succeeded, r.Count())
+		if failed := len(r.Array.Failed); failed > 0 {
+			text += fmt.Sprintf(", %d failed", failed)
+		}
 	case job.Failed:
 		text += ": " + r.Message
 	}

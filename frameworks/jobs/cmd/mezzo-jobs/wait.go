@@ -36,34 +36,47 @@ func (a *app) change(ctx context.Context, path string, body any) error {
 	if err := a.show(r, func() {}); err != nil {
 		return err
 	}
-	said, began := map[string]string{}, time.Now()
-	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); len(r.Versions) > 0; {
+	return a.follow(ctx, r.Versions, false)
+}
+
+// arrayPause is the least time between two lines about an array that runs. It changes all the time, maybe for hours.
+const arrayPause = 5 * time.Second
+
+// follow shows the progress of some versions, by job, until all are done or one has failed. With strict, only a run that succeeds is done.
+func (a *app) follow(ctx context.Context, versions map[string]int, strict bool) error {
+	said, saidAt, began := map[string]string{}, map[string]time.Time{}, time.Now()
+	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); len(versions) > 0; {
 		if err := pause.Wait(ctx); err != nil {
 			return err
 		}
-		for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
-			line, done, err := a.progress(ctx, name, r.Versions[name], time.Since(began))
+		for _, name := range slices.Sorted(maps.Keys(versions)) {
+			var s api.Status
+			line, done, err := a.progress(ctx, &s, name, versions[name], time.Since(began))
+			run := s.LastRun()
 			if err != nil {
 				return err
+			} else if done && strict && !a.detach && run.Phase != job.Succeeded {
+				return fmt.Errorf("%s: %s", name, line)
 			}
-			if line != said[name] && a.output != "json" {
+			hushed := !done && run.Array.Count > 0 && time.Since(saidAt[name]) < arrayPause
+			if line != said[name] && !hushed && a.output != "json" {
 				say("%s: %s", name, line)
+				said[name], saidAt[name] = line, time.Now()
 			}
-			if said[name] = line; done {
-				delete(r.Versions, name)
+			if done {
+				delete(versions, name)
 			}
 		}
 	}
 	return nil
 }
 
-// progress says how far a version has come.
-func (a *app) progress(ctx context.Context, name string, version int, waited time.Duration) (line string, done bool, _ error) {
+// progress reads a job's status into s, and says how far a version has come.
+func (a *app) progress(ctx context.Context, s *api.Status, name string, version int, waited time.Duration) (line string, done bool, _ error) {
 	if a.detach {
 		return fmt.Sprintf("accepted; to follow version %d: mezzo job status %s", version, name), true, nil
 	}
-	var s api.Status
-	if err := a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief", &s); leader.IsStatus(err, http.StatusNotFound) {
+	if err := a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief", s); leader.IsStatus(err, http.StatusNotFound) {
 		return "removed", true, nil
 	} else if err != nil {
 		return "", false, err
@@ -78,15 +91,18 @@ func (a *app) progress(ctx context.Context, name string, version int, waited tim
 	if f := s.LastFailure; f != nil && f.Version == version && !f.Started.IsZero() {
 		hint = "\nTo see its output: mezzo logs " + f.ID + "\nTo see its errors: mezzo logs --stderr " + f.ID
 	}
+	if run := s.LastRun(); run.Array.Count > 0 && run.Succeeded > 0 && s.NextRun.IsZero() && s.DispatchOf == "" {
+		hint += "\nTo run only the indexes that haven't succeeded, run the file again."
+	}
 	switch {
 	case s.Number != version && !s.Deployment.Rollback:
 		return "", false, fmt.Errorf("%s: version %d has replaced version %d", name, s.Number, version)
 	case s.Number != version && !phase.Active():
 		return "", false, fmt.Errorf("%s: went %s%s", name, s.Reason, hint)
 	case s.Type == job.Batch && !s.Stopped && s.LastRun().Version != version:
-		return summary(s), true, nil // its run comes later
+		return summary(*s), true, nil // its run comes later
 	case phase == job.Failed:
-		return "", false, fmt.Errorf("%s: %s%s", name, summary(s), hint)
+		return "", false, fmt.Errorf("%s: %s%s", name, summary(*s), hint)
 	}
-	return summary(s), !phase.Active() || phase == job.Paused, nil
+	return summary(*s), !phase.Active() || phase == job.Paused, nil
 }
