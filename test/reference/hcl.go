@@ -16,6 +16,7 @@ func jobFile() parts {
 	p.addHCL(dirOf(reflect.TypeFor[job.Spec]()), "job.Spec",
 		&job.Spec{Name: "service", Task: served, Affinities: []job.Constraint{{Attribute: "rack", Is: "r1"}}},
 		&job.Spec{Name: "canary", Task: run, Update: &job.Update{Strategy: job.Canary}},
+		&job.Spec{Name: "scaled", Task: run, Autoscale: &job.Autoscale{Max: 2, CPU: 70}},
 		&job.Spec{Name: "cron", Task: run, Type: job.Batch, Cron: &job.Cron{Schedule: "@daily"}})
 	p.addHCL(dirOf(reflect.TypeFor[jobfile.File]()), "jobfile.File")
 	p.addHCL(podFileDir, "cli.podFile")

@@ -93,7 +93,7 @@ func (c *Core) keepCount(e *entry) {
 func (c *Core) Measured(usage map[Task]Usage, failures map[string]string) {
 	for _, e := range c.find(func(e *entry) bool { return Autoscales(&e.Job) }) {
 		c.changed[e.Name] = e
-		c.autoscale(e, c.loadOf(e, usage), failures)
+		c.autoscale(e, usage, failures)
 	}
 }
 
@@ -150,8 +150,8 @@ func needed(used []float64, instances, count int, target float64) (int, *int) {
 	return count, new(int(math.Round(min(average, math.MaxInt32))))
 }
 
-func (c *Core) autoscale(e *entry, l load, failures map[string]string) {
-	a, s := ruling(&e.Job).Autoscale, &e.Scaling
+func (c *Core) autoscale(e *entry, usage map[Task]Usage, failures map[string]string) {
+	a, s, l := ruling(&e.Job).Autoscale, &e.Scaling, c.loadOf(e, usage)
 	count, want, why, missing := c.countOf(ruling(&e.Job)), -1, "", false
 	weigh := func(name string, used []float64, target float64) *int {
 		if target == 0 {
@@ -166,15 +166,15 @@ func (c *Core) autoscale(e *entry, l load, failures map[string]string) {
 	}
 	s.CPU, s.Mem = weigh("cpu", l.cpu, a.CPU), weigh("mem", l.mem, a.Mem)
 	if len(e.scaler.asked) == 0 {
-		e.scaler.highest(count, c.now, 0)
+		e.scaler.asked = []askedCount{{count, c.now}}
 	}
 	next := min(e.scaler.highest(a.Limit(want), c.now, a.DownAfter.Value()), max(count, a.Limit(want)))
 	switch s.Note = ""; {
 	case missing:
-		s.Note = "no data, so the count stays: " + e.whyNoData(failures)
+		s.Note = "data is missing: " + e.whyNoData(usage, failures)
 	case want > a.Max && next == count:
 		s.Note = "the job is at its maximum"
-	case a.Limit(want) >= count:
+	case a.Limit(want) >= count: // nothing holds it back
 	case e.Deployment.Phase.Active():
 		next, s.Note = count, "it scales down after the deployment"
 	case next == count:
@@ -186,18 +186,17 @@ func (c *Core) autoscale(e *entry, l load, failures map[string]string) {
 	}
 }
 
-func (e *entry) whyNoData(failures map[string]string) string {
+func (e *entry) whyNoData(usage map[Task]Usage, failures map[string]string) string {
 	why := "no instance is ready"
 	for _, i := range e.instances {
-		u, measured := e.scaler.previous[i.ID]
-		switch {
+		switch u := usage[Task{i.ID, i.Agent}]; {
 		case !i.Serving():
 		case failures[i.Agent] != "":
 			return fmt.Sprintf("ask agent %s: %.300s", i.Host, failures[i.Agent])
-		case measured && (u.CPU == nil || u.Mem == nil):
-			return fmt.Sprintf("agent %s doesn't measure its tasks; on Linux, it needs isolator-cgroups", i.Host)
+		case u.CPU == nil || u.Mem == nil:
+			return fmt.Sprintf("agent %s reports no use for %s; if that lasts, check its log, and that policies allow view_container", i.Host, i.ID)
 		default:
-			why = "the instances haven't been measured yet"
+			why = "the instances have only just become ready"
 		}
 	}
 	return why

@@ -1,0 +1,222 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// scaled is a world with the job web, whose tasks ask for 1 CPU and 100 MB.
+type scaled struct {
+	*world
+
+	// cpuTime is what each task has used so far.
+	cpuTime map[string]float64
+	// silent agents don't answer.
+	silent map[string]string
+}
+
+func newScaled(t *testing.T, more string) *scaled {
+	w := &scaled{newWorld(t, "r", "r", "r", "r"), map[string]float64{}, map[string]string{}}
+	w.run("v1", more)
+	w.pass(10)
+	return w
+}
+
+func (w *scaled) file(command, more string) string {
+	return fmt.Sprintf(`job "web" { task { command = %q; cpus = 1; mem = 100; port "http" {} health {} } %s }`, command, more)
+}
+
+func (w *scaled) run(command, more string) { w.submit("%s", w.file(command, more)) }
+
+func (w *scaled) job() *job.Job { return w.state.Job("web") }
+
+// rounds lets the instances that serve share some CPUs and MB, and returns the count after each round. The others are very busy.
+func (w *scaled) rounds(n int, cpus, mem float64) (counts []int) {
+	for range n {
+		w.pass(10)
+		usage, serving := map[Task]Usage{}, float64(count(w.state.Instances("web"), (*job.Instance).Serving))
+		for _, i := range w.state.Instances("web") {
+			share := 1 / serving
+			if !i.Serving() {
+				share = 100
+			}
+			if w.cpuTime[i.ID] += 10 * cpus * share; w.silent[i.Agent] == "" {
+				usage[Task{i.ID, i.Agent}] = Usage{w.time, new(w.cpuTime[i.ID]), new(mem * share)}
+			}
+		}
+		w.Measured(usage, w.silent)
+		w.step()
+		counts = append(counts, w.job().Wanted)
+	}
+	return counts
+}
+
+const byMemory = `autoscale { min = 2; max = 10; mem = 50; down_after = "30s" }`
+
+func TestNeeded(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		used                   []float64
+		instances, count, want int
+	}{
+		"at the target":           {[]float64{40, 60}, 2, 2, 2},
+		"a little above":          {[]float64{54, 54}, 2, 2, 2},
+		"above":                   {[]float64{56, 56}, 2, 2, 3},
+		"far above":               {[]float64{900, 900}, 2, 2, 6},
+		"a little below":          {[]float64{46, 46, 46, 46, 46, 46, 46, 46, 46, 46, 46, 46, 46}, 13, 13, 13},
+		"below":                   {[]float64{20, 20, 20, 20}, 4, 4, 2},
+		"no data":                 {nil, 4, 4, 4},
+		"new ones will help":      {[]float64{100, 100}, 4, 4, 4},
+		"new ones aren't enough":  {[]float64{150, 150}, 4, 4, 6},
+		"silent ones may be busy": {[]float64{1, 1}, 4, 4, 4},
+		"few are silent":          {[]float64{1, 1, 1, 1, 1}, 6, 6, 3},
+		"an update has one more":  {[]float64{50, 50, 50}, 3, 2, 2},
+		"no room, and busy":       {[]float64{100, 100}, 2, 8, 8},
+		"no room, and idle":       {[]float64{10, 10}, 2, 8, 1},
+	} {
+		if got, _ := needed(c.used, c.instances, c.count, 50); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAutoscaleByCPU(t *testing.T) {
+	t.Parallel()
+	w := newScaled(t, `autoscale { min = 2; max = 10; cpu = 50; down_after = "30s" }`)
+	w.equal(w.rounds(5, 2, 0), "[2 4 4 4 4]") // the first round has no rate yet
+	w.equal(w.job().Scaling.Decision, "from 2 to 4: cpu was at 100%, and the target is 50%")
+	w.equal(*w.job().Scaling.CPU, "50")
+	w.equal(w.rounds(4, 20, 0), "[8 10 10 10]")
+	w.contains(w.job().Scaling.Note, "maximum")
+	w.equal(w.rounds(2, 0, 0), "[10 10]")
+	w.contains(w.job().Scaling.Note, "stays low for 30s")
+	w.equal(w.rounds(1, 3, 0), "[6]")
+	w.equal(w.rounds(4, 0, 0), "[6 6 2 2]")
+	w.equal(len(w.tasks), "2")
+	w.equal(len(w.job().Versions), "1")
+	w.checkCommitted()
+	w.checkStore()
+}
+
+func TestLargerResultWins(t *testing.T) {
+	t.Parallel()
+	w := newScaled(t, `autoscale { max = 10; cpu = 50; mem = 50; down_after = "0s" }; count = 3`)
+	w.equal(w.rounds(2, 0, 10), "[3 1]") // memory alone can't shrink it
+	w.equal(w.rounds(3, 1, 150), "[3 3 3]")
+	w.contains(w.job().Scaling.Decision, "mem was at 150%")
+	w.equal(w.rounds(1, 2.5, 150), "[5]")
+	w.contains(w.job().Scaling.Decision, "cpu was at 83%")
+}
+
+func TestNoDataNoChange(t *testing.T) {
+	t.Parallel()
+	w := newScaled(t, byMemory+"count = 4")
+	for _, a := range w.machines {
+		w.silent[a.ID] = "not allowed"
+	}
+	w.equal(w.rounds(5, 0, 0), "[4 4 4 4 4]")
+	w.contains(w.job().Scaling.Note, "not allowed")
+	clear(w.silent)
+	w.equal(w.rounds(3, 0, 0), "[4 4 2]") // the time without data doesn't count
+
+	w = &scaled{newWorld(t, "r"), map[string]float64{}, nil}
+	w.run("sick", byMemory)
+	w.equal(w.rounds(2, 1, 100), "[2 2]")
+	w.contains(w.job().Scaling.Note, "no instance is ready")
+}
+
+func TestStartsDontCount(t *testing.T) {
+	t.Parallel()
+	w := newScaled(t, byMemory+`update { healthy_for = "35s" }`)
+	w.equal(w.rounds(3, 0, 200), "[2 2 4]")
+}
+
+func TestCountSurvives(t *testing.T) {
+	t.Parallel()
+	w := newScaled(t, byMemory)
+	w.equal(w.rounds(2, 0, 300), "[6 6]")
+	w.compact()
+	w.restart()
+	w.keep(6, 7)
+	w.equal(w.rounds(3, 0, 0), "[6 6 6]") // a new leader waits a whole window
+
+	plans, err := w.Planner()(w.state, w.parse(w.file("v2", byMemory)), func() error { return nil })
+	w.must(err)
+	w.equal([]int{plans[0].Start, plans[0].Replace, plans[0].Stop}, "[0 6 0]")
+	w.run("v1", byMemory)
+	w.equal(len(w.job().Versions), "1")
+	w.run("v2", byMemory)
+	w.equal(w.rounds(2, 0, 0), "[6 6]")
+	w.contains(w.job().Scaling.Note, "after the deployment")
+	w.pass(100)
+	w.equal(w.serving("web"), "map[v2:6]")
+	w.done(w.Rollback("web", 0, ""))
+	w.pass(100)
+	w.equal(w.serving("web"), "map[v1:6]")
+
+	w.keep(0, 10)
+	for _, step := range []struct{ more, want string }{
+		{`autoscale { max = 4; mem = 50 }`, "4"}, {byMemory, "4"}, {"count = 5", "5"}, {byMemory, "5"}, {`autoscale { min = 7; max = 9; mem = 50 }`, "7"},
+	} {
+		w.run("v1", step.more)
+		w.pass(20)
+		w.equal(len(w.tasks), step.want)
+	}
+	w.done(w.Submit(job.Submission{Stop: []string{"web"}}))
+	w.equal(w.rounds(2, 0, 0), "[0 0]")
+	w.run("v1", byMemory)
+	w.equal(w.job().Wanted, "2")
+}
+
+func TestAutoscaleDuringTrial(t *testing.T) {
+	t.Parallel()
+	w := newScaled(t, byMemory)
+	w.run("v2", `autoscale { max = 3; mem = 50 } update { strategy = "canary" }`)
+	w.rounds(3, 0, 300)
+	w.equal(w.serving("web"), "map[v1:5 v2:1]") // the old limits apply until the promotion
+	w.rounds(5, 0, 0)
+	w.equal(w.serving("web"), "map[v1:5 v2:1]")
+	w.done(w.Promote("web"))
+	w.pass(60)
+	w.equal(w.serving("web"), "map[v2:3]")
+
+	w.run("v3", byMemory+`update { strategy = "blue-green" }`)
+	w.equal(w.rounds(3, 0, 150), "[3 3 3]")
+	w.equal(len(w.tasks), "6")
+	w.done(w.Promote("web"))
+	w.pass(30)
+	w.run("false", `count = 1`)
+	w.pass(60)
+	w.equal(w.serving("web"), "map[v3:3]")
+}
+
+func TestScaleByHand(t *testing.T) {
+	t.Parallel()
+	w := newScaled(t, byMemory)
+	to := func(n int) (job.Receipt, error) {
+		s := job.Submission{Jobs: []job.Spec{w.job().Current().Spec}}
+		s.SetCount(n)
+		return w.Submit(s)
+	}
+	_, err := to(11)
+	w.contains(err, "between 2 and 10")
+	w.done(to(8))
+	w.equal(w.job().Deployment.Phase, "running")
+	w.equal(w.rounds(3, 0, 0), "[8 8 2]")
+	w.equal(len(w.job().Versions), "1")
+	w.run("v1", "")
+	_, err = w.Submit(job.Submission{Scale: map[string]int{"web": 2}})
+	w.contains(err, "doesn't autoscale")
+}
+
+func TestTeamLimitsCountTheMaximum(t *testing.T) {
+	t.Parallel()
+	w, text := newWorld(t), ""
+	for n := range 6 {
+		text += fmt.Sprintf(`job "j%d" { task { command = "x" } autoscale { max = 10000; cpu = 50 } }`, n)
+	}
+	_, err := w.Submit(w.parse(text))
+	w.contains(err, "a team can have")
+}
