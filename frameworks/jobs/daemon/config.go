@@ -30,8 +30,11 @@ const DefaultAddress = "127.0.0.1:5055"
 
 // Config is the scheduler's configuration. docs/reference/settings.md is generated from the comments on its fields.
 type Config struct {
-	// DataDir is the folder that has the jobs, and their secrets unencrypted.
+	// DataDir is the folder that has the jobs and their secrets.
 	DataDir string `hcl:"data_dir"`
+	// EncryptionKeyFile is a file outside data_dir with a key that encrypts data_dir and backups. It has a key in each line, in hex or
+	// base64. The first one encrypts, and the others only decrypt. Without it, secrets are stored unencrypted.
+	EncryptionKeyFile string `hcl:"encryption_key_file,optional"`
 	// Masters are the addresses of the masters' HTTP APIs, or one zk:// URL.
 	Masters []string `hcl:"masters,optional"`
 	// CAFile is the CA certificate of the masters and of the other schedulers. It turns on TLS to the masters.
@@ -197,8 +200,9 @@ func (c *Config) StoreOptions(log *slog.Logger) (store.Options, error) {
 	if c.CertFile != "" {
 		o.API = "https://" + c.Advertise
 	}
-	if c.RaftKeyFile == "" {
-		return o, nil
+	var err error
+	if o.Keys, err = c.EncryptionKeys(); err != nil || c.RaftKeyFile == "" {
+		return o, err
 	}
 	keys, err := listener.ReadSharedKeys(c.RaftKeyFile)
 	if err != nil {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -24,35 +25,63 @@ type folder struct {
 	snapshots *raftfix.Snapshots
 	// id is lost with the data. So a scheduler that has forgotten its votes is never mistaken for the one that gave them.
 	id string
+	// lock is an empty database, which bbolt locks on every operating system. That of db is lost while encrypt replaces it.
+	lock *bbolt.DB
 }
 
 func openFolder(o Options) (_ *folder, err error) {
 	if err := ownfolder.Make("data_dir", o.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	f, dir := &folder{options: o}, filepath.Join(o.Dir, "store") // it has secrets, and others may be able to read o.Dir
-	f.db = &database{dir: dir}
+	f := &folder{options: o}
+	if f.lock, err = bbolt.Open(filepath.Join(o.Dir, "lock"), 0o600, &bbolt.Options{Timeout: time.Second}); err != nil {
+		return nil, f.cannotOpen(err)
+	}
+	if err = cmp.Or(f.cannotOpen(finishCopy(o.Dir)), o.Keys.Check(o.Dir)); err == nil {
+		err = f.open(filepath.Join(o.Dir, storeDir)) // it has secrets, and others may be able to read o.Dir
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.lock.Close())
+	}
+	return f, nil
+}
+
+// open opens the log and the snapshots.
+func (f *folder) open(dir string) (err error) {
+	db := &database{dir: dir, keys: f.options.Keys}
 	if err = os.MkdirAll(dir, 0o700); err == nil {
-		f.db.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "log.db"), BoltOptions: &bbolt.Options{Timeout: time.Second}})
+		db.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "log.db"), BoltOptions: &bbolt.Options{Timeout: time.Second}})
+	}
+	if err != nil {
+		return f.cannotOpen(err)
+	}
+	f.db = db
+	if f.id = f.get("id"); f.id == "" {
+		f.id = rand.Text()
+		err = db.Set([]byte("id"), []byte(f.id))
+	}
+	if err == nil {
+		f.snapshots, err = raftfix.OpenSnapshots(dir, db, f.options.Log)
+	}
+	if err != nil {
+		return errors.Join(f.cannotOpen(err), db.Close())
+	}
+	f.snapshots.SnapshotStore = encryptedSnapshots{f.snapshots.SnapshotStore, db.keys}
+	return nil
+}
+
+// cannotOpen explains an error, which can be nil.
+func (f *folder) cannotOpen(err error) error {
+	if err == nil {
+		return nil
 	}
 	if errors.Is(err, bbolt.ErrTimeout) {
 		err = errors.New("another scheduler uses it; each one needs its own data_dir")
 	}
-	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", o.Dir, err)
-	}
-	if f.id = f.get("id"); f.id == "" {
-		f.id = rand.Text()
-		err = f.db.Set([]byte("id"), []byte(f.id))
-	}
-	if err == nil {
-		f.snapshots, err = raftfix.OpenSnapshots(dir, f.db, o.Log)
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open %s: %w", o.Dir, err), f.db.Close())
-	}
-	return f, nil
+	return fmt.Errorf("open %s: %w", f.options.Dir, err)
 }
+
+func (f *folder) close() error { return errors.Join(f.db.Close(), f.lock.Close()) }
 
 func (f *folder) get(key string) string {
 	value, _ := f.db.Get([]byte(key)) // it's missing
@@ -85,7 +114,7 @@ func (f *folder) unconnected() raft.Transport {
 
 // Restore fills an empty folder from a backup.
 func Restore(o Options, backup []byte) error {
-	r, err := decode(backup)
+	r, err := o.Keys.readBackup(backup)
 	if err != nil {
 		return fmt.Errorf("read the backup: %w", err)
 	}
@@ -93,9 +122,12 @@ func Restore(o Options, backup []byte) error {
 	if err != nil {
 		return err
 	}
-	defer f.db.Close() //nolint:errcheck // every write is synced
+	defer f.close() //nolint:errcheck // every write is synced
 	if last, _ := f.db.LastIndex(); last > 0 || f.snapshots.Index() > 0 {
 		return fmt.Errorf("%s isn't empty: move it away first", o.Dir)
+	}
+	if err := f.encrypt(); err != nil {
+		return err
 	}
 	if err := f.setGroup(f.id); err != nil {
 		return err
@@ -113,7 +145,7 @@ func Recover(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	defer f.db.Close() //nolint:errcheck // every write is synced
+	defer f.close() //nolint:errcheck // every write is synced
 	if f.group() == "" {
 		return fmt.Errorf("%s is empty: use another scheduler, or restore a backup", o.Dir)
 	}
@@ -129,6 +161,9 @@ func Recover(ctx context.Context, o Options) error {
 		if p.Applied > max(last, f.snapshots.Index()) {
 			return fmt.Errorf("the scheduler at %s has newer data: recover that one", p.address)
 		}
+	}
+	if err := f.encrypt(); err != nil {
+		return err
 	}
 	if err := f.setGroup(rand.Text()); err != nil { // if the others come back, they are strangers
 		return err

@@ -120,9 +120,6 @@ func (f *fsm) State(team string) (*job.State, <-chan struct{}) {
 	return c.state(team), c.outdated
 }
 
-// Backup writes the states of all teams.
-func (f *fsm) Backup(w io.Writer) error { return f.current.Load().write(w) }
-
 // Apply implements raft.FSM. It returns nil or an error.
 func (f *fsm) Apply(l *raft.Log) any {
 	r, err := f.read(l.Data)

@@ -26,7 +26,8 @@ const (
 type database struct {
 	*raftboltdb.BoltStore
 
-	dir string
+	dir  string
+	keys Keys
 }
 
 func (d *database) pathOf(l *raft.Log) string {
@@ -40,31 +41,43 @@ func (d *database) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{
 func (d *database) StoreLogs(logs []*raft.Log) error {
 	logs = slices.Clone(logs)
 	for n, l := range logs {
-		if len(l.Data) > largeEntry {
-			if err := d.writeFile(l); err != nil {
-				return fmt.Errorf("store entry %d: %w", l.Index, err)
-			}
-			logs[n] = new(*l)
-			logs[n].Data, logs[n].Extensions = nil, []byte(inFile)
+		stored := *l
+		var err error
+		if l.Type == raft.LogCommand {
+			stored.Data, err = d.keys.encrypt(l.Data)
+		}
+		if err == nil && len(stored.Data) > largeEntry {
+			err = d.writeFile(d.pathOf(l), stored.Data)
+			stored.Data, stored.Extensions = nil, []byte(inFile)
+		}
+		if logs[n] = &stored; err != nil {
+			return fmt.Errorf("store entry %d: %w", l.Index, err)
 		}
 	}
 	return d.BoltStore.StoreLogs(logs)
 }
 
-func (d *database) writeFile(l *raft.Log) error {
+func (d *database) writeFile(path string, data []byte) error {
 	next := filepath.Join(d.dir, "next-entry") // Raft stores from one goroutine
 	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(l.Data)
+	_, err = f.Write(data)
 	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(next, d.pathOf(l)); err != nil || runtime.GOOS == "windows" { // Windows can't sync a folder
+	if err := os.Rename(next, path); err != nil {
 		return err
 	}
-	dir, err := os.Open(d.dir)
+	return syncDir(d.dir)
+}
+
+func syncDir(path string) error {
+	if runtime.GOOS == "windows" { // it can't sync a folder
+		return nil
+	}
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
@@ -73,6 +86,16 @@ func (d *database) writeFile(l *raft.Log) error {
 
 // GetLog implements raft.LogStore.
 func (d *database) GetLog(index uint64, l *raft.Log) (err error) {
+	if err := d.getStored(index, l); err != nil {
+		return err
+	}
+	if l.Data, err = d.keys.decrypt(l.Data); err != nil {
+		return fmt.Errorf("read entry %d: %w", index, err)
+	}
+	return nil
+}
+
+func (d *database) getStored(index uint64, l *raft.Log) (err error) {
 	l.Extensions = nil
 	if err := d.BoltStore.GetLog(index, l); err != nil || string(l.Extensions) != inFile {
 		return err

@@ -14,7 +14,7 @@ func TestLargeEntries(t *testing.T) {
 	t.Parallel()
 	f, err := openFolder(Options{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
 	must(t, err)
-	defer f.db.Close()
+	defer f.close()
 	entry := func(index, term uint64, size int) *raft.Log {
 		return &raft.Log{Index: index, Term: term, Data: bytes.Repeat([]byte{byte(10*index + term)}, size)}
 	}

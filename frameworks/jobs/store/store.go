@@ -34,6 +34,8 @@ type Options struct {
 	Listen, Address string
 	TLS             *tls.Config
 	Log             *slog.Logger
+	// Keys encrypt Dir and backups. They can differ between schedulers.
+	Keys Keys
 }
 
 // Store is one scheduler's copy. It's safe for concurrent use.
@@ -53,6 +55,9 @@ func Open(o Options) (*Store, error) {
 	f, err := openFolder(o)
 	if err != nil {
 		return nil, err
+	}
+	if err := f.encrypt(); err != nil {
+		return nil, errors.Join(err, f.close())
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{folder: f, fsm: newFSM(), stop: stop}
@@ -129,7 +134,7 @@ func (s *Store) Close() (err error) {
 		err = s.raft.Shutdown().Error()
 	}
 	s.running.Wait()
-	return errors.Join(err, s.db.Close())
+	return errors.Join(err, s.close())
 }
 
 // Leader returns the URL of the leader's API, if there is a leader, and whether that is this scheduler.

@@ -82,7 +82,7 @@ func (l *ledger) check(t *testing.T, stores ...*Store) {
 	}
 }
 
-// A single scheduler grows to three, who get a snapshot. Then the leader fails, and returns without its data.
+// A single scheduler grows to three, who get a snapshot, with other keys or none. Then the leader fails, and returns without its data.
 func TestNothingCommittedIsLost(t *testing.T) {
 	t.Parallel()
 	var l ledger
@@ -104,7 +104,7 @@ func TestNothingCommittedIsLost(t *testing.T) {
 	}
 	stores, stops := make([]*Store, 3), make([]func(), 3)
 	start := func(n int) {
-		o.Listen, o.Address = o.Peers[n], o.Peers[n]
+		o.Listen, o.Address, o.Keys = o.Peers[n], o.Peers[n], newKeys(t, []string{"", "b", "c"}[n])
 		stores[n], stops[n] = l.start(t, o)
 		o.Dir = t.TempDir()
 	}

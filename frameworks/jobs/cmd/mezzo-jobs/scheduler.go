@@ -43,7 +43,11 @@ func (a *app) newScheduler() *cobra.Command {
 				}()
 			}
 			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
-			return daemon.Run(ctx, config, newLogger(journal.WithoutWaiting(os.Stderr, newLogger)))
+			log := newLogger(journal.WithoutWaiting(os.Stderr, newLogger))
+			if data == "" && config.EncryptionKeyFile == "" { // --data is for trying things out, and has no settings
+				log.Warn("secrets are stored unencrypted; set encryption_key_file")
+			}
+			return daemon.Run(ctx, config, log)
 		})
 	c.Flags().StringVar(&data, "data", "", "run without a configuration, and keep the data in this `FOLDER`")
 	c.Flags().BoolVar(&untilEOF, "until-eof", false, "stop when the input is closed, so that the scheduler ends with `mezzo local`")
@@ -86,7 +90,10 @@ func (a *app) configuration(args []string, data string) (*daemon.Config, error) 
 }
 
 func validate(_ context.Context, args []string) error {
-	_, err := daemon.Load(args[0])
+	c, err := daemon.Load(args[0])
+	if err == nil {
+		_, err = c.EncryptionKeys()
+	}
 	if err == nil {
 		say("%s is valid.", args[0])
 	}
@@ -135,8 +142,10 @@ func (a *app) backup(ctx context.Context, args []string) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), args[0])
 	}
-	if err == nil {
-		say("Saved %s. It contains the secrets of all teams.", args[0])
+	if err == nil && store.IsEncrypted(backup) {
+		say("Saved %s. It's encrypted, so keep a copy of encryption_key_file in another place.", args[0])
+	} else if err == nil {
+		say("Saved %s. It contains the secrets of all teams, unencrypted.", args[0])
 	}
 	return err
 }

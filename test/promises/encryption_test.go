@@ -1,0 +1,60 @@
+//go:build linux
+
+package promises
+
+import (
+	"bytes"
+	"context"
+	"io/fs"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
+)
+
+// Earlier stores and backups keep their content when they get a key, and none of their secrets stays readable.
+func TestJobStoreIsEncrypted(t *testing.T) {
+	t.Parallel()
+	const secret = "c2VjcmV0cw" // as it is in the recordings
+	keys, err := store.ParseKeys(strings.Repeat("a", 64))
+	recorded.Must(t, err)
+	recorded.Each(t, "job-store.tar.gz", func(t *testing.T, d recorded.Data) {
+		stored := store.Options{Dir: d.Unpack(t, t.TempDir()), Keys: keys, Log: slog.New(slog.DiscardHandler)}
+		restored := store.Options{Dir: t.TempDir(), Keys: keys, Log: stored.Log}
+		if found := filesWith(t, stored.Dir, secret); len(found) < 2 {
+			t.Fatalf("the log and the snapshot should have the secret, but it's in %q", found)
+		}
+		recorded.Must(t, store.Restore(restored, d.JSON(t)))
+		for _, o := range []store.Options{stored, restored} {
+			s, err := store.Open(o)
+			recorded.Must(t, err)
+			ctx, caughtUp := context.WithCancel(patience(t))
+			recorded.Must(t, s.Lead(ctx, func(context.Context, store.Commit) { caughtUp() }), s.Close())
+			for team, want := range object(t, object(t, d.JSON(t))["teams"]) {
+				state, _ := s.State(team)
+				recorded.Contains(t, state.Export(), want)
+			}
+			if found := filesWith(t, o.Dir, secret); len(found) > 0 {
+				t.Errorf("the secret is still in %q", found)
+			}
+		}
+	})
+}
+
+func filesWith(t *testing.T, dir, text string) (found []string) {
+	files := os.DirFS(dir)
+	recorded.Must(t, fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		data, err := fs.ReadFile(files, path)
+		if bytes.Contains(data, []byte(text)) {
+			found = append(found, path)
+		}
+		return err
+	}))
+	return found
+}
