@@ -24,15 +24,20 @@ type jobScheduler struct {
 	process *exec.Cmd
 }
 
-// withJobs runs a job scheduler while something is measured.
-func (c *cluster) withJobs(ctx context.Context, measure func(jobScheduler) ([]figure, error)) ([]figure, error) {
+// withJobs runs a job scheduler while something is measured. With a secret, it signs in as the team.
+func (c *cluster) withJobs(ctx context.Context, secret string, measure func(jobScheduler) ([]figure, error)) ([]figure, error) {
 	ports, err := freePorts(1)
-	login, loginErr := leader.New(leader.Config{Masters: []string{c.master}})
-	if err := cmp.Or(err, loginErr); err != nil {
+	account, settings, secretFile := leader.Config{Masters: []string{c.master}}, `user = "root"`, filepath.Join(c.dir, "jobs.secret")
+	if secret != "" {
+		account.Principal, account.Secret = team, secret
+		settings = fmt.Sprintf("role = %q\nprincipal = %q\nsecret_file = %q", teamRole, team, secretFile)
+	}
+	login, loginErr := leader.New(account)
+	if err := cmp.Or(err, loginErr, os.WriteFile(secretFile, []byte(secret), 0o600)); err != nil {
 		return nil, err
 	}
 	config := filepath.Join(c.dir, "jobs.hcl")
-	text := fmt.Sprintf("data_dir = %q\nlisten = %q\nmasters = [%q]\nteam \"bench\" { user = \"root\" }\n", filepath.Join(c.dir, "jobs"), ports[0], c.master)
+	text := fmt.Sprintf("data_dir = %q\nlisten = %q\nmasters = [%q]\nteam \"bench\" {\n%s\n}\n", filepath.Join(c.dir, "jobs"), ports[0], c.master, settings)
 	s := jobScheduler{process: exec.Command(filepath.Join(c.bin, "mezzo"), "job", "scheduler", config)}
 	s.Client, err = api.NewClient(login, ports, "")
 	if err := cmp.Or(err, os.WriteFile(config, []byte(text), 0o600)); err != nil {
@@ -69,7 +74,7 @@ func newPlacement(r *report, bin *string) *cobra.Command {
 		if err := m.startAgents(ctx, &m.crowd, 0, m.agents); err != nil {
 			return nil, err
 		}
-		return m.all[0].withJobs(ctx, func(s jobScheduler) ([]figure, error) {
+		return m.all[0].withJobs(ctx, "", func(s jobScheduler) ([]figure, error) {
 			cpu := m.countCPU()
 			took, err := s.deploy(ctx, job.Spec{Name: "bench", Count: &instances, Task: job.Task{Command: "serve"}, Update: &job.Update{HealthyFor: "0s"}})
 			master, agents := cpu()

@@ -41,7 +41,7 @@ in the same run.`,
 	root.AddCommand(newExec(r, bin))
 	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newSoak(r, bin), newLarge(r, bin))
 	root.AddCommand(newAuthorizer(r, bin), newPolicyDiff(r, bin), newPs(r, bin))
-	root.AddCommand(newPlacement(r, bin), newService(r, bin))
+	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newGang(r, bin), newService(r, bin))
 	return root
 }
 

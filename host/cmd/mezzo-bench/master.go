@@ -43,6 +43,21 @@ func (b *busyMaster) start(ctx context.Context) (*load, error) {
 	return l, until(ctx, func() bool { return len(l.offers) >= b.agents })
 }
 
+const defaultPerAccept = 20
+
+// flood runs tasks as fast as possible. It returns how many end in a second, and the CPU time for each in µs: of the master, and of
+// this process.
+func (b *busyMaster) flood(ctx context.Context, l *load, tasks, perAccept int) (rate, master, own float64, err error) {
+	progress("launching %d tasks", tasks)
+	began, cpu, n := time.Now(), b.countCPU(), float64(tasks)
+	if err = l.flood(ctx, tasks, min(perAccept, mostUnfinished)); err == nil {
+		err = until(ctx, func() bool { return b.crowd.Tasks() == 0 })
+	}
+	rate = n / time.Since(began).Seconds()
+	master, own = cpu()
+	return rate, 1e6 * master / n, 1e6 * own / n, err
+}
+
 func newMaster(r *report, bin *string) *cobra.Command {
 	b, tasks, perAccept := &busyMaster{masters: masters{defaults: true}}, 0, 0
 	cmd := b.command(r, bin, "master", "Measure how many tasks a master handles, and how quickly", func(ctx context.Context) ([]figure, error) {
@@ -56,26 +71,19 @@ func newMaster(r *report, bin *string) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		progress("launching %d tasks", tasks)
-		began, cpu := time.Now(), b.countCPU()
-		if err := l.flood(ctx, tasks, min(perAccept, mostUnfinished)); err != nil {
-			return nil, err
-		}
-		err = until(ctx, func() bool { return b.crowd.Tasks() == 0 })
-		rate := float64(tasks) / time.Since(began).Seconds()
-		master, own := cpu()
+		rate, master, own, err := b.flood(ctx, l, tasks, perAccept)
 		return []figure{
 			{"tasks_per_second", "1/s", rate, ""},
 			{"posts_per_second", "1/s", posts, ""},
 			{"tasks_per_post", "", rate / posts, "0.17; with opa 0.14"},
-			{"master_cpu_us_per_task", "µs", 1e6 * master / float64(tasks), ""},
-			{"load_cpu_us_per_task", "µs", 1e6 * own / float64(tasks), ""},
+			{"master_cpu_us_per_task", "µs", master, ""},
+			{"load_cpu_us_per_task", "µs", own, ""},
 			{"accept_to_running_ms", "ms", latency, "p99 10; with opa 20"},
 		}, err
 	})
 	b.addFlags(cmd)
 	countFlag(cmd, &tasks, "tasks", 200_000, "number of tasks to launch as fast as possible")
-	countFlag(cmd, &perAccept, "per-accept", 20, "how many of them each ACCEPT has")
+	countFlag(cmd, &perAccept, "per-accept", defaultPerAccept, "how many of them each ACCEPT has")
 	return cmd
 }
 

@@ -40,6 +40,8 @@ type masters struct {
 	// tasks is how many the agents have from the start.
 	followers, agents, tasks int
 	secured, opa             bool
+	// ports gives the agents some ports, besides CPUs and memory.
+	ports bool
 	// defaults turns authentication on and leaves all limits as they are, except for settings. Each agent then has an address of its own.
 	defaults bool
 	settings []string

@@ -36,7 +36,7 @@ func newService(r *report, bin *string) *cobra.Command {
 				return err
 			}
 			defer func() { err = errors.Join(err, c.stop()) }()
-			figures, err := c.withJobs(ctx, func(s jobScheduler) ([]figure, error) { return s.measureService(ctx, instances, crashes) })
+			figures, err := c.withJobs(ctx, "", func(s jobScheduler) ([]figure, error) { return s.measureService(ctx, instances, crashes) })
 			if err != nil {
 				return err
 			}

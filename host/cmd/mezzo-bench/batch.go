@@ -1,0 +1,100 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// runBatch submits a batch job, and returns how many seconds it takes until its status is as wanted.
+func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec, every time.Duration, reached func(*api.Status) bool) (float64, error) {
+	began := time.Now()
+	spec.Name, spec.Type = "bench", job.Batch
+	err := s.Post(ctx, "/v1/jobs", job.Submission{Jobs: []job.Spec{spec}}, new(any))
+	for status := new(api.Status); err == nil && !reached(status); {
+		status = new(api.Status)
+		err = cmp.Or(backoff.Sleep(ctx, every), s.Get(ctx, "/v1/jobs/bench?brief", status))
+		if f := status.LastFailure; f != nil {
+			err = fmt.Errorf("instance %d has failed: %s", f.Index, f.Message)
+		}
+	}
+	return time.Since(began).Seconds(), err
+}
+
+func newArray(r *report, bin *string) *cobra.Command {
+	b, count, parallel := &busyMaster{masters: masters{defaults: true}, frameworks: 10}, 0, 0
+	cmd := b.command(r, bin, "array", "Measure how fast the job scheduler runs an array, and compare with `master`", func(ctx context.Context) ([]figure, error) {
+		if err := b.startAgents(ctx, &b.crowd, 0, b.agents); err != nil {
+			return nil, err
+		}
+		var rate float64
+		figures, err := b.all[0].withJobs(ctx, b.secret, func(s jobScheduler) ([]figure, error) {
+			progress("running an array of %d", count)
+			spec, cpu := job.Spec{Count: &count, MaxParallel: parallel, Task: job.Task{Command: "/bin/true", CPUs: taskCPUs, Mem: taskMem}}, b.countCPU()
+			took, err := s.runBatch(ctx, spec, 50*time.Millisecond, func(s *api.Status) bool { return s.LastRun().Phase == job.Succeeded })
+			master, agents := cpu()
+			own, cpuErr := cpuTime(s.process.Process.Pid)
+			rate = float64(count) / took
+			return []figure{
+				{"runs_per_second", "1/s", rate, ""},
+				{"scheduler_cpu_us_per_run", "µs", 1e6 * own / float64(count), ""},
+				{"master_cpu_us_per_run", "µs", 1e6 * master / float64(count), ""},
+				{"agents_cpu_us_per_run", "µs", 1e6 * agents / float64(count), ""},
+			}, cmp.Or(err, cpuErr)
+		})
+		if err != nil {
+			return nil, err
+		}
+		l, err := b.startLoad(ctx, b.frameworks)
+		if err != nil {
+			return nil, err
+		}
+		if err := until(ctx, func() bool { return len(l.offers) >= b.agents }); err != nil {
+			return nil, err
+		}
+		bare, master, own, err := b.flood(ctx, l, count, defaultPerAccept)
+		return append(figures,
+			figure{"tasks_per_second", "1/s", bare, ""},
+			figure{"master_cpu_us_per_task", "µs", master, ""},
+			figure{"load_cpu_us_per_task", "µs", own, ""},
+			figure{"runs_per_task", "", rate / bare, "0.7"},
+		), err
+	})
+	countFlag(cmd, &b.agents, "agents", 10_000, "number of simulated agents")
+	countFlag(cmd, &count, "count", 100_000, "number of runs in the array, and of tasks in the comparison")
+	countFlag(cmd, &parallel, "max-parallel", mostUnfinished, "how many run at once")
+	return cmd
+}
+
+func newGang(r *report, bin *string) *cobra.Command {
+	m, count := &masters{opa: true, ports: true}, 0
+	cmd := m.command(r, bin, "gang", "Measure how fast the job scheduler starts a gang", func(ctx context.Context) ([]figure, error) {
+		if err := m.startAgents(ctx, &m.crowd, 0, m.agents); err != nil {
+			return nil, err
+		}
+		return m.all[0].withJobs(ctx, "", func(s jobScheduler) ([]figure, error) {
+			cpu := m.countCPU()
+			spec := job.Spec{Count: &count, Gang: true, Task: job.Task{Command: "train", CPUs: 48}} // one fits on each agent
+			took, err := s.runBatch(ctx, spec, 20*time.Millisecond, func(s *api.Status) bool { return s.Serving == count })
+			master, agents := cpu()
+			own, cpuErr := cpuTime(s.process.Process.Pid)
+			return []figure{
+				{"tasks", "", m.crowd.Tasks(), ""},
+				{"running_seconds", "s", took, "2 for 512 on 1,000 agents"},
+				{"scheduler_cpu_seconds", "s", own, ""},
+				{"master_cpu_seconds", "s", master, ""},
+				{"agents_cpu_seconds", "s", agents, ""},
+			}, cmp.Or(err, cpuErr)
+		})
+	})
+	countFlag(cmd, &m.agents, "agents", 1000, "number of simulated agents")
+	countFlag(cmd, &count, "count", 512, "number of instances, each on its own agent")
+	return cmd
+}
