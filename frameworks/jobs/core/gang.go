@@ -172,7 +172,7 @@ func (c *Core) launchGang(e *entry, d *demand, sites []*site) bool {
 		return false
 	}
 	p, peers := c.placerOf(e, d, f.sites).within(allowed), make([]job.Instance, len(d.indexes))
-	size := sizeOf([]*job.Version{d.version}) + len(peers)*(len(e.Name)+itemSize)
+	size := sizeOf([]*job.Version{d.version}) + e.Rendering(d.version.Revision).Size() + len(peers)*(len(e.Name)+itemSize)
 	for len(d.indexes) > 0 {
 		at := p.bestFor(d.indexes[0]) // as in the trial
 		i := c.launch(e, d, at, size)

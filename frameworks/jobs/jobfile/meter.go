@@ -17,6 +17,8 @@ const (
 	stepsPerNumber = 8
 	// maxNumberBits limits the binary exponent of a number, which decides how long it is in print.
 	maxNumberBits = 64
+	// maxValueDepth limits lists in lists. Comparing them takes quadratic time.
+	maxValueDepth = 6
 )
 
 // meter limits the time and memory of a template. Templates need loops, so the limits of job files aren't enough. Every expression pays
@@ -104,7 +106,7 @@ func (e metered) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	if problems.HasErrors() { // the first is enough, and the value isn't to be used
 		return cty.DynamicVal, problems[:1]
 	}
-	err := e.meter.charge(v)
+	err := e.meter.charge(v, 0)
 	if err == nil && e.check != nil {
 		err = e.check(v)
 	}
@@ -115,8 +117,10 @@ func (e metered) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 }
 
 // charge pays for a value, with all that is in it.
-func (m *meter) charge(v cty.Value) error {
+func (m *meter) charge(v cty.Value, depth int) error {
 	switch m.spend(1); {
+	case depth > maxValueDepth:
+		return errors.New("the lists are nested too deeply")
 	case v.IsNull() || !v.IsKnown():
 	case v.Type() == cty.String:
 		m.spend(len(v.AsString()) / bytesPerStep)
@@ -129,7 +133,7 @@ func (m *meter) charge(v cty.Value) error {
 	case v.CanIterateElements():
 		for items := v.ElementIterator(); items.Next(); {
 			_, item := items.Element()
-			if err := m.charge(item); err != nil {
+			if err := m.charge(item, depth+1); err != nil {
 				return err
 			}
 		}

@@ -89,7 +89,7 @@ func TestBadTemplates(t *testing.T) {
 		{loops(2, strings.Repeat("text", 10_000)), "too many steps"},
 		{`${join("` + strings.Repeat("-", 10_000) + `", [for e in endpoints("web") : e.port])}`, "too long"},
 		{doubling(`"${x}${x}"`), "too many steps"},
-		{doubling(`[x, x]`), "too many steps"},
+		{doubling(`[x, x]`), "nested too deeply"},
 		{doubling(`x * x`), "too many digits"},
 	} {
 		if got, err := render(test.source, 100); err == nil || !strings.Contains(err.Error(), test.want) {

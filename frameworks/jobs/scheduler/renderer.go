@@ -69,7 +69,7 @@ func (s *session) render(ctx context.Context) error {
 	r := &renderer{}
 	for {
 		began := time.Now()
-		results := r.pass(s.team.State(), began)
+		results := r.pass(ctx, s.team.State(), began)
 		rest := max(templateRound, renderRest*time.Since(began))
 		if len(results) > 0 { // the next pass must see them
 			if _, err := ask(ctx, s.team, func(c *core.Core) (none struct{}, _ error) {
@@ -88,7 +88,7 @@ func (s *session) render(ctx context.Context) error {
 }
 
 // pass renders what is due, as far as one step of the core should store it. The rest stays due.
-func (r *renderer) pass(state *job.State, now time.Time) map[*job.Version][]job.RenderedFile {
+func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) map[*job.Version][]job.RenderedFile {
 	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
 	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()
 	known := r.watched
@@ -110,7 +110,7 @@ func (r *renderer) pass(state *job.State, now time.Time) map[*job.Version][]job.
 			if stored != nil && !w.due(r.tag(stored.Files), now) || size >= mostBytes || time.Since(began) >= mostTime {
 				continue
 			}
-			results[v] = r.evaluate(v, stored)
+			results[v] = r.evaluate(ctx, v, stored)
 			w.rendered = r.tag(results[v])
 			w.seen, size = w.rendered, size+(&job.Rendering{Files: results[v]}).Size()
 		}
@@ -151,10 +151,13 @@ func (r *renderer) tag(files []job.RenderedFile) string {
 	return string(hash.Sum(nil))
 }
 
-// evaluate renders a version's templates. stored can be nil.
-func (r *renderer) evaluate(v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
+// evaluate renders a version's templates. stored can be nil. If ctx ends, it returns only some, which ask then drops.
+func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
 	room := job.MaxSize // a session's command must have room for all files
 	for n, template := range v.Spec.Task.Templates() {
+		if ctx.Err() != nil {
+			break
+		}
 		f, had := r.evaluateFile(template), 0
 		if stored != nil {
 			had = len(stored.Files[n].Content)

@@ -39,7 +39,7 @@ func TestRenderedFilesAreLimited(t *testing.T) {
 	v := &job.Version{Spec: job.Spec{Task: job.Task{FileBlocks: []job.File{large, large}}}}
 	for room, want := range map[int]string{maxRendered: "40960 |0 : the job's templates make more than 64 KiB|", 100: "0 : the team's templates"} {
 		got := ""
-		for _, f := range (&renderer{room: room}).evaluate(v, nil) {
+		for _, f := range (&renderer{room: room}).evaluate(t.Context(), v, nil) {
 			got += fmt.Sprint(len(f.Content), " ", f.Problem, "|")
 		}
 		if !strings.HasPrefix(got, want) {

@@ -1,0 +1,240 @@
+//go:build linux
+
+package jobs
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// templateSite has two agents and the team web, under the shipped policy. One more rule denies sessions in the job "denied".
+type templateSite struct {
+	*user
+
+	cluster   *cluster.Cluster
+	scheduler *cluster.Jobs
+}
+
+func newTemplateSite(t *testing.T) templateSite {
+	dir := t.TempDir()
+	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [{"principal": "operator", "secret": "other"}, {"principal": "web", "secret": "secret"}]}`)
+	c := newCluster(t, cluster.Site{
+		Agents: 2, AgentAuthorizer: true, Operator: cluster.Login{Principal: "operator", Secret: "other"},
+		Master: fmt.Sprintf(`authentication "basic" { credentials_file = %q }`, credentials),
+	})
+	cluster.Write(t, c.Site.Policies, "site.rego", `package mezzo.authz
+		deny contains "no sessions here" if {
+			input.action == "launch_nested_container_session"
+			startswith(input.object.executor.id, "denied.")
+		}`)
+	c.Start()
+	login := leader.Login{Principal: "web", SecretFile: cluster.Write(t, dir, "web", "secret")}
+	s := c.NewJobs(fmt.Sprintf("team \"web\" {\nrole = \"eng/web\"\nprincipal = \"web\"\nsecret_file = %q\nmembers = [\"web\"]\n}", login.SecretFile))
+	s.Start()
+	s.AwaitLog("msg=subscribed")
+	return templateSite{newUser(t, login, s), c, s}
+}
+
+// backend deploys the job web on the first agent.
+func (s templateSite) backend(count int, text string) {
+	s.t.Helper()
+	says(s.t, s.run("web", fmt.Sprintf(`count = %d;  constraint "rack" { is = "r0" };  `, count)+page("echo "+text, "")+quick), 0)
+}
+
+// frontend submits a job for the second agent. Its file configures busybox's httpd, which reads it at its start and on SIGHUP. Not every
+// httpd can be a proxy, so this one has web's address as its page's Content-Type.
+func (s templateSite) frontend(name, task, path, onChange string) {
+	s.t.Helper()
+	const template = `%{ for e in [endpoints("web")[0]] }.html:${e.address}:${e.ports.http}%{ endfor }` + "\n"
+	content := strings.NewReplacer("${", "$${", "%{", "%%{").Replace(template)
+	says(s.t, s.run(name, fmt.Sprintf(`constraint "rack" { is = "r1" };  update {;  healthy_for = "0s";  drain = "0s";  }
+		task {;  %s;  files = { "index.html" = "page" };  file %q {;  content = %q;  template = true;  on_change = %q;  };  }`, task, path, content, onChange), "--detach"), 0)
+}
+
+// forwards waits until all instances of a job lead to a text, and returns their IDs.
+func (s templateSite) forwards(name string, count int, want string) (ids []string) {
+	s.t.Helper()
+	s.await(name, name+" answers "+want, func(status api.Status) bool {
+		ids = nil
+		for _, i := range status.Instances {
+			if i.Serving() && follow(s.t, i) == want {
+				ids = append(ids, i.ID)
+			}
+		}
+		return len(ids) == count && len(status.Instances) == count
+	})
+	return ids
+}
+
+// follow returns the page at the address that a frontend names.
+func follow(t *testing.T, i *job.Instance) string {
+	address, text := i.Address+":"+strconv.Itoa(i.Ports[0].Number), []byte(nil)
+	for range 2 {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/index.html", nil)
+		if err != nil {
+			return err.Error()
+		}
+		response, err := (&http.Client{Timeout: cluster.Timeout}).Do(request)
+		if err != nil {
+			return err.Error()
+		}
+		text, _ = io.ReadAll(response.Body)
+		response.Body.Close()
+		address = response.Header.Get("Content-Type")
+	}
+	return strings.TrimSpace(string(text))
+}
+
+func (s templateSite) notes(name, want string) {
+	s.t.Helper()
+	s.await(name, name+" says "+want, func(status api.Status) bool {
+		return strings.Contains(fmt.Sprint(status.Waiting, status.Templates), want)
+	})
+}
+
+func (s templateSite) exec(id string, command ...string) cluster.Result {
+	return s.cluster.MezzoAs(cluster.Login{Principal: "web", Secret: "secret"}, append([]string{"exec", id, "--"}, command...)...)
+}
+
+// unsignaled starts a job whose file lists the ports of web. It returns a function that waits for a content, in the same instance.
+func (s templateSite) unsignaled() func(want any) {
+	const ports = `content = "%%{ for e in endpoints(\"web\") }$${e.port}%%{ endfor }";  template = true;  on_change = "none"`
+	says(s.t, s.run("none", `task {;  command = "exec sleep 10000";  file "ports" {;  `+ports+`;  };  };  `+quick), 0)
+	none := s.serving("none", 1).Instances[0].ID
+	return func(want any) {
+		s.t.Helper()
+		cluster.Eventually(s.t, "the file changes without a signal", func() error {
+			if r := s.exec(none, "cat", "ports"); r.Status != 0 || r.Stdout != fmt.Sprint(want) {
+				return fmt.Errorf("want %v, got %s", want, r)
+			}
+			return nil
+		})
+	}
+}
+
+func TestTemplates(t *testing.T) {
+	t.Parallel()
+	s := newTemplateSite(t)
+	// This shell stays, and the signal would end it.
+	const proxy = `command = "busybox httpd -f -p $PORT -h . -c proxy.conf; echo ended";  port "http" {}`
+	s.frontend("shell", proxy, "proxy.conf", "signal")
+	s.notes("shell", "it waits until its template works: proxy.conf:1,")
+	s.notes("shell", `"web", but there is no such job`)
+	lists := s.unsignaled()
+	lists("")
+	s.backend(1, "one")
+	image := pushImage(t, v1.Config{Entrypoint: []string{"/bin/sh", "-c", "exec busybox httpd -f -p $PORT -h $MESOS_SANDBOX"}})
+	s.frontend("image", fmt.Sprintf(`image = %q;  port "http" {}`, image), "/etc/httpd.conf", "signal")
+	s.frontend("restart", proxy, "proxy.conf", "restart")
+	s.frontend("denied", proxy, "proxy.conf", "signal")
+	s.frontend("deaf", `command = "exec sleep 10000"`, "proxy.conf", "signal")
+	first := map[string][]string{"deaf": {s.serving("deaf", 1).Instances[0].ID}}
+	for _, name := range []string{"shell", "image", "restart", "denied"} {
+		first[name] = s.forwards(name, 1, "one")
+	}
+	reloaded := func(want string) {
+		t.Helper()
+		for _, name := range []string{"shell", "image"} {
+			if ids := s.forwards(name, 1, want); !slices.Equal(ids, first[name]) {
+				t.Fatalf("%s was replaced by %s", first[name], ids)
+			}
+		}
+	}
+
+	s.backend(1, "two")
+	reloaded("two")
+	s.forwards("restart", 1, "two")
+	s.forwards("denied", 1, "two")
+	s.notes("denied", "so they are replaced: not allowed")
+	s.notes("deaf", "so they are replaced: no process handles SIGHUP")
+	s.await("deaf", "it's replaced", func(status api.Status) bool { return status.Serving == 1 && status.Instances[0].ID != first["deaf"][0] })
+	lists(s.serving("web", 1).Instances[0].Ports[0].Number)
+	if history := says(t, s.mezzo("job", "history", "restart"), 0); strings.Contains(history, "version 2") {
+		t.Errorf("a change has made a version:\n%s", history)
+	}
+	says(t, s.mezzo("job", "stop", "restart", "--detach"), 0)
+
+	// The agent is away during the change, and the scheduler is killed before it's back.
+	s.cluster.Agents[1].Kill()
+	s.backend(1, "three")
+	s.notes("shell", "1 of the instances don't have the latest files yet")
+	s.scheduler.Kill()
+	s.cluster.Agents[1].Start()
+	s.scheduler.Start()
+	reloaded("three")
+	keepsLastGoodFile(s, first["shell"][0])
+	lists("")
+}
+
+// keepsLastGoodFile takes the endpoints away, so the template fails. The last good file is there for a new instance, after a restart.
+func keepsLastGoodFile(s templateSite, id string) {
+	t := s.t
+	last := says(t, s.exec(id, "cat", "proxy.conf"), 0, ".html:")
+	says(t, s.mezzo("job", "scale", "web", "0"), 0)
+	s.notes("shell", "keeps its last good content")
+	s.scheduler.Kill()
+	s.scheduler.Start()
+	s.notes("shell", "keeps its last good content")
+	cluster.Eventually(t, "the scheduler leads", func() error {
+		return s.client.Post(t.Context(), "/v1/jobs", job.Submission{Kill: []string{id}}, new(job.Receipt))
+	})
+	next := s.await("shell", "a new instance runs", func(status api.Status) bool { return status.Serving == 1 && len(status.Instances) == 1 })
+	says(t, s.exec(next.Instances[0].ID, "cat", "proxy.conf"), 0, last)
+	says(t, s.mezzo("job", "status", "shell"), 0, "Templates: proxy.conf keeps its last good content, because its template fails: proxy.conf:1,")
+
+	broken := job.Spec{Name: "broken", Task: job.Task{Command: "true", FileBlocks: []job.File{{Path: "f", Content: "\n${", Template: true}}}}
+	if err := s.client.Post(t.Context(), "/v1/plan", job.Submission{Jobs: []job.Spec{broken}}, new(any)); !strings.Contains(fmt.Sprint(err), "template f:2,") {
+		t.Errorf("the API takes a broken template: %v", err)
+	}
+}
+
+// A task reads a file all the time while it's replaced.
+func TestReplacedFilesAreWhole(t *testing.T) {
+	t.Parallel()
+	s := newTemplateSite(t)
+	const (
+		state  = `stat -c '%u %g %a' /etc/f; echo x 2>/dev/null >>/etc/f || echo read-only; busybox wc -l </proc/self/mountinfo`
+		reader = `while read -r line </etc/f; do case $line in first|begin*end) ;; *) break; esac; done; echo torn >torn; sleep 10000`
+	)
+	says(t, s.run("reader", fmt.Sprintf(`update { healthy_for = "0s" }
+		task {;  image = %q;  command = %q;  file "/etc/f" {;  content = "first\n";  mode = "0640";  };  }`, pushImage(t, v1.Config{User: "app"}), reader)), 0)
+	id := s.serving("reader", 1).Instances[0].ID
+	before := says(t, s.exec(id, "sh", "-c", state), 0, "4321 4321 640", "read-only")
+	for n := range 20 {
+		says(t, s.exec(id, initproto.ReplaceFiles, "", "/etc/f", fmt.Sprintf("begin %s end\n", strings.Repeat(strconv.Itoa(n), 100))), 0, initproto.Replaced)
+	}
+	says(t, s.exec(id, "cat", "/etc/f"), 0, "begin 1919")
+	says(t, s.exec(id, "cat", "torn"), 1, "No such file")
+	if after := says(t, s.exec(id, "sh", "-c", state), 0); after != before && mountsBeneath(t) {
+		t.Errorf("the owner, the mode and the number of mounts were %q, and are %q", before, after)
+	}
+	for _, path := range []string{"/etc/passwd", "/etc", "/missing", "/dev/null", "stdout"} {
+		says(t, s.exec(id, initproto.ReplaceFiles, "", path, "x"), 1, "isn't one of the task's files")
+	}
+	says(t, s.exec(id, initproto.ReplaceFiles, "", "/etc/f"), 1, "the arguments must be")
+	says(t, s.exec(id, initproto.ReplaceFiles, "SIGNAL", "/etc/f", "first\n"), 1, "there is no signal")
+}
+
+// mountsBeneath reports whether the kernel is Linux 6.5 or later. Older ones keep the files that were replaced.
+func mountsBeneath(t *testing.T) bool {
+	var system unix.Utsname
+	var major, minor int
+	must(t, unix.Uname(&system))
+	_, err := fmt.Sscanf(unix.ByteSliceToString(system.Release[:]), "%d.%d", &major, &minor)
+	must(t, err)
+	return major > 6 || major == 6 && minor >= 5
+}
