@@ -39,9 +39,12 @@ func cookieOf(r *http.Request, base string) string {
 	return ""
 }
 
-// useSession makes a page's cookie its credentials, unless it has others.
+// useSession makes a page's cookie its credentials, unless it has others, or the master gets the cookie itself.
 func useSession(r *http.Request) {
-	if id := cookieOf(r, origin.SessionCookie); id != "" && fromPage(r) && r.Header.Get("Authorization") == "" {
+	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == sessionPath {
+		return
+	}
+	if id := cookieOf(r, origin.SessionCookie); id != "" {
 		r.Header.Set("Authorization", sessionScheme+id)
 	}
 }

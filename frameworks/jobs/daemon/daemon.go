@@ -111,6 +111,7 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 			return nil, fmt.Errorf("team %q: %w", t.Name, err)
 		}
 		team.Domain = t.Name + "." + strings.TrimSuffix(c.DNSDomain, ".")
+		team.WebUI = c.pagesOf(t.Name)
 		server.Teams = append(server.Teams, team)
 	}
 	return server, nil

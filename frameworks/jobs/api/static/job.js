@@ -7,7 +7,7 @@ import { html, useState } from './html.js';
 import { Paged, matches, note, traitsOf } from './jobs.js';
 import { Ago, Bar, Card, Choice, Empty, Facts, Head, Notice, Search, State, Tabs, Waiting, chips, code } from './parts.js';
 import { link } from './route.js';
-import { Meter, brief, isActive, isBatch, isDeploying, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
+import { Meter, brief, isActive, isBatch, isDeploying, isTemplate, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
 import { Versions } from './versions.js';
 
 const when = at => at && html`<${Ago} at=${at} />`;
@@ -18,13 +18,15 @@ const taskAt = (session, { id, containers }, ...tab) => atMaster(session, ['task
 function Problems({ job, session }) {
   const failure = job.last_failure;
   const ended = isBatch(job) ? lastRun(job) : job.deployment;
+  const failed = ended?.phase === 'failed';
+  const logs = job.failures > 0 && failure && html`<a href=${taskAt(session, failure, 'logs')}>Logs</a>`;
   return html`
-    ${ended?.phase === 'failed' && html`<${Notice}><b>${isBatch(job) ? `Run ${ended.number}` : `Version ${job.version}`} failed:</b> ${brief(ended.message)}<//>`}
+    ${failed && html`<${Notice}><b>${isBatch(job) ? `Run ${ended.number}` : `Version ${job.version}`} failed:</b> ${brief(ended.message)} ${logs}<//>`}
     ${job.deployment?.rollback && html`<${Notice} tone="warn">It went ${brief(job.reason)}<//>`}
     ${job.waiting && html`<${Notice} tone="warn">
       ${job.position ? html`<a href=${link(['queue'])}>Number ${job.position} in the queue:</a>` : html`<b>Waiting:</b>`} ${brief(job.waiting, 1000)}<//>`}
-    ${job.failures > 0 && failure && html`<${Notice} tone="warn">
-      <b>An instance failed</b> ${when(failure.since)}: ${brief(failure.message)} <a href=${taskAt(session, failure, 'logs')}>Logs</a><//>`}`;
+    ${job.templates?.map(text => html`<${Notice} tone="warn"><b>Templates:</b> ${brief(text)}<//>`)}
+    ${logs && !failed && html`<${Notice} tone="warn"><b>An instance failed</b> ${when(failure.since)}: ${brief(failure.message)} ${logs}<//>`}`;
 }
 
 function Progress({ job, spec }) {
@@ -38,9 +40,12 @@ function Progress({ job, spec }) {
       <p><strong>${number(done)}</strong> of ${number(of)} ${word}</p>
       <${Bar} used=${ratio(done, of)} offered=${ratio(Math.max(0, Math.min(of - done, isBatch(job) ? running : running - job.old - job.updated)), of)} />
     </div>`}
-    ${isBatch(job) && !run.number && !job.next_run && html`<${Empty}>It hasn't run yet.<//>`}
+    ${isTemplate(job) ? html`<${Empty}>Each <code>mezzo job dispatch ${job.name}</code> starts a job from this template.
+      ${' '}<a href=${link(['jobs'], { q: `${job.name}/dispatch-` })}>Show those jobs</a><//>`
+    : isBatch(job) && !run.number && !job.next_run && html`<${Empty}>It hasn't run yet.<//>`}
     <${Facts} of=${isBatch(job) ? {
-      Running: isActive(run.phase) && count(running, 'instance'), Started: when(run.started), Ended: when(run.ended),
+      Running: isActive(run.phase) && count(running, 'instance'), 'Failed indexes': brief(run.array?.failed?.join(', ')),
+      'Failed attempts': run.failures, Started: when(run.started), Ended: when(run.ended),
       'Next run': job.next_run && new Date(job.next_run).toLocaleString(),
     } : {
       Serving: count(job.serving, 'instance'), 'Old versions': job.old && count(job.old, 'instance'),
@@ -54,20 +59,22 @@ function Progress({ job, spec }) {
 function autoscaling({ autoscale: a, scaling: s = {} }) {
   const use = (name, key) => a[key] && `${name} ${key in s ? `at ${s[key]}%` : 'unknown'} (target ${a[key]}%)`;
   return a && {
-    Autoscale: [`${a.min} to ${a.max} instances`, use('CPU', 'cpu'), use('memory', 'mem'), s.note].filter(Boolean).join(', '),
+    Autoscale: [`${a.min} to ${a.max} instances`, use('CPU', 'cpu'), use('memory', 'mem')].filter(Boolean).join(', ') + (s.note ? `; ${s.note}` : ''),
     'Last scaled': s.decision && html`${when(s.decided)}, ${s.decision}`,
   };
 }
 
 const Details = ({ job, spec, spec: { task } }) => html`<${Card} title="Details"><${Facts} of=${{
   Image: code(brief(task.image)), Command: code(brief(task.command || commandLine(task.args), 1000)), Containers: chips(task.containers?.map(c => c.name)),
-  Resources: resourcesOf(task), Priority: spec.priority, Placement: chips(traitsOf(spec)), ...autoscaling(job),
+  Resources: resourcesOf(task), Priority: spec.priority, Scheduling: chips(traitsOf(spec)), ...autoscaling(job),
+  'At once': spec.max_parallel && count(spec.max_parallel, 'instance'), Template: spec.dispatch_of && jobLink({ name: spec.dispatch_of }),
+  Parameters: chips(spec.parameter?.map(p => brief('default' in p ? `${p.name}=${p.default}` : p.name))),
   Schedule: code(spec.cron?.schedule), After: chips(spec.after?.map(name => jobLink({ name }))), Ports: chips(task.port?.slice(0, 20).map(p => p.name)),
   Networks: chips(task.networks), Volumes: chips(task.volume?.map(v => brief(v.path))), Secrets: chips(task.secret?.map(s => s.name)),
 }} /><//>`;
 
 function Instances({ job, session, params }) {
-  const { state = isBatch(job) && !job.instances ? 'ended' : 'active' } = params;
+  const { state = isBatch(job) && !isActive(lastRun(job).phase) ? 'ended' : 'active' } = params;
   const all = (state === 'ended' ? job.ended?.toReversed() : job.instances) ?? [];
   const options = { active: 'Active', ended: 'Ended' };
   return html`<${Card}>
@@ -100,8 +107,8 @@ function changesOf(job, history) {
   const current = history.at(-1);
   const earlier = history.find(v => v.number === (current.previous || current.number - 1));
   return [
-    job.deployment?.phase === 'paused' && promote(job), job.type === 'service' && scale(job, current), restart(job, current),
-    earlier && !isBatch(job) && rollBack(job, earlier.number),
+    job.deployment?.phase === 'paused' && promote(job), job.type === 'service' && scale(job, current),
+    !isTemplate(job) && restart(job, current), earlier && !isBatch(job) && rollBack(job, earlier.number),
   ].filter(Boolean);
 }
 
@@ -109,7 +116,7 @@ function Known({ job, tab, ...page }) {
   const { data: history, error } = useData(pathOf('history', job.name), job.version);
   const [asking, ask] = useState();
   const spec = history?.at(-1).spec;
-  const tabs = { '': 'Summary', ...isBatch(job) && { runs: 'Runs' }, versions: 'Versions' };
+  const tabs = { '': 'Summary', ...isBatch(job) && !isTemplate(job) && { runs: 'Runs' }, versions: 'Versions' };
   const shown = Object.hasOwn(tabs, tab) ? tab : '';
   return html`
     <${Head} title=${job.name} parent="jobs" state=${stateOf(job)} about="${capital(job.type)}${job.type === 'service' ? '' : ' job'}, version ${job.version}.">
@@ -121,7 +128,7 @@ function Known({ job, tab, ...page }) {
     ${shown === '' && html`
       <${Problems} job=${job} ...${page} />
       <div class="columns"><${Progress} job=${job} spec=${spec} />${spec && html`<${Details} job=${job} spec=${spec} />`}</div>
-      <${Instances} job=${job} ...${page} />`}
+      ${!isTemplate(job) && html`<${Instances} job=${job} ...${page} />`}`}
     ${shown === 'runs' && html`<${Runs} job=${job} />`}
     ${shown === 'versions' && (history ? html`<${Versions} job=${job} history=${history} ask=${ask} />` : html`<${Waiting} error=${error} />`)}
     ${asking && html`<${Confirm} key="confirm" ...${asking} close=${() => ask()} />`}`;

@@ -39,7 +39,7 @@ const version = { title: 'Version', kind: 'number', from: 'medium', cell: j => j
 const message = { title: 'Message', from: 'wide', cell: j => note(noteOf(j)) };
 
 const filters = {
-  active: j => !['stopped', 'succeeded', 'failed', 'idle', 'scheduled'].includes(stateOf(j)),
+  active: j => !['stopped', 'succeeded', 'failed', 'idle', 'scheduled', 'template'].includes(stateOf(j)),
   waiting: j => j.waiting || ['pending', 'on trial'].includes(stateOf(j)),
   failed: j => ['failed', 'degraded'].includes(stateOf(j)),
   ended: j => ['stopped', 'succeeded'].includes(stateOf(j)),
@@ -67,7 +67,7 @@ export const Deployments = () => html`<${Head} title="Deployments" about="New ve
 
 export const traitsOf = ({ gang, preemptible }) => [gang && 'gang', preemptible && 'preemptible'].filter(Boolean);
 
-export const Queue = () => html`<${Head} title="Queue" about="Jobs that wait for room, in the order in which they get it." />
+export const Queue = () => html`<${Head} title="Queue" about="Jobs that wait for room, in order." />
   <${List} select=${all => all.filter(j => j.position).sort((a, b) => a.position - b.position)} empty="No job waits for room." columns=${[
     { title: 'Job', cell: j => html`<small class="position">${j.position}</small> ${jobLink(j)}` },
     { title: 'Priority', kind: 'number', from: 'medium', cell: j => j.demand.priority ?? 0 },

@@ -7,19 +7,21 @@ import { link } from './route.js';
 tones.good.push('succeeded');
 tones.busy.push('deploying', 'rolling back', 'pending', 'stopping', 'canary', 'standby');
 tones.warn.push('degraded', 'on trial', 'queued', 'not ready', 'not healthy');
-tones.plain.push('stopped', 'idle');
+tones.plain.push('stopped', 'idle', 'template');
 
 export const isActive = phase => Boolean(phase) && !['succeeded', 'failed', 'stopped', 'lost'].includes(phase);
 export const isBatch = job => job.type === 'batch';
+export const isTemplate = job => Boolean(job.parameters) && !job.dispatch_of;
 export const isDeploying = job => !job.stopped && isActive(job.deployment?.phase);
 export const lastRun = job => job.runs?.at(-1) ?? {};
 
 export function stateOf(job) {
   const { phase, rollback } = job.deployment ?? {};
   if (job.stopped) return isActive(phase) ? 'stopping' : 'stopped';
-  if (job.position && !job.serving) return 'queued';
+  if (isTemplate(job)) return 'template';
+  if (job.position && !job.serving && !lastRun(job).succeeded) return 'queued';
   if (isBatch(job)) return lastRun(job).phase || (job.next_run ? 'scheduled' : 'idle');
-  if (phase === 'succeeded') return job.serving < job.wanted ? 'degraded' : 'running';
+  if (phase === 'succeeded') return job.serving < job.wanted ? 'degraded' : job.wanted ? 'running' : 'idle';
   if (phase === 'running') return rollback ? 'rolling back' : 'deploying';
   return phase === 'paused' ? 'on trial' : phase;
 }
@@ -32,7 +34,7 @@ export function stateOfInstance({ phase, unmet, standby, trial }) {
 }
 
 // sizeOf returns how many instances a run has, if that is known.
-export const sizeOf = run => run.attempts ? atob(run.attempts).length : run.phase === 'succeeded' ? run.succeeded : undefined;
+export const sizeOf = run => run.array?.count ?? (run.attempts ? atob(run.attempts).length : run.phase === 'succeeded' && run.succeeded);
 
 // progressOf returns how many instances are ready or done, of how many.
 export function progressOf(job) {

@@ -19,7 +19,7 @@ function Settings({ spec }) {
 }
 
 function Version({ job, version: { number, time, author, reason, spec, changes = [] }, before, ask }) {
-  const marks = html`${number === job.version && html`<span class="state busy">Current</span>`}${number === job.stable && html`<span class="state good">Stable</span>`}`;
+  const marks = html`${number === job.version && html`<span class="state busy">Current</span>`} ${number === job.stable && html`<span class="state good">Stable</span>`}`;
   return html`<${Card} title=${html`Version ${number} ${marks}`}
     more=${number < job.version && html`<button class="button" onClick=${() => ask(rollBack(job, number))}>Roll back to ${number}</button>`}>
     <div class="version">
