@@ -221,27 +221,30 @@ func (e *evacuation) announce(ctx context.Context) error {
 	return e.client.Post(ctx, "/maintenance/add", body)
 }
 
-// withdraw removes a drain's window from the schedule, even if ctx has ended.
-func (e *evacuation) withdraw(ctx context.Context) {
+// withdraw removes a drain's window from the schedule, even if ctx has ended. It reports whether there was one.
+func (e *evacuation) withdraw(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
 	window, _, _ := e.scheduled(ctx) // the next drain or reactivation tries again
 	if window == nil {
-		return
+		return false
 	}
 	body, _ := json.Marshal(e.machines())
 	if err := e.client.Post(ctx, "/maintenance/cancel", body); err != nil && !leader.IsStatus(err, http.StatusBadRequest) { // or it's gone already
 		e.say("cannot remove the drain from the maintenance schedule (run `mezzo maintenance cancel %s`): %v", e.host, err)
 	}
+	return true
 }
 
 // drain sends DRAIN_AGENT. The master refuses that while a drain that was killed, or another one on the machine, is in the schedule.
 func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent) error {
 	for tries := 1; ; tries++ {
 		_, err := e.client.Operator(ctx, &operator.Call{Type: operator.Call_DRAIN_AGENT.Enum(), DrainAgent: drain})
-		if !leader.IsStatus(err, http.StatusBadRequest) || tries == 3 {
+		if !leader.IsStatus(err, http.StatusBadRequest) || tries == 10 {
 			return err
 		}
-		e.withdraw(ctx)
+		if !e.withdraw(ctx) && tries > 1 { // the other drain may have just removed it
+			return err
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -170,4 +171,39 @@ func TestDrainIsInterruptedOrSkipsTheMove(t *testing.T) {
 	})
 	says(t, c.Mezzo("agent", "drain", "agent0", "--detach"), 0, "jobs-default isn't connected")
 	unscheduled()
+}
+
+// Agents on one machine share its place in the maintenance schedule.
+func TestDrainOfTwoAgentsOnOneMachine(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, cluster.Site{Agents: 3})
+	config, err := os.ReadFile(filepath.Join(c.Agents[1].Dir, "agent.hcl"))
+	must(t, err)
+	cluster.Write(t, c.Agents[1].Dir, "agent.hcl", strings.Replace(string(config), `hostname = "agent1"`, `hostname = "agent0"`, 1))
+	c.Start()
+	says(t, c.Mezzo("agent", "deactivate", "agent2"), 0)
+	u := newUser(t, leader.Login{}, c.StartJobs())
+	agents := map[string]string{}
+	for name, rack := range map[string]string{"first": "r0", "second": "r1"} {
+		where := fmt.Sprintf(`constraint "rack" { like = "%s|r2" };  `, rack)
+		healthyFor := map[string]string{"first": "0s", "second": "5s"}[name] // the first drain then usually ends first
+		says(t, u.run(name, where+page("echo hi", checked)+fmt.Sprintf(`update { healthy_for = %q }`, healthyFor), "-d"), 0)
+		agents[name] = u.servesOn(name, 1, "agent0").Instances[0].Agent
+	}
+	says(t, c.Mezzo("agent", "reactivate", "agent2"), 0)
+
+	var drains []*cluster.Console
+	for name, agent := range agents {
+		defer u.visit(name)()
+		drains = append(drains, cluster.InTerminal(t, c.Cmd(t, "agent", "drain", agent)))
+	}
+	for name := range agents {
+		if s := u.servesOn(name, 1, "agent2"); s.LastFailure != nil {
+			t.Errorf("the agent has killed an instance of %s: %+v", name, s.LastFailure)
+		}
+	}
+	for _, term := range drains {
+		term.Exits(0)
+	}
+	says(t, c.Mezzo("maintenance"), 0, "No maintenance is planned")
 }
