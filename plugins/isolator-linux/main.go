@@ -9,10 +9,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/ram"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/linux"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/resolver"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
 
 func main() {
+	resolver.Main()
 	kernel.Reserve()
 	ram.ReturnWhenIdle()
 	serve.Isolator("linux", version.Mezzo(), linux.New, serve.Abilities(linux.Abilities...),

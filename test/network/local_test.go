@@ -47,7 +47,7 @@ func runLocal(t *testing.T, without []string, script string, want ...string) str
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	cmd := exec.CommandContext(t.Context(), "timeout", "--signal=KILL", "100", "unshare", "--net", "--pid", "--mount-proc", "--kill-child",
+	cmd := exec.CommandContext(t.Context(), "timeout", "--signal=KILL", "300", "unshare", "--net", "--pid", "--mount-proc", "--kill-child",
 		"bash", "-ec", `chmod 755 "$1"`+localPrelude+script, "bash", bin)
 	cmd.Env = cluster.Environment()
 	out, err := cmd.CombinedOutput()

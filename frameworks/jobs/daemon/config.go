@@ -55,6 +55,9 @@ type Config struct {
 	// DNSListen is the host:port of a DNS server for only dns_domain. Have your resolvers forward to it, and let only them reach it: a
 	// flood over UDP can drop their queries. Queries can have up to 512 bytes.
 	DNSListen string `hcl:"dns_listen,optional"`
+	// TaskDNSListen is the UDP host:port at which agents ask for names on behalf of tasks, or "off". By default, it's `listen`. It answers only
+	// queries with a team's signature. All schedulers must use the same port.
+	TaskDNSListen string `hcl:"task_dns_listen,optional"`
 	// DNSDomain is the domain of the jobs' names.
 	DNSDomain string `hcl:"dns_domain,optional"`
 
@@ -88,7 +91,8 @@ type Team struct {
 	Members []string `hcl:"members,optional"`
 	// Balancers are like `members`, but may only get endpoints.
 	Balancers []string `hcl:"balancers,optional"`
-	// DNS shows the addresses of the team's jobs to everybody who can reach dns_listen.
+	// DNS shows the addresses of the team's jobs to all teams' tasks, and to everybody who can reach dns_listen. Without it, only the
+	// team's own tasks with `networks` resolve them: tasks on an agent's network could use each other's resolvers.
 	DNS bool `hcl:"dns,optional"`
 	// LocalUser is that of scheduler.Team. No file can set it.
 	LocalUser string

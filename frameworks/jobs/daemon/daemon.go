@@ -53,7 +53,7 @@ func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
 	}
 	group, running := errgroup.WithContext(ctx)
 	// Listen first: a second scheduler that was started by mistake must end before it subscribes.
-	if err := errors.Join(c.serveAPI(running, group, server, log), c.serveDNS(running, group, server, log)); err != nil {
+	if err := errors.Join(c.serveAPI(running, group, server, log), c.serveDNS(running, group, server, log), c.serveTaskDNS(running, group, server, log)); err != nil {
 		group.Go(func() error { return err })
 	} else {
 		log.Info("job scheduler started", "api", options.API, "dns", c.DNSListen)
@@ -191,12 +191,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Ser
 	if c.DNSListen == "" {
 		return nil
 	}
-	handler := &discovery.DNS{Domain: c.DNSDomain, Teams: map[string]*discovery.Directory{}}
-	for n, t := range c.Teams {
-		if t.DNS {
-			handler.Teams[t.Name] = s.Teams[n].Directory
-		}
-	}
+	handler := c.publicDNS(s)
 	streams, err := listen(ctx, c.DNSListen, log)
 	if err != nil {
 		return err

@@ -15,21 +15,28 @@ import (
 // withDNS calls test with functions that change a team's state, and that look up one of its jobs.
 func withDNS(t *testing.T, test func(change func(job.Change), ask func(name string) []dns.RR)) {
 	t.Helper()
+	withDirectory(t, func(team *Directory, change func(job.Change)) {
+		d := &DNS{Domain: "mezzo.", Teams: map[string]*Directory{"team": team}}
+		test(change, func(name string) []dns.RR {
+			return d.reply(new(dns.Msg).SetQuestion(name+".team.mezzo.", dns.TypeA), true).Answer
+		})
+	})
+}
+
+func withDirectory(t *testing.T, test func(d *Directory, change func(job.Change))) {
+	t.Helper()
 	s, err := store.Open(store.Options{Dir: t.TempDir(), API: "http://localhost", Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	d := &DNS{Domain: "mezzo.", Teams: map[string]*Directory{"team": {Store: s, Team: "team"}}}
 	ctx, stop := context.WithCancel(t.Context())
 	s.Lead(ctx, func(_ context.Context, commit store.Commit) {
 		defer stop()
-		test(func(c job.Change) {
+		test(&Directory{Store: s, Team: "team"}, func(c job.Change) {
 			if err := commit("team", c); err != nil {
 				t.Error(err)
 			}
-		}, func(name string) []dns.RR {
-			return d.reply(new(dns.Msg).SetQuestion(name+".team.mezzo.", dns.TypeA), true).Answer
 		})
 	})
 }

@@ -36,7 +36,9 @@ type DNS struct {
 	Domain string
 	Teams  map[string]*Directory
 
-	hosts hosts
+	// forTasks is set if the clients are tasks' resolvers. They must tell a missing job from one without instances, and cache nothing.
+	forTasks bool
+	hosts    hosts
 }
 
 // Serve answers queries on streams or on packets until it's closed. The other one must be nil.
@@ -116,6 +118,8 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
 	switch endpoints, err := team.sample(strings.Join(labels[:len(labels)-1], ".")); {
 	case errors.Is(err, job.ErrUnavailable):
 		return dns.RcodeServerFailure
+	case err != nil && d.forTasks:
+		return dns.RcodeNameError
 	case err == nil:
 		if complete := d.list(m, endpoints, port, protocol); !complete && len(m.Answer) == 0 {
 			return dns.RcodeServerFailure // resolvers try again

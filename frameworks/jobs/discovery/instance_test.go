@@ -1,8 +1,11 @@
 package discovery
 
 import (
+	"errors"
 	"fmt"
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -33,5 +36,32 @@ func TestInstancesHaveNames(t *testing.T) {
 		bridged.IP = "10.1.0.2"
 		change(job.Change{Instances: []*job.Instance{&bridged}})
 		expect(ask(job.InstanceDNSName(&bridged)), "10.1.0.2")
+	})
+}
+
+func TestQueryWaitsForAnInstancesAddress(t *testing.T) {
+	t.Parallel()
+	withDirectory(t, func(d *Directory, change func(job.Change)) {
+		var c job.Change
+		addJob(&c, "train", 0)
+		c.Jobs[0].Versions[0].Spec.Task.Networks = []string{"net"}
+		change(c)
+		found := make(chan []Endpoint, 1)
+		go func() {
+			endpoints, _ := d.instance("abcdefgh-1.train", time.Hour)
+			found <- endpoints
+		}()
+		for d.waiting.Load() == 0 && len(found) == 0 {
+			runtime.Gosched()
+		}
+		for _, ip := range []string{"", "10.1.0.2"} {
+			change(job.Change{Instances: []*job.Instance{{ID: "train.abcdefgh-1", Job: "train", Phase: job.Starting, IP: ip}}})
+			if _, err := d.instance("abcdefgh-1.train", 0); errors.Is(err, job.ErrUnavailable) != (ip == "") {
+				t.Errorf("with the address %q, got %v", ip, err)
+			}
+		}
+		if got := <-found; len(got) != 1 || got[0].Address != "10.1.0.2" {
+			t.Errorf("got %v", got)
+		}
 	})
 }

@@ -26,3 +26,9 @@ func (s *State) InstanceInDNS(dnsName string) (_ *Instance, j *Job) {
 	}
 	return nil, j
 }
+
+// DNSKeyNote is the note that has the team's DNSKey.
+const DNSKeyNote = "dns-key"
+
+// DNSKey returns the key with which the team's tasks ask for names, or "".
+func (s *State) DNSKey() string { return s.Notes[DNSKeyNote] }

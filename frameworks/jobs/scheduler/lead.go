@@ -22,6 +22,7 @@ func (t *Team) Lead(ctx context.Context, commit store.Commit) {
 	defer t.problem.Store(nil)
 	var ousted time.Time
 	for pause := (backoff.Backoff{First: 200 * time.Millisecond, Last: 10 * time.Second}); ; {
+		t.makeDNSKey(commit)
 		err := newSession(t, commit).run(ctx)
 		if ctx.Err() != nil {
 			return

@@ -18,7 +18,7 @@ func (t *Team) launchGroup(l core.Launch, used resource.Resources) *mesos.Offer_
 	for n := range pod.Containers {
 		c := &pod.Containers[n]
 		own := pick(used.Filter(func(r resource.Resource) bool { return r.Disk == nil }), containerLaunch(l, c, true), 0)
-		group.Tasks, used = append(group.Tasks, t.describeContainer(l, c, own)), used.Minus(own)
+		group.Tasks, used = append(group.Tasks, t.withNames(l, t.describeContainer(l, c, own))), used.Minus(own)
 	}
 	executor := &mesos.ExecutorInfo{
 		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &l.Instance.ID}, Container: pod.container(), Labels: labelsOf(pod.Labels),

@@ -240,7 +240,7 @@ func (s *session) answer(answers []core.Answer) {
 			if ops, left = append(ops, first...), rest; len(l.Instance.Containers) > 0 {
 				ops = append(ops, s.team.launchGroup(l, used))
 			} else {
-				tasks = append(tasks, describe(s.team.withRank(l), used, s.team.User, s.team.DefaultUser()))
+				tasks = append(tasks, s.team.withNames(l, describe(s.team.withRank(l), used, s.team.User, s.team.DefaultUser())))
 			}
 			s.backlog.add(l)
 		}

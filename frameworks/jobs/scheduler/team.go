@@ -41,6 +41,7 @@ type Team struct {
 	LocalUser string
 	// Domain follows job.DNSName and job.InstanceDNSName in the full names of the team's jobs, as ml.mezzo does.
 	Domain string
+	Names  Names
 	// Masters signs in as Principal.
 	Principal string
 	Masters   *leader.Client

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
@@ -68,9 +69,11 @@ func (a *agentDaemon) builtInPlugins() []plugin.Spec {
 	for slices.ContainsFunc(a.Settings.Of(kind.Isolator), func(p config.Plugin) bool { return p.Name == s.Name }) {
 		s.Name += "-built-in" // a site's own isolator has the name
 	}
-	s.Config = plugin.Values{"init_path": config.Program(filepath.Dir(self), "mezzo-init"), "runtime_dir": a.runtimeDir()}
-	if runtime.GOOS == "windows" {
+	values := plugin.Values{"init_path": config.Program(filepath.Dir(self), "mezzo-init"), "runtime_dir": a.runtimeDir()}
+	if s.Config = values; runtime.GOOS == "windows" {
 		s.Env = winenv.Names()
+	} else {
+		values["masters"] = strings.Join(a.masters(), ",")
 	}
 	return []plugin.Spec{s}
 }

@@ -11,20 +11,23 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/resolver"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Config is the plugin's configuration. An agent that loads the plugin by itself sets both.
+// Config is the plugin's configuration. An agent that loads the plugin by itself sets all of it.
 type Config struct {
 	InitPath   string `config:"init_path" doc:"The path of mezzo-init. By default, it's next to the plugin."`
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files and control sockets. By default, that's the plugin's data folder."`
+	Masters    string `config:"masters" doc:"The agent's masters, separated by commas. Tasks can ask job schedulers on their machines for names, even from a network without a route there."`
 }
 
 // Abilities are those of an Isolator.
@@ -38,6 +41,7 @@ type Isolator struct {
 	*initclient.Runtime
 	*image.Service
 	system *system
+	names  *resolver.Service
 }
 
 // system implements initclient.System.
@@ -64,7 +68,8 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	s.runtime, err = initclient.New(initclient.Config{
 		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
 	})
-	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s}, initclient.Final(err)
+	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Masters: strings.Split(c.Masters, ","), Log: host.Logger}
+	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names}, initclient.Final(err)
 }
 
 // Prepare claims the container. An agent that has loaded the plugin by itself doesn't call it.
@@ -77,7 +82,7 @@ func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 	if cwd := r.Confinement.Cwd; len(r.Plan.RootFS) == 0 && cwd != "" && cwd != r.Spec.Sandbox {
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "a container without its own root filesystem can only work in its sandbox, not in %s", cwd)
 	}
-	return i.Runtime.Launch(ctx, r)
+	return i.launchWithNames(ctx, r)
 }
 
 // Cleanup kills what is left of a container, and forgets it.
@@ -85,7 +90,10 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 	i.system.mu.Lock()
 	delete(i.system.mounted, r.Container.ID)
 	i.system.mu.Unlock()
-	return i.Runtime.Cleanup(ctx, r)
+	if err := i.Runtime.Cleanup(ctx, r); err != nil {
+		return err
+	}
+	return i.names.Remove(r.Container.ID)
 }
 
 // Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise that if a container

@@ -1,0 +1,118 @@
+package discovery
+
+import (
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/miekg/dns"
+
+	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+)
+
+// signatureSize is at least what a signature adds to an answer, in bytes.
+const signatureSize = 400
+
+// TaskDNS is the DNS server for the resolvers of tasks; see package taskdns. It answers only queries that a team has signed.
+type TaskDNS struct {
+	packets net.PacketConn
+	// teams has what each team sees, by the name of its key.
+	teams map[string]taskView
+	// others has the host that this scheduler advertises, followed by those of the other schedulers.
+	others []string
+
+	hosts hosts
+	// sources has this machine's address toward each agent, by the agent's address.
+	sources sync.Map
+}
+
+type taskView struct {
+	*DNS
+
+	own *Directory
+}
+
+// NewTaskDNS returns a server on a UDP socket. Each team sees its own jobs, and those that public has. self is the host that this
+// scheduler advertises, and peers are those of the others, which must use the same port.
+func NewTaskDNS(packets net.PacketConn, public *DNS, teams []*Directory, self string, peers []string) *TaskDNS {
+	d := &TaskDNS{packets: packets, teams: map[string]taskView{}, others: append([]string{self}, peers...)}
+	for _, own := range teams {
+		view := &DNS{Domain: public.Domain, Teams: map[string]*Directory{own.Team: own}, forTasks: true}
+		maps.Copy(view.Teams, public.Teams)
+		d.teams[own.Team+"."+public.Domain] = taskView{view, own}
+	}
+	d.hosts.resolve(len(d.others), func(n int) string { return d.others[n] }) // so that they're known by the first launch
+	return d
+}
+
+// Serve answers queries until the socket is closed.
+func (d *TaskDNS) Serve() error {
+	server := &dns.Server{PacketConn: d.packets, Handler: d, UDPSize: maxQuery, TsigProvider: taskdns.Keys(d.key)}
+	server.DecorateReader = func(r dns.Reader) dns.Reader { return queryReader{Reader: r} }
+	return server.ActivateAndServe()
+}
+
+func (d *TaskDNS) key(name string) string {
+	view, found := d.teams[strings.ToLower(name)]
+	if !found {
+		return ""
+	}
+	state, _ := view.own.Store.State(view.own.Team)
+	return state.DNSKey()
+}
+
+// ServeDNS implements dns.Handler.
+func (d *TaskDNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
+	signature := query.IsTsig()
+	if signature == nil || w.TsigStatus() != nil {
+		_ = w.WriteMsg(new(dns.Msg).SetRcode(query, dns.RcodeRefused))
+		return
+	}
+	m := d.teams[strings.ToLower(signature.Hdr.Name)].reply(query, false)
+	m.Truncate(taskdns.MaxDatagram - signatureSize)
+	m.Compress = true
+	taskdns.Sign(m, signature.Hdr.Name)
+	_ = w.WriteMsg(m)
+}
+
+// Servers returns the addresses at which an agent reaches the schedulers, this one's first.
+func (d *TaskDNS) Servers(agent string) (all []netip.AddrPort) {
+	own, _ := netip.ParseAddrPort(d.packets.LocalAddr().String())
+	names := append([]string{agent}, d.others...)
+	found, _ := d.hosts.resolve(len(names), func(n int) string { return names[n] })
+	at, servers := found[0], found[1:]
+	switch advertised := servers[0]; {
+	case !own.Addr().IsUnspecified():
+		servers[0] = own.Addr()
+	case !advertised.IsValid() || advertised.IsLoopback() || advertised.IsUnspecified():
+		servers[0] = d.source(at)
+	}
+	for _, a := range servers {
+		server := netip.AddrPortFrom(a.Unmap(), own.Port())
+		if a.IsValid() && !slices.Contains(all, server) && (!a.IsLoopback() || at.IsLoopback() || at.IsValid() && d.source(at) == at) {
+			all = append(all, server)
+		}
+	}
+	return all[:min(len(all), taskdns.MaxServers)]
+}
+
+// source returns the address from which this machine would send to another, if it has a route. It sends nothing.
+func (d *TaskDNS) source(to netip.Addr) (from netip.Addr) {
+	if known, found := d.sources.Load(to); found {
+		return known.(netip.Addr) //nolint:forcetypeassert // see below
+	}
+	if !to.IsValid() {
+		return from
+	}
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, taskdns.Port)))
+	if err != nil {
+		return from
+	}
+	defer conn.Close()
+	local, _ := netip.ParseAddrPort(conn.LocalAddr().String())
+	d.sources.Store(to, local.Addr())
+	return local.Addr()
+}

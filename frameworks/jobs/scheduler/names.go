@@ -1,0 +1,51 @@
+package scheduler
+
+import (
+	"crypto/rand"
+	"net/netip"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// Names says how a team's tasks resolve the names of jobs; see package taskdns.
+type Names struct {
+	// Servers returns the schedulers' DNS servers, as the agent with an address reaches them. It's nil if there are none.
+	Servers func(agent string) []netip.AddrPort
+	// Public is set if other teams may see the team's names. Tasks on an agent's network can use each other's resolvers, so they get
+	// one only then.
+	Public bool
+}
+
+// makeDNSKey stores the key with which the team's tasks ask for names, if there is none yet.
+func (t *Team) makeDNSKey(commit store.Commit) {
+	if t.Names.Servers != nil && t.State().DNSKey() == "" {
+		_ = commit(t.Name, job.Change{Notes: map[string]string{job.DNSKeyNote: rand.Text()}}) // if this fails, so does the session
+	}
+}
+
+// withNames lets a task of a launch resolve the names of jobs, unless it sets the variable for that itself.
+func (t *Team) withNames(l core.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+	task, env := &l.Version.Spec.Task, info.GetCommand().GetEnvironment()
+	if t.Names.Servers == nil || len(task.Networks) == 0 && !t.Names.Public {
+		return info
+	}
+	for n, p := range task.Ports {
+		if p.To == 53 || p.To == 0 && l.Instance.Ports[n].Number == 53 { // the resolver would take its port
+			return info
+		}
+	}
+	for _, v := range env.GetVariables() {
+		if v.GetName() == taskdns.Variable {
+			return info
+		}
+	}
+	if servers := t.Names.Servers(l.Instance.Address); len(servers) > 0 {
+		ticket := taskdns.Ticket{Domain: t.Domain, Key: t.State().DNSKey(), Servers: servers}
+		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: new(taskdns.Variable), Value: new(ticket.String())})
+	}
+	return info
+}

@@ -1,0 +1,45 @@
+//go:build linux
+
+package linux
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Recover also has the resolvers of running containers watched; see isolator.Cleaner.
+func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
+	i.names.Resume()
+	return i.Runtime.Recover(ctx, r)
+}
+
+// launchWithNames creates a container, which can resolve the names of jobs if its scheduler has asked for that.
+func (i *Isolator) launchWithNames(ctx context.Context, r isolator.LaunchRequest) (int, error) {
+	record, err := i.names.Prepare(&r)
+	if err != nil {
+		return 0, sdk.Errorf(sdk.FailedPrecondition, "write the container's resolv.conf: %w", err)
+	}
+	pid, err := i.Runtime.Launch(ctx, r)
+	if err != nil || record == nil || slices.Contains(r.Plan.Namespaces, isolator.Namespace{Type: isolator.NetworkNamespace}) { // a new one is empty
+		return pid, err
+	}
+	c, err := i.Find(r.Spec.Container.ID)
+	if err != nil {
+		return 0, err
+	}
+	record.Pid, record.Start = c.Pid, c.Start
+	for c.JoinedNetwork == "" && c.Parent != nil {
+		c = c.Parent
+	}
+	if record.Network = c.JoinedNetwork; record.Network == "" {
+		record.Network = fmt.Sprintf("/proc/%d/ns/net", c.Pid)
+	} else {
+		i.names.Trust(ctx, record)
+	}
+	i.names.Serve(ctx, r.Spec.Container.ID, record)
+	return pid, nil
+}

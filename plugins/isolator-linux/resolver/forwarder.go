@@ -1,0 +1,213 @@
+//go:build linux
+
+package resolver
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/net/netutil"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+)
+
+const (
+	// forwarderName is the forwarder's first argument. The second is Service.Folder.
+	forwarderName = "mezzo-dns"
+	// maxQueries is how many queries of a principal are open at a time, and maxConnections how many TCP connections of a container. They
+	// keep one principal from using up the forwarder's descriptors.
+	maxQueries, maxConnections = 2048, 16
+)
+
+// Main runs a forwarder and exits, if this process was started as one. Call it first in main.
+func Main() {
+	if len(os.Args) != 2 || os.Args[0] != forwarderName {
+		return
+	}
+	_ = os.WriteFile("/proc/self/comm", []byte(forwarderName), 0) // only for ps
+	f := &forwarder{folder: os.Args[1], served: map[string]bool{}, queries: map[string]*semaphore.Weighted{}}
+	ctx, stop := context.WithCancel(context.Background())
+	f.running.Go(func() { f.adopt(ctx) })
+	var id string
+	for requests := json.NewDecoder(os.Stdin); requests.Decode(&id) == nil; {
+		problem := ""
+		if err := f.serve(id); err != nil && !errors.Is(err, errTaken) {
+			problem = err.Error()
+		}
+		_ = json.NewEncoder(os.Stdin).Encode(problem) // it's a socket, and the next read fails too
+	}
+	stop()
+	f.running.Wait()
+	os.Exit(0)
+}
+
+// forwarder serves the containers in a folder.
+type forwarder struct {
+	folder  string
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	served  map[string]bool                // by container
+	queries map[string]*semaphore.Weighted // by principal
+}
+
+var errTaken = errors.New("another forwarder serves the container")
+
+// adopt takes over the containers of earlier forwarders, as soon as those die.
+func (f *forwarder) adopt(ctx context.Context) {
+	all, _ := os.ReadDir(f.folder)
+	for len(all) > 0 {
+		var left []os.DirEntry
+		for _, folder := range all {
+			if err := f.serve(folder.Name()); err != nil && !errors.Is(err, os.ErrNotExist) {
+				left = append(left, folder)
+			}
+		}
+		all = left
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// serve answers a container's queries in the background, until it ends.
+func (f *forwarder) serve(id string) (err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.served[id] {
+		return nil
+	}
+	c := &container{folder: filepath.Join(f.folder, id)}
+	if err := c.open(); err != nil || c.process == nil {
+		c.close()
+		return err
+	}
+	if f.queries[c.Principal] == nil {
+		f.queries[c.Principal] = semaphore.NewWeighted(maxQueries)
+	}
+	f.served[id], c.queries = true, f.queries[c.Principal]
+	go (&dns.Server{PacketConn: c.packets, UDPSize: dns.DefaultMsgSize, Handler: c}).ActivateAndServe()         //nolint:errcheck // close ends it
+	go (&dns.Server{Listener: netutil.LimitListener(c.streams, maxConnections), Handler: c}).ActivateAndServe() //nolint:errcheck // close ends it
+	f.running.Go(func() {
+		_ = c.process.Wait(context.Background()) // fails only for an invalid descriptor
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		c.close()
+		delete(f.served, id)
+	})
+	return nil
+}
+
+// container is a container that this forwarder serves.
+type container struct {
+	Record
+
+	folder  string
+	lock    *os.File
+	process *proc.Process // nil if it has ended
+	network *os.File      // nil for the machine's
+	packets net.PacketConn
+	streams net.Listener
+	queries *semaphore.Weighted
+}
+
+// open locks the folder, listens, and points the container's resolv.conf there.
+func (c *container) open() (err error) {
+	if c.lock, err = os.Open(c.folder); err != nil {
+		return err
+	}
+	if syscall.Flock(int(c.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+		return errTaken
+	}
+	text, err := os.ReadFile(filepath.Join(c.folder, recordName))
+	if err == nil {
+		err = json.Unmarshal(text, &c.Record)
+	}
+	if err != nil {
+		return err
+	}
+	c.network, err = openNetwork(c.Network)
+	var notFound error
+	if c.process, notFound = proc.Find(c.Pid, c.Start, ""); c.process == nil { // afterward: the path can have a process's number
+		return notFound
+	}
+	if err != nil {
+		return err
+	}
+	if c.Address.IsValid() {
+		err = c.listen()
+	} else {
+		err = c.choose()
+	}
+	if err != nil {
+		return err
+	}
+	return c.writeResolvConf()
+}
+
+// choose listens at a new address. It's random, because all containers on the machine's network need their own, also those of other agents.
+func (c *container) choose() (err error) {
+	for range 3 {
+		n := rand.Uint32() //nolint:gosec // it's no secret
+		c.Address = netip.AddrFrom4([4]byte{127, 128 + byte(n%127), byte(n >> 8), byte(n >> 16)})
+		if err = c.listen(); err == nil {
+			return c.save(c.folder)
+		}
+	}
+	return fmt.Errorf("%w; does a DNS server listen on all addresses?", err)
+}
+
+func (c *container) listen() error {
+	address := netip.AddrPortFrom(c.Address, 53).String()
+	return inNetwork(c.network, func() error {
+		var config net.ListenConfig
+		streams, err := config.Listen(context.Background(), "tcp4", address)
+		if err != nil {
+			return err
+		}
+		packets, err := config.ListenPacket(context.Background(), "udp4", address)
+		if err != nil {
+			return errors.Join(err, streams.Close())
+		}
+		c.streams, c.packets = streams, packets
+		return nil
+	})
+}
+
+var nameserverLine = regexp.MustCompile(`(?m)^nameserver\b.*\n?`)
+
+// writeResolvConf replaces the servers in the container's file. It writes in place, because the file is mounted.
+func (c *container) writeResolvConf() error {
+	file := filepath.Join(c.folder, filepath.Base(resolvConf))
+	old, err := os.ReadFile(file)
+	text := fmt.Sprintf("nameserver %s\n%s", c.Address, nameserverLine.ReplaceAll(old, nil))
+	if err != nil || text == string(old) {
+		return err
+	}
+	return os.WriteFile(file, []byte(text), 0o600) //nolint:gosec // the path is ours
+}
+
+func (c *container) close() {
+	if c.streams != nil {
+		_, _ = c.streams.Close(), c.packets.Close()
+	}
+	if c.process != nil {
+		c.process.Close()
+	}
+	_, _ = c.network.Close(), c.lock.Close() // they can be nil
+}

@@ -1,0 +1,84 @@
+//go:build linux
+
+package resolver
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+)
+
+// openNetwork opens a network namespace. It returns nil for the machine's.
+func openNetwork(path string) (*os.File, error) {
+	ours, err1 := os.Stat("/proc/self/ns/net")
+	theirs, err2 := os.Stat(path)
+	if err := errors.Join(err1, err2); err != nil || os.SameFile(ours, theirs) {
+		return nil, err
+	}
+	return proc.OpenUnpolled(path, os.O_RDONLY, 0)
+}
+
+// inNetwork calls f on a thread that is in a network namespace, and ends afterward. nil is the machine's.
+func inNetwork(namespace *os.File, f func() error) error {
+	return kernel.OnOwnThread(func() (err error) {
+		if namespace == nil {
+			return f()
+		}
+		raw, _ := namespace.SyscallConn() // fails only for nil
+		if closed := raw.Control(func(fd uintptr) { err = unix.Setns(int(fd), unix.CLONE_NEWNET) }); closed != nil || err != nil {
+			return errors.Join(closed, err)
+		}
+		return f()
+	})
+}
+
+// dial connects from a network namespace, as the task's user. It replaces the new socket by one from there, so that no thread has to wait.
+func (c *container) dial(ctx context.Context, from *os.File, protocol string, to netip.AddrPort) (net.Conn, error) {
+	family, kind := unix.AF_INET6, unix.SOCK_STREAM
+	if to.Addr().Unmap().Is4() {
+		family = unix.AF_INET
+	}
+	if protocol == "udp" {
+		kind = unix.SOCK_DGRAM
+	}
+	replace := func(_, _ string, socket syscall.RawConn) error {
+		return inNetwork(from, func() error {
+			_ = unix.Setfsuid(int(c.UID)) // it never returns an error
+			made, err := unix.Socket(family, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+			if err != nil {
+				return err
+			}
+			closed := socket.Control(func(fd uintptr) { err = unix.Dup3(made, int(fd), unix.O_CLOEXEC) })
+			return errors.Join(closed, err, unix.Close(made))
+		})
+	}
+	return (&net.Dialer{Control: replace}).DialContext(ctx, protocol, to.String())
+}
+
+// gateway returns the IPv4 gateway of the container's own network, or nil. On a bridge, that's the machine.
+func (c *container) gateway() (found net.IP) {
+	_ = inNetwork(c.network, func() error { // after an error, there is none
+		thread, err := procfs.NewFS("/proc/thread-self")
+		if err != nil {
+			return err
+		}
+		routes, err := thread.NetRoute()
+		for _, r := range routes {
+			if r.Gateway != 0 && found == nil {
+				found = binary.NativeEndian.AppendUint32(nil, r.Gateway)
+			}
+		}
+		return err
+	})
+	return found
+}

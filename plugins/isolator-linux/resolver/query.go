@@ -1,0 +1,219 @@
+//go:build linux
+
+package resolver
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+)
+
+const (
+	// timeout is for a whole query. Clients give up after 5 s, and the scheduler waits 2 s for an instance that is starting.
+	timeout = 4 * time.Second
+	// The next of the usual servers is asked after serverPatience, and the next scheduler after schedulerPatience.
+	serverPatience, schedulerPatience = time.Second, 250 * time.Millisecond
+	// shortPatience is how long a short name that nobody else knows waits for the schedulers.
+	shortPatience = time.Second
+)
+
+// ServeDNS implements dns.Handler.
+func (c *container) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
+	var m *dns.Msg
+	protocol, size := w.LocalAddr().Network(), dns.MinMsgSize
+	if len(query.Question) == 1 && c.queries.TryAcquire(1) {
+		defer c.queries.Release(1)
+		m = c.resolve(protocol, query)
+	}
+	if m == nil {
+		m = &dns.Msg{MsgHdr: dns.MsgHdr{Rcode: dns.RcodeServerFailure}}
+	}
+	m.SetRcode(query, m.Rcode).RecursionAvailable = true
+	if protocol == "tcp" {
+		size = dns.MaxMsgSize
+		defer time.AfterFunc(timeout, func() { _ = w.Close() }).Stop() // for clients that don't read
+	} else if options := query.IsEdns0(); options != nil {
+		size = int(options.UDPSize())
+	}
+	m.Truncate(size)
+	_ = w.WriteMsg(m) // the client asks again
+}
+
+// resolve returns the reply to a query, or nil if no server has one.
+func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	name := query.Question[0].Name
+	_, domain, _ := strings.Cut(c.Ticket.Domain, ".")
+	switch {
+	case dns.IsSubDomain(domain+".", name):
+		// The usual servers know the domain if the operator has them forward it, perhaps to a scheduler that the agent can't reach.
+		elsewhere := func(ctx context.Context) *dns.Msg {
+			if m := c.askServers(ctx, protocol, query); m != nil && len(m.Answer) > 0 {
+				return m
+			}
+			return nil
+		}
+		return first(ctx, schedulerPatience, exists, append(c.schedulers(name, query), elsewhere))
+	case dns.CountLabel(name) == 1:
+		return c.resolveShort(ctx, protocol, query)
+	}
+	return c.askServers(ctx, protocol, query)
+}
+
+// resolveShort answers for a name without dots. Clients ask for that after they have tried their search domains, so a job comes last, and
+// takes no name from another host. That's why the team's domain isn't a search domain.
+func (c *container) resolveShort(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
+	name := query.Question[0].Name
+	usual := c.askServers(ctx, protocol, query)
+	if usual != nil && len(usual.Answer) > 0 {
+		return usual
+	}
+	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), shortPatience)
+	defer cancel()
+	m := first(late, schedulerPatience, exists, c.schedulers(name+c.Ticket.Domain+".", query))
+	if m == nil || !exists(m) {
+		return usual
+	}
+	// A client also gets here if the servers of a search domain have failed. The name may be theirs.
+	for _, domain := range c.usualConfig().Search {
+		if domain == "." { // systemd-resolved's way to name none
+			continue
+		}
+		reply := c.askServers(ctx, "udp", new(dns.Msg).SetQuestion(dns.Fqdn(name+domain), dns.TypeA))
+		if reply == nil || !certain(reply) || len(reply.Answer) > 0 {
+			return usual
+		}
+	}
+	for _, r := range m.Answer {
+		r.Header().Name = name
+	}
+	m.Ns = nil
+	return m
+}
+
+// usualConfig reads the file for each query, because the machine's can change.
+func (c *container) usualConfig() *dns.ClientConfig {
+	config, err := dns.ClientConfigFromFile(c.Usual)
+	if err != nil {
+		config = &dns.ClientConfig{}
+	}
+	if len(config.Servers) == 0 {
+		config.Servers = []string{"127.0.0.1"} // as in libc
+	}
+	return config
+}
+
+// attempt asks one server. It returns nil if there is no reply.
+type attempt func(context.Context) *dns.Msg
+
+// askServers passes a query on to the servers that the container would have asked, from its own network.
+func (c *container) askServers(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
+	var all []attempt
+	var unrouted atomic.Int64
+	for _, server := range c.usualConfig().Servers {
+		if address, err := netip.ParseAddr(server); err == nil {
+			all = append(all, func(ctx context.Context) *dns.Msg {
+				m, err := c.exchange(ctx, &dns.Client{Net: protocol}, c.network, netip.AddrPortFrom(address, 53), query.Copy())
+				if errors.Is(err, syscall.ENETUNREACH) {
+					unrouted.Add(1)
+				}
+				return m
+			})
+		}
+	}
+	m := first(ctx, serverPatience, certain, all)
+	if c.network != nil && int(unrouted.Load()) == len(all) { // a closed network has no other names; after a failure, musl would try no short one
+		return new(dns.Msg).SetRcode(query, dns.RcodeNameError)
+	}
+	return m
+}
+
+// schedulers returns the attempts to ask the schedulers for a name.
+func (c *container) schedulers(name string, query *dns.Msg) (all []attempt) {
+	key := taskdns.Keys(func(string) string { return c.Ticket.Key })
+	for _, server := range c.Ticket.Servers {
+		all = append(all, func(ctx context.Context) *dns.Msg {
+			from, signed := c.network, new(dns.Msg).SetQuestion(name, query.Question[0].Qtype).SetEdns0(taskdns.MaxDatagram, false)
+			if taskdns.Sign(signed, c.Ticket.Domain); slices.Contains(c.Trusted, server) {
+				from = nil
+			}
+			m, _ := c.exchange(ctx, &dns.Client{Net: "udp", TsigProvider: key}, from, server, signed)
+			if m == nil || m.IsTsig() == nil { // the client checks a signature only if there is one
+				return nil
+			}
+			return c.forTask(m, query)
+		})
+	}
+	return all
+}
+
+// forTask turns a scheduler's reply into the task's.
+func (c *container) forTask(m, query *dns.Msg) *dns.Msg {
+	m.Truncated = false // TCP wouldn't get more
+	m.Extra = slices.DeleteFunc(m.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeTSIG || r.Header().Rrtype == dns.TypeOPT })
+	for _, r := range slices.Concat(m.Answer, m.Extra) {
+		// In a cluster on one machine, the agent's address is loopback.
+		if a, ok := r.(*dns.A); ok && a.A.IsLoopback() && c.network != nil {
+			if gateway := c.gateway(); gateway != nil {
+				a.A = gateway
+			}
+		}
+	}
+	if query.IsEdns0() != nil {
+		m.SetEdns0(dns.DefaultMsgSize, false)
+	}
+	return m
+}
+
+func (c *container) exchange(ctx context.Context, client *dns.Client, from *os.File, to netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
+	conn, err := c.dial(ctx, from, client.Net, to)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close() //nolint:errcheck // the reply has come, or won't
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	client.Timeout, client.UDPSize = timeout, dns.DefaultMsgSize
+	m, _, err := client.ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+func exists(m *dns.Msg) bool  { return m.Rcode == dns.RcodeSuccess }
+func certain(m *dns.Msg) bool { return exists(m) || m.Rcode == dns.RcodeNameError }
+
+// first returns the first good reply, or else the first of any kind, or nil. Each attempt starts when an earlier one has failed, or takes too long.
+func first(ctx context.Context, patience time.Duration, good func(*dns.Msg) bool, attempts []attempt) (bad *dns.Msg) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	replies := make(chan *dns.Msg, len(attempts))
+	for open := 0; open+len(attempts) > 0; {
+		var next <-chan time.Time
+		if len(attempts) > 0 {
+			go func(ask attempt) { replies <- ask(ctx) }(attempts[0])
+			attempts, open, next = attempts[1:], open+1, time.After(patience)
+		}
+		select {
+		case m := <-replies:
+			if open--; m != nil && good(m) {
+				return m
+			} else if bad == nil {
+				bad = m
+			}
+		case <-next:
+		}
+	}
+	return bad
+}

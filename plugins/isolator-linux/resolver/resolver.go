@@ -1,0 +1,251 @@
+//go:build linux
+
+// Package resolver lets tasks resolve the names of jobs. A container with a taskdns.Ticket gets its own /etc/resolv.conf, with one server
+// at a loopback address in its network. That server asks the job scheduler for its domain, and the container's usual servers for the rest.
+//
+// The usual servers can't be in the file as a fallback: musl asks all servers at once, and believes the first that denies a name. So
+// another process, the forwarder, serves the addresses, and outlives the plugin and the agent. Each process of the plugin starts its own
+// forwarder, which also takes over the containers of those that have died. It ends after the plugin and its last container.
+//
+// Each container has a folder with its files and a record. The forwarder that serves it holds a lock on the folder.
+//
+// The package imports only the SDK, a few packages in internal, miekg/dns, procfs and golang.org/x.
+package resolver
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+const (
+	resolvConf, nsswitchConf = "/etc/resolv.conf", "/etc/nsswitch.conf"
+	recordName               = "record.json"
+)
+
+// Record is what a forwarder needs to know about a container. Other releases read it, so it can only grow.
+type Record struct {
+	// Pid and Start identify the container's first process, and Network is the path of its network namespace.
+	Pid     int    `json:"pid"`
+	Start   uint64 `json:"start"`
+	Network string `json:"network"`
+	// UID is the task's user on the machine. Firewalls see it as the sender of the queries.
+	UID       uint32         `json:"uid"`
+	Principal string         `json:"principal"`
+	Ticket    taskdns.Ticket `json:"ticket"`
+	// Trusted has the ticket's servers that are asked from the machine's network.
+	Trusted []netip.AddrPort `json:"trusted"`
+	// Usual is the path of the resolv.conf that the container would have had.
+	Usual string `json:"usual"`
+	// Address is where the container sends its queries. The first forwarder chooses it.
+	Address netip.Addr `json:"address"`
+}
+
+func (r *Record) save(folder string) error {
+	text, _ := json.Marshal(r) // it has only numbers, strings and addresses
+	file := filepath.Join(folder, recordName)
+	if err := os.WriteFile(file+".new", text, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
+
+// Service is the plugin's side. Set its fields before the first call. It's then safe for concurrent use.
+type Service struct {
+	// Folder has a folder for each container.
+	Folder string
+	// Masters are the host:port addresses of the agent's masters.
+	Masters []string
+	Log     *slog.Logger
+
+	mu sync.Mutex
+	// forwarder is connected to this plugin's forwarder, if it has one.
+	forwarder *os.File
+}
+
+// Prepare takes the ticket out of a request, and adds the mounts of the container's files. It returns nil if there is no ticket.
+// Until Serve has succeeded, the container resolves names as if it had none.
+func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
+	ticket, ok := takeTicket(r)
+	if !ok {
+		return nil, nil //nolint:nilnil // see above
+	}
+	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Ticket: ticket, Usual: resolvConf}
+	if users := r.Confinement.Users; users != nil {
+		record.UID += users.FirstID
+	}
+	isResolvConf := func(m isolator.Mount) bool { return filepath.Clean(m.Destination) == resolvConf }
+	for _, m := range r.Plan.Mounts {
+		if isResolvConf(m) {
+			record.Usual = m.Source
+		}
+	}
+	usual, err := os.ReadFile(record.Usual)
+	if err != nil {
+		return nil, nil //nolint:nilerr,nilnil // there is no file to cover
+	}
+	r.Plan.Mounts = slices.DeleteFunc(slices.Clone(r.Plan.Mounts), isResolvConf)
+	if len(r.Plan.RootFS) == 0 {
+		if text, _ := os.ReadFile(nsswitchConf); askingSystemd.Match(text) {
+			err = s.mount(r, nsswitchConf, askingSystemd.ReplaceAll(text, []byte("${1}dns")))
+		}
+	}
+	return record, errors.Join(err, s.mount(r, resolvConf, usual))
+}
+
+// askingSystemd matches the entry of nsswitch.conf that makes glibc ask systemd-resolved without reading resolv.conf.
+var askingSystemd = regexp.MustCompile(`(?m)^(hosts:[^#\n]*)\bresolve\b([ \t]*\[[^]\n]*\])?`)
+
+func takeTicket(r *isolator.LaunchRequest) (ticket taskdns.Ticket, ok bool) {
+	if r.Command == nil {
+		return ticket, false
+	}
+	for n, v := range r.Command.Env {
+		if text, found := strings.CutPrefix(v, taskdns.Variable+"="); found {
+			r.Command = &isolator.Command{Path: r.Command.Path, Args: r.Command.Args, Env: slices.Concat(r.Command.Env[:n], r.Command.Env[n+1:])}
+			return taskdns.Parse(text)
+		}
+	}
+	return ticket, false
+}
+
+// mount gives a container a file, unless an earlier attempt to launch it has.
+func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) error {
+	folder := filepath.Join(s.Folder, r.Spec.Container.ID)
+	file := filepath.Join(folder, filepath.Base(path))
+	r.Plan.Mounts = append(r.Plan.Mounts, isolator.Mount{Destination: path, Type: "bind", Source: file, Options: []string{"ro", "nosuid", "nodev", "noexec"}})
+	if info, err := os.Stat(file); err == nil && info.Mode().Perm() == 0o644 {
+		return nil
+	}
+	if err := errors.Join(os.MkdirAll(folder, 0o700), os.WriteFile(file, content, 0o600)); err != nil {
+		return err
+	}
+	return os.Chmod(file, 0o644) //nolint:gosec // every user reads it
+}
+
+// Trust notes which of a container's servers the agent asks from the machine's network, because the container's own may have no route
+// to them. A tenant can name any server, so these are only the scheduler's default port on this machine and on the masters.
+func (s *Service) Trust(ctx context.Context, r *Record) {
+	for _, server := range r.Ticket.Servers {
+		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || s.isMaster(ctx, server.Addr())) {
+			r.Trusted = append(r.Trusted, server)
+		}
+	}
+}
+
+func (s *Service) isMaster(ctx context.Context, a netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return slices.ContainsFunc(s.Masters, func(master string) bool {
+		host, _, _ := net.SplitHostPort(master)
+		all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		return slices.ContainsFunc(all, func(found netip.Addr) bool { return found.Unmap() == a })
+	})
+}
+
+// Serve returns when a forwarder answers a container's queries. If that fails, it logs why, and the container keeps its usual servers.
+func (s *Service) Serve(ctx context.Context, id string, r *Record) {
+	folder := filepath.Join(s.Folder, id)
+	var earlier Record // of an earlier attempt to launch it
+	if text, err := os.ReadFile(filepath.Join(folder, recordName)); err == nil && json.Unmarshal(text, &earlier) == nil {
+		r.Address = earlier.Address
+	}
+	err := r.save(folder)
+	if err == nil {
+		if err = s.tell(ctx, id); errors.Is(err, errLost) {
+			err = s.tell(ctx, id)
+		}
+	}
+	if err != nil {
+		s.Log.Warn("a task can't resolve the names of jobs", "container", id, "error", err)
+	}
+}
+
+var errLost = errors.New("lost the connection to " + forwarderName)
+
+// tell sends a container's ID to the forwarder, which replies with an error text.
+func (s *Service) tell(ctx context.Context, id string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := errors.Join(ctx.Err(), s.start()); err != nil {
+		return err
+	}
+	conn, problem := s.forwarder, ""
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	err := errors.Join(json.NewEncoder(conn).Encode(id), json.NewDecoder(conn).Decode(&problem))
+	if !stop() || err != nil {
+		_ = conn.Close() // the forwarder keeps the containers that it has
+		s.forwarder = nil
+		return errLost
+	}
+	if problem != "" {
+		return errors.New(problem)
+	}
+	return nil
+}
+
+// start starts a forwarder if there is none. The caller holds the lock.
+func (s *Service) start() error {
+	if s.forwarder != nil {
+		return nil
+	}
+	ours, theirs, err := proc.SocketPair()
+	if err != nil {
+		return err
+	}
+	defer theirs.Close() //nolint:errcheck // nothing is written through it
+	cmd := &exec.Cmd{
+		Path: "/proc/self/exe", Args: []string{forwarderName, s.Folder}, Env: []string{}, Dir: "/", Stdin: theirs,
+		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	}
+	if err := cmd.Start(); err != nil {
+		return errors.Join(fmt.Errorf("start %s: %w", forwarderName, err), ours.Close())
+	}
+	s.forwarder = ours
+	go func() {
+		if err := cmd.Wait(); err != nil {
+			s.Log.Warn(forwarderName+" has ended; starting another", "error", err)
+		}
+		time.Sleep(100 * time.Millisecond) // in case it keeps failing
+		s.mu.Lock()
+		if _ = ours.Close(); s.forwarder == ours {
+			s.forwarder = nil
+		}
+		s.mu.Unlock()
+		s.Resume()
+	}()
+	return nil
+}
+
+// Resume starts a forwarder if there are containers, whose own may have died.
+func (s *Service) Resume() {
+	if all, _ := os.ReadDir(s.Folder); len(all) == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.start(); err != nil {
+		s.Log.Warn("tasks may be unable to resolve names", "error", err)
+		time.AfterFunc(time.Second, s.Resume)
+	}
+}
+
+// Remove deletes a container's files. Its forwarder notices by itself that it has ended.
+func (s *Service) Remove(id string) error { return os.RemoveAll(filepath.Join(s.Folder, id)) }
