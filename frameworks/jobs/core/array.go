@@ -14,6 +14,8 @@ const (
 	// maxPaused is how many indexes of an array can pause before a retry while new ones still start. With more, something is wrong with
 	// all of them.
 	maxPaused = 100
+	// flowTime is how long after a launch an array doesn't say why the others wait. Finding out takes a look at all agents, in every step.
+	flowTime = 3 * time.Second
 	// retrySize is about how many bytes a job.Retry takes, in the core and in the store.
 	retrySize = 80
 )
@@ -63,6 +65,16 @@ func (c *Core) nextInArray(e *entry, free int) (indexes []int) {
 		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
 	}
 	return indexes
+}
+
+// lastLaunch returns about when a job has last launched an instance.
+func (e *entry) lastLaunch() (t time.Time) {
+	for _, i := range slices.Concat(last(e.instances, 1), e.Ended) {
+		if i.Launched.After(t) {
+			t = i.Launched
+		}
+	}
+	return t
 }
 
 func listFailed(a *job.Array) string {

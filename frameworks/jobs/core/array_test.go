@@ -186,6 +186,16 @@ func TestCapChangesWhileAnArrayRuns(t *testing.T) {
 	w.checkOnce(successes, 30)
 }
 
+func TestArraySaysWhyItWaits(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.array(30, 10, "cpus = 4", "")
+	w.pass(2)
+	w.equal([]any{len(w.tasks), w.state.Job("a").Waiting}, "[2 ]")
+	w.pass(2)
+	w.contains(w.state.Job("a").Waiting, "without 4 cpus free")
+}
+
 func TestLargeCountsMakeArrays(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "a")
