@@ -478,6 +478,9 @@ type Contribution struct {
 	Unhealthy resource.Resources
 	// A human-readable explanation of what's wrong.
 	Message string
+	// Attributes that describe the resources, such as gpu_model. Values are written as in the agent's configuration. The agent
+	// takes them when it starts, except those whose names it already has. They may differ at each start.
+	Attributes map[string]string
 }
 
 // LaunchRequest describes the container to create.

@@ -42,6 +42,9 @@ func checkContributed(b *bench) {
 	if !first.Unhealthy.IsEmpty() && first.Message == "" {
 		b.errorf("%s is unhealthy, but there is no message that says why", first.Unhealthy)
 	}
+	if _, err := first.ParseAttributes(); err != nil {
+		b.errorf("the plugin contributes an invalid %v", err)
+	}
 	p.kill()
 	if after := b.ready(dir).contributed(); !after.Resources.Equal(first.Resources) {
 		b.errorf("the plugin contributes %s, but %s after a restart", first.Resources, after.Resources)

@@ -226,6 +226,7 @@ func (a *Agent) handle(ev numbered) {
 // setInfo updates the description after the id or the resources have changed.
 func (a *Agent) setInfo() {
 	a.info = proto.CloneOf(a.cfg.Info)
+	a.info.Attributes = append(a.info.Attributes, wire.AttributesToMesos(a.cfg.Contributed)...)
 	a.info.Resources = wire.ToMesos(a.machine, wire.Format{RefinedReservations: true})
 	if a.agentID != "" {
 		a.info.Id = &mesos.AgentID{Value: proto.String(a.agentID)}

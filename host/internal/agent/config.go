@@ -13,6 +13,8 @@ type Config struct {
 	// Info describes the agent to the master: hostname, port, attributes and domain. The Agent adds the id and the
 	// resources.
 	Info *mesos.AgentInfo
+	// Contributed are more attributes, from isolators. They aren't saved with the id, so they may differ at each start.
+	Contributed []resource.Attribute
 	// Resources are everything that the agent has when it starts. ResourcesChanged changes that.
 	Resources resource.Resources
 	// Capabilities are reported to the master.

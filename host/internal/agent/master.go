@@ -239,8 +239,9 @@ func (a *Agent) registered(m *linkv1.Registered) {
 	}
 	a.agentID = m.AgentId
 	a.setInfo()
-	conn := a.link.conn
-	a.sync(SaveAgent{AgentID: a.agentID, Info: a.encodedInfo()}, func(Synced) {
+	conn, saved := a.link.conn, proto.CloneOf(a.info)
+	saved.Attributes = a.cfg.Info.GetAttributes()
+	a.sync(SaveAgent{AgentID: a.agentID, Info: encode(saved)}, func(Synced) {
 		if a.link.conn == conn {
 			a.finishRegistration(false)
 		} else if a.link.conn != "" {

@@ -45,6 +45,17 @@ func (v *Inventory) Total() (resource.Resources, error) {
 	return pluginhook.Replace(total, v.changes.Resources)
 }
 
+// ContributedAttributes returns the attributes of the isolators, except those whose names the agent already has.
+func (v *Inventory) ContributedAttributes() []resource.Attribute {
+	all, _ := v.Attributes() // AskHooks has checked them
+	own := len(all)
+	for _, i := range v.isolators {
+		more, _ := isolator.Contribution{Attributes: i.attributes}.ParseAttributes() // the answer was validated
+		all = withDefaults(all, more)
+	}
+	return all[own:]
+}
+
 // WatchContributions follows what the isolators contribute until ctx ends.
 func (v *Inventory) WatchContributions(ctx context.Context) {
 	for _, i := range v.isolators {

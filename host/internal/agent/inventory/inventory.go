@@ -68,7 +68,7 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 		added, _ := resource.NewAttribute(name, set[name]) // the answer was validated
 		all = append(slices.DeleteFunc(all, func(x resource.Attribute) bool { return x.Name == name }), added)
 	}
-	return withSystem(all), err
+	return withDefaults(all, systemAttributes()), err
 }
 
 // Compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources

@@ -18,7 +18,8 @@ type agentIsolator struct {
 	*pluginisolator.Isolator
 	launches bool // it can start containers
 	// known is false if the plugin has been down since before its facts were first saved.
-	known bool
+	known      bool
+	attributes map[string]string
 	contribution
 	// same means that it contributes the same resources as to the previous agent, whether they work or not.
 	same bool
@@ -29,7 +30,8 @@ var _ containerizer.Accountant = (*pluginisolator.Isolator)(nil)
 // savedFacts are the saved facts about an isolator. The agent uses them if the plugin is down at the start.
 type savedFacts struct {
 	contribution
-	Launches bool `json:"launches,omitempty"`
+	Launches   bool              `json:"launches,omitempty"`
+	Attributes map[string]string `json:"attributes,omitempty"`
 }
 
 // OpenIsolators asks each isolator for its facts, in the order of the configuration. If an isolator is down, its saved
@@ -63,14 +65,14 @@ func (v *Inventory) ask(ctx context.Context, i *agentIsolator, before savedFacts
 	facts, err := i.Facts(ctx)
 	switch {
 	case err == nil:
-		i.launches, i.known = facts.Launches, true
+		i.launches, i.known, i.attributes = facts.Launches, true, facts.Attributes
 		i.contribution = contribution{Contributes: facts.Resources, Unhealthy: facts.Unhealthy}
 		if told && before.Contributes.Contains(facts.Resources) && facts.Resources.Contains(before.works()) {
 			i.contribution, i.same = before.after(facts.Contribution), true
 		}
 	case errors.Is(err, plugin.ErrDown) || told && recovering:
 		v.Log.Warn("isolator is down; using its last known resources", "plugin", i.name, "error", err)
-		i.launches, i.known, i.contribution, i.same = before.Launches, told, before.contribution, told
+		i.launches, i.known, i.contribution, i.same, i.attributes = before.Launches, told, before.contribution, told, before.Attributes
 	default:
 		return err
 	}
@@ -97,7 +99,7 @@ func (v *Inventory) SaveIsolators() error {
 	all := map[string]savedFacts{}
 	for _, i := range v.isolators {
 		if i.known {
-			all[i.name] = savedFacts{contribution: i.contribution, Launches: i.launches}
+			all[i.name] = savedFacts{contribution: i.contribution, Launches: i.launches, Attributes: i.attributes}
 		}
 	}
 	text, err := json.Marshal(all)

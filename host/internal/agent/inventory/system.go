@@ -17,9 +17,9 @@ func systemAttributes() []resource.Attribute {
 	}
 }
 
-// withSystem adds the attributes of the operating system, except those that the site sets itself.
-func withSystem(all []resource.Attribute) []resource.Attribute {
-	for _, own := range systemAttributes() {
+// withDefaults adds the attributes whose names aren't taken.
+func withDefaults(all, defaults []resource.Attribute) []resource.Attribute {
+	for _, own := range defaults {
 		if !slices.ContainsFunc(all, func(x resource.Attribute) bool { return x.Name == own.Name }) {
 			all = append(all, own)
 		}

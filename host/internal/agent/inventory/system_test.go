@@ -28,7 +28,7 @@ func TestUpgradesKeepTheAgentsID(t *testing.T) {
 		configured, _ := resource.ParseAttributes(c.configured)
 		info := &mesos.AgentInfo{Hostname: new("a"), Attributes: wire.AttributesToMesos(saved)}
 		before, _ := proto.Marshal(info)
-		info.Attributes = ignoringSystem(info.GetAttributes(), wire.AttributesToMesos(withSystem(configured)))
+		info.Attributes = ignoringSystem(info.GetAttributes(), wire.AttributesToMesos(withDefaults(configured, systemAttributes())))
 		if err := agent.Compatible(before, info); (err == nil) != c.keeps {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -131,6 +131,9 @@ func (i *Isolator) contribution(p *isolatorv1.Contribution) (contract.Contributi
 	if err == nil {
 		err = checkContributed(c.Resources)
 	}
+	if err == nil {
+		_, err = c.ParseAttributes()
+	}
 	if err == nil && !c.Resources.Contains(c.Unhealthy) {
 		err = fmt.Errorf("%s is unhealthy, but it only has %s", c.Unhealthy, c.Resources)
 	}

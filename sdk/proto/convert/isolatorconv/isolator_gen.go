@@ -852,16 +852,18 @@ func ResourcesRequestFromProto(p *v1.ResourcesRequest) isolator.ResourcesRequest
 // ContributionToProto encodes a value of the type Contribution.
 func ContributionToProto(x isolator.Contribution) *v1.Contribution {
 	return &v1.Contribution{
-		Resources: resourceconv.ToProto(x.Resources),
-		Unhealthy: resourceconv.ToProto(x.Unhealthy),
-		Message:   x.Message,
+		Resources:  resourceconv.ToProto(x.Resources),
+		Unhealthy:  resourceconv.ToProto(x.Unhealthy),
+		Message:    x.Message,
+		Attributes: x.Attributes,
 	}
 }
 
 // ContributionFromProto decodes and validates a message. nil is an empty one.
 func ContributionFromProto(p *v1.Contribution) (x isolator.Contribution, err error) {
 	x = isolator.Contribution{
-		Message: p.GetMessage(),
+		Message:    p.GetMessage(),
+		Attributes: p.GetAttributes(),
 	}
 	if x.Resources, err = resourceconv.FromProto(p.GetResources()); err != nil {
 		return x, fmt.Errorf("resources: %w", err)

@@ -3492,7 +3492,10 @@ type Contribution struct {
 	// The part of `resources` that currently isn't working. The agent doesn't offer it.
 	Unhealthy *v1.Resources `protobuf:"bytes,2,opt,name=unhealthy,proto3" json:"unhealthy,omitempty"`
 	// A human-readable explanation of what's wrong.
-	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// Attributes that describe the resources, such as gpu_model. Values are written as in the agent's configuration. The agent
+	// takes them when it starts, except those whose names it already has. They may differ at each start.
+	Attributes    map[string]string `protobuf:"bytes,4,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3546,6 +3549,13 @@ func (x *Contribution) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *Contribution) GetAttributes() map[string]string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
 }
 
 // LaunchRequest describes the container to create.
@@ -7628,11 +7638,17 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x0fCleanupResponse\"\x12\n" +
 	"\x10ResourcesRequest\"X\n" +
 	"\x11ResourcesResponse\x12C\n" +
-	"\fcontribution\x18\x01 \x01(\v2\x1f.mezzo.isolator.v1.ContributionR\fcontribution\"\xa0\x01\n" +
+	"\fcontribution\x18\x01 \x01(\v2\x1f.mezzo.isolator.v1.ContributionR\fcontribution\"\xb0\x02\n" +
 	"\fContribution\x12:\n" +
 	"\tresources\x18\x01 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\x12:\n" +
 	"\tunhealthy\x18\x02 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tunhealthy\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"\xfc\x03\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12O\n" +
+	"\n" +
+	"attributes\x18\x04 \x03(\v2/.mezzo.isolator.v1.Contribution.AttributesEntryR\n" +
+	"attributes\x1a=\n" +
+	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x03\n" +
 	"\rLaunchRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12+\n" +
 	"\x04spec\x18\x02 \x01(\v2\x17.mezzo.isolator.v1.SpecR\x04spec\x12+\n" +
@@ -7986,7 +8002,7 @@ func file_mezzo_isolator_v1_isolator_proto_rawDescGZIP() []byte {
 	return file_mezzo_isolator_v1_isolator_proto_rawDescData
 }
 
-var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 107)
+var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 108)
 var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	(*Container)(nil),             // 0: mezzo.isolator.v1.Container
 	(*Handle)(nil),                // 1: mezzo.isolator.v1.Handle
@@ -8093,19 +8109,20 @@ var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	nil,                           // 102: mezzo.isolator.v1.Image.LabelsEntry
 	nil,                           // 103: mezzo.isolator.v1.UsageResponse.UsagesEntry
 	nil,                           // 104: mezzo.isolator.v1.StatusResponse.StatusesEntry
-	nil,                           // 105: mezzo.isolator.v1.ImageSettings.MirrorsEntry
-	nil,                           // 106: mezzo.isolator.v1.AppcImage.LabelsEntry
-	(*v1.Resources)(nil),          // 107: mezzo.resource.v1.Resources
-	(*v1.Limit)(nil),              // 108: mezzo.resource.v1.Limit
-	(*timestamppb.Timestamp)(nil), // 109: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 110: google.protobuf.Duration
+	nil,                           // 105: mezzo.isolator.v1.Contribution.AttributesEntry
+	nil,                           // 106: mezzo.isolator.v1.ImageSettings.MirrorsEntry
+	nil,                           // 107: mezzo.isolator.v1.AppcImage.LabelsEntry
+	(*v1.Resources)(nil),          // 108: mezzo.resource.v1.Resources
+	(*v1.Limit)(nil),              // 109: mezzo.resource.v1.Limit
+	(*timestamppb.Timestamp)(nil), // 110: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 111: google.protobuf.Duration
 }
 var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	1,   // 0: mezzo.isolator.v1.Container.handle:type_name -> mezzo.isolator.v1.Handle
 	0,   // 1: mezzo.isolator.v1.Spec.container:type_name -> mezzo.isolator.v1.Container
 	9,   // 2: mezzo.isolator.v1.Spec.rootfs:type_name -> mezzo.isolator.v1.Mount
-	107, // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
-	108, // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
+	108, // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
+	109, // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
 	99,  // 5: mezzo.isolator.v1.Spec.labels:type_name -> mezzo.isolator.v1.Spec.LabelsEntry
 	3,   // 6: mezzo.isolator.v1.Spec.networks:type_name -> mezzo.isolator.v1.Network
 	5,   // 7: mezzo.isolator.v1.Spec.volumes:type_name -> mezzo.isolator.v1.Volume
@@ -8133,14 +8150,14 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	8,   // 29: mezzo.isolator.v1.IsolateRequest.plan:type_name -> mezzo.isolator.v1.Plan
 	0,   // 30: mezzo.isolator.v1.WatchRequest.container:type_name -> mezzo.isolator.v1.Container
 	23,  // 31: mezzo.isolator.v1.WatchResponse.limitation:type_name -> mezzo.isolator.v1.Limitation
-	107, // 32: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
+	108, // 32: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
 	0,   // 33: mezzo.isolator.v1.UpdateRequest.container:type_name -> mezzo.isolator.v1.Container
-	107, // 34: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
-	108, // 35: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
+	108, // 34: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
+	109, // 35: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
 	5,   // 36: mezzo.isolator.v1.UpdateRequest.volumes:type_name -> mezzo.isolator.v1.Volume
 	0,   // 37: mezzo.isolator.v1.UsageRequest.containers:type_name -> mezzo.isolator.v1.Container
 	103, // 38: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
-	109, // 39: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
+	110, // 39: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
 	36,  // 40: mezzo.isolator.v1.Usage.gpus:type_name -> mezzo.isolator.v1.GPUUsage
 	32,  // 41: mezzo.isolator.v1.Usage.block_io:type_name -> mezzo.isolator.v1.DeviceIO
 	34,  // 42: mezzo.isolator.v1.Usage.perf:type_name -> mezzo.isolator.v1.PerfSample
@@ -8149,133 +8166,134 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	31,  // 45: mezzo.isolator.v1.Pressure.some:type_name -> mezzo.isolator.v1.Stall
 	31,  // 46: mezzo.isolator.v1.Pressure.full:type_name -> mezzo.isolator.v1.Stall
 	33,  // 47: mezzo.isolator.v1.DeviceIO.counts:type_name -> mezzo.isolator.v1.IOCount
-	109, // 48: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
+	110, // 48: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
 	35,  // 49: mezzo.isolator.v1.PerfSample.counts:type_name -> mezzo.isolator.v1.PerfCount
 	0,   // 50: mezzo.isolator.v1.StatusRequest.containers:type_name -> mezzo.isolator.v1.Container
 	104, // 51: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
 	40,  // 52: mezzo.isolator.v1.Status.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
 	0,   // 53: mezzo.isolator.v1.CleanupRequest.container:type_name -> mezzo.isolator.v1.Container
 	45,  // 54: mezzo.isolator.v1.ResourcesResponse.contribution:type_name -> mezzo.isolator.v1.Contribution
-	107, // 55: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
-	107, // 56: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
-	2,   // 57: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
-	8,   // 58: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
-	51,  // 59: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
-	47,  // 60: mezzo.isolator.v1.LaunchRequest.command:type_name -> mezzo.isolator.v1.Command
-	47,  // 61: mezzo.isolator.v1.LaunchRequest.checks:type_name -> mezzo.isolator.v1.Command
-	48,  // 62: mezzo.isolator.v1.LaunchRequest.volumes:type_name -> mezzo.isolator.v1.TaskMount
-	49,  // 63: mezzo.isolator.v1.LaunchRequest.rotation:type_name -> mezzo.isolator.v1.Rotation
-	9,   // 64: mezzo.isolator.v1.TaskMount.mount:type_name -> mezzo.isolator.v1.Mount
-	13,  // 65: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	50,  // 66: mezzo.isolator.v1.Confinement.users:type_name -> mezzo.isolator.v1.Users
-	1,   // 67: mezzo.isolator.v1.LaunchResponse.handle:type_name -> mezzo.isolator.v1.Handle
-	0,   // 68: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 69: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
-	56,  // 70: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 71: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 72: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,   // 73: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	56,  // 74: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 75: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 76: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,   // 77: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	0,   // 78: mezzo.isolator.v1.EnterRequest.container:type_name -> mezzo.isolator.v1.Container
-	47,  // 79: mezzo.isolator.v1.EnterRequest.command:type_name -> mezzo.isolator.v1.Command
-	7,   // 80: mezzo.isolator.v1.EnterRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	68,  // 81: mezzo.isolator.v1.EnterRequest.identity:type_name -> mezzo.isolator.v1.Identity
-	56,  // 82: mezzo.isolator.v1.EnterResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	13,  // 83: mezzo.isolator.v1.Identity.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	0,   // 84: mezzo.isolator.v1.InspectRequest.container:type_name -> mezzo.isolator.v1.Container
-	71,  // 85: mezzo.isolator.v1.InspectResponse.inspection:type_name -> mezzo.isolator.v1.Inspection
-	0,   // 86: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
-	68,  // 87: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
-	72,  // 88: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	110, // 89: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
-	75,  // 90: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
-	56,  // 91: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 92: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
-	78,  // 93: mezzo.isolator.v1.StateResponse.states:type_name -> mezzo.isolator.v1.State
-	56,  // 94: mezzo.isolator.v1.State.exit:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 95: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 96: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
-	72,  // 97: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	86,  // 98: mezzo.isolator.v1.OpenImagesRequest.settings:type_name -> mezzo.isolator.v1.ImageSettings
-	88,  // 99: mezzo.isolator.v1.OpenImagesRequest.held:type_name -> mezzo.isolator.v1.HeldImage
-	105, // 100: mezzo.isolator.v1.ImageSettings.mirrors:type_name -> mezzo.isolator.v1.ImageSettings.MirrorsEntry
-	87,  // 101: mezzo.isolator.v1.ImageSettings.allowed_redirects:type_name -> mezzo.isolator.v1.ImageRedirects
-	110, // 102: mezzo.isolator.v1.ImageSettings.timeout:type_name -> google.protobuf.Duration
-	110, // 103: mezzo.isolator.v1.ImageSettings.stall_timeout:type_name -> google.protobuf.Duration
-	110, // 104: mezzo.isolator.v1.OpenImagesResponse.pulled:type_name -> google.protobuf.Duration
-	91,  // 105: mezzo.isolator.v1.PrepareImageRequest.appc:type_name -> mezzo.isolator.v1.AppcImage
-	106, // 106: mezzo.isolator.v1.AppcImage.labels:type_name -> mezzo.isolator.v1.AppcImage.LabelsEntry
-	93,  // 107: mezzo.isolator.v1.PrepareImageResponse.image:type_name -> mezzo.isolator.v1.PreparedImage
-	9,   // 108: mezzo.isolator.v1.PreparedImage.mount:type_name -> mezzo.isolator.v1.Mount
-	6,   // 109: mezzo.isolator.v1.PreparedImage.image:type_name -> mezzo.isolator.v1.Image
-	94,  // 110: mezzo.isolator.v1.PreparedImage.health_check:type_name -> mezzo.isolator.v1.ImageCheck
-	110, // 111: mezzo.isolator.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	110, // 112: mezzo.isolator.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	110, // 113: mezzo.isolator.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	28,  // 114: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
-	39,  // 115: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
-	15,  // 116: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
-	17,  // 117: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
-	19,  // 118: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
-	21,  // 119: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
-	24,  // 120: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
-	26,  // 121: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
-	37,  // 122: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
-	41,  // 123: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
-	43,  // 124: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
-	46,  // 125: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
-	53,  // 126: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
-	55,  // 127: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
-	58,  // 128: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
-	60,  // 129: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
-	62,  // 130: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
-	64,  // 131: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
-	66,  // 132: mezzo.isolator.v1.RuntimeService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
-	69,  // 133: mezzo.isolator.v1.RuntimeService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
-	73,  // 134: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
-	76,  // 135: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
-	79,  // 136: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
-	81,  // 137: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
-	83,  // 138: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
-	85,  // 139: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
-	90,  // 140: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
-	95,  // 141: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
-	97,  // 142: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
-	16,  // 143: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
-	18,  // 144: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
-	20,  // 145: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
-	22,  // 146: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
-	25,  // 147: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
-	27,  // 148: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
-	38,  // 149: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
-	42,  // 150: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
-	44,  // 151: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
-	52,  // 152: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
-	54,  // 153: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
-	57,  // 154: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
-	59,  // 155: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
-	61,  // 156: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
-	63,  // 157: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
-	65,  // 158: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
-	67,  // 159: mezzo.isolator.v1.RuntimeService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
-	70,  // 160: mezzo.isolator.v1.RuntimeService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
-	74,  // 161: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
-	77,  // 162: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
-	80,  // 163: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
-	82,  // 164: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
-	84,  // 165: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
-	89,  // 166: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
-	92,  // 167: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
-	96,  // 168: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
-	98,  // 169: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
-	143, // [143:170] is the sub-list for method output_type
-	116, // [116:143] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	108, // 55: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
+	108, // 56: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
+	105, // 57: mezzo.isolator.v1.Contribution.attributes:type_name -> mezzo.isolator.v1.Contribution.AttributesEntry
+	2,   // 58: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
+	8,   // 59: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
+	51,  // 60: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
+	47,  // 61: mezzo.isolator.v1.LaunchRequest.command:type_name -> mezzo.isolator.v1.Command
+	47,  // 62: mezzo.isolator.v1.LaunchRequest.checks:type_name -> mezzo.isolator.v1.Command
+	48,  // 63: mezzo.isolator.v1.LaunchRequest.volumes:type_name -> mezzo.isolator.v1.TaskMount
+	49,  // 64: mezzo.isolator.v1.LaunchRequest.rotation:type_name -> mezzo.isolator.v1.Rotation
+	9,   // 65: mezzo.isolator.v1.TaskMount.mount:type_name -> mezzo.isolator.v1.Mount
+	13,  // 66: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	50,  // 67: mezzo.isolator.v1.Confinement.users:type_name -> mezzo.isolator.v1.Users
+	1,   // 68: mezzo.isolator.v1.LaunchResponse.handle:type_name -> mezzo.isolator.v1.Handle
+	0,   // 69: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 70: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
+	56,  // 71: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 72: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 73: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 74: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	56,  // 75: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 76: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 77: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 78: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	0,   // 79: mezzo.isolator.v1.EnterRequest.container:type_name -> mezzo.isolator.v1.Container
+	47,  // 80: mezzo.isolator.v1.EnterRequest.command:type_name -> mezzo.isolator.v1.Command
+	7,   // 81: mezzo.isolator.v1.EnterRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	68,  // 82: mezzo.isolator.v1.EnterRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	56,  // 83: mezzo.isolator.v1.EnterResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	13,  // 84: mezzo.isolator.v1.Identity.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	0,   // 85: mezzo.isolator.v1.InspectRequest.container:type_name -> mezzo.isolator.v1.Container
+	71,  // 86: mezzo.isolator.v1.InspectResponse.inspection:type_name -> mezzo.isolator.v1.Inspection
+	0,   // 87: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
+	68,  // 88: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	72,  // 89: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	111, // 90: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
+	75,  // 91: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
+	56,  // 92: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 93: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
+	78,  // 94: mezzo.isolator.v1.StateResponse.states:type_name -> mezzo.isolator.v1.State
+	56,  // 95: mezzo.isolator.v1.State.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 96: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 97: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
+	72,  // 98: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	86,  // 99: mezzo.isolator.v1.OpenImagesRequest.settings:type_name -> mezzo.isolator.v1.ImageSettings
+	88,  // 100: mezzo.isolator.v1.OpenImagesRequest.held:type_name -> mezzo.isolator.v1.HeldImage
+	106, // 101: mezzo.isolator.v1.ImageSettings.mirrors:type_name -> mezzo.isolator.v1.ImageSettings.MirrorsEntry
+	87,  // 102: mezzo.isolator.v1.ImageSettings.allowed_redirects:type_name -> mezzo.isolator.v1.ImageRedirects
+	111, // 103: mezzo.isolator.v1.ImageSettings.timeout:type_name -> google.protobuf.Duration
+	111, // 104: mezzo.isolator.v1.ImageSettings.stall_timeout:type_name -> google.protobuf.Duration
+	111, // 105: mezzo.isolator.v1.OpenImagesResponse.pulled:type_name -> google.protobuf.Duration
+	91,  // 106: mezzo.isolator.v1.PrepareImageRequest.appc:type_name -> mezzo.isolator.v1.AppcImage
+	107, // 107: mezzo.isolator.v1.AppcImage.labels:type_name -> mezzo.isolator.v1.AppcImage.LabelsEntry
+	93,  // 108: mezzo.isolator.v1.PrepareImageResponse.image:type_name -> mezzo.isolator.v1.PreparedImage
+	9,   // 109: mezzo.isolator.v1.PreparedImage.mount:type_name -> mezzo.isolator.v1.Mount
+	6,   // 110: mezzo.isolator.v1.PreparedImage.image:type_name -> mezzo.isolator.v1.Image
+	94,  // 111: mezzo.isolator.v1.PreparedImage.health_check:type_name -> mezzo.isolator.v1.ImageCheck
+	111, // 112: mezzo.isolator.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	111, // 113: mezzo.isolator.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	111, // 114: mezzo.isolator.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	28,  // 115: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
+	39,  // 116: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
+	15,  // 117: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
+	17,  // 118: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
+	19,  // 119: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
+	21,  // 120: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
+	24,  // 121: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
+	26,  // 122: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
+	37,  // 123: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
+	41,  // 124: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
+	43,  // 125: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
+	46,  // 126: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
+	53,  // 127: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
+	55,  // 128: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
+	58,  // 129: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
+	60,  // 130: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
+	62,  // 131: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
+	64,  // 132: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
+	66,  // 133: mezzo.isolator.v1.RuntimeService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
+	69,  // 134: mezzo.isolator.v1.RuntimeService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
+	73,  // 135: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
+	76,  // 136: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
+	79,  // 137: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
+	81,  // 138: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
+	83,  // 139: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
+	85,  // 140: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
+	90,  // 141: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
+	95,  // 142: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
+	97,  // 143: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
+	16,  // 144: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
+	18,  // 145: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
+	20,  // 146: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
+	22,  // 147: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
+	25,  // 148: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
+	27,  // 149: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
+	38,  // 150: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
+	42,  // 151: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
+	44,  // 152: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
+	52,  // 153: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
+	54,  // 154: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
+	57,  // 155: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
+	59,  // 156: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
+	61,  // 157: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
+	63,  // 158: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
+	65,  // 159: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
+	67,  // 160: mezzo.isolator.v1.RuntimeService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
+	70,  // 161: mezzo.isolator.v1.RuntimeService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
+	74,  // 162: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
+	77,  // 163: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
+	80,  // 164: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
+	82,  // 165: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
+	84,  // 166: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
+	89,  // 167: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
+	92,  // 168: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
+	96,  // 169: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
+	98,  // 170: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
+	144, // [144:171] is the sub-list for method output_type
+	117, // [117:144] is the sub-list for method input_type
+	117, // [117:117] is the sub-list for extension type_name
+	117, // [117:117] is the sub-list for extension extendee
+	0,   // [0:117] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_isolator_v1_isolator_proto_init() }
@@ -8306,7 +8324,7 @@ func file_mezzo_isolator_v1_isolator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_isolator_v1_isolator_proto_rawDesc), len(file_mezzo_isolator_v1_isolator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   107,
+			NumMessages:   108,
 			NumExtensions: 0,
 			NumServices:   4,
 		},
