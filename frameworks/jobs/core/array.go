@@ -14,7 +14,7 @@ const (
 	// maxPaused is how many indexes of an array can pause before a retry while new ones still start. With more, something is wrong with
 	// all of them.
 	maxPaused = 100
-	// flowTime is how long after a launch an array doesn't say why the others wait. Finding out takes a look at all agents, in every step.
+	// flowTime is how long an array counts as flowing after an instance has changed.
 	flowTime = 3 * time.Second
 	// retrySize is about how many bytes a job.Retry takes, in the core and in the store.
 	retrySize = 80
@@ -67,14 +67,11 @@ func (c *Core) nextInArray(e *entry, free int) (indexes []int) {
 	return indexes
 }
 
-// lastLaunch returns about when a job has last launched an instance.
-func (e *entry) lastLaunch() (t time.Time) {
-	for _, i := range slices.Concat(last(e.instances, 1), e.Ended) {
-		if i.Launched.After(t) {
-			t = i.Launched
-		}
-	}
-	return t
+// flowing reports whether a job is an array whose instances come and go. It then doesn't say why the others wait, because finding out
+// takes a look at all agents, in every step.
+func (c *Core) flowing(e *entry, s *job.Spec) bool {
+	return s.IsArray() && c.allowanceOf(e, s) == nil && slices.ContainsFunc(slices.Concat(last(e.Ended, 1), last(e.instances, 1)),
+		func(i *job.Instance) bool { return !c.due(e, i.Since.Add(flowTime)) })
 }
 
 func listFailed(a *job.Array) string {

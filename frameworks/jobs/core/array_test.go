@@ -192,7 +192,7 @@ func TestArraySaysWhyItWaits(t *testing.T) {
 	w.array(30, 10, "cpus = 4", "")
 	w.pass(2)
 	w.equal([]any{len(w.tasks), w.state.Job("a").Waiting}, "[2 ]")
-	w.pass(2)
+	w.pass(3)
 	w.contains(w.state.Job("a").Waiting, "without 4 cpus free")
 }
 

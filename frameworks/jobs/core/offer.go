@@ -86,7 +86,7 @@ func (c *Core) demand(e *entry, d *demand) {
 	case d.version.Spec.Gang:
 		e.demands, e.Waiting = append(e.demands, d), c.judgeGang(e, d)
 		e.Queued = !d.hopeless
-	case d.version.Spec.IsArray() && !c.due(e, e.lastLaunch().Add(flowTime)):
+	case c.flowing(e, &d.version.Spec):
 		e.demands, e.Queued = append(e.demands, d), true
 	default:
 		e.demands, e.Queued = append(e.demands, d), e.spec().Type == job.Batch || e.spec().Queues()
