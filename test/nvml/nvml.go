@@ -7,6 +7,7 @@ package nvml
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -46,10 +47,28 @@ type GPU struct {
 	Computing, Drawing int
 	// MIG has the UUIDs of the MIG devices that the GPU is divided into.
 	MIG []string
+	// Name is the model; empty for "Stand-in". Memory is in MB; 0 for 80 GB.
+	Name   string
+	Memory int
+	// Node is its NUMA node, or -1 if the driver can't tell. Switch is its PCIe switch within that node.
+	Node, Switch int
+	// NVLinks has the Minor of the GPU at the end of each link. A negative number -M is an inactive link to M.
+	NVLinks []int
 }
 
 // Install installs a driver for CUDA 12.4 with these GPUs into a folder of the test.
 func Install(t *testing.T, gpus ...GPU) *Driver {
+	t.Helper()
+	return install(t, source, gpus)
+}
+
+// InstallOld is like Install, but the library lacks the functions for topology.
+func InstallOld(t *testing.T, gpus ...GPU) *Driver {
+	t.Helper()
+	return install(t, append([]byte("#define NO_TOPOLOGY\n"), source...), gpus)
+}
+
+func install(t *testing.T, source []byte, gpus []GPU) *Driver {
 	t.Helper()
 	d := &Driver{t: t, Root: t.TempDir(), version: "999.1"}
 	if err := os.Chmod(filepath.Dir(d.Root), 0o755); err != nil { // tasks of all users may use the GPUs
@@ -122,6 +141,8 @@ func (d *Driver) Set(gpus ...GPU) {
 			g.Condition = "ok"
 		}
 		fmt.Fprintln(&text, "gpu", g.UUID, g.Minor, g.Condition, g.Utilization, g.Used, g.Computing, g.Drawing)
+		fmt.Fprintln(&text, "model", cmp.Or(g.Memory, 80<<10), cmp.Or(g.Name, "Stand-in"))
+		fmt.Fprintln(&text, "place", g.Node, g.Switch, strings.Trim(fmt.Sprint(g.NVLinks), "[]"))
 		for i, uuid := range g.MIG {
 			fmt.Fprintln(&text, "mig", uuid, i+1, 0)
 		}

@@ -31,6 +31,9 @@ type Config struct {
 // GPU is a GPU, or a MIG device: a part of a GPU that works like one.
 type GPU struct {
 	UUID string
+	// Model is the product's name, and Memory its size in bytes. They're zero if the driver can't tell.
+	Model  string
+	Memory uint64
 	// Devices are the device files that a container needs to use it, where the driver expects them, such as /dev/nvidia0. They're
 	// empty until a check has found them.
 	Devices []isolator.Device
@@ -43,6 +46,8 @@ type Users struct{ Computing, Drawing []int }
 type Driver interface {
 	// Find returns the GPUs with these UUIDs or indexes, or all if there are none, and the names that it doesn't know.
 	Find(names []string) (found []GPU, unknown []string, err error)
+	// Topology returns how close GPUs are to each other.
+	Topology(uuids []string) (Topology, error)
 	// Devices returns a GPU's device files. It makes missing ones, also those of Shared, and returns an error if it can't.
 	Devices(uuid string) ([]isolator.Device, error)
 	// Check measures a GPU. It returns an error if the GPU doesn't work.
@@ -65,6 +70,8 @@ type Isolator struct {
 	memory  memory
 	ledger  *ledger
 	monitor *monitor
+
+	attributes map[string]string
 }
 
 // startTimeout is how long the driver may take at the start. The agent waits for 30 seconds.
@@ -102,8 +109,16 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 	if len(a.found)+len(missing) == 0 {
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPUs; remove this plugin from the configuration")
 	}
+	if i.attributes = attributes(a.found); len(missing) > 0 && i.memory.Attributes != nil {
+		i.attributes = i.memory.Attributes // the GPUs may come back while the agent runs, and it takes attributes only at its start
+	}
+	learned := i.learnTopology()
 	i.monitor = newMonitor(ctx, i.check, a.found, missing)
 	i.monitor.absence = i.memory.explain(missing, a.err)
+	select {
+	case <-learned:
+	case <-ctx.Done():
+	}
 	return i, nil
 }
 
@@ -143,7 +158,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 		held[c.ID] = h.GPUs
 	}
 	i.ledger.restore(held, r.Ended)
-	if err := i.memory.save(i.ledger.all()); err != nil {
+	if err := i.memory.save(i.ledger.all(), i.attributes); err != nil {
 		i.log.Warn("can't save the list of GPUs; after a restart, the agent won't notice if one of them is missing", "error", err)
 	}
 	return nil, nil

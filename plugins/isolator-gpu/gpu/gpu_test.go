@@ -47,6 +47,8 @@ func (f *fake) Devices(uuid string) ([]isolator.Device, error) {
 	return f.gpus[slices.IndexFunc(f.gpus, func(g GPU) bool { return g.UUID == uuid })].Devices, nil
 }
 
+func (f *fake) Topology([]string) (Topology, error) { return nil, errors.New("not supported") }
+
 func (f *fake) CUDA() int { return 12 }
 
 func (f *fake) Users(string) Users { return Users{} }
@@ -121,7 +123,7 @@ func TestFailedPrepare(t *testing.T) {
 func TestMissingGPUs(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := recall(dir, nil).save([]string{"a", "b", "c"}); err != nil {
+	if err := recall(dir, nil).save([]string{"a", "b", "c"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ found, missing []string }{

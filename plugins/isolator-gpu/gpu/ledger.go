@@ -14,6 +14,7 @@ import (
 type ledger struct {
 	mu       sync.Mutex
 	gpus     []GPU
+	topology Topology
 	held     map[string][]string // UUIDs by container, including containers that have none
 	ended    map[string]bool     // containers that had ended or been killed before restore, until they're released
 	restored bool
@@ -32,6 +33,12 @@ func (l *ledger) setDevices(uuid string, devices []isolator.Device) {
 			l.gpus[n].Devices = devices
 		}
 	}
+}
+
+func (l *ledger) setTopology(t Topology) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.topology = t
 }
 
 // all returns the UUIDs of all GPUs.
@@ -79,7 +86,7 @@ func (l *ledger) abandoned() map[string]string {
 	return by
 }
 
-// take gives GPUs that work to a container. If it has some already, it keeps them.
+// take gives the closest GPUs that work to a container. If it has some already, it keeps them.
 func (l *ledger) take(container string, n int, works func(uuid string) bool) ([]GPU, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,8 +97,8 @@ func (l *ledger) take(container string, n int, works func(uuid string) bool) ([]
 	if len(free) < n {
 		return nil, sdk.Errorf(sdk.ResourceExhausted, "the task needs %d GPUs, but only %d of this machine's %d are free and work", n, len(free), len(l.gpus))
 	}
-	l.held[container] = free[:n]
-	return l.find(free[:n]), nil
+	l.held[container] = l.topology.closest(free, n)
+	return l.find(l.held[container]), nil
 }
 
 // countFree returns how many GPUs are usable and belong to no container.

@@ -4,6 +4,7 @@ package gpu
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,8 @@ type memory struct {
 
 	Devices []string `json:"devices"` // the setting
 	GPUs    []string `json:"gpus"`    // UUIDs
+
+	Attributes map[string]string `json:"attributes,omitempty"`
 }
 
 // recall reads the list. It's empty if there is none, or if it was written with another configuration.
@@ -24,7 +27,7 @@ func recall(folder string, devices []string) memory {
 	m := memory{file: filepath.Join(folder, "gpus.json")}
 	data, err := os.ReadFile(m.file)
 	if err != nil || json.Unmarshal(data, &m) != nil || !slices.Equal(m.Devices, devices) {
-		m.GPUs = nil
+		m.GPUs, m.Attributes = nil, nil
 	}
 	m.Devices = devices
 	return m
@@ -50,11 +53,11 @@ func (m memory) explain(missing []string, cause error) string {
 }
 
 // save writes the list, unless GPUs are missing.
-func (m memory) save(gpus []string) error {
-	if len(gpus) < len(m.GPUs) || slices.Equal(gpus, m.GPUs) {
+func (m memory) save(gpus []string, attributes map[string]string) error {
+	if len(gpus) < len(m.GPUs) || slices.Equal(gpus, m.GPUs) && maps.Equal(attributes, m.Attributes) {
 		return nil
 	}
-	m.GPUs = gpus
+	m.GPUs, m.Attributes = gpus, attributes
 	data, err := json.Marshal(m)
 	if err != nil {
 		return err

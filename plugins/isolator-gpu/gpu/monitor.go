@@ -206,6 +206,7 @@ func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, e
 		if err != nil {
 			return err
 		}
+		now.Attributes = i.attributes
 		if !reported || now.Message != last {
 			if err := emit(now); err != nil {
 				return err

@@ -148,10 +148,22 @@ func (d *Driver) Find(names []string) (found []gpu.GPU, unknown []string, err er
 		}
 		known[g.index], known[uuid] = true, true
 		if len(names) == 0 || slices.Contains(names, g.index) || slices.Contains(names, uuid) {
-			found, d.drm[uuid] = append(found, gpu.GPU{UUID: uuid}), d.drmPaths(cdi, g.index)
+			found, d.drm[uuid] = append(found, describe(uuid, g.device)), d.drmPaths(cdi, g.index)
 		}
 	}
 	return found, slices.DeleteFunc(slices.Clone(names), func(n string) bool { return known[n] }), nil
+}
+
+// describe returns what the driver knows about a GPU's model.
+func describe(uuid string, device nvml.Device) gpu.GPU {
+	g := gpu.GPU{UUID: uuid}
+	if name, ret := device.GetName(); ret == nvml.SUCCESS {
+		g.Model = name
+	}
+	if memory, ret := device.GetMemoryInfo(); ret == nvml.SUCCESS {
+		g.Memory = memory.Total
+	}
+	return g
 }
 
 // indexed is a GPU with its index, such as 0, or a MIG device of a divided GPU, such as 1:0.

@@ -57,6 +57,12 @@ func TestDriver(t *testing.T) {
 			t.Errorf("%q: found %v, unknown %v", c.names, got, unknown)
 		}
 	}
+	if topology, err := d.Topology([]string{"GPU-whole", "MIG-first"}); topology != nil || err == nil || !strings.Contains(err.Error(), "is a MIG device") {
+		t.Errorf("with a MIG device, the topology is %v, %v", topology, err)
+	}
+	if found, _, _ := d.Find([]string{"MIG-first"}); len(found) != 1 || found[0].Model != "Stand-in MIG 1g.10gb" || found[0].Memory != 10<<30 {
+		t.Errorf("a MIG device is described as %+v", found)
+	}
 	shared, err := d.Shared()
 	if err != nil || len(shared) != 3 || shared[0].Path != "/dev/nvidiactl" || shared[0].Major != 195 || shared[0].Minor != 255 {
 		t.Errorf("shared devices %+v, %v", shared, err)
@@ -78,9 +84,9 @@ libnvidia-ml.so.999.1=/usr/lib64/libnvidia-ml.so.999.1:utility
 nvidia-smi=/usr/bin/nvidia-smi:utility` {
 		t.Errorf("the driver's files are\n%s", got)
 	}
-	for _, uuid := range []string{"GPU-whole", "MIG-first"} {
+	for uuid, total := range map[string]uint64{"GPU-whole": 80 << 30, "MIG-first": 10 << 30} {
 		u, err := d.Check(uuid)
-		if err != nil || *u.MemUsedBytes != 512<<20 || *u.MemTotalBytes != 80<<30 || (u.Utilization != nil) != (uuid == "GPU-whole") {
+		if err != nil || *u.MemUsedBytes != 512<<20 || *u.MemTotalBytes != total || (u.Utilization != nil) != (uuid == "GPU-whole") {
 			t.Errorf("%s: %+v, %v", uuid, u, err)
 		}
 	}

@@ -1,16 +1,20 @@
 /*
- * A stand-in for NVIDIA's libnvidia-ml.so.1, for tests on machines without a GPU. It reads the file ROOT/gpus at each call, one GPU
- * or MIG device a line:
+ * A stand-in for NVIDIA's libnvidia-ml.so.1, for tests on machines without a GPU. It reads the file ROOT/gpus at each call, which has
+ * these lines:
  *
  *     gpu UUID MINOR CONDITION UTILIZATION MEGABYTES COMPUTING-PID DRAWING-PID
+ *     model MEGABYTES NAME
+ *     place NUMA-NODE PCIE-SWITCH MINOR-AT-THE-END-OF-EACH-NVLINK...
  *     mig UUID GPU-INSTANCE COMPUTE-INSTANCE
  *
- * A MIG device belongs to the GPU above it. CONDITION is ok, lost, hung, reset for one that has to be reset, reboot for one that
+ * The other lines belong to the GPU above them. The node is -1 if it's unknown, and the minor of an inactive link is negative.
+ * CONDITION is ok, lost, hung, reset for one that has to be reset, reboot for one that
  * wants the system restarted, shared for one without memory of its own, or xidN for one that reports the error N to an old driver.
  * The header comes with go-nvml.
  */
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -20,8 +24,9 @@
 #define MOST 64
 
 struct nvmlDevice_st {
-	char uuid[96], condition[16];
-	unsigned minor, utilization, used, gi, ci, computing, drawing;
+	char uuid[96], condition[16], name[64];
+	unsigned minor, utilization, used, memory, gi, ci, computing, drawing, links;
+	int node, pcie, link[NVML_NVLINK_MAX_LINKS];
 	struct nvmlDevice_st *parent; /* of a MIG device */
 	int reported;
 };
@@ -40,6 +45,22 @@ static struct nvmlDevice_st *named(const char *uuid)
 			return &all[i];
 	}
 	return NULL;
+}
+
+/* describe reads a line that has a GPU's model or place. Other threads read the GPU meanwhile, so it stores only final values. */
+static void describe(struct nvmlDevice_st *gpu, const char *line)
+{
+	char name[sizeof gpu->name];
+	unsigned links = 0;
+	int used;
+
+	if (sscanf(line, "model %u %63[^\n]", &gpu->memory, name) == 2)
+		strcpy(gpu->name, name);
+	if (sscanf(line, "place %d %d%n", &gpu->node, &gpu->pcie, &used) != 2)
+		return;
+	while (line += used, links < NVML_NVLINK_MAX_LINKS && sscanf(line, "%d%n", &gpu->link[links], &used) == 1)
+		links++;
+	gpu->links = links;
 }
 
 /* look reads the file and returns the number of devices. */
@@ -62,6 +83,8 @@ static int look(void)
 			d = named(uuid);
 			d->parent = gpu, d->gi = a, d->ci = b;
 		} else {
+			if (gpu)
+				describe(gpu, line);
 			continue;
 		}
 		order[n++] = d;
@@ -168,9 +191,12 @@ EXPORT nvmlReturn_t nvmlDeviceGetUUID(nvmlDevice_t d, char *uuid, unsigned int l
 
 EXPORT nvmlReturn_t nvmlDeviceGetName(nvmlDevice_t d, char *name, unsigned int length)
 {
-	(void)d;
-	snprintf(name, length, "Stand-in");
-	return NVML_SUCCESS;
+	struct nvmlDevice_st *gpu = d.handle->parent ? d.handle->parent : d.handle;
+	int n;
+
+	CHECK(d);
+	n = snprintf(name, length, "%s%s", gpu->name, d.handle->parent ? " MIG 1g.10gb" : "");
+	return (unsigned)n < length ? NVML_SUCCESS : NVML_ERROR_INSUFFICIENT_SIZE;
 }
 
 EXPORT nvmlReturn_t nvmlDeviceGetMinorNumber(nvmlDevice_t d, unsigned int *minor)
@@ -187,21 +213,61 @@ EXPORT nvmlReturn_t nvmlDeviceGetIndex(nvmlDevice_t d, unsigned int *index)
 	return NVML_SUCCESS;
 }
 
-EXPORT nvmlReturn_t nvmlDeviceGetPciInfo_v3(nvmlDevice_t d, nvmlPciInfo_t *pci)
+static nvmlReturn_t address(unsigned minor, nvmlPciInfo_t *pci)
 {
 	memset(pci, 0, sizeof *pci);
 	pci->domain = 0xffff; /* no real device */
-	pci->bus = d.handle->minor;
-	snprintf(pci->busId, sizeof pci->busId, "0000FFFF:%02X:00.0", d.handle->minor);
+	pci->bus = minor;
+	snprintf(pci->busId, sizeof pci->busId, "0000FFFF:%02X:00.0", minor);
 	return NVML_SUCCESS;
 }
+
+EXPORT nvmlReturn_t nvmlDeviceGetPciInfo_v3(nvmlDevice_t d, nvmlPciInfo_t *pci) { return address(d.handle->minor, pci); }
+
+#ifndef NO_TOPOLOGY
+EXPORT nvmlReturn_t nvmlDeviceGetTopologyCommonAncestor(nvmlDevice_t a, nvmlDevice_t b, nvmlGpuTopologyLevel_t *level)
+{
+	if (!level || a.handle->parent || b.handle->parent)
+		return NVML_ERROR_INVALID_ARGUMENT;
+	if (check(a) != NVML_SUCCESS || check(b) != NVML_SUCCESS)
+		return NVML_ERROR_UNKNOWN;
+	if (a.handle->node < 0 || b.handle->node < 0)
+		return NVML_ERROR_NOT_SUPPORTED;
+	*level = a.handle->node != b.handle->node ? NVML_TOPOLOGY_SYSTEM : a.handle->pcie != b.handle->pcie ? NVML_TOPOLOGY_NODE : NVML_TOPOLOGY_SINGLE;
+	return NVML_SUCCESS;
+}
+
+/* check_link is the first step of every call about an NVLink. */
+static nvmlReturn_t check_link(nvmlDevice_t d, unsigned link, const void *result)
+{
+	if (d.handle->links == 0)
+		return NVML_ERROR_NOT_SUPPORTED;
+	return result && link < d.handle->links ? NVML_SUCCESS : NVML_ERROR_INVALID_ARGUMENT;
+}
+
+EXPORT nvmlReturn_t nvmlDeviceGetNvLinkState(nvmlDevice_t d, unsigned int link, nvmlEnableState_t *active)
+{
+	nvmlReturn_t r = check_link(d, link, active);
+
+	if (r == NVML_SUCCESS)
+		*active = d.handle->link[link] < 0 ? NVML_FEATURE_DISABLED : NVML_FEATURE_ENABLED;
+	return r;
+}
+
+EXPORT nvmlReturn_t nvmlDeviceGetNvLinkRemotePciInfo_v2(nvmlDevice_t d, unsigned int link, nvmlPciInfo_t *pci)
+{
+	nvmlReturn_t r = check_link(d, link, pci);
+
+	return r == NVML_SUCCESS ? address(abs(d.handle->link[link]), pci) : r;
+}
+#endif
 
 EXPORT nvmlReturn_t nvmlDeviceGetMemoryInfo(nvmlDevice_t d, nvmlMemory_t *memory)
 {
 	CHECK(d);
 	if (strcmp(d.handle->condition, "shared") == 0)
 		return NVML_ERROR_NOT_SUPPORTED;
-	memory->total = 80ull << 30;
+	memory->total = (unsigned long long)(d.handle->parent ? 10240 : d.handle->memory) << 20;
 	memory->used = (unsigned long long)(d.handle->parent ? d.handle->parent : d.handle)->used << 20;
 	memory->free = memory->total - memory->used;
 	return NVML_SUCCESS;

@@ -1,0 +1,90 @@
+//go:build linux
+
+package gpu
+
+import "slices"
+
+// Topology says how close each GPU is to each other one, by their UUIDs. More is closer, and the figures of several pairs can be
+// added. It's nil if the driver can't tell.
+type Topology map[string]map[string]int
+
+// mostCompared is how many GPUs closest tries all combinations of.
+const mostCompared = 16
+
+// closest chooses the n free GPUs that are closest to each other. Among equally good sets, it takes the one with the weakest ties to
+// the other free GPUs, which keeps groups whole for larger tasks, and then the first.
+//
+// The policy of go-gpuallocator isn't used. It tries all partitions of the free GPUs, which are millions for 16, it can return nil
+// in place of a GPU if n doesn't divide their number, and it breaks up a whole group while a broken one has room.
+func (t Topology) closest(free []string, n int) []string {
+	if t == nil {
+		return free[:n]
+	}
+	free = t.narrow(free, max(n, mostCompared))
+	ties := t.ties(free)
+	var best []string
+	bestInside, bestTotal := -1, 0
+	// inside is the closeness of the pairs in set. total is that of its GPUs to all free ones.
+	var extend func(set []string, next, inside, total int)
+	extend = func(set []string, next, inside, total int) {
+		if len(set) == n {
+			if inside > bestInside || inside == bestInside && total < bestTotal {
+				best, bestInside, bestTotal = slices.Clone(set), inside, total
+			}
+			return
+		}
+		for i := next; len(free)-i >= n-len(set); i++ {
+			extend(append(set, free[i]), i+1, inside+t.to(free[i], set), total+ties[i])
+		}
+	}
+	extend(make([]string, 0, n), 0, 0, 0)
+	return best
+}
+
+// narrow drops the GPU with the weakest ties to the others, the last of equals, until at most n are left.
+func (t Topology) narrow(gpus []string, n int) []string {
+	gpus = slices.Clone(gpus)
+	for len(gpus) > n {
+		ties, weakest := t.ties(gpus), 0
+		for i := range ties {
+			if ties[i] <= ties[weakest] {
+				weakest = i
+			}
+		}
+		gpus = slices.Delete(gpus, weakest, weakest+1)
+	}
+	return gpus
+}
+
+// ties returns how close each of the GPUs is to all of them.
+func (t Topology) ties(gpus []string) []int {
+	all := make([]int, len(gpus))
+	for i, g := range gpus {
+		all[i] = t.to(g, gpus)
+	}
+	return all
+}
+
+// to returns how close a GPU is to others.
+func (t Topology) to(gpu string, others []string) (sum int) {
+	row := t[gpu]
+	for _, other := range others {
+		sum += row[other]
+	}
+	return sum
+}
+
+// learnTopology asks the driver in the background, because it can hang. The channel is closed when it has answered.
+func (i *Isolator) learnTopology() <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		t, err := i.driver.Topology(i.ledger.all())
+		if err != nil {
+			i.log.Info("topology unknown; tasks get the first free GPUs", "error", err)
+			return
+		}
+		i.ledger.setTopology(t)
+	}()
+	return done
+}

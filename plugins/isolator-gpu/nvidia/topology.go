@@ -1,0 +1,73 @@
+//go:build linux && cgo
+
+package nvidia
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/NVIDIA/go-gpuallocator/gpuallocator"
+	"github.com/NVIDIA/go-nvlib/pkg/nvlib/device"
+
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
+)
+
+// topologyFunctions are those that old versions of NVML lack. Calling a missing one would end the process.
+var topologyFunctions = []string{"nvmlDeviceGetTopologyCommonAncestor", "nvmlDeviceGetNvLinkState", "nvmlDeviceGetNvLinkRemotePciInfo_v2"}
+
+// nvlinkWeight makes one more NVLink count for more than the PCIe paths of all pairs among 16 GPUs.
+const nvlinkWeight = 1000
+
+// Topology implements gpu.Driver. NVLinks to an NVSwitch don't count, because they connect all GPUs equally well.
+func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
+	if len(uuids) < 2 {
+		return nil, nil
+	}
+	for _, name := range topologyFunctions {
+		if err := d.nvml.Extensions().LookupSymbol(name); err != nil {
+			return nil, fmt.Errorf("the driver has no %s", name)
+		}
+	}
+	linked, err := gpuallocator.NewDevices(gpuallocator.WithNvmlLib(d.nvml), gpuallocator.WithDeviceLib(only{device.New(d.nvml), uuids}))
+	if err != nil {
+		return nil, fmt.Errorf("ask for the links between GPUs: %w", err)
+	}
+	t := gpu.Topology{}
+	for _, from := range linked {
+		t[from.UUID] = map[string]int{}
+		for _, links := range from.Links {
+			for _, link := range links {
+				// The library doesn't export its types of links. It numbers them from far to close: PCIe paths, then counts of NVLinks.
+				closeness := int(link.Type) //nolint:gosec // there are 24
+				if strings.Contains(link.Type.String(), "NVLINK") {
+					closeness *= nvlinkWeight
+				}
+				t[from.UUID][link.GPU.UUID] += closeness
+			}
+		}
+	}
+	return t, nil
+}
+
+// only shows go-gpuallocator just the agent's GPUs. It would fail if another one of the machine is broken.
+type only struct {
+	device.Interface
+
+	uuids []string
+}
+
+// GetDevices returns the GPUs. It fails if one is a MIG device, which has no links.
+func (o only) GetDevices() ([]device.Device, error) {
+	var all []device.Device
+	for _, uuid := range o.uuids {
+		if strings.HasPrefix(uuid, "MIG-") {
+			return nil, fmt.Errorf("%s is a MIG device", uuid)
+		}
+		one, err := o.NewDeviceByUUID(uuid)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+	}
+	return all, nil
+}
