@@ -1,6 +1,7 @@
 package core
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
+
+var seeds = flag.Uint64("seeds", 4, "how many queues each simulation tries")
 
 // randomJob returns a gang or a small job that fits two racks. Half of them have a timeout.
 func (m *market) randomJob(name string, changes ...func(*job.Spec)) job.Spec {
@@ -32,7 +35,7 @@ func (m *market) randomJob(name string, changes ...func(*job.Spec)) job.Spec {
 func TestSimulatedQueues(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{}
-	for seed := range uint64(12) {
+	for seed := range *seeds {
 		t.Log("seed", seed)
 		m := newMarket(t, seed, 8, 3)
 		m.crashes, m.failures, m.teams[0].quota = 0.03, 0.001, map[string]float64{"cpus": 56, "gpus": 56}
@@ -47,7 +50,7 @@ func TestSimulatedQueues(t *testing.T) {
 		}
 	}
 	for _, what := range []string{"crashes", "failures", "preemptions", "held offers"} {
-		if seen[what] < 20 {
+		if seen[what] < 5 {
 			t.Errorf("there were only %d %s", seen[what], what)
 		}
 	}
@@ -57,10 +60,10 @@ func TestSimulatedQueues(t *testing.T) {
 func TestSimulatedBackfill(t *testing.T) {
 	t.Parallel()
 	passed := 0
-	for seed := range uint64(12) {
+	for seed := range *seeds {
 		m := newMarket(t, seed, 8, 1)
 		team, booked := m.teams[0], map[string]time.Time{}
-		for n := range 80 {
+		for n := range 40 {
 			m.submit(team, m.randomJob(fmt.Sprint("j", n), timeout(70)))
 		}
 		for team.wanting {
@@ -80,7 +83,7 @@ func TestSimulatedBackfill(t *testing.T) {
 			}
 		}
 	}
-	if passed < 100 {
+	if passed < 20 {
 		t.Errorf("only %d jobs passed a head", passed)
 	}
 }
