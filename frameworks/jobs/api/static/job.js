@@ -7,7 +7,7 @@ import { html, useState } from './html.js';
 import { Paged, matches, note, traitsOf } from './jobs.js';
 import { Ago, Bar, Card, Choice, Empty, Facts, Head, Notice, Search, State, Tabs, Waiting, chips, code } from './parts.js';
 import { link } from './route.js';
-import { Meter, brief, isActive, isBatch, isDeploying, isTemplate, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
+import { Meter, brief, isActive, isBatch, isDeploying, isParameterized, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
 import { Versions } from './versions.js';
 
 const when = at => at && html`<${Ago} at=${at} />`;
@@ -40,7 +40,7 @@ function Progress({ job, spec }) {
       <p><strong>${number(done)}</strong> of ${number(of)} ${word}</p>
       <${Bar} used=${ratio(done, of)} offered=${ratio(Math.max(0, Math.min(of - done, isBatch(job) ? running : running - job.old - job.updated)), of)} />
     </div>`}
-    ${isTemplate(job) ? html`<${Empty}>Each <code>mezzo job dispatch ${job.name}</code> starts a job from this template.
+    ${isParameterized(job) ? html`<${Empty}>Each <code>mezzo job dispatch ${job.name}</code> starts a job with these settings.
       ${' '}<a href=${link(['jobs'], { q: `${job.name}/dispatch-` })}>Show those jobs</a><//>`
     : isBatch(job) && !run.number && !job.next_run && html`<${Empty}>It hasn't run yet.<//>`}
     <${Facts} of=${isBatch(job) ? {
@@ -67,7 +67,7 @@ function autoscaling({ autoscale: a, scaling: s = {} }) {
 const Details = ({ job, spec, spec: { task } }) => html`<${Card} title="Details"><${Facts} of=${{
   Image: code(brief(task.image)), Command: code(brief(task.command || commandLine(task.args), 1000)), Containers: chips(task.containers?.map(c => c.name)),
   Resources: resourcesOf(task), Priority: spec.priority, Scheduling: chips(traitsOf(spec)), ...autoscaling(job),
-  'At once': spec.max_parallel && count(spec.max_parallel, 'instance'), Template: spec.dispatch_of && jobLink({ name: spec.dispatch_of }),
+  'At once': spec.max_parallel && count(spec.max_parallel, 'instance'), 'Dispatched from': spec.dispatch_of && jobLink({ name: spec.dispatch_of }),
   Parameters: chips(spec.parameter?.map(p => brief('default' in p ? `${p.name}=${p.default}` : p.name))),
   Schedule: code(spec.cron?.schedule), After: chips(spec.after?.map(name => jobLink({ name }))), Ports: chips(task.port?.slice(0, 20).map(p => p.name)),
   Networks: chips(task.networks), Volumes: chips(task.volume?.map(v => brief(v.path))), Secrets: chips(task.secret?.map(s => s.name)),
@@ -108,7 +108,7 @@ function changesOf(job, history) {
   const earlier = history.find(v => v.number === (current.previous || current.number - 1));
   return [
     job.deployment?.phase === 'paused' && promote(job), job.type === 'service' && scale(job, current),
-    !isTemplate(job) && restart(job, current), earlier && !isBatch(job) && rollBack(job, earlier.number),
+    !isParameterized(job) && restart(job, current), earlier && !isBatch(job) && rollBack(job, earlier.number),
   ].filter(Boolean);
 }
 
@@ -116,7 +116,7 @@ function Known({ job, tab, ...page }) {
   const { data: history, error } = useData(pathOf('history', job.name), job.version);
   const [asking, ask] = useState();
   const spec = history?.at(-1).spec;
-  const tabs = { '': 'Summary', ...isBatch(job) && !isTemplate(job) && { runs: 'Runs' }, versions: 'Versions' };
+  const tabs = { '': 'Summary', ...isBatch(job) && !isParameterized(job) && { runs: 'Runs' }, versions: 'Versions' };
   const shown = Object.hasOwn(tabs, tab) ? tab : '';
   return html`
     <${Head} title=${job.name} parent="jobs" state=${stateOf(job)} about="${capital(job.type)}${job.type === 'service' ? '' : ' job'}, version ${job.version}.">
@@ -128,7 +128,7 @@ function Known({ job, tab, ...page }) {
     ${shown === '' && html`
       <${Problems} job=${job} ...${page} />
       <div class="columns"><${Progress} job=${job} spec=${spec} />${spec && html`<${Details} job=${job} spec=${spec} />`}</div>
-      ${!isTemplate(job) && html`<${Instances} job=${job} ...${page} />`}`}
+      ${!isParameterized(job) && html`<${Instances} job=${job} ...${page} />`}`}
     ${shown === 'runs' && html`<${Runs} job=${job} />`}
     ${shown === 'versions' && (history ? html`<${Versions} job=${job} history=${history} ask=${ask} />` : html`<${Waiting} error=${error} />`)}
     ${asking && html`<${Confirm} key="confirm" ...${asking} close=${() => ask()} />`}`;

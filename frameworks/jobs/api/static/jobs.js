@@ -39,7 +39,7 @@ const version = { title: 'Version', kind: 'number', from: 'medium', cell: j => j
 const message = { title: 'Message', from: 'wide', cell: j => note(noteOf(j)) };
 
 const filters = {
-  active: j => !['stopped', 'succeeded', 'failed', 'idle', 'scheduled', 'template'].includes(stateOf(j)),
+  active: j => !['stopped', 'succeeded', 'failed', 'idle', 'scheduled', 'parameterized'].includes(stateOf(j)),
   waiting: j => j.waiting || ['pending', 'on trial'].includes(stateOf(j)),
   failed: j => ['failed', 'degraded'].includes(stateOf(j)),
   ended: j => ['stopped', 'succeeded'].includes(stateOf(j)),

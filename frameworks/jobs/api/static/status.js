@@ -7,18 +7,18 @@ import { link } from './route.js';
 tones.good.push('succeeded');
 tones.busy.push('deploying', 'rolling back', 'pending', 'stopping', 'canary', 'standby');
 tones.warn.push('degraded', 'on trial', 'queued', 'not ready', 'not healthy');
-tones.plain.push('stopped', 'idle', 'template');
+tones.plain.push('stopped', 'idle', 'parameterized');
 
 export const isActive = phase => Boolean(phase) && !['succeeded', 'failed', 'stopped', 'lost'].includes(phase);
 export const isBatch = job => job.type === 'batch';
-export const isTemplate = job => Boolean(job.parameters) && !job.dispatch_of;
+export const isParameterized = job => Boolean(job.parameters) && !job.dispatch_of;
 export const isDeploying = job => !job.stopped && isActive(job.deployment?.phase);
 export const lastRun = job => job.runs?.at(-1) ?? {};
 
 export function stateOf(job) {
   const { phase, rollback } = job.deployment ?? {};
   if (job.stopped) return isActive(phase) ? 'stopping' : 'stopped';
-  if (isTemplate(job)) return 'template';
+  if (isParameterized(job)) return 'parameterized';
   if (job.position && !job.serving && !lastRun(job).succeeded) return 'queued';
   if (isBatch(job)) return lastRun(job).phase || (job.next_run ? 'scheduled' : 'idle');
   if (phase === 'succeeded') return job.serving < job.wanted ? 'degraded' : job.wanted ? 'running' : 'idle';
