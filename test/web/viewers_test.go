@@ -106,6 +106,8 @@ func (s *tenants) forbidden(p *page) {
 	}
 	p.visit(taskPath(s.own, "cart")+"/logs", "you may not read it", "ask an operator")
 	p.photograph("forbidden")
+	p.visit(taskPath(s.own, "cart"), "Timeline", "Not allowed")
+	p.until("!%s.includes(%q)", pageText, idle)
 	cluster.Ask(p.t, http.MethodPost, s.Address, "/plugins/reload?name=secret", "", nil, "Authorization", "Bearer "+token("stranger", time.Hour))
 	cluster.Ask(p.t, http.MethodPost, s.Address, "/kill?task=secret-1&framework="+s.hidden.ID.GetValue(), "", nil, shop.Header()...)
 	cluster.Ask(p.t, http.MethodPost, s.Address, "/kill?task=cart&framework="+s.own.ID.GetValue(), "", nil, shop.Header()...)

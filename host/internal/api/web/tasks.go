@@ -12,7 +12,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web/census"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -65,14 +67,44 @@ func task(_ context.Context, s *census.Sight, params url.Values) func() parts {
 	}
 }
 
-// taskDetails shows what the API does, and the command. It leaves out the environment, which may have passwords.
-func taskDetails(s *master.State, t *census.Task) object {
-	o, m, info := taskRow(t), view.TaskMessage(t.Task), t.Info()
-	image, command := m.GetContainer().GetMesos().GetImage(), info.GetCommand()
-	o["command"], o["url"] = text(command.GetValue()), text(t.Owner.Info().GetWebuiUrl())
-	if !command.GetShell() {
-		o["arguments"] = some(command.GetArguments(), text)
+// command shows a task's command to those who may also read its sandbox, because it may have passwords.
+func (u *UI) command(ctx context.Context, who auth.Principal, s *master.State, params url.Values) (parts, error) {
+	id, name := params.Get("framework"), params.Get("task")
+	f, t := s.Framework(id), cmp.Or(s.Task(id, name), s.UnreachableTask(id, name))
+	for ended := range s.CompletedFrameworks() {
+		if f == nil && ended.ID == id {
+			f = ended
+		}
 	}
+	for _, ended := range slices.Backward(slices.Collect(s.CompletedTasks(id))) {
+		if t == nil && ended.ID == name {
+			t = ended
+		}
+	}
+	if f == nil || t == nil {
+		return parts{}, nil
+	}
+	o := view.TaskObject(s, t, view.FrameworkObject(f))
+	for action, object := range map[authorizer.Action]auth.Object{
+		authorizer.ViewFramework: o.Framework, authorizer.ViewTask: o, authorizer.AccessSandbox: executorOf(t, o),
+	} {
+		if seen, err := u.Control.Sees(ctx, who, action, object); !seen {
+			return parts{}, err
+		}
+	}
+	command := t.Info().GetCommand()
+	shown := parts{"command": text(command.GetValue())}
+	if !command.GetShell() {
+		shown["arguments"] = some(command.GetArguments(), text)
+	}
+	return shown, nil
+}
+
+// taskDetails shows no more than the API does.
+func taskDetails(s *master.State, t *census.Task) object {
+	o, m := taskRow(t), view.TaskMessage(t.Task)
+	image := m.GetContainer().GetMesos().GetImage()
+	o["url"] = text(t.Owner.Info().GetWebuiUrl())
 	o["image"] = text(cmp.Or(image.GetDocker().GetName(), image.GetAppc().GetName(), m.GetContainer().GetDocker().GetImage()))
 	o["user"] = census.Short(view.TaskObject(s, t.Task, view.FrameworkObject(t.Owner)).Field("user").Text())
 	o["executor"], o["labels"], o["steps"] = cmp.Or(m.GetExecutorId().GetValue(), t.ID), labels(m.GetLabels()), timeline(t)

@@ -35,6 +35,7 @@ func (u *UI) table() map[string]kind {
 		"denials":  {ask: u.denials, interval: time.Second},
 		"shadow":   {ask: u.shadow, interval: time.Second},
 		"machines": {ask: u.machines, interval: time.Second},
+		"command":  {ask: u.command, interval: 30 * time.Second},
 		"may":      {ask: u.may, interval: 30 * time.Second},
 	}
 }

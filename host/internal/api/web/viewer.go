@@ -128,11 +128,13 @@ func questionOf(s *master.State, params url.Values) question {
 func aboutTask(button string, t *master.Task, o *auth.Task) question {
 	q := question{authorizer.KillTask, o, map[authorizer.Action]auth.Object{authorizer.ViewFramework: o.Framework, authorizer.ViewTask: o}}
 	if button == "shell" {
-		m, user := view.TaskMessage(t), o.Field("user").Text()
-		q.action, q.object = authorizer.LaunchNestedContainerSession, &auth.Container{
-			User: user, Owner: o.Framework.Principal,
-			Executor: &auth.Executor{ID: cmp.Or(m.GetExecutorId().GetValue(), t.ID), User: user, Agent: t.Agent, Labels: m.GetLabels(), Framework: o.Framework},
-		}
+		x := executorOf(t, o)
+		q.action, q.object = authorizer.LaunchNestedContainerSession, &auth.Container{User: x.User, Owner: o.Framework.Principal, Executor: x}
 	}
 	return q
+}
+
+func executorOf(t *master.Task, o *auth.Task) *auth.Executor {
+	m := view.TaskMessage(t)
+	return &auth.Executor{ID: cmp.Or(m.GetExecutorId().GetValue(), t.ID), User: o.Field("user").Text(), Agent: t.Agent, Labels: m.GetLabels(), Framework: o.Framework}
 }

@@ -49,12 +49,14 @@ const Timeline = ({ steps }) => html`<ol class="timeline">${steps.map((step, i) 
   <p>${step.message || capital(words(step.reason))}</p>
 </li>`)}</ol>`;
 
-const Summary = ({ task }) => html`
+const Summary = ({ task }) => summary(task, useLive('command', { framework: task.framework.id, task: task.id }).data ?? {});
+
+const summary = (task, line) => html`
   ${!task.ended && task.container && html`<${Usage} task=${task} />`}
   <div class="columns">
     <${Card} title="Timeline"><${Timeline} steps=${task.steps} /><//>
     <${Card} title="Details"><${Facts} of=${{
-      ID: code(task.id), Image: code(task.image), Command: code(task.command), Arguments: code(commandLine(task.arguments)), User: task.user,
+      ID: code(task.id), Image: code(task.image), Command: code(line.command), Arguments: code(commandLine(line.arguments)), User: task.user,
       Role: html`<a href=${link(['tasks'], { role: task.role })}>${task.role}</a>`,
       Resources: amounts(task.has), Ports: task.ports, Limits: chips(task.limits), Health: task.health,
       Addresses: chips(task.addresses), Executor: task.executor !== task.id && code(task.executor),
