@@ -126,7 +126,9 @@ func (r *runner) place(ctx context.Context) error {
 				reported = placed
 			}
 			r.decline(held)
-			held = nil
+			if held = nil; was && placed == 0 { // the cluster is full, and no other gang is in the way
+				hold = gang.Hold{Until: time.Now().Add(gang.Period)}
+			}
 		}
 		select {
 		case <-ctx.Done():

@@ -130,7 +130,10 @@ func New(s *job.State, seed string) *Core {
 		agents: map[string]*Agent{}, notices: map[string]*notice{}, changed: map[string]*entry{}, edited: map[string]job.Event{},
 		dependents: map[string][]*entry{}, homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{},
 	}
-	c.queueState = queueState{limit: unlimited(), others: map[string]amounts{}, freed: map[string]amounts{}, promised: map[string][]Launch{}}
+	c.queueState = queueState{
+		limit: unlimited(), unused: unlimited(), share: unlimited(),
+		others: map[string]amounts{}, freed: map[string]amounts{}, promised: map[string][]Launch{},
+	}
 	c.loadHomes(s.Homes)
 	for _, j := range s.Jobs() {
 		e := &entry{Job: clone(*j), stored: *j, size: sizeOf(j.Versions)}
@@ -165,7 +168,7 @@ func (c *Core) Full() bool { return c.added >= fullStep }
 
 // Step acts on what has happened.
 func (c *Core) Step() Output {
-	c.budget = stepBudget
+	c.budget, c.presentSites = stepBudget, nil
 	c.watchNotices()
 	c.watchDrains()
 	c.touchAll(func(e *entry) bool { return !e.wake.IsZero() && !e.wake.After(c.now) })
@@ -195,7 +198,7 @@ func (c *Core) review(e *entry) {
 	c.changed[e.Name] = e
 	e.instances = slices.DeleteFunc(e.instances, func(i *job.Instance) bool { return !i.Phase.Active() })
 	e.wake, e.demands, e.Waiting, e.Queued, e.stalled = time.Time{}, nil, "", false, false
-	c.replan = c.replan || e.spec().Queues() || c.booking != nil && c.booking.head == e
+	c.replan = c.replan || c.ranked || e.spec().Queues() || c.booking != nil && c.booking.head == e
 	c.expireDispatches(e)
 	switch {
 	case e.Stopped:

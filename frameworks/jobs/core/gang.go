@@ -11,7 +11,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-const restarting = "its gang starts again"
+const (
+	restarting    = "its gang starts again"
+	waitingForOld = "waiting for its old instances to end"
+	// maxBroken is how often the pause after a failed promise doubles.
+	maxBroken = 5
+)
 
 // reviewGang keeps a gang whole: all its instances run or have succeeded, or else all end. That also repairs a start or a preemption
 // during which the scheduler was killed.
@@ -53,7 +58,7 @@ func (c *Core) judgeGang(e *entry, d *demand) string {
 		return unlisted
 	}
 	size := len(d.indexes)
-	sites, quota := c.outlook(c.allOccupants(func(other *entry) bool { return other != e }))
+	sites, quota := c.present()
 	now := c.try(d, d.indexes, sites, quota)
 	if len(now.missing) > 0 {
 		if why := c.neverFits(d); why != "" {
@@ -64,7 +69,7 @@ func (c *Core) judgeGang(e *entry, d *demand) string {
 	allowed := c.allowanceOf(e, &d.version.Spec)
 	switch room := size - len(now.missing); {
 	case len(e.instances) > 0:
-		return "waiting for its old instances to end"
+		return waitingForOld
 	case room < size && !now.placer.allowance.total.covers(now.placer.need.amounts):
 		return fmt.Sprintf("all %d instances must start together, and the team's quota has room for %d", size, room)
 	case room < size:
@@ -224,6 +229,9 @@ func (c *Core) promise(e *entry) {
 
 // deliver puts promised launches into the offers of their agents.
 func (c *Core) deliver() {
+	if len(c.promised) == 0 {
+		return
+	}
 	for _, s := range c.offers {
 		left := slices.DeleteFunc(c.promised[s.agent.ID], func(l Launch) bool {
 			n := needOf(&l.Version.Spec.Task)
@@ -241,6 +249,9 @@ func (c *Core) deliver() {
 		if c.promised[s.agent.ID] = left; len(left) == 0 {
 			delete(c.promised, s.agent.ID)
 		}
+	}
+	if len(c.promised) == 0 {
+		c.broken = 0
 	}
 }
 
@@ -263,7 +274,7 @@ func (c *Core) watchPromises() {
 		}
 	}
 	clear(c.promised)
-	c.hold = gang.Hold{Until: c.now.Add(patience)}
+	c.hold, c.broken = gang.Hold{Until: c.now.Add(patience << c.broken)}, min(c.broken+1, maxBroken)
 }
 
 // takeHeld returns the held offers to the others. An agent that has another offer by now is given back, so that the master joins them.
@@ -291,10 +302,17 @@ type queueState struct {
 	// limit is the team's quota, others what other frameworks use of each agent, and freed what the team no longer does; see findOthers.
 	limit         amounts
 	others, freed map[string]amounts
+	// unused is what was left of the limit at the last list, and share what other frameworks leave of it.
+	unused, share amounts
+	presentSites  []*site
+	presentQuota  *allowance
 
 	booking *booking
 	// replan is set if the booking may be out of date.
-	replan bool
+	replan  bool
+	planned time.Time
+	// ranked is set while a job has a negative priority, so that the default one means something, too.
+	ranked bool
 
 	// gatherer is the gang that has room, and only lacks offers. While holding is set, it keeps them in held.
 	gatherer *entry
@@ -305,4 +323,5 @@ type queueState struct {
 	// promised has launches by agent; see promise.
 	promised      map[string][]Launch
 	promisedUntil time.Time
+	broken        int // promises in a row
 }

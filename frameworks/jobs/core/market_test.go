@@ -37,9 +37,11 @@ type market struct {
 type tenant struct {
 	*Core
 
-	name    string
-	state   *job.State
-	quota   map[string]float64
+	name  string
+	state *job.State
+	quota map[string]float64
+	// sibling is a team whose tasks count toward the quota, too.
+	sibling *tenant
 	wanting bool
 	filters map[string]filter
 	// broken has since when a gang has had only some of its tasks, and started when a job first had any.
@@ -257,21 +259,28 @@ func (m *market) list() (all []*Agent) {
 	return all
 }
 
-// headroom returns what is left of a team's quota. Offers count.
-func (m *market) headroom(t *tenant) amounts {
-	var quota Core
-	quota.SetLimit(t.quota)
-	for _, p := range m.tasks {
-		if p.team == t && t.quota != nil {
-			quota.limit = quota.limit.minus(p.need.amounts)
+// unused returns what tasks leave of a team's quota.
+func (m *market) unused(t *tenant) map[string]float64 {
+	left := maps.Clone(t.quota)
+	for name := range left {
+		for _, p := range m.tasks {
+			if p.team == t || t.sibling == p.team {
+				left[name] -= p.need.amounts[slices.Index(amountNames[:], name)].Float()
+			}
 		}
 	}
+	return left
+}
+
+// headroom returns what can still be offered to a team.
+func (m *market) headroom(t *tenant) amounts {
+	left := limitOf(m.unused(t))
 	for _, o := range m.offers {
 		if o.team == t {
-			quota.limit = quota.limit.minus(o.room)
+			left = left.minus(o.room)
 		}
 	}
-	return quota.limit
+	return left
 }
 
 // allocate offers each agent's free resources to a team, and returns whether there were any.
@@ -316,7 +325,7 @@ func (m *market) pass(seconds int) {
 		}
 		m.runTasks()
 		for n, t := range m.teams {
-			t.SetLimit(t.quota)
+			t.SetLimit(t.quota, m.unused(t))
 			t.SetAgents(lists[n])
 			m.step(t)
 		}

@@ -67,6 +67,8 @@ type demand struct {
 	indexes []int
 	// peers are the instances that count for constraints and spread.
 	peers []*job.Instance
+	// present has instances that count for max_per in a trial, besides the peers.
+	present []*job.Instance
 	// hopeless is set for a gang that can never start, and gathers for one that lacks only offers.
 	hopeless, gathers bool
 }
@@ -138,9 +140,13 @@ func (c *Core) Rescinded(offer string) (answered bool) {
 // useOffers lets each job choose from the offers, and then answers them. That can take several steps. An offer can be accepted
 // only once, so answering in between would cost a round trip for each step.
 func (c *Core) useOffers() {
-	replanned := c.replan
+	// In a large cluster, reviewing the queue takes many steps. Launches must go on meanwhile.
+	replanned := c.replan && (len(c.queue) == 0 || c.now.Sub(c.planned) >= time.Second)
 	if replanned {
 		c.planQueue()
+	}
+	if replanned || c.replan {
+		c.budget = max(c.budget, stepBudget/4)
 	}
 	if released := c.watchHold(); len(c.turns) == 0 && (len(c.offers) > 0 || len(c.held) > 0 && (replanned || released)) {
 		c.takeHeld()

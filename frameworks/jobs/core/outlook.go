@@ -36,14 +36,20 @@ func unlimited() (all amounts) {
 	return all
 }
 
-// SetLimit notes the quota of the team's role, by the names of resources.
-func (c *Core) SetLimit(limits map[string]float64) {
-	c.limit = unlimited()
+// SetLimit notes the quota of the team's role, and how much of it is unused, by the names of resources. It takes effect with the next list of
+// agents.
+func (c *Core) SetLimit(limits, unused map[string]float64) {
+	c.limit, c.unused = limitOf(limits), limitOf(unused)
+}
+
+func limitOf(limits map[string]float64) amounts {
+	all := unlimited()
 	for n, name := range amountNames {
 		if limit, found := limits[name]; found {
-			c.limit[n], _ = resource.ParseScalar(limit) // the master has checked it
+			all[n], _ = resource.ParseScalar(max(0, limit)) // the master has checked it
 		}
 	}
+	return all
 }
 
 // allowance limits what a job may take of the room that it finds. A nil one allows everything.
@@ -117,7 +123,7 @@ func (c *Core) noteFreed(e *entry, i *job.Instance) {
 	}
 }
 
-// findOthers works out how much of each listed agent other frameworks use. The core knows its own instances better than the list does,
+// findOthers works out how much of each listed agent, and of the quota, other frameworks use. The core knows its own instances better than the list does,
 // which is seconds old by the time of the next.
 func (c *Core) findOthers() {
 	for _, e := range c.jobs {
@@ -125,6 +131,11 @@ func (c *Core) findOthers() {
 			c.freed[o.Agent] = c.freed[o.Agent].plus(o.need.amounts)
 		}
 	}
+	left := c.unused
+	for _, own := range c.freed {
+		left = left.plus(own)
+	}
+	c.share = c.limit.minus(c.limit.minus(left))
 	clear(c.others)
 	for id, a := range c.agents {
 		c.others[id] = a.Total.amounts.minus(a.Free.amounts).minus(c.freed[id])
@@ -134,7 +145,7 @@ func (c *Core) findOthers() {
 
 // outlook returns the room on each agent, and what is left of the quota, if the team had only some of its instances.
 func (c *Core) outlook(staying []occupant) ([]*site, *allowance) {
-	sites, byID, quota := c.vacancies(), make(map[string]*site, len(c.agents)), &allowance{total: c.limit}
+	sites, byID, quota := c.vacancies(), make(map[string]*site, len(c.agents)), &allowance{total: c.share}
 	for _, s := range sites {
 		s.room, byID[s.agent.ID] = Room{amounts: s.agent.Total.amounts.minus(c.others[s.agent.ID]), ports: s.agent.Total.ports}, s
 	}
@@ -154,12 +165,17 @@ func (c *Core) outlook(staying []occupant) ([]*site, *allowance) {
 	return sites, quota
 }
 
-// allOccupants returns the instances of the jobs that match.
-func (c *Core) allOccupants(match func(*entry) bool) (all []occupant) {
+// present returns the outlook with all instances. Callers share it during a step, and must not modify it.
+func (c *Core) present() ([]*site, *allowance) {
+	if c.presentSites == nil {
+		c.presentSites, c.presentQuota = c.outlook(c.allOccupants())
+	}
+	return c.presentSites, c.presentQuota
+}
+
+func (c *Core) allOccupants() (all []occupant) {
 	for _, e := range c.jobs {
-		if len(e.instances) > 0 && match(e) {
-			all = append(all, e.occupants()...)
-		}
+		all = append(all, e.occupants()...)
 	}
 	return all
 }
@@ -173,7 +189,7 @@ type fit struct {
 	placer  *placer
 }
 
-// try places some indexes of a demand, as if the job's old instances had ended.
+// try places some indexes of a demand, as if the job's old instances had ended, except for d.present.
 func (c *Core) try(d *demand, indexes []int, sites []*site, allowed *allowance) (best fit) {
 	s, groups := &d.version.Spec, [][]*site{sites}
 	if s.Gang {
@@ -185,7 +201,7 @@ func (c *Core) try(d *demand, indexes []int, sites []*site, allowed *allowance) 
 			copies[at] = original.fork()
 			copies[at].room.taken = slices.Clip(original.room.taken)
 		}
-		p := c.placerFor(s, copies, d.peers, nil, c.claimsOf(d.version, d.peers, true)).within(allowed.clone())
+		p := c.placerFor(s, copies, d.peers, d.present, c.claimsOf(d.version, d.peers, true)).within(allowed.clone())
 		f := fit{group, p.fill(s, indexes), p}
 		c.budget -= (len(indexes) - len(f.missing)) * len(group) / (looksPerChange * looksPerChange)
 		if n == 0 || len(f.missing) < len(best.missing) {

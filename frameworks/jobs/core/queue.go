@@ -60,8 +60,12 @@ func (c *Core) waitingInOrder() []*entry {
 // planQueue books room for the head, preempts for it, and chooses the gang that may hold offers.
 func (c *Core) planQueue() {
 	before := c.booking
-	c.replan, c.booking, c.gatherer = false, nil, nil
-	waiting := slices.DeleteFunc(c.waitingInOrder(), func(e *entry) bool { return !e.spec().Queues() || e.demands[0].hopeless })
+	c.replan, c.planned, c.booking, c.gatherer = false, c.now, nil, nil
+	c.ranked = len(c.find(func(e *entry) bool { return e.spec().Priority < 0 && (len(e.instances) > 0 || e.wanting()) })) > 0
+	waiting := slices.DeleteFunc(c.waitingInOrder(), func(e *entry) bool {
+		s := e.spec()
+		return !s.Queues() && (!c.ranked || !s.CanQueue()) || e.demands[0].hopeless || s.Gang && e.stalled
+	})
 	for _, e := range waiting[:min(len(waiting), maxTried)] {
 		if c.booking = c.book(e); c.booking != nil {
 			break
@@ -77,7 +81,7 @@ func (c *Core) planQueue() {
 	}
 	waiting = slices.DeleteFunc(waiting, func(e *entry) bool { return !e.demands[0].gathers })
 	for _, e := range waiting[:min(len(waiting), maxTried)] {
-		sites, _ := c.outlook(c.allOccupants(func(*entry) bool { return true }))
+		sites, _ := c.present()
 		if d := e.demands[0]; len(c.try(d, d.indexes, sites, c.allowanceOf(e, &d.version.Spec)).missing) == 0 {
 			c.gatherer = e
 			break
@@ -156,6 +160,7 @@ func (c *Core) book(e *entry) *booking {
 	soon := sort.Search(len(units), func(n int) bool { return !units[n].ending && !units[n].victim })
 	if !d.version.Spec.Gang { // it takes what it can get soon, or else one instance
 		indexes = indexes[:min(len(indexes), maxBooked)]
+		d.present, _ = split(e.instances, live)
 		missing := after(soon).missing
 		if indexes = slices.DeleteFunc(slices.Clone(indexes), func(n int) bool { return slices.Contains(missing, n) }); len(indexes) == 0 {
 			indexes = d.indexes[:1]

@@ -171,6 +171,69 @@ func TestQueueWithinQuota(t *testing.T) {
 	m.expect(m.seen["preemptions"], "2")
 }
 
+func TestGangWaitsForSharedQuota(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 8, 2)
+	team := m.teams[0]
+	team.quota, team.sibling = map[string]float64{"gpus": 24}, m.teams[1]
+	m.submit(team.sibling, batch("other", 1, 8, 100))
+	m.pass(3)
+	m.submit(team, batch("train", 3, 8, 10, ganged))
+	m.submit(team, batch("small", 1, 1, 50))
+	m.pass(20)
+	m.expect(m.running(), "map[other:1 small:1]")
+	m.expect(team.state.Job("train").Waiting, "all 3 instances must start together, and the team's quota has room for 1")
+	m.finish(150)
+}
+
+func TestDefaultPriorityPreemptsNegative(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 1, 1)
+	m.submit(m.teams[0], batch("filler", 8, 1, 1000, preemptible, priority(-1)))
+	m.pass(5)
+	m.submit(m.teams[0], batch("plain", 1, 8, 1000))
+	m.pass(20)
+	m.expect(m.running(), "map[plain:1]")
+}
+
+// The service's own old instances are in the way, so more room wouldn't help.
+func TestBlockedUpdatePreemptsNothing(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 2, 1)
+	service := func(s *job.Spec) { s.Type = job.Service }
+	m.submit(m.teams[0], batch("web", 2, 1, 1000, priority(1), onePerAgent, service))
+	m.pass(10)
+	m.submit(m.teams[0], batch("train", 2, 7, 1000, ganged, preemptible))
+	m.pass(10)
+	m.submit(m.teams[0], batch("web", 2, 1, 2000, priority(1), onePerAgent, service))
+	m.pass(20)
+	m.expect(m.running(), "map[train:2 web:2]")
+}
+
+// Reviewing a long queue takes many steps, and offers are used meanwhile.
+func TestLongQueueHoldsUpNoOffer(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 400, 1)
+	team := m.teams[0]
+	m.submit(team, batch("running", 399, 8, 1000))
+	m.pass(2)
+	var waiting job.Submission
+	for n := range 100 {
+		s := batch(fmt.Sprint("gang", n), 2, 8, 10, ganged)
+		m.expect(s.Normalize(), "<nil>")
+		waiting.Jobs = append(waiting.Jobs, s)
+	}
+	_, err := team.Submit(waiting)
+	m.expect(err, "<nil>")
+	m.submit(team, batch("web", 1, 1, 1000, func(s *job.Spec) { s.Type = job.Service }))
+	team.SetAgents(m.list())
+	free := slices.MaxFunc(m.list(), func(a, b *Agent) int { return int(a.Free.amounts[gpus] - b.Free.amounts[gpus]) })
+	team.Offered(Offer{ID: "offer", Agent: *free})
+	out := team.Step()
+	m.expect(fmt.Sprint(len(team.queue) > 0, len(out.Answers)), "true 1")
+	m.expect(len(out.Answers[0].Launches), "1")
+}
+
 func TestServicePreempts(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 1, 1)

@@ -101,7 +101,7 @@ func waitingFor(i *job.Instance) string {
 
 // stall says why a job waits for a change of the agents, unless it has a better reason.
 func (e *entry) stall(why string) {
-	if e.stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers {
+	if e.stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Waiting == waitingForOld {
 		e.Waiting = why
 	}
 }

@@ -18,11 +18,10 @@ const (
 
 // normalizeQueue checks the fields for gangs and the queue. It adds to the task, so it comes before that is normalized.
 func (s *Spec) normalizeQueue(p *problems) {
-	t, plain := &s.Task, len(s.Roles)+len(s.Task.Containers) == 0 && !s.Task.Resident()
+	t := &s.Task
 	p.between("priority", s.Priority, -maxPriority, maxPriority)
 	p.require(s.Type == Batch || !s.Gang && !s.Preemptible, `gang and preemptible need type = "batch"`)
-	p.require(s.Type != System || s.Priority == 0, "system jobs always come first; remove priority")
-	p.require(plain || !s.Queues() && !s.Preemptible, "gang, priority and preemptible don't work with roles, pods and persistent volumes")
+	p.require(s.CanQueue() || !s.Queues() && !s.Preemptible, "gang, priority and preemptible don't work with system jobs, roles, pods and persistent volumes")
 	if !s.Gang {
 		if s.Restart.RetryLimit() == 0 {
 			s.Restart.Retries = nil
@@ -38,6 +37,11 @@ func (s *Spec) normalizeQueue(p *problems) {
 
 // RetryLimit returns the number in Retries.
 func (r *Restart) RetryLimit() int { return *cmp.Or(r.Retries, new(0)) }
+
+// CanQueue reports whether room can be kept for the job.
+func (s *Spec) CanQueue() bool {
+	return s.Type != System && len(s.Roles)+len(s.Task.Containers) == 0 && !s.Task.Resident()
+}
 
 // Queues reports whether room is kept for the job when it's the first in the queue.
 func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }

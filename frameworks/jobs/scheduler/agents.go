@@ -20,10 +20,10 @@ import (
 // the operator API's events would include every task.
 func (s *session) watchAgents(ctx context.Context) error {
 	for failing := false; ; {
-		if limits, err := s.team.roleLimits(ctx); err == nil {
-			s.post(func() { s.core.SetLimit(limits) })
-		}
 		s.post(s.core.Listing)
+		if limits, unused, err := s.team.roleLimits(ctx); err == nil {
+			s.post(func() { s.core.SetLimit(limits, unused) })
+		}
 		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)
 		if err == nil {
 			s.post(func() { s.core.SetAgents(agents) })

@@ -2,18 +2,13 @@ package scheduler
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"maps"
 	"net"
-	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
 // meetingPort is where the instances of a gang with networks meet, unless the job has a port named job.GangPort. It's PyTorch's default.
@@ -55,27 +50,4 @@ func gangVariables(l core.Launch, domain string) map[string]string {
 		"PET_NODE_RANK": rank, "PET_NNODES": size, "PET_NPROC_PER_NODE": strconv.Itoa(max(1, t.GPUs)), "PET_MASTER_ADDR": host, "PET_MASTER_PORT": port,
 		"TF_CONFIG": string(config),
 	}
-}
-
-// roleLimits returns the lowest quota limits of the team's role and its ancestors. It doesn't ask unless a job's place in the queue depends on
-// them.
-func (t *Team) roleLimits(ctx context.Context) (map[string]float64, error) {
-	limits := map[string]float64{}
-	if !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool { return !j.Stopped && j.Current().Spec.Queues() }) {
-		return limits, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	answer, err := t.Masters.Operator(ctx, &master.Call{Type: master.Call_GET_QUOTA.Enum()})
-	for _, quota := range answer.GetGetQuota().GetStatus().GetConfigs() {
-		if !strings.HasPrefix(t.FrameworkRole()+"/", quota.GetRole()+"/") {
-			continue
-		}
-		for name, limit := range quota.GetLimits() {
-			if known, found := limits[name]; !found || limit.GetValue() < known {
-				limits[name] = limit.GetValue()
-			}
-		}
-	}
-	return limits, err
 }

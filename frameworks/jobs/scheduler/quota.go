@@ -1,0 +1,60 @@
+package scheduler
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// roleLimits returns the lowest quota limits of the team's role and its ancestors, and the least that is unused of them. It doesn't ask
+// unless the team uses the queue.
+func (t *Team) roleLimits(ctx context.Context) (limits, unused map[string]float64, _ error) {
+	if !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool {
+		return !j.Stopped && (j.Current().Spec.Queues() || j.Current().Spec.Preemptible)
+	}) {
+		return nil, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	response, err := t.Masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: "/roles"})
+	if err != nil {
+		return nil, nil, fmt.Errorf("list roles: %w", err)
+	}
+	var all struct {
+		Roles []struct {
+			Name  string `json:"name"`
+			Quota struct {
+				Limit    map[string]float64 `json:"limit"`
+				Consumed map[string]float64 `json:"consumed"`
+			} `json:"quota"`
+		} `json:"roles"`
+	}
+	data, err := leader.Read(response)
+	if err == nil {
+		err = json.Unmarshal(data, &all)
+	}
+	limits, unused = map[string]float64{}, map[string]float64{}
+	for _, role := range all.Roles {
+		if !strings.HasPrefix(t.FrameworkRole()+"/", role.Name+"/") {
+			continue
+		}
+		for name, limit := range role.Quota.Limit {
+			lower(limits, name, limit)
+			lower(unused, name, limit-role.Quota.Consumed[name])
+		}
+	}
+	return limits, unused, err
+}
+
+func lower(amounts map[string]float64, name string, to float64) {
+	if known, found := amounts[name]; !found || to < known {
+		amounts[name] = to
+	}
+}
