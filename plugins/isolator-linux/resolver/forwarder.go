@@ -20,6 +20,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/proc"
 )
@@ -38,9 +39,10 @@ func Main() {
 		return
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte(forwarderName), 0) // only for ps
-	f := &forwarder{folder: os.Args[1], served: map[string]bool{}, queries: map[string]*semaphore.Weighted{}}
+	f := &forwarder{folder: os.Args[1], served: map[string]*container{}, queries: map[string]*semaphore.Weighted{}}
 	ctx, stop := context.WithCancel(context.Background())
 	f.running.Go(func() { f.adopt(ctx) })
+	go f.keepMounts()
 	var id string
 	for requests := json.NewDecoder(os.Stdin); requests.Decode(&id) == nil; {
 		problem := ""
@@ -60,7 +62,7 @@ type forwarder struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	served  map[string]bool                // by container
+	served  map[string]*container          // by ID
 	queries map[string]*semaphore.Weighted // by principal
 }
 
@@ -89,7 +91,7 @@ func (f *forwarder) adopt(ctx context.Context) {
 func (f *forwarder) serve(id string) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.served[id] {
+	if f.served[id] != nil {
 		return nil
 	}
 	c := &container{folder: filepath.Join(f.folder, id)}
@@ -100,7 +102,7 @@ func (f *forwarder) serve(id string) (err error) {
 	if f.queries[c.Principal] == nil {
 		f.queries[c.Principal] = semaphore.NewWeighted(maxQueries)
 	}
-	f.served[id], c.queries = true, f.queries[c.Principal]
+	f.served[id], c.queries = c, f.queries[c.Principal]
 	go (&dns.Server{PacketConn: c.packets, UDPSize: dns.DefaultMsgSize, Handler: c}).ActivateAndServe()         //nolint:errcheck // close ends it
 	go (&dns.Server{Listener: netutil.LimitListener(c.streams, maxConnections), Handler: c}).ActivateAndServe() //nolint:errcheck // close ends it
 	f.running.Go(func() {
@@ -124,6 +126,7 @@ type container struct {
 	packets net.PacketConn
 	streams net.Listener
 	queries *semaphore.Weighted
+	seen    [2]unix.Timespec // see keepMounts
 }
 
 // open locks the folder, listens, and points the container's resolv.conf there.

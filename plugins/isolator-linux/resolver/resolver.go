@@ -30,6 +30,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/internal/taskdns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -54,6 +56,8 @@ type Record struct {
 	Trusted []netip.AddrPort `json:"trusted"`
 	// Usual is the path of the resolv.conf that the container would have had.
 	Usual string `json:"usual"`
+	// MachineFiles is set if the container has no image.
+	MachineFiles bool `json:"machine_files"`
 	// Address is where the container sends its queries. The first forwarder chooses it.
 	Address netip.Addr `json:"address"`
 }
@@ -80,14 +84,14 @@ type Service struct {
 	forwarder *os.File
 }
 
-// Prepare takes the ticket out of a request, and adds the mounts of the container's files. It returns nil if there is no ticket.
-// Until Serve has succeeded, the container resolves names as if it had none.
+// Prepare takes the ticket out of a request, and adds the mounts of the container's files. It returns nil if there is no ticket,
+// or before Linux 5.12, where containers can have no mounts. Until Serve has succeeded, the container resolves names as if it had none.
 func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	ticket, ok := takeTicket(r)
-	if !ok {
+	if !ok || errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
 		return nil, nil //nolint:nilnil // see above
 	}
-	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Ticket: ticket, Usual: resolvConf}
+	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Ticket: ticket, Usual: resolvConf, MachineFiles: len(r.Plan.RootFS) == 0}
 	if users := r.Confinement.Users; users != nil {
 		record.UID += users.FirstID
 	}
@@ -102,7 +106,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 		return nil, nil //nolint:nilerr,nilnil // there is no file to cover
 	}
 	r.Plan.Mounts = slices.DeleteFunc(slices.Clone(r.Plan.Mounts), isResolvConf)
-	if len(r.Plan.RootFS) == 0 {
+	if record.MachineFiles {
 		if text, _ := os.ReadFile(nsswitchConf); askingSystemd.Match(text) {
 			err = s.mount(r, nsswitchConf, askingSystemd.ReplaceAll(text, []byte("${1}dns")))
 		}
