@@ -96,6 +96,9 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
 	}
+	if r.URL.Path != sessionPath && master.Scheme == "https" && !origin.Secure(r) { // the master would have the provider return to https
+		return refusal{http.StatusBadRequest, "the masters use TLS, so single sign-on needs it here too: set the scheduler's cert_file and key_file"}
+	}
 	out, rename := signInRequest(ctx, r, master)
 	answer, err := s.Peers.RoundTrip(out)
 	if err != nil {

@@ -63,6 +63,9 @@ func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 		if w := send(http.MethodGet, oidcPath+"%2e%2e/%2e%2e/state", http.Header{}); w.Code == http.StatusOK {
 			t.Error("another endpoint of the master has answered")
 		}
+		if w := send(http.MethodGet, oidcPath+"start", http.Header{}); strings.Contains(w.Body.String(), "cert_file") != (state == nil) {
+			t.Errorf("single sign-on with TLS = %t gets %d %s", state != nil, w.Code, w.Body)
+		}
 	}
 }
 
