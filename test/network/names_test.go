@@ -95,6 +95,17 @@ func TestNamesOfJobs(t *testing.T) {
 		inside without cmp /etc/resolv.conf /run/tmp/usual
 		await 'dig -p 5055 @127.0.0.1 host.default.mezzo | grep status'
 
+		echo the machine replaces its files
+		names_return() { for task in host bridge pod; do await "address $task bridge | grep -q ."; await "inside $task grep -q 'dns dns' /etc/nsswitch.conf"; done; }
+		replace() { cp $1 $1.new; mv $1.new $1; }
+		replace /etc/resolv.conf; replace /etc/nsswitch.conf
+		names_return
+		cp usual /etc/stub.conf; ln -sf stub.conf /etc/resolv.conf # as with systemd-resolved
+		names_return
+		replace /etc/stub.conf
+		names_return
+		[[ $(grep -c ' /etc/stub.conf ro,' /proc/$(process host)/mountinfo) = 1 ]]
+
 		echo the forwarder dies
 		kill -KILL $(pgrep -x mezzo-dns)
 		for task in $tasks; do await "address $task printer | grep -q ."; done
@@ -127,6 +138,29 @@ func TestNamesOfJobs(t *testing.T) {
 		kill $jobs
 		stop`,
 		`^hosts: files dns dns$`, `^nameserver 192.0.2.54$`, `status: REFUSED`, `first: run 1 succeeded`)
+}
+
+// An agent that offers port 53 keeps it free for a DNS server. Tasks with their own network still resolve jobs.
+func TestNamesBesideADNSServer(t *testing.T) {
+	runLocal(t, nil, namesPrelude+`
+		kill $pid
+		wait $pid
+		mezzo local --print-config | sed 's|^agent {|&\n resources = "ports:[53-53,31000-32000]"|' >mine.hcl
+		mezzo local mine.hcl 2>>log & pid=$!
+		mezzo wait --process $pid
+		mezzo job scheduler --data /var/lib/jobs 2>>log-jobs & jobs=$!
+		await 'mezzo job status &>/dev/null'
+		{ service host; service bridge 'networks = ["bridge"]'; } | mezzo job run -
+		expect bridge host.default.mezzo 10.44.0.1
+		inside host cmp /etc/resolv.conf /run/tmp/usual
+		service holder $'port "dns" {\n static = 53\n }' | mezzo job run --detach -
+		await 'process holder >/dev/null'
+		service later | mezzo job run - # its offer lacks the port
+		inside later cmp /etc/resolv.conf /run/tmp/usual
+		dnsmasq --keep-in-foreground --conf-file=/dev/null --pid-file= --user=root --no-resolv --address=/printer/198.51.100.4 & server=$!
+		await 'address later printer | grep -q 198.51.100.4'
+		kill $server $jobs
+		stop`)
 }
 
 // With the shipped configuration of the scheduler, tasks on another machine resolve names, even from a network that has no route.

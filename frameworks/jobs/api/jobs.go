@@ -135,7 +135,7 @@ func (t *Team) submit(ctx context.Context, s job.Submission) (job.Receipt, error
 func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 	v := j.Current()
 	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
-	s.Versions, s.Waiting, s.Demand = nil, cmp.Or(t.Problem(), s.Waiting), demandOf(j)
+	s.Versions, s.Waiting, s.Demand = nil, cmp.Or(t.Problem(), s.Waiting, t.NameProblem(&v.Spec, s.Instances)), demandOf(j)
 	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
 		s.Parameters = v.Spec.Parameters
 	}

@@ -27,6 +27,8 @@ type Agent struct {
 	Closed, Draining bool
 	// Deactivated agents were closed by an operator.
 	Deactivated bool
+	// HasPort53 is set if the port of DNS is among its resources, for any role.
+	HasPort53 bool
 
 	twin string // see machine
 }

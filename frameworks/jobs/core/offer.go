@@ -46,6 +46,8 @@ type Launch struct {
 	Pool Pool
 	// Peers has all instances of a gang, by index.
 	Peers []job.Instance
+	// HasPort53 is that of the agent.
+	HasPort53 bool
 }
 
 // site is room on an agent.
@@ -111,6 +113,7 @@ func (c *Core) Offered(o Offer) {
 	a.Total, a.Pools = a.Free, nil
 	if known := c.agents[a.ID]; known != nil {
 		a.Total, a.Free, a.Pools, a.Port, a.twin = known.Total, known.Free, known.Pools, known.Port, known.twin
+		a.HasPort53 = a.HasPort53 || known.HasPort53
 	}
 	c.agents[a.ID], c.draining = &a, c.draining || a.Draining
 	if n := c.notices[a.ID]; !o.Start.IsZero() && (n == nil || n.offer == "") {
@@ -246,7 +249,7 @@ func (c *Core) launch(e *entry, d *demand, s *candidate, size int) *job.Instance
 	}
 	c.instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.now, Job: e.Name, Instance: i}
 	d.indexes, d.peers, e.instances, e.revived = d.indexes[1:], append(d.peers, i), append(e.instances, i), false
-	s.Launches = append(s.Launches, Launch{Instance: *i, Version: v, Size: size, Pool: s.pool})
+	s.Launches = append(s.Launches, Launch{Instance: *i, Version: v, Size: size, Pool: s.pool, HasPort53: s.agent.HasPort53})
 	c.touch(e)
 	return i
 }

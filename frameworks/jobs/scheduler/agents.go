@@ -48,6 +48,7 @@ func (t *Team) listAgents(ctx context.Context, pools ...core.Pool) (agents []*co
 		a.Total, a.Free, a.Pools = core.NewRoom(t.inPool(total, core.Pool{})), core.NewRoom(t.inPool(free, core.Pool{})), t.stock(total, free, pools)
 		a.Closed, a.Draining = !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
 		a.Port, a.Deactivated = portOf(m.GetAgentInfo()), m.GetDeactivated()
+		a.HasPort53 = hasPort53(m.GetTotalResources())
 		agents = append(agents, &a)
 	})
 	if err != nil {

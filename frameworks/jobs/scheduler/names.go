@@ -3,6 +3,7 @@ package scheduler
 import (
 	"crypto/rand"
 	"net/netip"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -30,7 +31,8 @@ func (t *Team) makeDNSKey(commit store.Commit) {
 // withNames lets a task of a launch resolve the names of jobs, unless it sets the variable for that itself.
 func (t *Team) withNames(l core.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	task, env := &l.Version.Spec.Task, info.GetCommand().GetEnvironment()
-	if t.Names.Servers == nil || len(task.Networks) == 0 && !t.Names.Public {
+	// On the agent's network, a resolver would keep other tasks from listening on port 53 of all addresses.
+	if t.Names.Servers == nil || len(task.Networks) == 0 && (!t.Names.Public || l.HasPort53) {
 		return info
 	}
 	for n, p := range task.Ports {
@@ -46,6 +48,27 @@ func (t *Team) withNames(l core.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	if servers := t.Names.Servers(l.Instance.Address); len(servers) > 0 {
 		ticket := taskdns.Ticket{Domain: t.Domain, Key: t.State().DNSKey(), Servers: servers}
 		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: new(taskdns.Variable), Value: new(ticket.String())})
+	} else {
+		t.noNames.Do(func() {
+			t.Log.Warn("tasks can't resolve the names of jobs; set task_dns_listen to an address that their agent reaches", "agent", l.Instance.Host)
+		})
 	}
 	return info
+}
+
+// NameProblem says why the instances of a job can't find each other, if it's a gang that needs names for that.
+func (t *Team) NameProblem(s *job.Spec, instances []*job.Instance) string {
+	cutOff := func(i *job.Instance) bool { return t.Names.Servers == nil || len(t.Names.Servers(i.Address)) == 0 }
+	if !s.Gang || len(s.Task.Networks) == 0 || !slices.ContainsFunc(instances, cutOff) {
+		return ""
+	}
+	return "its agents can't ask the scheduler for the name in MASTER_ADDR: set the scheduler's task_dns_listen to an address that they reach, " +
+		"and restart the job"
+}
+
+func hasPort53(all []*mesos.Resource) bool {
+	return slices.ContainsFunc(all, func(r *mesos.Resource) bool {
+		return r.GetName() == "ports" &&
+			slices.ContainsFunc(r.GetRanges().GetRange(), func(p *mesos.Value_Range) bool { return p.GetBegin() <= 53 && p.GetEnd() >= 53 })
+	})
 }

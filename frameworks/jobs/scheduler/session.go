@@ -325,7 +325,7 @@ func (s *session) postOffers(messages []*mesos.Offer) {
 		id, at := o.GetId().GetValue(), o.GetUrl().GetAddress().GetIp()
 		a := describeAgent(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Attributes: o.Attributes, Domain: o.Domain}, at)
 		resources[n] = usable(o.GetResources())
-		a.Free = core.NewRoom(s.team.inPool(resources[n], core.Pool{}))
+		a.Free, a.HasPort53 = core.NewRoom(s.team.inPool(resources[n], core.Pool{})), hasPort53(o.GetResources())
 		start, end := period(o.GetUnavailability())
 		offers[n] = core.Offer{ID: id, Agent: a, Start: start, End: end}
 	}

@@ -63,6 +63,8 @@ type Team struct {
 	planning sync.Mutex
 
 	events eventLog
+	// noNames logs that an agent can't ask for names.
+	noNames sync.Once
 
 	mu        sync.Mutex
 	listeners []chan *job.Event

@@ -1,0 +1,54 @@
+package scheduler
+
+import (
+	"log/slog"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// onLoopback is a scheduler that only the agent on its own machine reaches.
+var onLoopback = Names{Public: true, Servers: func(agent string) []netip.AddrPort {
+	if agent != "127.0.0.1" {
+		return nil
+	}
+	return []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:5055")}
+}}
+
+func TestAgentWithoutNamesIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	team := &Team{Names: onLoopback, Log: slog.New(slog.NewTextHandler(&log, nil))}
+	for range 2 {
+		team.withNames(core.Launch{Version: &job.Version{}, Instance: job.Instance{Address: "192.0.2.9"}}, &mesos.TaskInfo{})
+	}
+	if strings.Count(log.String(), "task_dns_listen") != 1 {
+		t.Errorf("the log is %q", &log)
+	}
+}
+
+func TestWhichGangsLackNames(t *testing.T) {
+	t.Parallel()
+	networks := job.Task{Networks: []string{"training"}}
+	for n, c := range []struct {
+		names Names
+		spec  job.Spec
+		agent string
+		want  bool
+	}{
+		{onLoopback, job.Spec{Gang: true, Task: networks}, "192.0.2.9", true},
+		{Names{}, job.Spec{Gang: true, Task: networks}, "127.0.0.1", true},
+		{onLoopback, job.Spec{Gang: true, Task: networks}, "127.0.0.1", false},
+		{Names{}, job.Spec{Gang: true}, "192.0.2.9", false},
+		{Names{}, job.Spec{Task: networks}, "192.0.2.9", false},
+	} {
+		got := (&Team{Names: c.names}).NameProblem(&c.spec, []*job.Instance{{Address: "127.0.0.1"}, {Address: c.agent}})
+		if strings.Contains(got, "task_dns_listen") != c.want {
+			t.Errorf("case %d: got %q", n, got)
+		}
+	}
+}
