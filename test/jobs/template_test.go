@@ -139,16 +139,18 @@ func TestTemplates(t *testing.T) {
 	s.backend(1, "one")
 	image := pushImage(t, v1.Config{Entrypoint: []string{"/bin/sh", "-c", "exec busybox httpd -f -p $PORT -h $MESOS_SANDBOX"}})
 	s.frontend("image", fmt.Sprintf(`image = %q;  port "http" {}`, image), "/etc/httpd.conf", "signal")
+	// This shell catches the signal, but only to run its trap before it ends.
+	s.frontend("trap", `command = "exec bash -c 'trap true EXIT; busybox httpd -f -p $PORT -h . -c proxy.conf; echo ended'";  port "http" {}`, "proxy.conf", "signal")
 	s.frontend("restart", proxy, "proxy.conf", "restart")
 	s.frontend("denied", proxy, "proxy.conf", "signal")
 	s.frontend("deaf", `command = "exec sleep 10000"`, "proxy.conf", "signal")
 	first := map[string][]string{"deaf": {s.serving("deaf", 1).Instances[0].ID}}
-	for _, name := range []string{"shell", "image", "restart", "denied"} {
+	for _, name := range []string{"shell", "image", "trap", "restart", "denied"} {
 		first[name] = s.forwards(name, 1, "one")
 	}
 	reloaded := func(want string) {
 		t.Helper()
-		for _, name := range []string{"shell", "image"} {
+		for _, name := range []string{"shell", "image", "trap"} {
 			if ids := s.forwards(name, 1, want); !slices.Equal(ids, first[name]) {
 				t.Fatalf("%s was replaced by %s", first[name], ids)
 			}

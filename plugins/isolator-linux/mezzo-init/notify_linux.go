@@ -46,19 +46,21 @@ func (n notifier) send(pid, parent string) (sent bool) {
 	if fieldOf(status, "PPid") != parent || inodeIn(process, "ns/mnt") != n.mounts { // another process may have the ID by now
 		return false
 	}
+	caught, shell := fieldOf(status, "SigCgt"), stopping.IsShell(readIn(process, "cmdline"))
 	// A process that blocks the signal reads it when it's ready. But shells block signals, too, while they start a command.
-	if n.in(fieldOf(status, "SigCgt")) || n.in(fieldOf(status, "SigBlk")) && !stopping.IsShell(readIn(process, "cmdline")) {
-		return unix.PidfdSendSignal(process, n.signal, nil, 0) == nil
+	handles := inSet(caught, n.signal) || inSet(fieldOf(status, "SigBlk"), n.signal) && !shell
+	// With a trap on EXIT, bash catches every signal that would end it, even SIGSEGV, and then ends all the same.
+	if !handles || shell && inSet(caught, unix.SIGSEGV) {
+		for _, child := range childrenOf(pid) {
+			sent = n.send(child, pid) || sent
+		}
 	}
-	for _, child := range childrenOf(pid) {
-		sent = n.send(child, pid) || sent
-	}
-	return sent
+	return sent || handles && unix.PidfdSendSignal(process, n.signal, nil, 0) == nil
 }
 
-func (n notifier) in(set string) bool {
+func inSet(set string, signal unix.Signal) bool {
 	bits, err := strconv.ParseUint(set, 16, 64)
-	return err == nil && bits>>(n.signal-1)&1 == 1
+	return err == nil && bits>>(signal-1)&1 == 1
 }
 
 // fieldOf returns a value from /proc/PID/status.
