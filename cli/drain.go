@@ -43,11 +43,11 @@ Then the agent kills its remaining tasks, each with its own grace period. Until 
 running and whose it is. Ctrl-C now only stops watching. To hurry the drain, repeat it with a shorter --grace.
 
 The agent stays drained, even after a reboot, until you run 'mezzo agent reactivate'.`,
-		Example: "  mezzo agent drain web-3.example\n  mezzo agent drain web-3.example --grace 30s\n  mezzo agent drain S7 --now --gone --detach",
+		Example: "  mezzo agent drain web-3.example\n  mezzo agent drain web-3.example --grace 30s\n  mezzo agent drain S7 --gone --detach",
 	}
 	grace := cmd.Flags().Duration("grace", 0, "longest `DURATION` that a task gets to end (default: the master's drain_max_grace_period)")
 	gone := cmd.Flags().Bool("gone", false, "remove the agent permanently once it's drained")
-	detach := cmd.Flags().BoolP("detach", "d", false, "don't wait for the tasks that remain after services have moved")
+	detach := cmd.Flags().BoolP("detach", "d", false, "don't wait for the tasks to end; implies --now unless --move-timeout is given")
 	timeout := cmd.Flags().Duration("move-timeout", 10*time.Minute, "longest `DURATION` that services get to move")
 	now := cmd.Flags().Bool("now", false, "kill all tasks at once, without moving services first")
 	return o.aboutAgent(cmd, func(c *client.Client, id string) error {
@@ -58,14 +58,18 @@ The agent stays drained, even after a reboot, until you run 'mezzo agent reactiv
 		if *timeout < 0 {
 			return errors.New("--move-timeout must not be negative")
 		}
+		moves := !*now && (!*detach || cmd.Flags().Changed("move-timeout"))
 		e, err := newEvacuation(cmd, c, id)
-		if err == nil && !*now && *grace >= 0 { // the master refuses a negative one
+		if err == nil && moves && *grace >= 0 { // the master refuses a negative one
 			err = e.run(cmd.Context(), *timeout)
 		}
 		if err == nil {
 			err = e.drain(cmd.Context(), drain)
 		}
 		if err != nil {
+			if e.deactivated && !errors.Is(err, errReactivated) {
+				e.say("the drain has stopped, and the agent is deactivated; drain it again, or run `mezzo agent reactivate %s`", id)
+			}
 			return fmt.Errorf("drain agent %s: %w", id, err)
 		}
 		s, err := followDrain(cmd, c, id, *detach)

@@ -37,6 +37,7 @@ type evacuation struct {
 	client       *client.Client
 	id, host, ip string
 	window       *mesos.Unavailability
+	deactivated  bool
 	// movers has the IDs of the frameworks to wait for. One that was connected at any time is expected back.
 	movers map[string]bool
 	said   map[string]bool
@@ -99,10 +100,8 @@ func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 		return err
 	}
 	e.say("services move first, for at most %s", timeout)
-	if err = e.wait(ctx, time.Now().Add(timeout).Add(stopTime)); err != nil && !errors.Is(err, errReactivated) {
-		e.say("the drain has stopped, and the agent is deactivated; drain it again, or run `mezzo agent reactivate %s`", e.id)
-	}
-	return err
+	e.deactivated = true
+	return e.wait(ctx, time.Now().Add(timeout).Add(stopTime))
 }
 
 func refused(err error) bool {

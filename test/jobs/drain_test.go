@@ -169,8 +169,27 @@ func TestDrainIsInterruptedOrSkipsTheMove(t *testing.T) {
 		}
 		return nil
 	})
-	says(t, c.Mezzo("agent", "drain", "agent0", "--detach"), 0, "jobs-default isn't connected")
+	says(t, c.Mezzo("agent", "drain", "agent0", "--detach", "--move-timeout", "1m"), 0, "jobs-default isn't connected")
 	unscheduled()
+}
+
+// The policy lets the services move, but refuses the rest of the drain.
+func TestDrainAtTheQuotaLimitAndRefused(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, cluster.Site{Agents: 2})
+	cluster.Write(t, c.Site.Policies, "more.rego", "package mezzo.authz\ndeny contains \"no drains\" if input.action == \"drain_agent\"")
+	c.Start()
+	says(t, c.Mezzo("agent", "deactivate", "agent1"), 0)
+	u := newUser(t, leader.Login{}, c.StartJobs())
+	says(t, u.run("web", `count = 2;  task {;  command = "exec sleep 1000";  cpus = 0.25;  };  `+quick), 0)
+	says(t, c.Mezzo("quota", "set", "*", "--limit", "cpus:0.5", "--force"), 0)
+	says(t, c.Mezzo("agent", "reactivate", "agent1"), 0)
+
+	if r := c.Mezzo("agent", "drain", "agent0", "--detach"); !strings.Contains(r.Stderr, "no drains") || strings.Contains(r.Stderr, "move") || strings.Contains(r.Stderr, "reactivate") {
+		t.Fatal(r)
+	}
+	says(t, c.Mezzo("agent", "drain", "agent0"), 1, "web stops before it's replaced: the team's quota", "no drains", "run `mezzo agent reactivate")
+	u.servesOn("web", 2, "agent1")
 }
 
 // Agents on one machine share its place in the maintenance schedule.

@@ -22,6 +22,7 @@ const (
 	// These begin the messages of the instances that a drain ends.
 	drained    = "its agent is being drained"
 	stopsFirst = drained + ", and it stops first: "
+	noQuota    = "the team's quota has no room for another instance"
 )
 
 // drain is an operator's request to leave an agent before it kills its tasks. Unlike before maintenance, instances that can't move stop,
@@ -106,8 +107,10 @@ func (c *Core) drainOf(i *job.Instance) *drain {
 }
 
 // awaited reports whether a drain waits for an instance. It doesn't for one that is being killed, so that it can shorten the grace period.
+// A system job without ports has no discovery to leave, and other teams' services may still need it.
 func (c *Core) awaited(i *job.Instance) bool {
-	return c.jobs[i.Job].spec().Type != job.Batch && (live(i) || i.Phase == job.Draining) && !unreachable(i)
+	kind := c.jobs[i.Job].spec().Type
+	return (kind == job.Service || kind == job.System && len(i.Ports) > 0) && (live(i) || i.Phase == job.Draining) && !unreachable(i)
 }
 
 func (c *Core) movable(e *entry, i *job.Instance) bool {
@@ -171,7 +174,8 @@ func (c *Core) reviewDrained(e *entry) {
 // stopIfStuck stops instances whose replacements can't start. If it's enough that they get out of the way, they stop one at a time.
 func (c *Core) stopIfStuck(e *entry, waiting []*job.Instance) {
 	d := c.drainOf(waiting[0])
-	if !c.stuck(e, d) {
+	why, stuck := c.stuck(e, d)
+	if !stuck {
 		delete(d.stuck, e.Name)
 		return
 	}
@@ -182,25 +186,42 @@ func (c *Core) stopIfStuck(e *entry, waiting []*job.Instance) {
 	if c.placerWithout(e, e.VersionOf(waiting[0]), staying).bestFor(waiting[0].Index) != nil {
 		waiting = waiting[:1]
 	}
-	why := shorten(stopsFirst + e.Waiting)
 	for _, i := range waiting {
-		c.dismiss(i, why)
+		c.dismiss(i, shorten(stopsFirst+why))
 	}
 }
 
-// stuck reports whether a job lacks room, and nothing is under way that could change that.
-func (c *Core) stuck(e *entry, d *drain) bool {
+// stuck reports whether a job lacks room or quota, and nothing is under way that could change that.
+func (c *Core) stuck(e *entry, d *drain) (why string, _ bool) {
 	if !e.wanting() && !e.stalled || !c.listed || c.connected.IsZero() {
-		return false
+		return "", false
 	}
 	underWay := func(i *job.Instance) bool {
 		healthy := !i.Ready.IsZero() && c.due(e, i.Ready.Add(e.spec().Update.HealthyFor.Value()))
 		return i.Phase.Active() && !unreachable(i) && (!live(i) || !healthy && c.drainOf(i) == nil && !i.Launched.Before(d.began))
 	}
-	return !slices.ContainsFunc(e.instances, underWay) && !slices.ContainsFunc(e.demands, func(w *demand) bool {
+	if slices.ContainsFunc(e.instances, underWay) {
+		return "", false
+	}
+	why = e.Waiting
+	for _, w := range e.demands {
 		p := c.placerOf(e, w, c.vacancies())
-		return slices.ContainsFunc(w.indexes, func(index int) bool { return p.bestFor(index) != nil })
-	})
+		if !slices.ContainsFunc(w.indexes, func(index int) bool { return p.bestFor(index) != nil }) {
+			continue
+		}
+		if _, quota := c.present(); len(w.version.Spec.Roles) > 0 || quota.admits("", p.need) || c.surging() {
+			return "", false
+		}
+		why = noQuota
+	}
+	return why, true
+}
+
+// surging reports whether a job has extra instances while it moves. It will give back their part of the quota.
+func (c *Core) surging() bool {
+	return len(c.find(func(e *entry) bool {
+		return slices.ContainsFunc(e.instances, func(i *job.Instance) bool { return c.movesOff(e, i) }) && len(e.occupants()) > e.Wanted
+	})) > 0
 }
 
 // DrainReports returns a report for each agent that is being drained. Call it after Step.

@@ -121,20 +121,57 @@ func TestDrainStopsOneAtATimeIfThatMakesRoom(t *testing.T) {
 	w.equal(w.layout(), "[0 3]")
 }
 
-func TestDrainEndsSystemJobsAndVolumesLastAndLeavesBatchJobs(t *testing.T) {
+func TestDrainEndsSystemJobsAndVolumesLastAndLeavesWhatNobodyCalls(t *testing.T) {
 	w := guarded(t)
 	w.onlyOn(0, func() {
 		w.submit(`job "logs" { type = "system"; task { command = "logs" } } job "sum" { type = "batch"; task { command = "sum" } }`)
+		w.submit(`job "proxy" { type = "system"; task { command = "proxy"; port "http" {} } }`)
 		w.web(1, "web", "")
 		w.db(1, "db", localVolume, "")
 	})
 	w.drain(0)
 	w.pass(9)
-	w.equal(w.layout()[0], "4")
+	w.equal(w.layout()[0], "5")
 	w.drained("a0", 10)
 	w.pass(1)
-	w.equal(w.layout()[0], "1")
+	w.equal(w.layout()[0], "2")
+	w.contains(w.running(), "logs@a0")
 	w.contains(w.running(), "sum@a0")
+}
+
+func TestDrainWithinQuota(t *testing.T) {
+	for name, test := range map[string]struct {
+		cpus  float64
+		least int
+		notes string
+	}{
+		"used up":   {6, 2, "[api stops before it's replaced: " + noQuota + " web stops before it's replaced: " + noQuota + "]"},
+		"one spare": {7, 3, "[]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMarket(t, 1, 2, 1)
+			team := m.teams[0]
+			team.quota, m.agents[1].Closed = map[string]float64{"cpus": test.cpus}, true
+			m.pass(1)
+			for _, name := range []string{"api", "web"} {
+				m.submit(team, job.Spec{Name: name, Count: new(3), Task: job.Task{Command: "100000", CPUs: 1}})
+			}
+			m.pass(30)
+			m.agents[0].Closed, m.agents[0].Deactivated, m.agents[1].Closed = true, true, false
+			team.AnnounceDrain("drain", "a0", m.now, time.Hour)
+			for range 300 {
+				m.pass(1)
+				for _, name := range []string{"api", "web"} {
+					if n := count(team.state.Instances(name), (*job.Instance).Serving); n < test.least {
+						t.Fatalf("only %d instances of %s serve", n, name)
+					}
+				}
+			}
+			r := team.DrainReports()["a0"]
+			m.expect(fmt.Sprint(r.Left, len(m.tasks), r.Notes), "0 6 "+test.notes)
+		})
+	}
 }
 
 func TestDrainGivesUpOnReplacements(t *testing.T) {
