@@ -21,10 +21,10 @@ import (
 func (s *session) watchAgents(ctx context.Context) error {
 	for failing := false; ; {
 		s.post(s.core.Listing)
-		if limits, unused, err := s.team.roleLimits(ctx); err == nil {
+		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)
+		if limits, unused, err := s.team.roleLimits(ctx, agents); err == nil {
 			s.post(func() { s.core.SetLimit(limits, unused) })
 		}
-		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)
 		if err == nil {
 			s.post(func() { s.core.SetAgents(agents) })
 		} else if !failing && ctx.Err() == nil {

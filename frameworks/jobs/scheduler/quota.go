@@ -9,14 +9,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // roleLimits returns the lowest quota limits of the team's role and its ancestors, and the least that is unused of them. It doesn't ask
-// unless the team uses the queue.
-func (t *Team) roleLimits(ctx context.Context) (limits, unused map[string]float64, _ error) {
-	if !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool {
+// unless the team uses the queue, or may have to leave one of the agents.
+func (t *Team) roleLimits(ctx context.Context, agents []*core.Agent) (limits, unused map[string]float64, _ error) {
+	if !mayMove(t.State(), agents) && !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool {
 		return !j.Stopped && (j.Current().Spec.Queues() || j.Current().Spec.Preemptible)
 	}) {
 		return nil, nil, nil
@@ -51,6 +52,19 @@ func (t *Team) roleLimits(ctx context.Context) (limits, unused map[string]float6
 		}
 	}
 	return limits, unused, err
+}
+
+// mayMove reports whether a service has an instance on a deactivated agent, as during a drain.
+func mayMove(state *job.State, agents []*core.Agent) bool {
+	leaving := map[string]bool{}
+	for _, a := range agents {
+		if a.Deactivated && !a.Draining {
+			leaving[a.ID] = true
+		}
+	}
+	return len(leaving) > 0 && slices.ContainsFunc(state.Jobs(), func(j *job.Job) bool {
+		return j.Current().Spec.Type == job.Service && slices.ContainsFunc(state.Instances(j.Name), func(i *job.Instance) bool { return leaving[i.Agent] })
+	})
 }
 
 func lower(amounts map[string]float64, name string, to float64) {
