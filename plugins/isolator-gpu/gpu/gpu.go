@@ -46,7 +46,7 @@ type Users struct{ Computing, Drawing []int }
 type Driver interface {
 	// Find returns the GPUs with these UUIDs or indexes, or all if there are none, and the names that it doesn't know.
 	Find(names []string) (found []GPU, unknown []string, err error)
-	// Topology returns how close GPUs are to each other.
+	// Topology returns how close GPUs are to each other. The error is errors.ErrUnsupported if the driver or the GPUs can't tell.
 	Topology(uuids []string) (Topology, error)
 	// Devices returns a GPU's device files. It makes missing ones, also those of Shared, and returns an error if it can't.
 	Devices(uuid string) ([]isolator.Device, error)

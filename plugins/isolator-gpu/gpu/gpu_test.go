@@ -24,6 +24,8 @@ type fake struct {
 	gpus []GPU
 	hung chan struct{} // calls about the first GPU wait until it's closed; nil if they don't
 	end  atomic.Bool
+
+	topologyErr error
 }
 
 func (f *fake) Find([]string) ([]GPU, []string, error) {
@@ -47,7 +49,7 @@ func (f *fake) Devices(uuid string) ([]isolator.Device, error) {
 	return f.gpus[slices.IndexFunc(f.gpus, func(g GPU) bool { return g.UUID == uuid })].Devices, nil
 }
 
-func (f *fake) Topology([]string) (Topology, error) { return nil, errors.New("not supported") }
+func (f *fake) Topology([]string) (Topology, error) { return nil, f.topologyErr }
 
 func (f *fake) CUDA() int { return 12 }
 
@@ -99,6 +101,17 @@ func TestHungDriver(t *testing.T) {
 			t.Errorf("reports: %q", reports)
 		}
 	})
+}
+
+func TestOnlyFailuresOfTheTopologyAreWarnings(t *testing.T) {
+	t.Parallel()
+	for err, want := range map[error]string{errors.ErrUnsupported: "level=INFO", errors.New("GPU is lost"): "level=WARN"} {
+		var log strings.Builder
+		i := &Isolator{log: slog.New(slog.NewTextHandler(&log, nil)), driver: &fake{topologyErr: err}, ledger: &ledger{}}
+		if <-i.learnTopology(); !strings.Contains(log.String(), want) {
+			t.Errorf("%v: the log has %q, want %s", err, &log, want)
+		}
+	}
 }
 
 // A launch that fails leaves no GPU behind.

@@ -2,7 +2,10 @@
 
 package gpu
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
 
 // Topology says how close each GPU is to each other one, by their UUIDs. More is closer, and the figures of several pairs can be
 // added. It's nil if the driver can't tell.
@@ -79,12 +82,14 @@ func (i *Isolator) learnTopology() <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		t, err := i.driver.Topology(i.ledger.all())
-		if err != nil {
+		switch t, err := i.driver.Topology(i.ledger.all()); {
+		case errors.Is(err, errors.ErrUnsupported):
 			i.log.Info("topology unknown; tasks get the first free GPUs", "error", err)
-			return
+		case err != nil:
+			i.log.Warn("cannot read the topology; tasks get the first free GPUs", "error", err)
+		default:
+			i.ledger.setTopology(t)
 		}
-		i.ledger.setTopology(t)
 	}()
 	return done
 }

@@ -3,6 +3,7 @@
 package nvidia
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) {
 // A process can load only one NVML, so one test has all GPUs.
 func TestDriver(t *testing.T) {
 	gpus := []nvml.GPU{{UUID: "GPU-whole", Minor: 3, Used: 512}, {UUID: "GPU-divided", Minor: 5, Used: 512, MIG: []string{"MIG-first", "MIG-second"}}, {UUID: "GPU-lost", Minor: 6, Condition: "lost"}}
+	gpus[0].Node = -1
 	stand := nvml.Install(t, gpus...)
 	nvml.DivideGPUs(t, stand, gpus...)
 	d, err := Open(stand.Root, slog.New(slog.DiscardHandler))
@@ -57,8 +59,10 @@ func TestDriver(t *testing.T) {
 			t.Errorf("%q: found %v, unknown %v", c.names, got, unknown)
 		}
 	}
-	if topology, err := d.Topology([]string{"GPU-whole", "MIG-first"}); topology != nil || err == nil || !strings.Contains(err.Error(), "is a MIG device") {
-		t.Errorf("with a MIG device, the topology is %v, %v", topology, err)
+	for other, unsupported := range map[string]bool{"MIG-first": true, "GPU-divided": true, "GPU-lost": false} {
+		if topology, err := d.Topology([]string{"GPU-whole", other}); topology != nil || err == nil || errors.Is(err, errors.ErrUnsupported) != unsupported {
+			t.Errorf("with %s, the topology is %v, %v", other, topology, err)
+		}
 	}
 	if found, _, _ := d.Find([]string{"MIG-first"}); len(found) != 1 || found[0].Model != "Stand-in MIG 1g.10gb" || found[0].Memory != 10<<30 {
 		t.Errorf("a MIG device is described as %+v", found)

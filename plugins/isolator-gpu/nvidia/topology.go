@@ -3,11 +3,13 @@
 package nvidia
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/NVIDIA/go-gpuallocator/gpuallocator"
 	"github.com/NVIDIA/go-nvlib/pkg/nvlib/device"
+	"github.com/NVIDIA/go-nvml/pkg/nvml"
 
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
 )
@@ -25,11 +27,19 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 	}
 	for _, name := range topologyFunctions {
 		if err := d.nvml.Extensions().LookupSymbol(name); err != nil {
-			return nil, fmt.Errorf("the driver has no %s", name)
+			return nil, fmt.Errorf("the driver has no %s: %w", name, errors.ErrUnsupported)
+		}
+	}
+	for _, uuid := range uuids {
+		if strings.HasPrefix(uuid, "MIG-") {
+			return nil, fmt.Errorf("%s is a MIG device, which has no links: %w", uuid, errors.ErrUnsupported)
 		}
 	}
 	linked, err := gpuallocator.NewDevices(gpuallocator.WithNvmlLib(d.nvml), gpuallocator.WithDeviceLib(only{device.New(d.nvml), uuids}))
 	if err != nil {
+		if strings.HasSuffix(err.Error(), nvml.ERROR_NOT_SUPPORTED.Error()) { // the library keeps only the text
+			err = errors.ErrUnsupported
+		}
 		return nil, fmt.Errorf("ask for the links between GPUs: %w", err)
 	}
 	t := gpu.Topology{}
@@ -56,13 +66,10 @@ type only struct {
 	uuids []string
 }
 
-// GetDevices returns the GPUs. It fails if one is a MIG device, which has no links.
+// GetDevices returns the GPUs.
 func (o only) GetDevices() ([]device.Device, error) {
 	var all []device.Device
 	for _, uuid := range o.uuids {
-		if strings.HasPrefix(uuid, "MIG-") {
-			return nil, fmt.Errorf("%s is a MIG device", uuid)
-		}
 		one, err := o.NewDeviceByUUID(uuid)
 		if err != nil {
 			return nil, err

@@ -152,6 +152,8 @@ EXPORT nvmlReturn_t nvmlInit_v2(void)
 EXPORT nvmlReturn_t nvmlShutdown(void) { return NVML_SUCCESS; }
 EXPORT const char *nvmlErrorString(nvmlReturn_t r)
 {
+	if (r == NVML_ERROR_NOT_SUPPORTED)
+		return "Not Supported";
 	return r == NVML_ERROR_GPU_IS_LOST ? "GPU is lost" : r == NVML_ERROR_NOT_FOUND ? "Not Found" : "an error of the stand-in";
 }
 
