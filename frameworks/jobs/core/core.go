@@ -211,6 +211,7 @@ func (c *Core) review(e *entry) {
 	c.keepCount(e)
 	c.reviewTemplates(e)
 	c.reviewDrained(e)
+	c.explainPreemption(e)
 	c.watchInstances(e)
 	c.chargeMatches()
 	c.budget -= 1 + len(e.instances)/looksPerChange

@@ -39,15 +39,20 @@ func (c *Core) countMember(e *entry, i *job.Instance) {
 		run.Succeeded++
 		return
 	}
+	run.Failures += rankOf(i.Phase == job.Failed)
+	why, over := restarting, i.Phase == job.Failed && run.Failures > e.spec().Restart.RetryLimit()
+	if over {
+		why = "its gang has failed"
+	}
 	for _, other := range e.instances {
 		if live(other) {
-			c.dismissNow(other, restarting)
+			c.dismissNow(other, why)
 		} else if other.Phase.Active() && i.Phase == job.Failed {
 			c.edit(other)
 			other.Dismissed = true
 		}
 	}
-	if run.Failures += rankOf(i.Phase == job.Failed); i.Phase == job.Failed && run.Failures > e.spec().Restart.RetryLimit() {
+	if over {
 		c.endRun(e, job.Failed, fmt.Sprintf("attempt %d of the gang failed in instance %d: %s", run.Failures, i.Index, i.Message))
 	}
 }
@@ -94,7 +99,7 @@ func (c *Core) neverFits(d *demand) string {
 	case !f.placer.allowance.total.covers(f.placer.need.amounts):
 		return fmt.Sprintf("the gang can never start: the team's quota allows only %d of its %d instances", room, size)
 	case len(f.sites) < len(sites) && room > 0:
-		return fmt.Sprintf("the gang can never start on these agents: its constraints leave room for only %d of its %d instances", room, size)
+		return fmt.Sprintf("the gang can never start on these agents: the active ones that it can use together have room for only %d of its %d instances", room, size)
 	default:
 		return fmt.Sprintf("the gang can never start on these agents: they have room for only %d of its %d instances; %s", room, size, f.placer.explainFor(f.missing[0]))
 	}

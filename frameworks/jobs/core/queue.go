@@ -29,6 +29,8 @@ type booking struct {
 	start time.Time
 	// spare is what will be left beside the head then.
 	spare *allowance
+	// soon is set if the head waits only for instances that are ending.
+	soon bool
 }
 
 // allowanceOf returns what a job may take without delaying the head.
@@ -170,7 +172,7 @@ func (c *Core) book(e *entry) *booking {
 	if gone > len(units) {
 		return nil
 	}
-	b := &booking{e, c.now, after(gone).spare()}
+	b := &booking{e, c.now, after(gone).spare(), gone > 0 && gone <= soon}
 	for _, u := range slices.Backward(units[:gone]) {
 		if u.victim && gone <= soon && !b.leaves(u) {
 			for _, o := range u.occupants {
@@ -205,9 +207,18 @@ func (c *Core) explainQueue(e *entry, d *demand, p *placer) {
 	}
 }
 
+// explainPreemption says if the head only waits for other jobs' instances to end.
+func (c *Core) explainPreemption(e *entry) {
+	if b := c.booking; b != nil && b.head == e && b.soon && e.Queued && len(e.instances) == 0 && e.Waiting != job.WaitingForOffers {
+		e.Waiting = "waiting for preempted or stopped instances to end"
+	}
+}
+
 func (c *Core) keptFor() string {
 	why := "the free room is kept for " + c.booking.head.Name + ", which is ahead"
-	if c.booking.start.After(c.now) {
+	if c.booking.start.IsZero() {
+		why += ", and waits for a job without restart.timeout"
+	} else if c.booking.start.After(c.now) {
 		why += "; a job can pass it if its restart.timeout is short enough"
 	}
 	return why

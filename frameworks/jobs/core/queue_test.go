@@ -147,6 +147,9 @@ func TestPreemption(t *testing.T) {
 	m.expect(m.running(), "map[firm:1 low:2 middle:1]") // too-large would gain nothing
 	m.submit(team, batch("urgent", 1, 8, 60, priority(9)))
 	m.expect(m.running(), "map[firm:1 middle:1]")
+	team.SetAgents(m.list())
+	m.step(team)
+	m.expect(team.state.Job("urgent").Waiting, "waiting for preempted or stopped instances to end")
 	m.restart(team)
 	m.pass(20)
 	m.expect(m.running(), "map[firm:1 middle:1 urgent:1]")
@@ -251,7 +254,7 @@ func TestGangThatNeverFits(t *testing.T) {
 	for want, s := range map[string]job.Spec{
 		"they have room for only 0 of its 2 instances; no agent fits: 8 that will never have 9 gpus":               batch("big", 2, 9, 1, ganged),
 		"they have room for only 8 of its 9 instances; no agent fits: 8 at the limit of 1 per hostname":            batch("big", 9, 1, 1, ganged, onePerAgent),
-		"its constraints leave room for only 4 of its 5 instances":                                                 batch("big", 5, 8, 1, ganged, inOneRack),
+		"the active ones that it can use together have room for only 4 of its 5 instances":                         batch("big", 5, 8, 1, ganged, inOneRack),
 		"they have room for only 400 of its 401 instances; no agent fits: 8 with 50 instances, the most of a gang": batch("big", 401, 0, 1, ganged),
 	} {
 		m := newMarket(t, 1, 8, 1)

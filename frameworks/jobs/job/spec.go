@@ -346,7 +346,7 @@ type Restart struct {
 	// Unreachable is how long to wait after the master has marked an instance's agent as unreachable. An instance that returns later is
 	// killed, so both can run for a while. The writer of a volume is always waited for.
 	Unreachable Duration `json:"unreachable,omitempty" hcl:"unreachable,optional"`
-	// Retries is how often each instance of a batch job can fail. Losing its machine isn't a failure. For a gang, it counts the failures
+	// Retries is how often each instance of a batch job can fail, by default never. Losing its machine isn't a failure. For a gang, it counts the failures
 	// of all instances, and is 3 by default.
 	Retries *int `json:"retries,omitempty" hcl:"retries,optional"`
 	// MaxFailed is how many indexes of an array can use up their retries while the others go on, up to 1,000. By default, it's 100. The
