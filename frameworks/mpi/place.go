@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -49,7 +50,7 @@ func (j Job) divide(offers []*mesos.Offer) (used []*share, placed int) {
 	var places []gang.Place[*share]
 	for _, id := range slices.Sorted(maps.Keys(byAgent)) {
 		s := byAgent[id]
-		room := sort.Search(cmp.Or(j.PerAgent, j.Ranks), func(n int) bool { return !j.sized(n + 1).Fits(s.offer) })
+		room := sort.Search(cmp.Or(j.PerAgent, max(j.Ranks, math.MaxUint16)), func(n int) bool { return !j.sized(n + 1).Fits(s.offer) })
 		if group, found := j.groupOf(s.offer); found {
 			places = append(places, gang.Place[*share]{Agent: s, Room: room, Group: group})
 		}

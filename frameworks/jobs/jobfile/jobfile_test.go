@@ -123,6 +123,7 @@ func TestExamplesInTheDocs(t *testing.T) {
 	}
 	dir := t.TempDir()
 	os.WriteFile(filepath.Join(dir, "shop.conf"), []byte("setting"), 0o600)
+	os.WriteFile(filepath.Join(dir, "web.conf.tpl"), regexp.MustCompile("(?s)```text\n(upstream.*?)```").FindSubmatch(text)[1], 0o600)
 	for _, block := range regexp.MustCompile("(?s)```hcl\n(.*?)```").FindAllSubmatch(text, -1) {
 		os.WriteFile(filepath.Join(dir, "job.hcl"), block[1], 0o600)
 		f, err := Open(filepath.Join(dir, "job.hcl"))
