@@ -313,9 +313,9 @@ type queueState struct {
 	presentQuota  *allowance
 
 	booking *booking
-	// replan is set if the booking may be out of date.
-	replan  bool
-	planned time.Time
+	// replan is set if the booking may be out of date, and overtaken if a job behind the head can't rely on it.
+	replan, overtaken bool
+	planned           time.Time
 	// ranked is set while a job has a negative priority, so that the default one means something, too.
 	ranked bool
 

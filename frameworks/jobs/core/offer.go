@@ -158,6 +158,9 @@ func (c *Core) useOffers() {
 	}
 	for ; len(c.turns) > 0; c.turns = withoutFirst(c.turns) {
 		e := c.turns[0]
+		if c.overtaken && c.behind(e) {
+			c.planQueue()
+		}
 		for _, d := range e.demands {
 			if d.version.Spec.Gang && c.budget > 0 {
 				c.placeGang(e, d)
@@ -250,6 +253,7 @@ func (c *Core) launch(e *entry, d *demand, s *candidate, size int) *job.Instance
 	c.instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.now, Job: e.Name, Instance: i}
 	d.indexes, d.peers, e.instances, e.revived = d.indexes[1:], append(d.peers, i), append(e.instances, i), false
 	s.Launches = append(s.Launches, Launch{Instance: *i, Version: v, Size: size, Pool: s.pool, HasPort53: s.agent.HasPort53})
+	c.noteLaunch(e)
 	c.touch(e)
 	return i
 }

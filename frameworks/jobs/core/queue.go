@@ -41,12 +41,24 @@ func (c *Core) allowanceOf(e *entry, s *job.Spec) *allowance {
 		return nil
 	case len(c.promised) > 0: // it would use up the quota
 		return &allowance{}
-	case b == nil || job.InOrder(&e.Job, &b.head.Job) <= 0:
+	case !c.behind(e):
 		return nil
 	case s.Restart.Timeout.Value() > 0 && !latestEnd(s, c.now.Add(startTime)).After(b.start):
 		return nil
 	}
 	return b.spare
+}
+
+// behind reports whether a job must not delay the head.
+func (c *Core) behind(e *entry) bool {
+	return c.booking != nil && e.spec().Type == job.Batch && job.InOrder(&e.Job, &c.booking.head.Job) > 0
+}
+
+// noteLaunch notes that the room has changed. The head, a job before it or a service may have taken what was booked.
+func (c *Core) noteLaunch(e *entry) {
+	if c.presentSites = nil; c.booking != nil && !c.behind(e) {
+		c.replan, c.overtaken = true, true
+	}
 }
 
 func latestEnd(s *job.Spec, start time.Time) time.Time {
@@ -61,8 +73,8 @@ func (c *Core) waitingInOrder() []*entry {
 
 // planQueue books room for the head, preempts for it, and chooses the gang that may hold offers.
 func (c *Core) planQueue() {
-	before := c.booking
-	c.replan, c.planned, c.booking, c.gatherer = false, c.now, nil, nil
+	before, overtaken := c.booking, c.overtaken
+	c.replan, c.overtaken, c.planned, c.booking, c.gatherer = false, false, c.now, nil, nil
 	c.ranked = len(c.find(func(e *entry) bool { return e.spec().Priority < 0 && (len(e.instances) > 0 || e.wanting()) })) > 0
 	waiting := slices.DeleteFunc(c.waitingInOrder(), func(e *entry) bool {
 		s := e.spec()
@@ -78,7 +90,7 @@ func (c *Core) planQueue() {
 	case b == nil || before == nil || b.head != before.head:
 		c.out.Revive = true // what was kept for the old head has been declined
 		c.touchAll((*entry).wanting)
-	case before.start.After(c.now): // or else a series of slow starts could put it off forever
+	case !overtaken && before.start.After(c.now): // or else a series of slow starts could put it off forever
 		b.start = earlier(b.start, before.start)
 	}
 	waiting = slices.DeleteFunc(waiting, func(e *entry) bool { return !e.demands[0].gathers })

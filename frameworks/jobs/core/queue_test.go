@@ -56,7 +56,7 @@ func TestSimulatedQueues(t *testing.T) {
 	}
 }
 
-// Once a job is the head of the queue, nothing that starts later delays it.
+// Once a gang is first in the queue, nothing that starts later delays it.
 func TestSimulatedBackfill(t *testing.T) {
 	t.Parallel()
 	passed := 0
@@ -67,7 +67,7 @@ func TestSimulatedBackfill(t *testing.T) {
 			m.submit(team, m.randomJob(fmt.Sprint("j", n), timeout(70)))
 		}
 		for team.wanting {
-			if b := team.booking; b != nil && booked[b.head.Name].IsZero() {
+			if b := team.booking; b != nil && booked[b.head.Name].IsZero() && team.state.Positions()[b.head.Name] == 1 {
 				booked[b.head.Name] = b.start
 			}
 			m.pass(1)
