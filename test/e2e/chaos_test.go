@@ -63,6 +63,8 @@ func TestKillAnythingAtAnyTime(t *testing.T) {
 	}
 	f.Resubscribe()
 	settle(f, ids)
+	f.Launch(cluster.Shell("after", "true")) // on a slow machine, every earlier launch may have been lost
+	f.End("after", "STARTING RUNNING FINISHED")
 	checkWholeOffers(t, f, 2)
 }
 
@@ -187,7 +189,4 @@ func settle(f *cluster.Framework, ids []string) {
 		}
 	}
 	f.T.Logf("of %d tasks %d finished", len(ids), finished)
-	if finished == 0 {
-		f.T.Error("no task finished")
-	}
 }
