@@ -16,7 +16,7 @@ import (
 // Label is the label of a framework that takes part. Its value is empty, or a JSON object with a Report for each agent's ID.
 const Label = "mezzo.drain"
 
-// Report says how far a framework has come with an agent.
+// Report is a framework's progress in moving its tasks off an agent.
 type Report struct {
 	// Start is that of the window.
 	Start time.Time `json:"start"`

@@ -25,7 +25,7 @@ type Rendering struct {
 	// need it. Rounds counts the recent ones.
 	Round  int `json:"round,omitempty"`
 	Rounds int `json:"rounds,omitempty"`
-	// Loop is another job, or this one, if no more rounds begin because the two keep replacing each other.
+	// Loop is set once rounds have stopped because two jobs keep restarting each other. It names the other job, or this one if it restarts itself.
 	Loop string `json:"loop,omitempty"`
 	// Undelivered says why an instance couldn't get its files, until another one does.
 	Undelivered string `json:"undelivered,omitempty"`

@@ -16,7 +16,7 @@ import (
 func TestSharedMountsAreNotCovered(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root")
+		t.Fatal("this test needs root")
 	}
 	for propagation, want := range map[uintptr]string{unix.MS_PRIVATE: "ours", unix.MS_SHARED: "theirs"} {
 		folder := t.TempDir()
