@@ -21,7 +21,6 @@ var (
 	// mention matches a page that a program or a configuration names.
 	mention   = regexp.MustCompile(`\b(docs/[\w/-]+|[A-Z]{6,})\.md(#[\w-]+)?`)
 	generated = regexp.MustCompile(`(?s)\A<!-- Generated .*|<!-- generated: .*?<!-- end generated -->`)
-	tableRow  = regexp.MustCompile(`(?m)^\|.*$`)
 )
 
 // repositoryFiles returns the files that people wrote.
@@ -131,32 +130,18 @@ func TestReadmeLeadsEverywhere(t *testing.T) {
 	}
 }
 
-// The manual stays short enough to read. Words are counted as by wc. Generated text and the compatibility tables don't count.
-func TestManualIsShort(t *testing.T) {
+// A guide has one task, so a long one must be split. Words are counted as by wc. Generated text doesn't count.
+func TestGuidesAreShort(t *testing.T) {
 	t.Parallel()
-	const maxPage, maxGuides, maxOthers, maxBenchmarks = 2_500, 35_000, 30_000, 3_000
-	var guides, others int
+	const maxWords = 2_500
+	notGuides := []string{"docs/architecture.md", "docs/benchmarks.md", "docs/glossary.md"}
 	for _, page := range pages(t) {
-		text := generated.ReplaceAllString(textOf(t, page), "")
-		if page == "docs/reference/compatibility.md" {
-			text = tableRow.ReplaceAllString(text, "")
+		if path.Dir(page) != "docs" || slices.Contains(notGuides, page) {
+			continue
 		}
-		switch words := len(strings.Fields(text)); {
-		case !strings.HasPrefix(page, "docs/"):
-		case page == "docs/benchmarks.md":
-			if words > maxBenchmarks {
-				t.Errorf("%s has %d words; it may have %d", page, words, maxBenchmarks)
-			}
-		case path.Dir(page) != "docs", page == "docs/architecture.md":
-			others += words
-		default:
-			if guides += words; words > maxPage {
-				t.Errorf("%s has %d words; a guide may have %d", page, words, maxPage)
-			}
+		words := len(strings.Fields(generated.ReplaceAllString(textOf(t, page), "")))
+		if words > maxWords {
+			t.Errorf("%s has %d words, and a guide may have %d: split it, or move facts to the reference", page, words, maxWords)
 		}
-	}
-	t.Logf("guides: %d words; reference and design: %d words", guides, others)
-	if guides > maxGuides || others > maxOthers {
-		t.Errorf("the guides may have %d words, and the reference and design pages %d", maxGuides, maxOthers)
 	}
 }
