@@ -37,13 +37,13 @@ type Spec struct {
 	// Count is the number of instances, up to 10,000. An array can have 1,000,000.
 	Count *int `json:"count,omitempty" hcl:"count,optional"`
 	// MaxParallel makes a batch job an array, of which this many instances run at once. With a count above 10,000, that is the default.
-	// See docs/jobs.md#arrays.
+	// See docs/batch-jobs.md#arrays.
 	MaxParallel int `json:"max_parallel,omitempty" hcl:"max_parallel,optional"`
 	// After names jobs that must be deployed, or have succeeded, before this one starts or is updated.
 	After []string `json:"after,omitempty" hcl:"after,optional"`
 	// Rebalance moves the instances of a service, one at a time, if there is a better place, such as a new machine.
 	Rebalance bool `json:"rebalance,omitempty" hcl:"rebalance,optional"`
-	// Gang starts all instances of a batch job together, or none. If one fails, all start again. See docs/jobs.md#gangs-and-the-queue.
+	// Gang starts all instances of a batch job together, or none. If one fails, all start again. See docs/gangs.md.
 	Gang bool `json:"gang,omitempty" hcl:"gang,optional"`
 	// Priority orders the team's queue, from -1000 to 1000. The highest comes first.
 	Priority int `json:"priority,omitempty" hcl:"priority,optional"`
@@ -224,7 +224,7 @@ type File struct {
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
 	// Template makes `content` an HCL template. `endpoints("web")` lists the ready instances of the team's job web by index, each with its
 	// `address`, first `port`, `ports` by name, `index` and `instance`. There are also `length(LIST)` and `join(SEPARATOR, LIST)`. A
-	// job's templates can make 64 KiB. See docs/jobs.md#templates.
+	// job's templates can make 64 KiB. See docs/service-discovery.md#templates.
 	Template bool `json:"template,omitempty" hcl:"template,optional"`
 	// OnChange is what happens when a template's result changes. "restart" replaces the instances, as in a rolling update. "none" replaces
 	// the file in the running ones, and "signal" also sends `signal`. By default, it's "signal" with a `signal`, "none" for a batch job, and

@@ -117,9 +117,13 @@ func FuzzRead(f *testing.F) {
 
 func TestExamplesInTheDocs(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../../docs/jobs.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, name := range []string{"jobs", "job-updates", "job-volumes", "batch-jobs", "gangs", "service-discovery"} {
+		page, err := os.ReadFile("../../../docs/" + name + ".md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	dir := t.TempDir()
 	os.WriteFile(filepath.Join(dir, "shop.conf"), []byte("setting"), 0o600)
