@@ -2,6 +2,7 @@ package master
 
 import (
 	"cmp"
+	"log/slog"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
@@ -183,11 +184,16 @@ func (x *acceptance) refuseTask(op *mesos.Offer_Operation, tasks []*mesos.TaskIn
 		"Task launched with invalid offers: "+x.wrong)
 }
 
-// rejectTask tells the framework that a task wasn't launched.
+// rejectTask tells the framework that a task wasn't launched, and logs why.
 func (m *Master) rejectTask(f *Framework, t *mesos.TaskInfo, state mesos.TaskState, reason mesos.TaskStatus_Reason,
 	message string,
 ) {
 	s := m.ownStatus(t.GetTaskId().GetValue(), t.GetAgentId().GetValue(), state, reason, truncate(message))
 	m.countEnd(state, s)
 	m.sendStatus(f, s)
+	m.complain(slog.LevelInfo, f.Principal, "task rejected",
+		slog.String("framework", f.ID),
+		slog.String("task", truncate(t.GetTaskId().GetValue())),
+		slog.String("reason", reason.String()),
+		slog.String("message", s.GetMessage()))
 }
