@@ -26,8 +26,21 @@ func Compatible(saved []byte, present *mesos.AgentInfo) error {
 	if proto.Equal(old, now) {
 		return nil
 	}
+	if err := checkHostname(old, now); err != nil {
+		return fmt.Errorf("incompatible agent info detected: %w", err)
+	}
 	return fmt.Errorf("incompatible agent info detected\n\told: %s\n\tnew: %s",
 		prototext.MarshalOptions{}.Format(old), prototext.MarshalOptions{}.Format(now))
+}
+
+// checkHostname returns an error if the host name has changed. Unlike the address, it's part of an agent's identity: frameworks and
+// maintenance schedules name machines by it, and it tells a machine from another one that has a copy of its work_dir.
+func checkHostname(old, present *mesos.AgentInfo) error {
+	if old.GetHostname() == present.GetHostname() {
+		return nil
+	}
+	return fmt.Errorf("hostname was %q and must not change to %q: if this is the same machine, set hostname = %[1]q in the agent block",
+		old.GetHostname(), present.GetHostname())
 }
 
 // CompatibleAdditive is like Compatible, but allows additions: more resources and attributes, and a domain if there was
@@ -45,9 +58,10 @@ func CompatibleAdditive(saved []byte, present *mesos.AgentInfo) error {
 	if err != nil {
 		return fmt.Errorf("read the agent's resources: %w", err)
 	}
+	if err := checkHostname(old, present); err != nil {
+		return err
+	}
 	switch {
-	case old.GetHostname() != present.GetHostname():
-		return fmt.Errorf("hostname was %q and must not change to %q", old.GetHostname(), present.GetHostname())
 	case old.GetPort() != present.GetPort():
 		return fmt.Errorf("the port was %d and must not change to %d", old.GetPort(), present.GetPort())
 	case !has.Contains(had):

@@ -45,7 +45,7 @@ func TestCompatibleAdditive(t *testing.T) {
 		"one port less":     {resources: "cpus:2;mem:1024;ports:[1001-2000]", attributes: "rack:r1", want: "must not shrink"},
 		"changed attribute": {resources: "cpus:2;mem:1024;ports:[1000-2000]", attributes: "rack:r2", want: "attribute rack"},
 		"changed hostname": {
-			resources: "cpus:2;mem:1024;ports:[1000-2000]", attributes: "rack:r1", want: `hostname was "h1"`,
+			resources: "cpus:2;mem:1024;ports:[1000-2000]", attributes: "rack:r1", want: `set hostname = "h1"`,
 			change: func(i *mesos.AgentInfo) { i.Hostname = proto.String("h2") },
 		},
 		"changed port": {
