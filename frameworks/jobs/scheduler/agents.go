@@ -26,7 +26,10 @@ func (s *session) watchAgents(ctx context.Context) error {
 			s.post(func() { s.core.SetLimit(limits, unused) })
 		}
 		if err == nil {
-			s.post(func() { s.core.SetAgents(agents) })
+			s.post(func() {
+				s.core.SetAgents(agents)
+				s.core.FollowAddresses()
+			})
 		} else if !failing && ctx.Err() == nil {
 			s.team.Log.Warn("cannot list agents", "error", err)
 		}

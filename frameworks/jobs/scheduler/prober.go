@@ -80,7 +80,9 @@ func (p *prober) run(ctx context.Context) error {
 			return ctx.Err()
 		case done := <-p.results:
 			p.running, done.busy = p.running-1, false
-			p.judge(done)
+			if p.probes[probeKey{done.instance.ID, done.condition}] == done { // otherwise, its instance has ended or has a new address
+				p.judge(done)
+			}
 			done.err = nil // it can quote a long response
 		case <-rounds:
 			if state := p.session.team.State(); state != seen {
@@ -98,7 +100,7 @@ func (p *prober) list(state *job.State) {
 	p.probes = map[probeKey]*probe{}
 	add := func(t *job.Task, i *job.Instance, condition job.Condition, c job.Check) {
 		key := probeKey{i.ID, condition}
-		if p.probes[key] = known[key]; known[key] == nil {
+		if p.probes[key] = known[key]; known[key] == nil || known[key].instance.Address != i.Address {
 			p.probes[key] = newProbe(t, i, condition, c)
 		} else if !known[key].busy {
 			known[key].Check = c // the settings are the same, but the old copy may belong to a version that is gone
