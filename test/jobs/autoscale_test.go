@@ -41,7 +41,7 @@ func TestAutoscale(t *testing.T) {
 	s, u := startMeasured(t)
 	run := func(name, task, autoscale string) {
 		t.Helper()
-		says(t, u.run(name, fmt.Sprintf("task {\n%s\n}\nautoscale {\n%s\n}\n%s", task, autoscale, quick)), 0)
+		says(t, u.run(name, fmt.Sprintf("task {\n%s\n}\nautoscale {\nwarm_up = \"1s\"\n%s\n}\n%s", task, autoscale, quick)), 0)
 	}
 	const idle = `command = "exec sleep 1000"`
 	// Both use many times their target, however busy the machine is.

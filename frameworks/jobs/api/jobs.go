@@ -220,7 +220,11 @@ func (t *Team) rollback(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.Rollback(r.Context(), r.PathValue("name"), version, Principal(r.Context()), expect)
+	old, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("old_secrets"), "false"))
+	if err != nil {
+		return nil, refusal{http.StatusBadRequest, "old_secrets must be true or false"}
+	}
+	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old, Author: Principal(r.Context())}, expect)
 }
 
 func (t *Team) abandon(r *http.Request) (any, error) {

@@ -27,6 +27,8 @@ type Agent struct {
 	Closed, Draining bool
 	// Deactivated agents were closed by an operator.
 	Deactivated bool
+	// Refusal says why the agent refuses new tasks, if it does.
+	Refusal string
 	// HasPort53 is set if the port of DNS is among its resources, for any role.
 	HasPort53 bool
 
@@ -128,6 +130,7 @@ func (c *Core) SetAgents(agents []*Agent) {
 		c.agents[a.ID], c.draining = a, c.draining || a.Draining
 		drain = drain || a.Draining != (known[a.ID] != nil && known[a.ID].Draining)
 	}
+	c.applyRefusals()
 	c.findOthers()
 	c.noteTwins(agents)
 	c.indexMachines(agents)
@@ -201,7 +204,7 @@ func (c *Core) leaving(agent string) bool {
 
 func (c *Core) usable(agent string) bool {
 	a := c.agents[agent]
-	return a != nil && !a.Closed && !c.leaving(agent)
+	return a != nil && !a.Closed && a.Refusal == "" && !c.leaving(agent)
 }
 
 // vacancies returns what is free on each agent, as if it were offered.

@@ -104,9 +104,16 @@ type load struct {
 	instances int
 }
 
-// loadOf leaves out the use of instances that don't serve, or have just started to: a start can take much more than the work does.
+// warm reports whether an instance's use tells about the job's load. It doesn't before the instance has got requests, or just after its start.
+func (c *Core) warm(e *entry, i *job.Instance) bool {
+	settled := i.WasReady || !i.Ready.IsZero() && c.now.Sub(i.Ready) >= e.spec().Update.HealthyFor.Value()
+	return i.Phase == job.Running && !i.Standby && settled && c.now.Sub(i.Started) >= ruling(&e.Job).Autoscale.WarmUpTime()
+}
+
+// loadOf counts an instance that is no longer ready only if its use is above the target: then it may be too busy to pass its checks. An idle
+// one gets no requests, which doesn't show that the job needs fewer instances.
 func (c *Core) loadOf(e *entry, usage map[Task]Usage) (l load) {
-	warmUp, previous := e.spec().Update.HealthyFor.Value(), e.scaler.previous
+	targets, previous := ruling(&e.Job).Autoscale, e.scaler.previous
 	e.scaler.previous = map[string]Usage{}
 	for _, i := range e.instances {
 		if !live(i) {
@@ -114,15 +121,20 @@ func (c *Core) loadOf(e *entry, usage map[Task]Usage) (l load) {
 		}
 		l.instances++
 		u, found := usage[Task{i.ID, i.Agent}]
-		if !found || !i.Serving() || c.now.Sub(i.Ready) < warmUp {
+		if !found || !c.warm(e, i) {
 			continue
+		}
+		add := func(used *[]float64, percent, target float64) {
+			if i.Serving() || percent > target {
+				*used = append(*used, percent)
+			}
 		}
 		task, before := e.TaskOf(i), previous[i.ID]
 		if e.scaler.previous[i.ID] = u; u.Mem != nil {
-			l.mem = append(l.mem, 100**u.Mem/task.Mem)
+			add(&l.mem, 100**u.Mem/task.Mem, targets.Mem)
 		}
 		if u.CPU != nil && before.CPU != nil && *u.CPU >= *before.CPU && u.Time.After(before.Time) {
-			l.cpu = append(l.cpu, 100*(*u.CPU-*before.CPU)/u.Time.Sub(before.Time).Seconds()/task.CPUs)
+			add(&l.cpu, 100*(*u.CPU-*before.CPU)/u.Time.Sub(before.Time).Seconds()/task.CPUs, targets.CPU)
 		}
 	}
 	return l
@@ -196,7 +208,7 @@ func (e *entry) whyNoData(usage map[Task]Usage, failures map[string]string) stri
 		case u.CPU == nil || u.Mem == nil:
 			return fmt.Sprintf("agent %s reports no use for %s; if that lasts, check its log, and that policies allow view_container", i.Host, i.ID)
 		default:
-			why = "the instances have only just become ready"
+			why = "the instances are still warming up"
 		}
 	}
 	return why
@@ -223,6 +235,9 @@ func (c *Core) checkScale(s job.Submission) error {
 		case e.spec().Autoscale.Limit(n) != n:
 			return fmt.Errorf("%w: job %q autoscales between %d and %d instances; for %d, change min or max in its file",
 				job.ErrConflict, name, e.spec().Autoscale.Min, e.spec().Autoscale.Max, n)
+		case ruling(&e.Job).Autoscale == nil || ruling(&e.Job).Autoscale.Limit(n) != n:
+			return fmt.Errorf("%w: version %d of job %q sets the count until its update is done, and doesn't allow %d instances; "+
+				"promote the update or roll it back first", job.ErrConflict, e.Stable, name, n)
 		}
 	}
 	return nil

@@ -2,9 +2,11 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // scaled is a world with the job web, whose tasks ask for 1 CPU and 100 MB.
@@ -25,6 +27,9 @@ func newScaled(t *testing.T, more string) *scaled {
 }
 
 func (w *scaled) file(command, more string) string {
+	if !strings.Contains(more, "warm_up") {
+		more = strings.Replace(more, "autoscale {", `autoscale { warm_up = "0s";`, 1)
+	}
 	return fmt.Sprintf(`job "web" { task { command = %q; cpus = 1; mem = 100; port "http" {} health {} } %s }`, command, more)
 }
 
@@ -131,6 +136,22 @@ func TestStartsDontCount(t *testing.T) {
 	t.Parallel()
 	w := newScaled(t, byMemory+`update { healthy_for = "35s" }`)
 	w.equal(w.rounds(3, 0, 200), "[2 2 4]")
+
+	w = newScaled(t, `autoscale { max = 4; cpu = 70; warm_up = "" }`)
+	w.equal(w.rounds(5, 9, 0), "[1 1 1 1 1]")
+	w.contains(w.job().Scaling.Note, "warming up")
+	w.equal(w.rounds(2, 9, 0), "[1 4]")
+}
+
+func TestUnreadyInstancesCountIfTheyAreBusy(t *testing.T) {
+	t.Parallel()
+	for cpus, want := range map[float64]string{0: "[2 2]", 0.01: "[2 4]"} {
+		w := newScaled(t, `count = 2; autoscale { max = 4; cpu = 50; down_after = "0s" }`)
+		for id := range w.tasks {
+			w.report(id, mesos.TaskState_TASK_RUNNING, new(false))
+		}
+		w.equal(w.rounds(2, cpus, 0), want)
+	}
 }
 
 func TestCountSurvives(t *testing.T) {
@@ -152,7 +173,7 @@ func TestCountSurvives(t *testing.T) {
 	w.contains(w.job().Scaling.Note, "after the deployment")
 	w.pass(100)
 	w.equal(w.serving("web"), "map[v2:6]")
-	w.done(w.Rollback("web", 0, ""))
+	w.done(w.Rollback("web", job.Rollback{}))
 	w.pass(100)
 	w.equal(w.serving("web"), "map[v1:6]")
 

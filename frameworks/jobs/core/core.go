@@ -69,7 +69,7 @@ type Core struct {
 	writers   map[volumeID]map[*job.Instance]writer
 	// doomed says which released reservations are free to be destroyed, and wantsDoomed whether any is. missing has since when others
 	// haven't been listed.
-	doomed      map[string]bool
+	doomed      map[Pool]bool
 	wantsDoomed bool
 	missing     map[string]time.Time
 
@@ -81,6 +81,8 @@ type Core struct {
 	listed   bool   // whether agents is complete
 	// draining is true if any agent may be draining.
 	draining bool
+	// refusals has the agents that have refused a launch recently.
+	refusals map[string]refusal
 	// notices has announced maintenance, and drains the announced drains, by agent.
 	notices map[string]*notice
 	drains  map[string]*drain
@@ -119,6 +121,8 @@ type entry struct {
 	scaler  scaler
 	// stalled is set if the job waits for a change of the agents, even without demands.
 	stalled bool
+	// blocked is since when the instances with old files can't get replacements; see stopStale.
+	blocked time.Time
 	// strangers are tasks that may write to the job's volumes, and are being killed.
 	strangers []string
 }
@@ -210,6 +214,7 @@ func (c *Core) review(e *entry) {
 	}
 	c.keepCount(e)
 	c.reviewTemplates(e)
+	c.stopStale(e)
 	c.reviewDrained(e)
 	c.explainPreemption(e)
 	c.watchInstances(e)

@@ -66,7 +66,7 @@ func TestBrokenVersionsAreRolledBack(t *testing.T) {
 		broken := w.state.Job("web").Current().Number
 		w.pass(40)
 		w.contains(w.state.Job("web").Current().Reason, reason)
-		w.done(w.Rollback("web", broken, ""))
+		w.done(w.Rollback("web", job.Rollback{Version: broken}))
 		w.pass(40)
 		w.contains(w.state.Job("web").Current().Reason, reason)
 		w.equal([]any{w.serving("web"), len(w.tasks), w.tasks[first] != nil}, "[map[v1:3] 3 true]")
@@ -187,7 +187,7 @@ func TestBadSecretIsRolledBack(t *testing.T) {
 	w.done(set("bad"))
 	w.pass(10)
 	w.equal(string(sorted(w.tasks)[0].Version.Secrets["key"]), "bad")
-	w.done(w.Rollback("web", 0, ""))
+	w.done(w.Rollback("web", job.Rollback{}))
 	w.pass(10)
 	w.equal(string(sorted(w.tasks)[0].Version.Secrets["key"]), "good")
 	_, err := set("")
@@ -210,7 +210,7 @@ func TestPurgedDependency(t *testing.T) {
 	w.done(w.Submit(job.Submission{Stop: []string{"migrate"}, Purge: true}))
 	set("second")
 	w.equal(secret(), "second")
-	w.done(w.Rollback("web", 1, ""))
+	w.done(w.Rollback("web", job.Rollback{Version: 1}))
 	w.pass(15)
 	w.equal(secret(), "first")
 }

@@ -89,3 +89,17 @@ func (c *Core) dropSpareHomes(e *entry) {
 		}
 	}
 }
+
+// purgeDispatches purges the dispatches of some jobs. The receipt gets those that have to end first.
+func (c *Core) purgeDispatches(names []string, r job.Receipt) {
+	for _, e := range c.find(func(e *entry) bool {
+		return !e.Purge && e.spec().DispatchOf != "" && slices.Contains(names, e.spec().DispatchOf)
+	}) {
+		if e.spent() {
+			c.dropSpareHomes(e)
+		} else {
+			r.Versions[e.Name] = e.Current().Number
+		}
+		c.stop(e, true, r.Deployment)
+	}
+}

@@ -100,3 +100,18 @@ func TestParameterizedJobsAndEndedDispatchesCountAsNoInstances(t *testing.T) {
 		}
 	}
 }
+
+func TestPurgeEndsDispatches(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.submit(withParameters+withParameters, "t", "endless", "", "", "other", "endless", "", "")
+	for _, name := range []string{"t", "other"} {
+		_, err := w.dispatch(name, "x", "x")
+		w.must(err)
+	}
+	w.pass(3)
+	r, err := w.Submit(job.Submission{Stop: []string{"t"}, Purge: true})
+	w.done(r, err)
+	w.pass(3)
+	w.equal([]any{r.Versions, len(w.state.Jobs()), len(w.tasks)}, "[map[t:1 t/dispatch-x:1] 2 1]")
+}

@@ -174,7 +174,7 @@ func (c *Core) reviewDrained(e *entry) {
 // stopIfStuck stops instances whose replacements can't start. If it's enough that they get out of the way, they stop one at a time.
 func (c *Core) stopIfStuck(e *entry, waiting []*job.Instance) {
 	d := c.drainOf(waiting[0])
-	why, stuck := c.stuck(e, d)
+	why, stuck := c.stuck(e, func(i *job.Instance) bool { return c.drainOf(i) == nil && !i.Launched.Before(d.began) })
 	if !stuck {
 		delete(d.stuck, e.Name)
 		return
@@ -191,14 +191,15 @@ func (c *Core) stopIfStuck(e *entry, waiting []*job.Instance) {
 	}
 }
 
-// stuck reports whether a job lacks room or quota, and nothing is under way that could change that.
-func (c *Core) stuck(e *entry, d *drain) (why string, _ bool) {
+// stuck reports whether a job lacks room or quota, and nothing is under way that could change that, such as a replacement that isn't
+// healthy yet.
+func (c *Core) stuck(e *entry, replacement func(*job.Instance) bool) (why string, _ bool) {
 	if !e.wanting() && !e.stalled || !c.listed || c.connected.IsZero() {
 		return "", false
 	}
 	underWay := func(i *job.Instance) bool {
 		healthy := !i.Ready.IsZero() && c.due(e, i.Ready.Add(e.spec().Update.HealthyFor.Value()))
-		return i.Phase.Active() && !unreachable(i) && (!live(i) || !healthy && c.drainOf(i) == nil && !i.Launched.Before(d.began))
+		return i.Phase.Active() && !unreachable(i) && (!live(i) || !healthy && replacement(i))
 	}
 	if slices.ContainsFunc(e.instances, underWay) {
 		return "", false

@@ -83,6 +83,9 @@ func (c *Core) judgeGang(e *entry, d *demand) string {
 		return c.keptFor()
 	}
 	d.gathers = true
+	if len(d.ranked(now.sites, 0)) == len(now.sites) && c.awaitsOthers(e, d) {
+		d.tolerated = 0
+	}
 	return job.WaitingForOffers
 }
 
@@ -159,7 +162,7 @@ func (p *placer) capacity(at *candidate, allowed *allowance) int {
 
 // placeGang launches a whole gang, or else holds the offers that it can use, if it's its turn.
 func (c *Core) placeGang(e *entry, d *demand) {
-	if len(d.indexes) == 0 || d.hopeless || len(e.instances) > 0 || c.launchGang(e, d, c.offers) || e != c.gatherer || !c.holding {
+	if len(d.indexes) == 0 || d.hopeless || len(e.instances) > 0 || c.launchGang(e, d, d.acceptable(c.offers)) || e != c.gatherer || !c.holding {
 		return
 	}
 	s, useful := &d.version.Spec, map[*site]bool{}

@@ -49,7 +49,7 @@ func TestOldJobsKeepTheirUser(t *testing.T) {
 	expect("[3 false]")
 	w.submit(`job "web" { task { image = "x"; image_user = true } }`)
 	expect("[4 true]")
-	w.done(w.Rollback("web", 0, ""))
+	w.done(w.Rollback("web", job.Rollback{}))
 	expect("[5 false]")
 	w.done(w.Submit(job.Submission{Stop: []string{"web"}, Purge: true}))
 	w.submit(first)

@@ -34,6 +34,7 @@ func (c *Core) Disconnected() { c.connected = time.Time{} }
 
 // Update notes the status of a task. Tasks that aren't instances are killed.
 func (c *Core) Update(s *mesos.TaskStatus) {
+	c.noteRefusal(s)
 	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
 		c.updateContainer(pod, n, s)
 		return
@@ -133,7 +134,7 @@ func phaseOf(s *mesos.TaskStatus) job.Phase {
 	case mesos.TaskState_TASK_FINISHED:
 		return job.Succeeded
 	case mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR, mesos.TaskState_TASK_KILLED:
-		if s.GetReason() != mesos.TaskStatus_REASON_AGENT_DRAINING {
+		if s.GetReason() != mesos.TaskStatus_REASON_AGENT_DRAINING && refusalIn(s) == "" {
 			return job.Failed
 		}
 	}
@@ -246,7 +247,7 @@ func (c *Core) meet(i *job.Instance, condition job.Condition, met bool) {
 
 func (c *Core) noteReady(i *job.Instance) {
 	if i.Phase != job.Running || i.Unmet != 0 {
-		i.Ready = time.Time{}
+		i.Ready, i.WasReady = time.Time{}, i.WasReady || !i.Ready.IsZero() && i.Phase == job.Running
 	} else if i.Ready.IsZero() {
 		i.Ready = c.now
 	}
@@ -314,7 +315,8 @@ func (c *Core) end(i *job.Instance, phase job.Phase) {
 	e.Ended, e.revived = last(append(e.Ended, kept), keptEnded), false
 	if phase == job.Failed || phase == job.Lost {
 		e.LastFailure, e.move = kept, move{} // its replacement can go anywhere
-		if (i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running) && (phase == job.Lost || !e.inArray(i)) {
+		_, refused := c.refusals[i.Agent]
+		if (i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running) && (phase == job.Lost && !refused || phase == job.Failed && !e.inArray(i)) {
 			c.backOff(e, i)
 		}
 	}

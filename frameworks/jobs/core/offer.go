@@ -1,6 +1,7 @@
 package core
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -31,7 +32,7 @@ type Answer struct {
 	Offer    string
 	Launches []Launch
 	// Release has reservations to give back, with their volumes.
-	Release []string
+	Release []Pool
 	// Again asks for a declined offer to be repeated at once.
 	Again bool
 }
@@ -71,6 +72,9 @@ type demand struct {
 	peers []*job.Instance
 	// present has instances that count for max_per in a trial, besides the peers.
 	present []*job.Instance
+	// suspects ranks the agents where the job has just failed; see entry.suspects. Offers of those above tolerated are passed over.
+	suspects  map[string]int
+	tolerated int
 	// hopeless is set for a gang that can never start, and gathers for one that lacks only offers.
 	hopeless, gathers bool
 }
@@ -81,6 +85,7 @@ func (e *entry) wanting() bool {
 
 // demand notes missing instances, and why they are missing.
 func (c *Core) demand(e *entry, d *demand) {
+	d.suspects, d.tolerated = e.suspects(d.version, c.now), math.MaxInt
 	switch {
 	case len(d.indexes) == 0:
 	case e.unrendered(d.version) != "":
@@ -90,7 +95,7 @@ func (c *Core) demand(e *entry, d *demand) {
 	case d.version.Spec.Gang:
 		e.demands, e.Waiting = append(e.demands, d), c.judgeGang(e, d)
 		e.Queued = !d.hopeless
-	case c.flowing(e, &d.version.Spec):
+	case len(d.suspects) == 0 && c.flowing(e, &d.version.Spec):
 		e.demands, e.Queued = append(e.demands, d), true
 	default:
 		e.demands, e.Queued = append(e.demands, d), e.spec().Type == job.Batch || e.spec().Queues()
@@ -100,6 +105,7 @@ func (c *Core) demand(e *entry, d *demand) {
 		}
 		if slices.ContainsFunc(different, func(index int) bool { return p.bestFor(index) != nil }) {
 			e.Waiting = job.WaitingForOffers
+			c.awaitBetter(e, d, p.bestFor(d.indexes[0]))
 			c.explainQueue(e, d, p)
 		} else if !e.stalled || e.Waiting == "" {
 			e.Waiting = p.explainFor(d.indexes[0])
@@ -115,6 +121,7 @@ func (c *Core) Offered(o Offer) {
 		a.Total, a.Free, a.Pools, a.Port, a.twin = known.Total, known.Free, known.Pools, known.Port, known.twin
 		a.HasPort53 = a.HasPort53 || known.HasPort53
 	}
+	a.Refusal = c.refusals[a.ID].reason
 	c.agents[a.ID], c.draining = &a, c.draining || a.Draining
 	if n := c.notices[a.ID]; !o.Start.IsZero() && (n == nil || n.offer == "") {
 		c.Announce("", a.ID, o.Start, earlier(o.End, c.now.Add(patience)))
@@ -190,7 +197,7 @@ func (c *Core) place(e *entry, d *demand) bool {
 	if c.budget <= 0 {
 		return false
 	}
-	sites := c.offers
+	sites := d.acceptable(c.offers)
 	if c.instances[e.move.instance] != nil && c.now.Before(e.move.until) && len(d.indexes) == 1 {
 		sites = slices.DeleteFunc(slices.Clone(sites), func(s *site) bool { return s.agent.ID != e.move.agent })
 	}

@@ -194,6 +194,9 @@ func (c *Core) try(d *demand, indexes []int, sites []*site, allowed *allowance) 
 	s, groups := &d.version.Spec, [][]*site{sites}
 	if s.Gang {
 		groups = c.newPlacer(s, sites, nil).arrange(len(indexes), sites, allowed)
+		if others := d.ranked(sites, 0); len(others) < len(sites) {
+			groups = append(c.newPlacer(s, others, nil).arrange(len(indexes), others, allowed), groups...)
+		}
 	}
 	for n, group := range groups {
 		copies := make([]*site, len(group))

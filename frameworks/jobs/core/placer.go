@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -159,6 +160,8 @@ type candidate struct {
 	// chosen is set once it has got an instance.
 	full, chosen bool
 	affinity     int
+	// suspicion is the agent's rank in demand.suspects, or 0.
+	suspicion int
 	// earlier is how many launches the site had at first.
 	earlier int
 	// own is the number of instances on the agent, and counts has its number in each tally.
@@ -173,7 +176,13 @@ func (c *Core) newPlacer(s *job.Spec, sites []*site, peers []*job.Instance) *pla
 
 // placerOf returns a placer for a demand.
 func (c *Core) placerOf(e *entry, d *demand, sites []*site) *placer {
-	return c.placerFor(&d.version.Spec, sites, d.peers, e.instances, c.claimsOf(d.version, d.peers, false))
+	p := c.placerFor(&d.version.Spec, sites, d.peers, e.instances, c.claimsOf(d.version, d.peers, false))
+	if !p.gang { // a gang avoids them when it chooses its group of agents
+		for _, at := range p.candidates {
+			at.suspicion = d.suspects[at.agent.ID]
+		}
+	}
+	return p
 }
 
 // placerFor returns a placer. The instances that are present count for max_per until they have ended, even if they aren't peers.
@@ -197,6 +206,8 @@ func (c *Core) placerFor(s *job.Spec, sites []*site, peers, present []*job.Insta
 			p.reject(at.agent, why, why)
 		case at.agent.Closed || at.agent.Draining || len(claims) == 0 && c.leaving(at.agent.ID):
 			p.reject(at.agent, closed, "that is "+closed)
+		case at.agent.Refusal != "":
+			p.reject(at.agent, refusing+at.agent.Refusal, refusing+at.agent.Refusal)
 		default:
 			p.add(at.candidateIn(p.pools, p.need), byAgent.of(at.agent.ID), affinities, c.leaving(at.agent.ID))
 		}
@@ -370,16 +381,20 @@ func (p *placer) bestOf(among []*candidate, allowed func(*candidate) bool) (best
 	if !p.allowance.admits("", p.need) {
 		return nil
 	}
-	lowest := int64(math.MaxInt64)
 	for _, at := range among {
 		if at.full || p.system && *at.own > 0 || p.objector(at) != nil || len(p.claims) > 0 && !allowed(at) {
 			continue
 		}
-		if cost := p.cost(at); cost < lowest || cost == lowest && !p.gang && at.room.amounts[0] > best.room.amounts[0] {
-			best, lowest = at, cost
+		if best == nil || p.prefers(at, best) {
+			best = at
 		}
 	}
 	return best
+}
+
+func (p *placer) prefers(a, b *candidate) bool {
+	order := cmp.Or(cmp.Compare(a.suspicion, b.suspicion), cmp.Compare(p.cost(a), p.cost(b)))
+	return order < 0 || order == 0 && !p.gang && a.room.amounts[0] > b.room.amounts[0]
 }
 
 // obstacle says why a candidate can't take an instance.

@@ -193,8 +193,9 @@ func giveBack(sites []*site, e *entry, instances []*job.Instance) {
 		}
 		n := needOf(&s.Task)
 		if i.Reservation != "" {
-			own := at.roomIn(Pool{Reservation: i.Reservation})
-			*own = at.stock[Pool{Reservation: i.Reservation}].Total
+			reserved := Pool{Role: s.ReserveIn, Reservation: i.Reservation}
+			own := at.roomIn(reserved)
+			*own = at.stock[reserved].Total
 			n = n.beyond(own)
 		}
 		for _, p := range PoolsOf(s) {

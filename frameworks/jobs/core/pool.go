@@ -13,9 +13,13 @@ type Pool struct {
 	Role string
 	// Reserved limits the pool to what is reserved for Role, and Unreserved to what isn't reserved.
 	Reserved, Unreserved bool
-	// Reservation, which comes alone, is the ID of a reservation with persistent volumes. No other pool has its resources.
+	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool has its resources. The ID alone doesn't say
+	// whose they are: it's in a label, which a team with another role can copy.
 	Reservation string
 }
+
+// reservationOf returns the pool of a home with persistent volumes.
+func reservationOf(h job.Home) Pool { return Pool{Role: h.Role, Reservation: h.Reservation} }
 
 // Stock is the room in a Pool.
 type Stock struct{ Total, Free Room }

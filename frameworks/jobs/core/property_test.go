@@ -63,7 +63,7 @@ func TestJobsConverge(t *testing.T) {
 				}
 			},
 			"compact":  func(*rapid.T) { w.compact() },
-			"rollback": func(t *rapid.T) { w.Rollback(pick(t, names...), pick(t, 0, 1, 2), "") },
+			"rollback": func(t *rapid.T) { w.Rollback(pick(t, names...), job.Rollback{Version: pick(t, 0, 1, 2)}) },
 			"promote":  func(*rapid.T) { w.Promote("web") },
 			"stop": func(t *rapid.T) {
 				w.Submit(job.Submission{Stop: []string{pick(t, names...)}, Purge: pick(t, false, true)})
@@ -141,7 +141,7 @@ func TestVolumesAreSafe(t *testing.T) {
 			"cron": func(t *rapid.T) {
 				w.submit(`job "cron" { type = "batch"; count = 2; task { command = %q; %s } cron { schedule = "@every 7s"; overlap = "replace" } }`, pick(t, "true", "x"), volume(t))
 			},
-			"rollback": func(t *rapid.T) { _, _ = w.Rollback(pick(t, names...), pick(t, 0, 1, 2), "") },
+			"rollback": func(t *rapid.T) { _, _ = w.Rollback(pick(t, names...), job.Rollback{Version: pick(t, 0, 1, 2)}) },
 			"promote":  func(*rapid.T) { _, _ = w.Promote("db") },
 			"stop": func(t *rapid.T) {
 				_, _ = w.Submit(job.Submission{Stop: []string{pick(t, names...)}, Purge: pick(t, false, true)})

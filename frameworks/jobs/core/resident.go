@@ -96,24 +96,24 @@ func (c *Core) watchReleased() {
 	if c.doomed, c.missing, c.wantsDoomed = nil, nil, false; len(c.homes[residence][released]) == 0 {
 		return
 	}
-	c.doomed, c.missing = map[string]bool{}, map[string]time.Time{}
-	listed, used := map[string]Stock{}, map[string]bool{}
+	c.doomed, c.missing = map[Pool]bool{}, map[string]time.Time{}
+	listed, used := map[Pool]Stock{}, map[string]bool{}
 	for _, a := range c.agents {
 		for p, stock := range a.Pools {
-			listed[p.Reservation] = stock
+			listed[p] = stock
 		}
 	}
 	for _, i := range c.instances {
 		used[i.Reservation] = true
 	}
 	for n, h := range slices.Clone(c.homes[residence][released]) {
-		id, a := h.Reservation, c.machines[c.locate(h)]
-		switch stock, found := listed[id]; {
+		id, pool, a := h.Reservation, reservationOf(h), c.machines[c.locate(h)]
+		switch stock, found := listed[pool]; {
 		case id == "" || used[id]:
 		case found:
-			c.doomed[id] = stock.Free.amounts != Room{}.amounts
-			c.wantsDoomed = c.wantsDoomed || c.doomed[id]
-			c.out.Revive = c.out.Revive || c.doomed[id] && !before[id]
+			c.doomed[pool] = stock.Free.amounts != Room{}.amounts
+			c.wantsDoomed = c.wantsDoomed || c.doomed[pool]
+			c.out.Revive = c.out.Revive || c.doomed[pool] && !before[pool]
 		case a == nil || a.Closed:
 		case c.now.Sub(cmp.Or(missing[id], c.now)) >= patience:
 			c.setHome(released, residence, n, job.Home{})
@@ -124,14 +124,14 @@ func (c *Core) watchReleased() {
 }
 
 // doomedIn returns the reservations in an offer that are to be destroyed.
-func (c *Core) doomedIn(s *site) (ids []string) {
+func (c *Core) doomedIn(s *site) (pools []Pool) {
 	for p := range s.stock {
-		if c.doomed[p.Reservation] {
-			ids = append(ids, p.Reservation)
+		if c.doomed[p] {
+			pools = append(pools, p)
 		}
 	}
-	slices.Sort(ids)
-	return ids
+	slices.SortFunc(pools, func(a, b Pool) int { return cmp.Compare(a.Reservation, b.Reservation) })
+	return pools
 }
 
 // prepareResident chooses the role of a version's reservations.
@@ -160,7 +160,7 @@ type residences struct {
 	volumes int
 	// homes has the indexes that must return to their reservation, and sites where those are.
 	homes map[int]job.Home
-	sites map[string]*site
+	sites map[Pool]*site
 	// busy has an instance that hasn't ended, by index.
 	busy  map[int]*job.Instance
 	rules []rule
@@ -172,14 +172,14 @@ func (c *Core) residencesOf(s *job.Spec, sites []*site, peers, present []*job.In
 	if !s.Task.Resident() {
 		return nil
 	}
-	r := &residences{len(s.Task.Persistent), map[int]job.Home{}, map[string]*site{}, map[int]*job.Instance{}, c.rulesOf(s)}
+	r := &residences{len(s.Task.Persistent), map[int]job.Home{}, map[Pool]*site{}, map[int]*job.Instance{}, c.rulesOf(s)}
 	for _, i := range without(present, nil) {
 		r.busy[i.Index] = i
 	}
 	for _, at := range sites {
 		for p := range at.stock {
-			if r.sites[p.Reservation] == nil || at.stock[p].Free.volumes > 0 { // an agent can have several offers
-				r.sites[p.Reservation] = at
+			if r.sites[p] == nil || at.stock[p].Free.volumes > 0 { // an agent can have several offers
+				r.sites[p] = at
 			}
 		}
 	}
@@ -188,7 +188,7 @@ func (c *Core) residencesOf(s *job.Spec, sites []*site, peers, present []*job.In
 	for index, h := range homes {
 		a := c.machines[c.locate(h)]
 		// The scheduler may have died before it sent the launch.
-		if h.Reservation == "" || !h.Used && a != nil && !a.Closed && a.Pools[Pool{Reservation: h.Reservation}].Total.volumes == 0 {
+		if h.Reservation == "" || !h.Used && a != nil && !a.Closed && a.Pools[reservationOf(h)].Total.volumes == 0 {
 			continue
 		}
 		if r.homes[index] = h; a != nil && !running[index] {
@@ -213,12 +213,14 @@ func (p *placer) atHome(index int) (_ *candidate, why string) {
 	case !homed:
 		return nil, ""
 	}
-	own, s := Pool{Reservation: h.Reservation}, r.sites[h.Reservation]
+	own, s := reservationOf(h), r.sites[reservationOf(h)]
 	switch {
 	case s == nil:
 		why = "that is away, or no longer has them"
 	case s.agent.Closed || s.agent.Draining:
 		why = "that is " + closed
+	case s.agent.Refusal != "":
+		why = refusing + s.agent.Refusal
 	case s.roomIn(own).volumes < r.volumes:
 		why = "where they aren't free"
 	default:

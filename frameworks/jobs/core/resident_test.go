@@ -55,7 +55,8 @@ func (w *world) resident(n int, command string, unavailable int) {
 // carryOutAnswers makes and destroys reservations. kept has those with data that nobody has given up, by index.
 func (w *world) carryOutAnswers(kept map[int]string, lose bool) {
 	for _, a := range w.last.Answers {
-		for _, id := range a.Release {
+		for _, p := range a.Release {
+			id := p.Reservation
 			w.equal(kept[w.disks[id].index] == id, "false")
 			delete(w.disks, id)
 		}

@@ -261,8 +261,7 @@ func freeIndexes(instances []*job.Instance, first, n int, attempts []byte) (free
 	return free
 }
 
-// judge fails a deployment whose instances fail or don't become healthy, and rolls it back. A rollback deploys the stable
-// version, so it is never rolled back itself.
+// judge fails a deployment whose instances fail or don't become healthy, and rolls it back.
 func (c *Core) judge(e *entry, healthy, wanted int) {
 	d, u := &e.Deployment, e.spec().Update
 	if healthy > d.Healthy {
@@ -286,11 +285,7 @@ func (c *Core) judge(e *entry, healthy, wanted int) {
 	c.setPhase(e, job.Failed, why)
 	c.touch(e)
 	if back {
-		v := *e.Version(e.Stable)
-		v.Author, v.Reason = "", fmt.Sprintf("back to version %d, because version %d failed: %s", v.Number, e.Current().Number, why)
-		c.deploy(e, &v, c.newID())
-		d.Rollback, v.Previous = true, cmp.Or(e.Version(e.Stable).Previous, e.Stable)
-		c.setPhase(e, job.Running, "") // it doesn't wait for other jobs
+		c.rollBackFailed(e, why)
 	}
 }
 

@@ -36,6 +36,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 		e := cmp.Or(c.jobs[v.Spec.Name], &entry{Job: job.Job{Name: v.Spec.Name}})
 		if s.Restart || !e.has(v) {
 			resumes := !s.Restart && n < len(s.Jobs) && e.resumes(v)
+			c.scaleStable(e, v)
 			c.deploy(e, v, r.Deployment)
 			// Those after s.Jobs are here for their secrets, which can wait for the next run.
 			if resumes {
@@ -48,16 +49,38 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	}
 	c.scale(s, r)
 	for _, name := range s.Stop {
-		e := c.jobs[name]
-		e.Stopped, e.Purge, e.NextRun = true, s.Purge, time.Time{}
-		if s.Purge {
-			c.releaseAll(name)
-		}
-		c.endRun(e, job.Stopped, "the job was stopped")
-		c.begin(e, job.Deployment{ID: r.Deployment}, job.Running)
-		r.Versions[name] = e.Current().Number
+		c.stop(c.jobs[name], s.Purge, r.Deployment)
+		r.Versions[name] = c.jobs[name].Current().Number
+	}
+	if s.Purge {
+		c.purgeDispatches(s.Stop, r)
 	}
 	return r, nil
+}
+
+func (c *Core) stop(e *entry, purge bool, deployment string) {
+	e.Stopped, e.Purge, e.NextRun = true, purge, time.Time{}
+	if purge {
+		c.releaseAll(e.Name)
+	}
+	c.endRun(e, job.Stopped, "the job was stopped")
+	c.begin(e, job.Deployment{ID: deployment}, job.Running)
+}
+
+// scaleStable applies a new count to the instances that serve while an update waits. It adds a copy of the stable version with that count,
+// so that a rollback keeps it, too.
+func (c *Core) scaleStable(e *entry, next *job.Version) {
+	waits := e.Deployment.Phase.Active() && (e.Deployment.Trial || e.Deployment.Phase == job.Pending)
+	if !waits || e.Stopped || !e.canGoBack() || next.Revision != e.Current().Revision || next.Spec.Autoscale != nil || *next.Spec.Count == *e.spec().Count {
+		return
+	}
+	v := *e.Version(e.Stable)
+	v.Spec.Count, v.Spec.Autoscale, v.Spec.After = next.Spec.Count, nil, e.spec().After // the same dependencies keep the links right
+	v.Author, v.Reason = next.Author, fmt.Sprintf("version %d, scaled while the update waits", v.Number)
+	v.Number, v.Time, v.Previous = e.Current().Number+1, c.now, cmp.Or(v.Previous, e.Stable)
+	e.Stable = v.Number
+	e.remember(&v)
+	c.added += sizeOf([]*job.Version{&v})
 }
 
 func union[T any](a, b map[string]T) map[string]T {
@@ -254,31 +277,6 @@ func (c *Core) job(name string) (*entry, error) {
 		return e, nil
 	}
 	return nil, fmt.Errorf("job %.130q: %w", name, job.ErrNotFound)
-}
-
-// Rollback deploys an earlier version again. The number 0 means the one that was stable before the current one.
-func (c *Core) Rollback(name string, number int, author string) (job.Receipt, error) {
-	e, err := c.job(name)
-	if err != nil {
-		return job.Receipt{}, err
-	}
-	if number == 0 {
-		number = cmp.Or(e.Current().Previous, e.Current().Number-1)
-	}
-	if e.Version(number) == nil {
-		return job.Receipt{}, fmt.Errorf("earlier version of job %q: %w; see `mezzo job history %[1]s`", name, job.ErrNotFound)
-	}
-	v := *e.Version(number)
-	v.Spec, v.Author, v.Reason = c.withoutPurged(v.Spec), author, fmt.Sprintf("back to version %d", number)
-	if err := c.checkVersions([]*job.Version{&v}, job.Submission{}); err != nil {
-		return job.Receipt{}, err
-	}
-	id := c.newID()
-	if c.deploy(e, &v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
-		c.startRun(e)
-	}
-	e.Deployment.AutoPromote = e.Deployment.Trial // whoever rolls back is in a hurry
-	return job.Receipt{Deployment: id, Time: c.now, Versions: map[string]int{name: v.Number}}, nil
 }
 
 // Promote continues a canary or blue-green update whose new instances are healthy.

@@ -225,3 +225,28 @@ func (c *Core) loopThrough(e, from *entry, seen map[*entry]bool) string {
 	}
 	return ""
 }
+
+// stopStale stops one instance with old files if its replacement can't start beside it, as with a static port or max_per. Unlike an update,
+// a round has no deadline and nobody waits for it, so the files would stay as they are forever.
+func (c *Core) stopStale(e *entry) {
+	since := e.blocked
+	if e.blocked = (time.Time{}); len(e.Renderings) == 0 || !e.wanting() {
+		return
+	}
+	n := slices.IndexFunc(e.instances, func(i *job.Instance) bool {
+		return live(i) && e.inRound(i) && c.usable(i.Agent) && slices.ContainsFunc(e.demands, func(d *demand) bool { return d.version.Revision == i.Revision })
+	})
+	if n < 0 {
+		return
+	}
+	if _, stuck := c.stuck(e, func(i *job.Instance) bool { return !e.inRound(i) }); !stuck {
+		return
+	}
+	if e.blocked = earlier(since, c.now); !c.due(e, e.blocked.Add(roomPatience)) {
+		return
+	}
+	old := e.instances[n]
+	if c.placerWithout(e, e.VersionOf(old), without(e.instances, []*job.Instance{old})).bestFor(old.Index) != nil {
+		c.dismiss(old, "its files have changed, and it stops first, because there is no room for its replacement")
+	}
+}

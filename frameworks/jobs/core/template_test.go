@@ -208,3 +208,19 @@ func TestInstanceWithTemplatesKnowsItsContainer(t *testing.T) {
 		w.equal(w.state.Instances("web")[0].Templated.Container, "c1")
 	}
 }
+
+func TestFilesArriveWithoutRoomForAReplacement(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ task, more string }{
+		{`port "http" { static = 80 } health {}`, ""}, {"", `constraint "hostname" { max_per = 1 }`}, {"cpus = 5", ""},
+	} {
+		w := newWorld(t, "a", "b")
+		w.submit(`job "web" { count = 2; task { command = "x"; %s; file "f" { content = "source"; template = true } } %s }`, c.task, c.more)
+		w.render("web", job.RenderedFile{Content: "old"})
+		w.pass(10)
+		w.keep(1, 2)
+		w.render("web", job.RenderedFile{Content: "new"})
+		w.pass(40)
+		w.equal([]any{c, w.files("web"), w.launches, w.state.Job("web").Waiting}, fmt.Sprintf("[%v map[new:2] 4 ]", c))
+	}
+}

@@ -16,7 +16,7 @@ import (
 )
 
 // world is a cluster and a store around a core. A task's command says what it does: "true" and "false" end, "sick" is never
-// healthy, "liar" is healthy and then crashes, and others keep running.
+// healthy, "liar" is healthy and then crashes, "only on a0" fails on all other agents, and others keep running.
 type world struct {
 	rapid.TB
 	*Core
@@ -26,12 +26,16 @@ type world struct {
 	machines []Agent
 	tasks    map[string]*process
 	// disks has the reservations, by ID. It's nil unless all jobs have persistent volumes.
-	disks    map[string]*disk
+	disks map[string]*disk
+	// full agents refuse all tasks.
+	full     map[string]bool
 	launches int
 	restarts int
 	last     Output
 	// committed has all changes so far, by the JSON that they had then.
 	committed map[string]job.Change
+	// before is called before the agents are offered, unless it's nil.
+	before func()
 	// always is checked after every step.
 	always func()
 }
@@ -130,7 +134,9 @@ func (w *world) step() {
 			}
 		}
 		for _, k := range w.last.Kill {
-			w.tasks[k.ID].killed = true
+			if p := w.tasks[k.ID]; p != nil {
+				p.killed = true
+			}
 		}
 		if w.always(); w.last.Wake.IsZero() || w.last.Wake.After(w.time) {
 			return
@@ -187,6 +193,12 @@ func (w *world) pass(seconds int) {
 			switch id, command := p.Instance.ID, p.Version.Spec.Task.Command; {
 			case p.killed:
 				w.report(id, mesos.TaskState_TASK_KILLED, nil)
+			case w.full[p.Instance.Agent] && p.age == 1:
+				w.refuse(p)
+			case command == "only on "+p.Instance.Agent && p.age > 1:
+				w.report(id, mesos.TaskState_TASK_FINISHED, nil)
+			case strings.HasPrefix(command, "only on ") && p.age > 1:
+				w.report(id, mesos.TaskState_TASK_FAILED, nil)
 			case p.age == 1 && len(p.Version.Spec.Task.Health) > 0:
 				w.report(id, mesos.TaskState_TASK_RUNNING, new(command != "sick"))
 			case p.age == 1:
@@ -198,7 +210,10 @@ func (w *world) pass(seconds int) {
 			}
 		}
 		w.SetAgents(w.list())
-		if w.step(); w.last.Wanting {
+		if w.step(); w.before != nil {
+			w.before()
+		}
+		if w.last.Wanting {
 			for _, a := range w.list() {
 				if !a.Closed {
 					w.Offered(Offer{ID: a.ID, Agent: *a})

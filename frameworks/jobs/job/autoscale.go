@@ -17,6 +17,8 @@ type Autoscale struct {
 	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
 	// DownAfter is how long fewer instances must have been enough before some end.
 	DownAfter Duration `json:"down_after,omitempty" hcl:"down_after,optional"`
+	// WarmUp is how long the use of a new instance is ignored, because a start can take much more than the work does. By default, it's one minute.
+	WarmUp Duration `json:"warm_up,omitempty" hcl:"warm_up,optional"`
 }
 
 // Scaling is what Autoscale has seen and done.
@@ -32,6 +34,11 @@ type Scaling struct {
 	// Note says what keeps Count from following the use.
 	Note string `json:"note,omitempty"`
 }
+
+const defaultWarmUp Duration = "1m"
+
+// WarmUpTime returns WarmUp, or its default.
+func (a *Autoscale) WarmUpTime() time.Duration { return cmp.Or(a.WarmUp, defaultWarmUp).Value() }
 
 // Limit returns the allowed count that is closest to n.
 func (a *Autoscale) Limit(n int) int { return min(max(n, a.Min), a.Max) }
@@ -52,6 +59,7 @@ func (s *Spec) normalizeAutoscale(p *problems) {
 	p.require(a.CPU == 0 || a.CPU >= 1 && a.CPU <= 10_000, "autoscale.cpu must be a percentage between 1 and 10000, such as 70")
 	p.require(a.Mem == 0 || a.Mem >= 1 && a.Mem <= 100, "autoscale.mem must be a percentage between 1 and 100, such as 80")
 	p.duration("autoscale.down_after", &a.DownAfter, "5m")
+	p.duration("autoscale.warm_up", new(a.WarmUp), defaultWarmUp) // it stays empty, so that a file equals the job that an older release made of it
 }
 
 // SetCount changes the count of the submission's only job. One that autoscales gets no new version, and continues from that count.

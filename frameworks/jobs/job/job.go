@@ -103,7 +103,7 @@ type Version struct {
 	ImageDefaults bool `json:"image_defaults,omitempty"`
 	// Sharing is nil in format 3 and older; see Shares.
 	Sharing *Sharing `json:"sharing,omitempty"`
-	// Secrets has the values that the Spec refers to, so that a rollback also undoes a bad value. Never show them.
+	// Secrets has the values that the Spec refers to, so that a rollback can undo a bad value. Never show them.
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 }
 
@@ -205,6 +205,8 @@ type Instance struct {
 	// Unmet has the conditions for getting requests that the instance doesn't meet. Ready is since when it meets all.
 	Unmet Condition `json:"unmet,omitempty"`
 	Ready time.Time `json:"ready,omitzero"`
+	// WasReady is set once a running instance has stopped being ready.
+	WasReady bool `json:"was_ready,omitempty"`
 	// Hurried is set while only the scheduler has seen the ready check pass. Failures that the agent reports are older.
 	Hurried bool `json:"hurried,omitempty"`
 	// ImageCheck is set once the agent has said that it runs the image's HEALTHCHECK.
@@ -273,12 +275,23 @@ type Submission struct {
 	Author string            `json:"-"`
 }
 
+// Rollback asks for an earlier version of a job.
+type Rollback struct {
+	// Version is its number. 0 means the one that was stable before the current one.
+	Version int
+	// OldSecrets asks for the values that its secrets had then.
+	OldSecrets bool
+	Author     string
+}
+
 // Receipt is the result of a Submission.
 type Receipt struct {
 	Deployment string    `json:"deployment"`
 	Time       time.Time `json:"time"`
 	// Versions has the current version of each job that was submitted, updated or stopped.
 	Versions map[string]int `json:"versions"`
+	// Note says which values a rollback has chosen for secrets that have changed.
+	Note string `json:"note,omitempty"`
 }
 
 // Event reports that an instance has changed, or else that a deployment has entered a phase.

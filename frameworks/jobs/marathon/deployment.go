@@ -158,7 +158,7 @@ func (c *call) cancelDeployment() (any, error) {
 		case before == nil:
 			ch.Stop = append(ch.Stop, j.Name)
 		case len(d.actions) == 1: // unlike its definition, the version itself also undoes a restart
-			r, err := c.team.Rollback(c.request.Context(), j.Name, before.Number, api.Principal(c.request.Context()), nil)
+			r, err := c.team.Rollback(c.request.Context(), j.Name, job.Rollback{Version: before.Number, Author: api.Principal(c.request.Context())}, nil)
 			return object{"deploymentId": r.Deployment, "version": stamp(r.Time)}, err
 		default:
 			_, err = ch.reuse(before)

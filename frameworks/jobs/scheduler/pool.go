@@ -44,7 +44,9 @@ func usable(all []*mesos.Resource) resource.Resources {
 // inPool returns the part of usable resources that is in a pool.
 func (t *Team) inPool(r resource.Resources, p core.Pool) resource.Resources {
 	if p.Reservation != "" {
-		return r.Filter(func(x resource.Resource) bool { return reservationOf(x) == p.Reservation })
+		return r.Filter(func(x resource.Resource) bool {
+			return reservationOf(x) == p.Reservation && x.ReservationRole() == p.Role
+		})
 	}
 	role := cmp.Or(p.Role, t.FrameworkRole())
 	return r.AllocatableTo(role).Filter(func(x resource.Resource) bool {
@@ -58,7 +60,7 @@ func (t *Team) stock(total, free resource.Resources, pools []core.Pool) (all map
 	pools = slices.Clip(pools)
 	for x := range total.DynamicallyReserved().All() {
 		if id := reservationOf(x); id != "" {
-			pools = append(pools, core.Pool{Reservation: id})
+			pools = append(pools, core.Pool{Role: x.ReservationRole(), Reservation: id})
 		}
 	}
 	if len(pools) > 0 {
@@ -80,7 +82,7 @@ func (t *Team) take(offered resource.Resources, l core.Launch) (used resource.Re
 		used = pick(pool, l, 0)
 		return used, nil, offered.Minus(used)
 	}
-	own := t.inPool(offered, core.Pool{Reservation: id})
+	own := t.inPool(offered, core.Pool{Role: l.Version.Spec.ReserveIn, Reservation: id})
 	volumes, spec := own.PersistentVolumes(), &l.Version.Spec
 	own, space := own.Minus(volumes), 0.0
 	if volumes.IsEmpty() {

@@ -232,8 +232,8 @@ func (s *session) answer(answers []core.Answer) {
 		delete(s.offers, a.Offer)
 		var tasks []*mesos.TaskInfo
 		var ops []*mesos.Offer_Operation
-		for _, id := range a.Release {
-			ops = append(ops, giveUp(s.team.inPool(left, core.Pool{Reservation: id}))...)
+		for _, reservation := range a.Release {
+			ops = append(ops, giveUp(s.team.inPool(left, reservation))...)
 		}
 		for _, l := range a.Launches {
 			used, first, rest := s.team.take(left, l)

@@ -188,9 +188,9 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	return plan(t.State(), s, func() error { return context.Cause(ctx) })
 }
 
-// Rollback deploys an earlier version of a job. 0 means the one that was stable before the current one. expect is as in a Submission.
-func (t *Team) Rollback(ctx context.Context, name string, version int, author string, expect map[string]int) (job.Receipt, error) {
-	return t.change(ctx, expect, func(c *core.Core) (job.Receipt, error) { return c.Rollback(name, version, author) })
+// Rollback deploys an earlier version of a job. expect is as in a Submission.
+func (t *Team) Rollback(ctx context.Context, name string, r job.Rollback, expect map[string]int) (job.Receipt, error) {
+	return t.change(ctx, expect, func(c *core.Core) (job.Receipt, error) { return c.Rollback(name, r) })
 }
 
 // Promote continues a canary or blue-green update.

@@ -44,7 +44,7 @@ func (s *session) watchUsage(ctx context.Context) error {
 	}
 }
 
-// agentsToMeasure returns the agents where instances of jobs that autoscale serve, and whether there is any such job.
+// agentsToMeasure returns the agents where instances of jobs that autoscale run, and whether there is any such job.
 func agentsToMeasure(state *job.State) (agents map[string]bool, needed bool) {
 	agents = map[string]bool{}
 	for _, j := range state.Jobs() {
@@ -53,7 +53,7 @@ func agentsToMeasure(state *job.State) (agents map[string]bool, needed bool) {
 		}
 		needed = true
 		for i := range state.InstancesFrom(j.Name, 0) {
-			if i.Serving() {
+			if i.Phase == job.Running {
 				agents[i.Agent] = true
 			}
 		}

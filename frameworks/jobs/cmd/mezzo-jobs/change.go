@@ -19,7 +19,8 @@ import (
 )
 
 func (a *app) newRollback() *cobra.Command {
-	return a.waiting(command("rollback JOB [VERSION]", "Go back to an earlier version of a job", "mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3",
+	var oldSecrets bool
+	c := command("rollback JOB [VERSION]", "Go back to an earlier version of a job", "mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3",
 		func(ctx context.Context, args []string) error {
 			all, err := a.history(ctx, args[0])
 			if err != nil {
@@ -28,8 +29,11 @@ func (a *app) newRollback() *cobra.Command {
 			// With a number, a repeated request doesn't go back twice.
 			current := all[len(all)-1]
 			args = append(args, strconv.Itoa(cmp.Or(current.Previous, current.Number-1)))
-			return a.change(ctx, "/v1/rollback/"+url.PathEscape(args[0])+"?version="+url.QueryEscape(args[1]), nil)
-		}))
+			query := url.Values{"version": {args[1]}, "old_secrets": {strconv.FormatBool(oldSecrets)}}
+			return a.change(ctx, "/v1/rollback/"+url.PathEscape(args[0])+"?"+query.Encode(), nil)
+		})
+	c.Flags().BoolVar(&oldSecrets, "old-secrets", false, "also bring back the values that the version's secrets had")
+	return a.waiting(c)
 }
 
 func (a *app) newPromote() *cobra.Command {
@@ -92,7 +96,7 @@ func (a *app) newStop() *cobra.Command {
 		func(ctx context.Context, args []string) error {
 			return a.submit(ctx, job.Submission{Stop: args, Purge: purge})
 		})
-	c.Flags().BoolVar(&purge, "purge", false, "also forget the jobs and their history")
+	c.Flags().BoolVar(&purge, "purge", false, "also forget the jobs and their history, and end and forget their dispatches")
 	return a.waiting(c)
 }
 

@@ -33,7 +33,12 @@ func (a *app) change(ctx context.Context, path string, body any) error {
 	if err := a.client.Post(ctx, path, body, &r); err != nil {
 		return err
 	}
-	if err := a.show(r, func() {}); err != nil {
+	note := func() {
+		if r.Note != "" {
+			say("Note: %s.", r.Note)
+		}
+	}
+	if err := a.show(r, note); err != nil {
 		return err
 	}
 	return a.follow(ctx, r.Versions, false)
