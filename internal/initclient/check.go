@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -42,6 +43,9 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 	if request.Quiet {
 		message = initproto.QuietProbeRequest(request.Index)
 	}
+	if request.KeepOutput {
+		message = initproto.OutputProbeRequest(request.Index, request.Quiet)
+	}
 	var reply initproto.Message
 	err := c.converseNow(ctx, func(conn *Conversation) (err error) {
 		reply, err = conn.Ask(message)
@@ -49,7 +53,11 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 	})
 	switch {
 	case err == nil:
-		return isolator.CheckResult{Exit: isolator.ExitOf(int(reply.Number()))}, nil
+		status, output := initproto.ParseProbeReply(reply.Body)
+		return isolator.CheckResult{Exit: isolator.ExitOf(int(status)), Output: strings.ToValidUTF8(output, "")}, nil
+	case reply.Kind == initproto.Unsupported && request.KeepOutput: // an earlier release has started the container
+		request.KeepOutput = false
+		return c.check(ctx, request)
 	case reply.Kind == initproto.Failed, errors.Is(err, syscall.EAGAIN): // EAGAIN: the container hangs
 		return isolator.CheckResult{Failure: err.Error()}, nil
 	}

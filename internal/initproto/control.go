@@ -9,7 +9,7 @@ package initproto
 // version of the mezzo-init that sends it.
 
 // ControlVersion is the latest version of the requests on the control socket.
-const ControlVersion = 5
+const ControlVersion = 6
 
 const (
 	// MessageHeaderLen is the length of a message without its body.

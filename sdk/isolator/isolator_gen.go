@@ -769,6 +769,8 @@ type CheckRequest struct {
 	Tenant string
 	// 0 for none.
 	Timeout time.Duration
+	// Also return the end of the command's output if it fails, even with Quiet. A launcher can ignore this.
+	KeepOutput bool
 }
 
 // CheckResult is the result of one attempt.
@@ -781,6 +783,8 @@ type CheckResult struct {
 	StatusCode int
 	// There was no answer in time.
 	TimedOut bool
+	// The last few hundred bytes that a failed command has printed, if the request has asked for them.
+	Output string
 }
 
 // StateRequest lists containers.

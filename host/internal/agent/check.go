@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"net"
+	"strings"
 	"time"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -31,6 +34,13 @@ const (
 type results struct {
 	health health
 	check  *mesos.CheckStatusInfo // nil without a check; replaced, never changed
+	// Why the checks failed last time, also during the grace period. These are empty unless the task has checkDetailsLabel. They leave
+	// out a command's output, which can differ every time.
+	healthCause, checkCause string
+}
+
+func (r results) equal(o results) bool {
+	return r.health == o.health && proto.Equal(r.check, o.check) && r.healthCause == o.healthCause && r.checkCause == o.checkCause
 }
 
 // checking is the state of a running task's checks. It has no record: the next agent takes the results from the task's
@@ -40,6 +50,7 @@ type checking struct {
 	started          time.Duration // when the task did, on the monotonic clock
 	failures         uint32        // of the health check, in a row
 	why              string        // the health check failed last time; empty if it passed
+	checkWhy         string        // the same for the check
 	skipping         bool          // the last probe was skipped
 	spent            time.Duration // when the updates so far would be over at one per reportEvery
 }
@@ -78,12 +89,22 @@ func (a *Agent) stopChecks(t *task) {
 func (a *Agent) probe(t *task, timer TimerKind) {
 	for _, c := range t.facts.checks {
 		if c.timer == timer {
-			if c.atAddress {
-				c.probe.Host = a.info.GetHostname()
-			}
+			c.probe.Host, c.probe.Local = a.hostOf(c.target), c.target == toAdvertised
+			c.probe.KeepOutput = t.facts.checkDetails
 			a.emit(Probe{Container: t.container().id, Probe: c.probe})
 		}
 	}
+}
+
+// hostOf returns a Probe.Host. Without an address of its own, an agent is known by its host name.
+func (a *Agent) hostOf(to target) string {
+	switch {
+	case to == toLoopback:
+		return ""
+	case to == toAdvertised && a.cfg.IP != "" && !net.ParseIP(a.cfg.IP).IsUnspecified():
+		return a.cfg.IP
+	}
+	return a.info.GetHostname()
 }
 
 func (a *Agent) probed(t *task, e containerizer.Probed) {
@@ -93,7 +114,8 @@ func (a *Agent) probed(t *task, e containerizer.Probed) {
 	}
 	c := &t.facts.checks[e.Index]
 	known := state.latest.health
-	if failure(c.probe.Kind, e) == "" {
+	cause := failure(c.probe.Kind, e)
+	if cause == "" {
 		known = healthGood
 	}
 	a.setTimer(t.timer(c.timer), c.pause(known, a.now.Mono-state.started))
@@ -104,8 +126,14 @@ func (a *Agent) probed(t *task, e containerizer.Probed) {
 	case skipped:
 	case c.timer == TimerCheck:
 		state.latest.check = checkStatus(c.probe.Kind, e)
+		if t.facts.checkDetails {
+			state.latest.checkCause, state.checkWhy = cause, withOutput(cause, e.Output)
+		}
 	default:
-		a.judge(t, c, failure(c.probe.Kind, e))
+		if t.facts.checkDetails {
+			state.latest.healthCause, state.why = cause, withOutput(cause, e.Output)
+		}
+		a.judge(t, c, withOutput(cause, e.Output))
 	}
 	state.skipping = skipped
 	a.reportChecks(t)
@@ -149,6 +177,15 @@ func failure(kind containerizer.ProbeKind, e containerizer.Probed) string {
 	return ""
 }
 
+// withOutput adds what a command has printed to the cause of its failure, on one line.
+func withOutput(cause, output string) string {
+	words := strings.FieldsFunc(output, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+	if cause == "" || len(words) == 0 {
+		return cause
+	}
+	return cause + ": " + strings.Join(words, " ")
+}
+
 // checkStatus converts the result of a check. Without an answer, the status has only a type.
 func checkStatus(kind containerizer.ProbeKind, e containerizer.Probed) *mesos.CheckStatusInfo {
 	s, answered := &mesos.CheckStatusInfo{}, e.Outcome == containerizer.ProbeAnswered
@@ -176,8 +213,7 @@ func checkStatus(kind containerizer.ProbeKind, e containerizer.Probed) *mesos.Ch
 // framework that was away gets the latest results and not all of them.
 func (a *Agent) reportChecks(t *task) {
 	state := t.checking
-	if state == nil || t.stream.first() != nil ||
-		state.latest.health == state.reported.health && proto.Equal(state.latest.check, state.reported.check) {
+	if state == nil || t.stream.first() != nil || state.latest.equal(state.reported) {
 		return
 	}
 	if wait := state.spent - (reportBurst-1)*reportEvery - a.now.Mono; wait > 0 {
@@ -197,13 +233,16 @@ func (a *Agent) reportChecks(t *task) {
 func (a *Agent) updateChecks(t *task) {
 	state := t.checking
 	reason, message := mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED, ""
-	if state.reported.health != state.latest.health {
-		state.reported.health, reason = state.latest.health, mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
+	if state.reported.health != state.latest.health || state.reported.healthCause != state.latest.healthCause {
+		reason = mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
+		state.reported.health, state.reported.healthCause = state.latest.health, state.latest.healthCause
 	} else {
-		state.reported.check = state.latest.check
+		state.reported.check, state.reported.checkCause = state.latest.check, state.latest.checkCause
 	}
 	if state.why != "" {
 		message = "Health check failed: " + state.why
+	} else if state.checkWhy != "" {
+		message = "Check failed: " + state.checkWhy
 	}
 	s := a.executorStatus(t, mesos.TaskState_TASK_RUNNING, message)
 	s.Reason, s.CheckStatus = &reason, state.reported.check

@@ -138,3 +138,43 @@ func TestFlappingCheck(t *testing.T) {
 	r.register()
 	r.expectResults("CHECK false 500") // it wasn't acknowledged
 }
+
+func withLabel(key, value string) taskOption {
+	return with(func(ti *mesos.TaskInfo) {
+		ti.Labels = &mesos.Labels{Labels: append(ti.GetLabels().GetLabels(), &mesos.Label{Key: &key, Value: &value})}
+	})
+}
+
+func TestCheckDetails(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	c := r.run("t1", httpCheck, httpHealth(1, math.Inf(1)), withLabel(checkDetailsLabel, "true"))
+	fail := func(index int, why string) {
+		for n := range 20 { // other output alone is no news
+			r.container(containerizer.Probed{ID: c, Index: index, Outcome: containerizer.ProbeFailed, Message: why, Output: fmt.Sprint("try\n", n)})
+			if len(updates(r.did, "t1")) > 0 {
+				r.ack("t1")
+			}
+		}
+	}
+	fail(0, "refused")
+	fail(1, "refused")
+	r.respond(c, 1, 503, 503, 200)
+	r.respond(c, 0, 200)
+	var got []string
+	for _, s := range updates(r.log, "t1") {
+		if s.Reason != nil {
+			got = append(got, s.GetMessage())
+		}
+		if s.Healthy != nil && !s.GetHealthy() {
+			t.Errorf("unhealthy during the grace period: %v", s)
+		}
+	}
+	want := []string{
+		"Check failed: refused: try 0", "Health check failed: refused: try 0", "Health check failed: HTTP status 503", "Check failed: refused: try 19", "",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("messages %q, want %q", got, want)
+	}
+}

@@ -19,19 +19,43 @@ const (
 	maxCheckPath     = 4096
 )
 
-// The task labels for what CheckInfo and HealthCheck can't say. The first two, with the value "task", send probes to the task's address.
+// The task labels for what CheckInfo and HealthCheck can't say.
 const (
 	checkAddressLabel  = "check_address"
 	healthAddressLabel = "health_check_address"
 	checkSchemeLabel   = "check_scheme"
+	checkDetailsLabel  = "check_details"
 )
+
+// target is where probes go. No label can name an address, so a task can't have its agent probe other machines.
+type target uint8
+
+const (
+	toLoopback   target = iota
+	toHostname          // the container's address, or else the agent's host name
+	toAdvertised        // the container's address, or else the one that the agent advertises
+)
+
+func labeled(ti *mesos.TaskInfo, key, value string) bool {
+	return slices.ContainsFunc(ti.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == key && l.GetValue() == value })
+}
+
+func readTarget(ti *mesos.TaskInfo, label string) target {
+	switch {
+	case labeled(ti, label, "task"):
+		return toHostname
+	case labeled(ti, label, "advertised"):
+		return toAdvertised
+	}
+	return toLoopback
+}
 
 // check describes a task's check or its health check.
 type check struct {
 	timer           TimerKind           // TimerCheck or TimerHealth
 	probe           containerizer.Probe // without its command
 	delay, interval time.Duration
-	atAddress       bool // see Probe.Host
+	target          target
 	// Only health checks have these.
 	grace       time.Duration
 	maxFailures uint32
@@ -41,15 +65,12 @@ type check struct {
 // readChecks returns a task's check and its health check, as far as it has them.
 func readChecks(ti *mesos.TaskInfo) ([]check, error) {
 	var all []check
-	labeled := func(key, value string) bool {
-		return slices.ContainsFunc(ti.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == key && l.GetValue() == value })
-	}
 	if info := ti.GetCheck(); info != nil {
 		c, err := readCheck(info)
 		if err != nil {
 			return nil, fmt.Errorf("the task's check is invalid: %w", err)
 		}
-		c.atAddress, c.probe.TLS = labeled(checkAddressLabel, "task"), labeled(checkSchemeLabel, "https")
+		c.target, c.probe.TLS = readTarget(ti, checkAddressLabel), labeled(ti, checkSchemeLabel, "https")
 		all = append(all, c)
 	}
 	if info := ti.GetHealthCheck(); info != nil {
@@ -57,7 +78,7 @@ func readChecks(ti *mesos.TaskInfo) ([]check, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the task's health check is invalid: %w", err)
 		}
-		c.atAddress, c.probe.Index = labeled(healthAddressLabel, "task"), len(all)
+		c.target, c.probe.Index = readTarget(ti, healthAddressLabel), len(all)
 		all = append(all, c)
 	}
 	return all, nil

@@ -48,6 +48,7 @@ func readFacts(ti *mesos.TaskInfo) (facts, error) {
 	if f.checks, err = readChecks(ti); err != nil {
 		return f, err
 	}
+	f.checkDetails = labeled(ti, checkDetailsLabel, "true")
 	f.networks = ti.GetContainer().GetNetworkInfos()
 	return f, checkNetworks(ti.GetContainer(), f.resources)
 }

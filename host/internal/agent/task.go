@@ -38,12 +38,13 @@ type task struct {
 
 // facts are the fields of a TaskInfo that the agent needs. The rest stays encoded.
 type facts struct {
-	name       string
-	resources  resource.Resources
-	killGrace  time.Duration // negative if not set
-	completion time.Duration // negative if not set
-	networks   []*mesos.NetworkInfo
-	checks     []check
+	name         string
+	resources    resource.Resources
+	killGrace    time.Duration // negative if not set
+	completion   time.Duration // negative if not set
+	networks     []*mesos.NetworkInfo
+	checks       []check
+	checkDetails bool // see checkDetailsLabel
 	// Only tasks with an executor have these.
 	limits     map[string]resource.Limit
 	ownCgroups bool

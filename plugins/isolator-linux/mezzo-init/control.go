@@ -63,8 +63,8 @@ func (s *server) answer(conn *connection) {
 		conn.reply(s.signal(syscall.Signal(request.Number())))
 	case initproto.Stop:
 		conn.reply(s.stop(request.Body))
-	case initproto.Probe, initproto.QuietProbe:
-		if err := s.probes.request(conn.file, request.Number(), request.Kind == initproto.QuietProbe); err != nil {
+	case initproto.Probe, initproto.QuietProbe, initproto.OutputProbe:
+		if err := s.probes.request(conn.file, request); err != nil {
 			conn.reply(err)
 		}
 	case initproto.Host:

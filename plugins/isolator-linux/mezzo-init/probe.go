@@ -18,7 +18,15 @@ import (
 type prober struct {
 	plan    *initproto.Plan
 	work    chan func()
-	waiting map[int]*os.File // the agent's connections, by the process id of their probe
+	waiting map[int]*probe // by process id
+}
+
+// probe is one run of a check's command.
+type probe struct {
+	conn   *os.File // to the agent
+	quiet  bool
+	keep   bool  // the agent wants the end of the output
+	output *tail // nil unless it does
 }
 
 // newProber returns nil if the plan has no probes.
@@ -26,7 +34,7 @@ func newProber(plan *initproto.Plan) *prober {
 	if len(plan.Probes) == 0 {
 		return nil
 	}
-	return &prober{plan: plan, work: make(chan func()), waiting: map[int]*os.File{}}
+	return &prober{plan: plan, work: make(chan func()), waiting: map[int]*probe{}}
 }
 
 // serve runs probes until await has returned the container's wait status. await reports all other children to a function, and serve passes
@@ -55,7 +63,13 @@ func (p *prober) serve(await func(reporter) syscall.WaitStatus, other reporter) 
 }
 
 // request starts a probe. Unless that fails, the reply is sent later, on a copy of the connection. p may be nil.
-func (p *prober) request(conn *os.File, index uint32, quiet bool) error {
+func (p *prober) request(conn *os.File, m initproto.Message) (err error) {
+	index, run := m.Number(), &probe{quiet: m.Kind == initproto.QuietProbe, keep: m.Kind == initproto.OutputProbe}
+	if run.keep {
+		if index, run.quiet, err = initproto.ParseOutputProbe(m.Body); err != nil {
+			return err
+		}
+	}
 	if p == nil || uint64(index) >= uint64(len(p.plan.Probes)) {
 		return errors.New("the container has no such check")
 	}
@@ -64,16 +78,16 @@ func (p *prober) request(conn *os.File, index uint32, quiet bool) error {
 		return err
 	}
 	_ = syscall.SetNonblock(fd, true) // so that waiting needs no thread
-	kept := os.NewFile(uintptr(fd), "control connection")
+	run.conn = os.NewFile(uintptr(fd), "control connection")
 	started := make(chan error)
-	p.work <- func() { started <- p.start(p.plan.Probes[index], kept, quiet) }
+	p.work <- func() { started <- p.start(p.plan.Probes[index], run) }
 	if err = <-started; err != nil {
-		_ = kept.Close()
+		_ = run.conn.Close()
 	}
 	return err
 }
 
-func (p *prober) start(command initproto.Hook, conn *os.File, quiet bool) error {
+func (p *prober) start(command initproto.Hook, run *probe) error {
 	plan := *p.plan
 	plan.Path, plan.Args, plan.Env = command.Path, command.Args, command.Env
 	plan.Terminal = false
@@ -86,18 +100,26 @@ func (p *prober) start(command initproto.Hook, conn *os.File, quiet bool) error 
 		start = spawnStage
 	}
 	files := []uintptr{0, 2, 2} // everything that probes print goes to stderr, as in Mesos
-	if quiet {
+	if run.quiet {
 		files = []uintptr{0, 0, 0} // the null device
+	}
+	if run.keep {
+		output, pipe, err := newTail(run.quiet)
+		if err != nil {
+			return err
+		}
+		defer pipe.Close()
+		run.output, files = output, []uintptr{0, pipe.Fd(), pipe.Fd()}
 	}
 	pid, err := start(&plan, files)
 	if err != nil {
 		return err
 	}
-	p.waiting[pid] = conn
+	p.waiting[pid] = run
 	go func() {
-		_, _ = conn.Read(make([]byte, 1)) // until either side closes it
+		_, _ = run.conn.Read(make([]byte, 1)) // until either side closes it
 		p.work <- func() {
-			if p.waiting[pid] == conn { // the agent has given up, or died
+			if p.waiting[pid] == run { // the agent has given up, or died
 				_ = syscall.Kill(-pid, syscall.SIGKILL)
 				p.finish(pid, syscall.WaitStatus(syscall.SIGKILL))
 			}
@@ -108,9 +130,19 @@ func (p *prober) start(command initproto.Hook, conn *os.File, quiet bool) error 
 
 // finish tells the agent how a process has ended, if it's a probe.
 func (p *prober) finish(pid int, status syscall.WaitStatus) {
-	if conn := p.waiting[pid]; conn != nil {
+	if run := p.waiting[pid]; run != nil {
 		delete(p.waiting, pid)
-		_, _ = conn.Write(initproto.AppendMessage(nil, initproto.ProbeReply(uint32(status))))
-		_ = conn.Close()
+		if run.keep && status != 0 {
+			go func() { run.reply(status, run.output.await()) }()
+		} else {
+			run.reply(status, nil)
+		}
 	}
+}
+
+func (p *probe) reply(status syscall.WaitStatus, output []byte) {
+	m := initproto.ProbeReply(uint32(status))
+	m.Body = append(m.Body, output...)
+	_, _ = p.conn.Write(initproto.AppendMessage(nil, m))
+	_ = p.conn.Close()
 }

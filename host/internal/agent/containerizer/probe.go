@@ -27,10 +27,14 @@ type Probe struct {
 	Path    string // empty, or with a leading slash
 	TLS     bool   // any certificate is accepted
 	IPv6    bool
-	// Host is the agent's host name, if the probe goes to the address where clients find the container instead of to its loopback address.
-	Host    string
+	// Host is the agent's name or address, if the probe goes to the address where clients find the container instead of to its loopback address.
+	Host string
+	// Local keeps the probe on this machine even if Host isn't one of its addresses, as behind NAT.
+	Local   bool
 	Timeout time.Duration // 0 for none
 	Quiet   bool          // the command's output is discarded
+	// KeepOutput asks for Probed.Output.
+	KeepOutput bool
 }
 
 // ImageCheck says when to run the probe for an image's HEALTHCHECK, which comes after those of Spec.Probes. It's stored in checkpoints.
@@ -65,6 +69,8 @@ type Probed struct {
 	Status int
 	// Message says why there's no answer. It never quotes what a server has sent.
 	Message string
+	// Output is the end of what a failed command has printed, if the runtime can tell.
+	Output string
 }
 
 // Container returns the container's id.

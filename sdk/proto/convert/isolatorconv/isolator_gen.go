@@ -1300,32 +1300,34 @@ func NetworkProcessFromProto(p *v1.NetworkProcess) isolator.NetworkProcess {
 // CheckRequestToProto encodes a value of the type CheckRequest.
 func CheckRequestToProto(x isolator.CheckRequest) *v1.CheckRequest {
 	return &v1.CheckRequest{
-		Container: ContainerToProto(x.Container),
-		Scheme:    x.Scheme,
-		Index:     x.Index,
-		Quiet:     x.Quiet,
-		Identity:  convert.ToOptional(x.Identity, IdentityToProto),
-		Address:   x.Address,
-		Path:      x.Path,
-		Network:   NetworkProcessToProto(x.Network),
-		Tenant:    x.Tenant,
-		Timeout:   convert.DurationToProto(x.Timeout),
+		Container:  ContainerToProto(x.Container),
+		Scheme:     x.Scheme,
+		Index:      x.Index,
+		Quiet:      x.Quiet,
+		Identity:   convert.ToOptional(x.Identity, IdentityToProto),
+		Address:    x.Address,
+		Path:       x.Path,
+		Network:    NetworkProcessToProto(x.Network),
+		Tenant:     x.Tenant,
+		Timeout:    convert.DurationToProto(x.Timeout),
+		KeepOutput: x.KeepOutput,
 	}
 }
 
 // CheckRequestFromProto decodes a message. nil is an empty one.
 func CheckRequestFromProto(p *v1.CheckRequest) isolator.CheckRequest {
 	return isolator.CheckRequest{
-		Container: ContainerFromProto(p.GetContainer()),
-		Scheme:    p.GetScheme(),
-		Index:     p.GetIndex(),
-		Quiet:     p.GetQuiet(),
-		Identity:  convert.FromOptional(p.GetIdentity(), IdentityFromProto),
-		Address:   p.GetAddress(),
-		Path:      p.GetPath(),
-		Network:   NetworkProcessFromProto(p.GetNetwork()),
-		Tenant:    p.GetTenant(),
-		Timeout:   convert.DurationFromProto(p.GetTimeout()),
+		Container:  ContainerFromProto(p.GetContainer()),
+		Scheme:     p.GetScheme(),
+		Index:      p.GetIndex(),
+		Quiet:      p.GetQuiet(),
+		Identity:   convert.FromOptional(p.GetIdentity(), IdentityFromProto),
+		Address:    p.GetAddress(),
+		Path:       p.GetPath(),
+		Network:    NetworkProcessFromProto(p.GetNetwork()),
+		Tenant:     p.GetTenant(),
+		Timeout:    convert.DurationFromProto(p.GetTimeout()),
+		KeepOutput: p.GetKeepOutput(),
 	}
 }
 
@@ -1336,6 +1338,7 @@ func CheckResultToProto(x isolator.CheckResult) *v1.CheckResult {
 		Exit:       ExitStatusToProto(x.Exit),
 		StatusCode: int32(x.StatusCode),
 		TimedOut:   x.TimedOut,
+		Output:     x.Output,
 	}
 }
 
@@ -1346,6 +1349,7 @@ func CheckResultFromProto(p *v1.CheckResult) isolator.CheckResult {
 		Exit:       ExitStatusFromProto(p.GetExit()),
 		StatusCode: int(p.GetStatusCode()),
 		TimedOut:   p.GetTimedOut(),
+		Output:     p.GetOutput(),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	"github.com/mezzo-cluster/mezzo/internal/initclient"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -28,6 +29,9 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 // answerPatience is how much longer than a probe's timeout its runtime may take. If that hangs, the container isn't to blame.
 const answerPatience = 10 * time.Second
 
+// maxProbeOutput limits what a runtime can put into a task's status.
+const maxProbeOutput = 300
+
 func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Probed {
 	ctx := c.ctx
 	if p.Timeout > 0 {
@@ -37,6 +41,9 @@ func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Prob
 	}
 	result, err := l.attempt(ctx, c, p)
 	out := containerizer.Probed{ID: c.id, Index: p.Index, Status: result.StatusCode + result.Exit.WaitStatus()}
+	if p.KeepOutput {
+		out.Output = display.Excerpt(result.Output, maxProbeOutput)
+	}
 	switch {
 	case c.ctx.Err() != nil || c.reached(ended):
 		out.Outcome, out.Message = containerizer.ProbeSkipped, ending
@@ -56,7 +63,7 @@ func (l *Launcher) attempt(ctx context.Context, c *container, p containerizer.Pr
 	if i == nil {
 		return none, errors.New("the container hasn't started")
 	}
-	request := isolator.CheckRequest{Index: uint32(p.Index), Quiet: p.Quiet, Tenant: c.tenant, Timeout: p.Timeout} //nolint:gosec // it's small
+	request := isolator.CheckRequest{Index: uint32(p.Index), Quiet: p.Quiet, KeepOutput: p.KeepOutput, Tenant: c.tenant, Timeout: p.Timeout} //nolint:gosec // it's small
 	if !runsCommand(p) {
 		if ability = isolator.CanCheckNetworks; !i.can(ability) {
 			i = l.builtIn
@@ -90,6 +97,9 @@ func addressOf(ctx context.Context, p containerizer.Probe, networks []isolator.N
 	ip, own := windowsAddress(networks)
 	if !own && p.Host != "" {
 		ip, own = taskAddress(ctx, p.Host, networks)
+		if own && p.Local && len(networks) == 0 {
+			ip, own = localAddress(ip)
+		}
 	}
 	if !own {
 		if ip = netip.AddrFrom4([4]byte{127, 0, 0, 1}); p.IPv6 {
@@ -120,6 +130,23 @@ func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAd
 	}
 	firstV4 := slices.IndexFunc(found, func(a netip.Addr) bool { return a.Unmap().Is4() })
 	return found[max(firstV4, 0)].Unmap(), true
+}
+
+// localAddress returns an address if the machine has it. Otherwise, clients come through NAT, which often doesn't work from the inside. It then
+// returns the machine's address on the way there.
+func localAddress(ip netip.Addr) (_ netip.Addr, ok bool) {
+	bound, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	if err == nil {
+		_ = bound.Close()
+		return ip, true
+	}
+	routed, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 1))) // this sends nothing
+	if err != nil {
+		return netip.Addr{}, false
+	}
+	defer routed.Close()
+	source, err := netip.ParseAddrPort(routed.LocalAddr().String())
+	return source.Addr(), err == nil
 }
 
 // windowsAddress returns the address of a Windows container. The agent can't enter one to reach its loopback interface.

@@ -5573,7 +5573,9 @@ type CheckRequest struct {
 	// Whose check it is. The checks of one tenant must not take the memory or time of the others'.
 	Tenant string `protobuf:"bytes,9,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// 0 for none.
-	Timeout       *durationpb.Duration `protobuf:"bytes,10,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,10,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Also return the end of the command's output if it fails, even with `quiet`. A launcher can ignore this.
+	KeepOutput    bool `protobuf:"varint,11,opt,name=keep_output,json=keepOutput,proto3" json:"keep_output,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5678,6 +5680,13 @@ func (x *CheckRequest) GetTimeout() *durationpb.Duration {
 	return nil
 }
 
+func (x *CheckRequest) GetKeepOutput() bool {
+	if x != nil {
+		return x.KeepOutput
+	}
+	return false
+}
+
 // CheckResponse has the result of a check.
 type CheckResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5733,7 +5742,9 @@ type CheckResult struct {
 	// The status code of an HTTP response.
 	StatusCode int32 `protobuf:"varint,3,opt,name=status_code,json=statusCode,proto3" json:"status_code,omitempty"`
 	// There was no answer in time.
-	TimedOut      bool `protobuf:"varint,4,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
+	TimedOut bool `protobuf:"varint,4,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
+	// The last few hundred bytes that a failed command has printed, if the request has asked for them.
+	Output        string `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5794,6 +5805,13 @@ func (x *CheckResult) GetTimedOut() bool {
 		return x.TimedOut
 	}
 	return false
+}
+
+func (x *CheckResult) GetOutput() string {
+	if x != nil {
+		return x.Output
+	}
+	return ""
 }
 
 // StateRequest lists containers.
@@ -7813,7 +7831,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x0eNetworkProcess\x12\x10\n" +
 	"\x03pid\x18\x01 \x01(\x05R\x03pid\x12\x18\n" +
 	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x12\n" +
-	"\x04path\x18\x03 \x01(\tR\x04path\"\x91\x03\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\"\xb2\x03\n" +
 	"\fCheckRequest\x12:\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12\x16\n" +
 	"\x06scheme\x18\x02 \x01(\tR\x06scheme\x12\x14\n" +
@@ -7825,16 +7843,19 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\anetwork\x18\b \x01(\v2!.mezzo.isolator.v1.NetworkProcessR\anetwork\x12\x16\n" +
 	"\x06tenant\x18\t \x01(\tR\x06tenant\x123\n" +
 	"\atimeout\x18\n" +
-	" \x01(\v2\x19.google.protobuf.DurationR\atimeoutB\v\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1f\n" +
+	"\vkeep_output\x18\v \x01(\bR\n" +
+	"keepOutputB\v\n" +
 	"\t_identity\"G\n" +
 	"\rCheckResponse\x126\n" +
-	"\x06result\x18\x01 \x01(\v2\x1e.mezzo.isolator.v1.CheckResultR\x06result\"\x98\x01\n" +
+	"\x06result\x18\x01 \x01(\v2\x1e.mezzo.isolator.v1.CheckResultR\x06result\"\xb0\x01\n" +
 	"\vCheckResult\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x121\n" +
 	"\x04exit\x18\x02 \x01(\v2\x1d.mezzo.isolator.v1.ExitStatusR\x04exit\x12\x1f\n" +
 	"\vstatus_code\x18\x03 \x01(\x05R\n" +
 	"statusCode\x12\x1b\n" +
-	"\ttimed_out\x18\x04 \x01(\bR\btimedOut\"L\n" +
+	"\ttimed_out\x18\x04 \x01(\bR\btimedOut\x12\x16\n" +
+	"\x06output\x18\x05 \x01(\tR\x06output\"L\n" +
 	"\fStateRequest\x12<\n" +
 	"\n" +
 	"containers\x18\x01 \x03(\v2\x1c.mezzo.isolator.v1.ContainerR\n" +

@@ -1,0 +1,34 @@
+package initproto
+
+// OutputProbe is Probe or QuietProbe, but if the command fails, the last MaxProbeOutput bytes that it has printed follow the wait status in
+// the reply. It's been there since version 6.
+const OutputProbe = 10
+
+// MaxProbeOutput is how much of a command's output a reply can have.
+const MaxProbeOutput = 200
+
+// OutputProbeRequest returns the request to run a probe and keep the end of its output.
+func OutputProbeRequest(index uint32, quiet bool) Message {
+	var w writer
+	w.uint(uint64(index))
+	w.bool(quiet)
+	return Message{Version: 6, Kind: OutputProbe, Body: w.b}
+}
+
+// ParseOutputProbe reads the body of OutputProbe.
+func ParseOutputProbe(b []byte) (index uint32, quiet bool, err error) {
+	r := reader{b: b}
+	index, quiet = r.uint32(), r.bool()
+	if r.bad {
+		return 0, false, errMalformed
+	}
+	return index, quiet, nil
+}
+
+// ParseProbeReply reads the body of the reply to any kind of probe.
+func ParseProbeReply(b []byte) (waitStatus uint32, output string) {
+	if len(b) < 4 {
+		return 0, ""
+	}
+	return getUint32(b), string(b[4:])
+}
