@@ -44,10 +44,35 @@ func gangVariables(l core.Launch, domain string) map[string]string {
 	})
 	host, port, _ := net.SplitHostPort(workers[0])
 	rank, size := strconv.Itoa(l.Instance.Index), strconv.Itoa(len(workers))
-	return map[string]string{
-		"RANK": rank, "NODE_RANK": rank, "WORLD_SIZE": size, "LOCAL_RANK": "0", "LOCAL_WORLD_SIZE": "1", "MASTER_ADDR": host, "MASTER_PORT": port,
+	own, _, _ := net.SplitHostPort(workers[l.Instance.Index])
+	env := map[string]string{
+		"RANK": rank, "NODE_RANK": rank, "WORLD_SIZE": size, "MASTER_ADDR": host, "MASTER_PORT": port,
 		// torchrun reads its options from these, and sets the ones above again for each of its processes.
 		"PET_NODE_RANK": rank, "PET_NNODES": size, "PET_NPROC_PER_NODE": strconv.Itoa(max(1, t.GPUs)), "PET_MASTER_ADDR": host, "PET_MASTER_PORT": port,
-		"TF_CONFIG": string(config),
+		// Otherwise, the rendezvous c10d tells the peers a host name that they may not be able to resolve.
+		"PET_LOCAL_ADDR": own,
+		"TF_CONFIG":      string(config),
 	}
+	// With several GPUs, an instance needs several processes. Lightning starts them only if LOCAL_RANK isn't set.
+	if t.GPUs <= 1 {
+		env["LOCAL_RANK"] = "0"
+		env["LOCAL_WORLD_SIZE"] = "1"
+	}
+	if t.GPUs > 0 {
+		// NCCL expects processes with one host name to see each other's GPUs and /dev/shm. Instances on one agent don't.
+		env["NCCL_HOSTID"] = l.Instance.ID
+	}
+	if t.GPUs > 0 && len(t.Networks) == 0 {
+		env["NCCL_SOCKET_IFNAME"] = ncclInterfaces(own)
+	}
+	return env
+}
+
+// ncclInterfaces returns the interfaces that NCCL may use on the agent with an address, as prefixes of their names. By itself, NCCL
+// would also use the bridges and veths of other tasks, which don't lead to other machines.
+func ncclInterfaces(address string) string {
+	if net.ParseIP(address).IsLoopback() { // a cluster on one machine, which may have no other interface
+		return "lo"
+	}
+	return "^lo,docker,virbr,mezzo,cni,veth"
 }
