@@ -15,6 +15,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/zookeeper"
 )
 
 // maxNode leaves room for the rest of a request. ZooKeeper hangs up on one of 1 MiB, which would look like a reason to try again.
@@ -38,7 +39,7 @@ type zooKeeper struct {
 	signedIn atomic.Bool // the connection repeats it for new sessions
 }
 
-// OpenZooKeeper connects in the background. Operations wait while ZooKeeper is unreachable.
+// OpenZooKeeper connects in the background. Operations wait while ZooKeeper is unreachable, or its names don't resolve.
 func OpenZooKeeper(c ZooKeeper, log *slog.Logger) (*State, error) {
 	z, err := connect(c, log)
 	if err != nil {
@@ -50,7 +51,7 @@ func OpenZooKeeper(c ZooKeeper, log *slog.Logger) (*State, error) {
 func connect(c ZooKeeper, log *slog.Logger) (*zooKeeper, error) {
 	servers, root, _ := strings.Cut(c.Servers, "/")
 	c.Node = path.Join("/", root, c.Node)
-	conn, _, err := zk.Connect(strings.Split(servers, ","), c.Timeout,
+	conn, _, err := zk.Connect(strings.Split(servers, ","), c.Timeout, zk.WithHostProvider(zookeeper.NewHostProvider()),
 		zk.WithLogger(slog.NewLogLogger(log.Handler(), slog.LevelWarn)), zk.WithLogInfo(false))
 	if err != nil {
 		return nil, fmt.Errorf("connect to ZooKeeper at %q: %w", c.Servers, err)

@@ -111,7 +111,7 @@ func (a *Announcer) run(ctx context.Context) {
 }
 
 // runSession handles calls until the master or ZooKeeper has been silent for the session timeout. The library would renew an
-// expired session, but it never resolves names again, and can't join servers that have lost their data.
+// expired session, but it can't join servers that have lost their data.
 func (a *Announcer) runSession(ctx context.Context, c call, report func(error)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -86,17 +86,14 @@ func (u URL) ACL() []zk.ACL {
 
 // Connect connects and signs in. The connection is closed when ctx ends, which also ends requests that are waiting.
 func (u URL) Connect(ctx context.Context, sessionTimeout time.Duration) (*zk.Conn, error) {
-	// The library gives up if one name doesn't resolve.
-	var unresolved error
-	servers := slices.DeleteFunc(slices.Clone(u.Servers), func(server string) bool {
-		host, _, _ := net.SplitHostPort(server)
-		_, err := net.DefaultResolver.LookupHost(ctx, host)
-		unresolved = cmp.Or(unresolved, err)
-		return err != nil
-	})
-	conn, _, err := zk.Connect(servers, sessionTimeout, zk.WithLogger(log.New(io.Discard, "", 0)), zk.WithMaxConnBufferSize(64<<10))
+	hosts := &hostProvider{lookUp: net.DefaultResolver.LookupHost, servers: u.Servers}
+	if err := hosts.resolve(ctx); err != nil {
+		return nil, err
+	}
+	conn, _, err := zk.Connect(u.Servers, sessionTimeout,
+		zk.WithHostProvider(hosts), zk.WithLogger(log.New(io.Discard, "", 0)), zk.WithMaxConnBufferSize(64<<10))
 	if err != nil {
-		return nil, cmp.Or(unresolved, err)
+		return nil, err
 	}
 	context.AfterFunc(ctx, conn.Close)
 	if u.credentials != "" {

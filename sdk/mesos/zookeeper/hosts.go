@@ -1,0 +1,89 @@
+package zookeeper
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+)
+
+// NewHostProvider returns the list of servers for one connection; pass it to zk.WithHostProvider. It resolves their names again for
+// each round of attempts, so the connection outlasts errors of DNS and follows servers to new addresses. The library's own
+// resolves them once, and gives up if one is unknown.
+func NewHostProvider() zk.HostProvider {
+	return &hostProvider{lookUp: net.DefaultResolver.LookupHost}
+}
+
+// hostProvider implements zk.HostProvider.
+type hostProvider struct {
+	lookUp  func(ctx context.Context, host string) ([]string, error)
+	servers []string
+
+	mu sync.Mutex
+	// untried are the addresses that remain in this round.
+	untried []string
+	// attempts counts those since the last connection.
+	attempts int
+}
+
+// Init checks only the form of the servers' addresses.
+func (h *hostProvider) Init(servers []string) error {
+	for _, server := range servers {
+		if host, _, err := net.SplitHostPort(server); err != nil || host == "" {
+			return fmt.Errorf("invalid server %q; want HOST:PORT", server)
+		}
+	}
+	h.servers = servers
+	return nil
+}
+
+// Len returns the number of servers.
+func (h *hostProvider) Len() int { return len(h.servers) }
+
+// Next returns the address to try. With retryStart, the library fails the waiting requests and pauses.
+func (h *hostProvider) Next() (address string, retryStart bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.untried) == 0 {
+		retryStart = h.attempts > 0
+		if h.resolve(context.Background()) != nil {
+			h.untried = h.servers // the library then fails to dial them, and logs why
+		}
+	}
+	h.attempts++
+	address, h.untried = h.untried[0], h.untried[1:]
+	return address, retryStart
+}
+
+// Connected ends the round, whose addresses may be outdated by the time that the connection breaks.
+func (h *hostProvider) Connected() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.untried, h.attempts = nil, 0
+}
+
+// resolve begins a round with the addresses of all servers, in random order. It fails only if no name resolves.
+func (h *hostProvider) resolve(ctx context.Context) (first error) {
+	var all []string
+	for _, server := range h.servers {
+		host, port, _ := net.SplitHostPort(server)
+		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+		ips, err := h.lookUp(limited, host)
+		cancel()
+		first = cmp.Or(first, err)
+		for _, ip := range ips {
+			all = append(all, net.JoinHostPort(ip, port))
+		}
+	}
+	if len(all) == 0 {
+		return first
+	}
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	h.untried = all
+	return nil
+}
