@@ -52,6 +52,8 @@ func TestMistakesInRules(t *testing.T) {
 		`"gpu" in input.object.resources`:                                      `did you mean "gpus"?`,
 		`input.object.amounts.memory > 1`:                                      `did you mean "mem"?`,
 		`object.get(input.object, "imags", [])`:                                `never has a field "imags"`,
+		`input.kind == "container"; input.object.labels.env == "prod"`:         `did you mean "executor.labels" or "framework.labels"?`,
+		`input.kind == "container"; input.object.agent_id == "a"`:              `did you mean "executor.agent_id"?`,
 		`input.action == "run_task"; input.object.principal == "a"`:            `with this action; did you mean "framework.principal"?`,
 		"images == \"a\" }\nimages := input.object.images if { true":           "p.rego:2:12: warning: input.object.images is a list",
 		"own(input.object.images) }\nown(x) if { startswith(x, \"a\")":         "p.rego:3:13: warning: input.object.images is a list",

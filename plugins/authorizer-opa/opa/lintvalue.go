@@ -230,8 +230,14 @@ func (s *scope) field(v value, name string, t *ast.Term) value {
 	if v.schema == s.object && s.input.Properties["object"].Properties[name] != nil {
 		when = " with this action"
 	}
-	if f := v.schema.Properties["framework"]; f != nil && f.Properties[name] != nil {
-		hint = suggest("framework." + name)
+	var nested []string
+	for _, owner := range []string{"executor", "framework"} { // the nearest first
+		if o := v.schema.Properties[owner]; o != nil && o.Properties[name] != nil {
+			nested = append(nested, owner+"."+name)
+		}
+	}
+	if len(nested) > 0 {
+		hint = suggest(nested...)
 	}
 	s.report("unknown_field", t, "%s never has a field %q%s%s", v.name, name, when, hint)
 	return value{}

@@ -1,8 +1,8 @@
 package opa
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/agext/levenshtein"
@@ -18,7 +18,13 @@ func actionNames() []string {
 	return out
 }
 
-func suggest(name string) string { return fmt.Sprintf("; did you mean %q?", name) }
+func suggest(names ...string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = strconv.Quote(name)
+	}
+	return "; did you mean " + strings.Join(quoted, " or ") + "?"
+}
 
 // meant returns `; did you mean "x"?` with the known name that is most similar to wrong, or "" if none is.
 func meant(wrong string, known []string) string {
