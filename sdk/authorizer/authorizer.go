@@ -106,4 +106,7 @@ type Revision struct {
 	Loaded time.Time
 	// Problem says why a newer policy was rejected. It's empty if there is no problem.
 	Problem string
+	// LogProblem says why decisions aren't reaching the plugin's decision log. It's empty if they are, or if it has none.
+	// Emit the same revision again when this changes.
+	LogProblem string
 }

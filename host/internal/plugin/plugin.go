@@ -30,6 +30,7 @@ type Plugin struct {
 	described   *Description // of the current process, or the last one
 	lastErr     error        // why the last process ended or didn't start; kept when the next one runs
 	problem     string       // something that the current process can't do, although it runs
+	warning     string       // the same, if the daemon is healthy anyway
 	good        *lastGood    // nil before the first process is ready
 	refused     error        // why the program or the configuration on disk isn't in use
 	onStart     RecoverFunc
@@ -96,6 +97,13 @@ func (p *Plugin) Report(problem string) {
 	}
 }
 
+// Warn is like Report, for something that doesn't affect the daemon's health. Only lists show it.
+func (p *Plugin) Warn(warning string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.warning = warning
+}
+
 // startAs is one attempt of start.
 func (p *Plugin) startAs(ctx context.Context, spec Spec) error {
 	i, err := newInstance(ctx, p.options, spec, newOutput(p.logger))
@@ -132,6 +140,7 @@ func (p *Plugin) install(i *instance, event lifeEvent) {
 	p.keep(i)
 	p.mu.Lock()
 	p.current, p.described, p.problem, p.failedSince = i, &i.description, "", time.Time{}
+	p.warning = ""
 	p.machine.Step(time.Now(), event)
 	p.mu.Unlock()
 	p.route.set(i)

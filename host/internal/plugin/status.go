@@ -32,7 +32,7 @@ type Status struct {
 	Refused string `json:"refused,omitempty"`
 	// Release is nil for a local program.
 	Release *Release `json:"release,omitempty"`
-	// Warnings are the plugin's warnings about its configuration, each with the line that it's about.
+	// Warnings are the plugin's warnings about its configuration, each with the line that it's about, and that of [Plugin.Warn].
 	Warnings []string `json:"warnings,omitempty"`
 	// FailedSince is set while the plugin keeps failing.
 	FailedSince time.Time `json:"failed_since,omitzero"`
@@ -106,6 +106,9 @@ func (p *Plugin) Status() Status {
 		s.Error, s.LastError = "", s.Error
 		s.Version, s.Contract, s.SHA256 = i.description.Version, i.contract, i.description.SHA256
 		s.Binary, s.Warnings = i.binary, i.warnings
+		if p.warning != "" {
+			s.Warnings = append([]string{p.warning}, s.Warnings...)
+		}
 		s.PID, s.Started = i.process.Load().PID(), i.started
 	}
 	p.mu.Unlock()

@@ -49,6 +49,9 @@ type Log struct {
 	size    int
 	own     map[string]int
 	dropped int
+	// problem is why the last write failed. changed is closed and replaced when it changes.
+	problem string
+	changed chan struct{}
 }
 
 type line struct {
@@ -66,11 +69,12 @@ func New(c *Config, h sdk.Host) (_ *Log, err error) {
 	}
 	host, _ := os.Hostname()
 	l := &Log{config: *c, labels: map[string]string{"host": host}, log: h.Logger, done: make(chan struct{}), own: map[string]int{}}
+	l.changed = make(chan struct{})
 	switch {
 	case (c.File == "") == (c.URL == ""):
 		err = sdk.ConfigError(errors.New("set either file or url"), "decision_log")
 	case c.File != "":
-		l.write, err = toFile(*c, h.DataDir)
+		l.write, err = toFile(*c, h)
 	default:
 		l.write, err = toServer(c.Config)
 	}
@@ -93,6 +97,25 @@ func (l *Log) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	return l.flush(ctx)
+}
+
+// Problem returns why entries can't be written, or "" if they can. The channel is closed when the answer changes.
+func (l *Log) Problem() (problem string, changed <-chan struct{}) {
+	if l == nil {
+		return "", nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.problem, l.changed
+}
+
+func (l *Log) setProblem(problem string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if problem != l.problem {
+		close(l.changed)
+		l.problem, l.changed = problem, make(chan struct{})
+	}
 }
 
 // add queues an entry if there is room. Each principal has its own, so that nobody can push out the entries of others.
@@ -119,7 +142,9 @@ func (l *Log) run(ctx context.Context) {
 	for pause.Wait(ctx) == nil {
 		if err := l.flush(ctx); err == nil {
 			pause.Reset()
+			l.setProblem("")
 		} else if ctx.Err() == nil {
+			l.setProblem(err.Error())
 			l.log.Warn("decisions not logged yet; trying again", "error", err)
 		}
 	}

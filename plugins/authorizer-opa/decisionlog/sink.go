@@ -2,6 +2,7 @@ package decisionlog
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -15,13 +16,17 @@ import (
 )
 
 // toFile opens the file for each batch, so other programs can rotate it, too.
-func toFile(c Config, dataDir string) (func(context.Context, [][]byte) error, error) {
+func toFile(c Config, h sdk.Host) (func(context.Context, [][]byte) error, error) {
 	path := c.File
 	if !filepath.IsAbs(path) {
-		path = filepath.Join(dataDir, path)
+		path = filepath.Join(h.DataDir, path)
 	}
 	if _, err := os.Stat(filepath.Dir(path)); err != nil {
 		return nil, sdk.ConfigError(err, "decision_log", "file")
+	}
+	if err := checkWritable(path); err != nil { // only a warning: without an authorizer, the daemon would refuse every request
+		h.Warn(fmt.Errorf("can't write the decision log: %w; use a folder that the plugin's user can write to, "+
+			"or a relative path, which starts in the plugin's data folder", err), "decision_log", "file")
 	}
 	return func(_ context.Context, batch [][]byte) error {
 		if info, err := os.Stat(path); err == nil && info.Size() >= int64(c.MaxSize) {
@@ -39,6 +44,32 @@ func toFile(c Config, dataDir string) (func(context.Context, [][]byte) error, er
 		}
 		return errors.Join(err, f.Close())
 	}, nil
+}
+
+// checkWritable reports why this process couldn't append to a file, or create and rotate it. It leaves no file behind, because
+// `mezzo doctor` starts the plugin, too.
+func checkWritable(path string) error {
+	if info, err := os.Stat(path); err == nil {
+		if !info.Mode().IsRegular() && !info.IsDir() { // opening a pipe would wait for its reader
+			return nil
+		}
+		f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+		switch {
+		case err == nil:
+			_ = f.Close() // nothing was written
+		case errors.Is(err, os.ErrPermission) && info.Size() > 0:
+			// The daemon's plugin may have written it. With user = "dynamic", the doctor's has another ID.
+		default:
+			return err
+		}
+	}
+	folder := filepath.Dir(path)
+	f, err := os.CreateTemp(folder, ".check")
+	if err != nil {
+		return fmt.Errorf("create a file in %s: %w", folder, cmp.Or(errors.Unwrap(err), err))
+	}
+	_, err = f.WriteString("\n") // the disk may be full
+	return errors.Join(err, f.Close(), os.Remove(f.Name()))
 }
 
 // toServer posts each batch as a compressed JSON array, as OPA does.

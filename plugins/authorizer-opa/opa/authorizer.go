@@ -169,11 +169,13 @@ func (a *Authorizer) Revisions(ctx context.Context, _ authorizer.RevisionsReques
 		a.mu.Lock()
 		p, problem, changed := a.current.Load(), a.problem, a.changed
 		a.mu.Unlock()
-		if err := emit(authorizer.Revision{ID: p.revision, Loaded: p.loaded, Problem: problem}); err != nil {
+		logProblem, logChanged := a.decisions.Problem()
+		if err := emit(authorizer.Revision{ID: p.revision, Loaded: p.loaded, Problem: problem, LogProblem: logProblem}); err != nil {
 			return err
 		}
 		select {
 		case <-changed:
+		case <-logChanged:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-a.done:

@@ -122,8 +122,14 @@ func (a *Authorizer) emitAll(stream grpc.ServerStreamingClient[authorizerv1.Revi
 	}
 }
 
-// report sets or clears the plugin's problem: new policies that it rejected.
+// report sets or clears the plugin's problem: new policies that it rejected. A failing decision log is only a warning, or an outage of
+// the server that receives it would make all masters unhealthy.
 func (a *Authorizer) report(r contract.Revision) {
+	warning := ""
+	if r.LogProblem != "" {
+		warning = "decisions aren't reaching the decision log: " + display.Excerpt(r.LogProblem, maxProblem)
+	}
+	a.plugin.Warn(warning)
 	if r.Problem == "" {
 		a.plugin.Report("")
 		return

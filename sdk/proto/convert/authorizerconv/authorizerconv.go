@@ -132,10 +132,12 @@ func AnswerFromProto(p *authorizerv1.AuthorizeResponse) authorizer.Answer {
 
 // RevisionToProto encodes a revision.
 func RevisionToProto(r authorizer.Revision) *authorizerv1.RevisionsResponse {
-	return &authorizerv1.RevisionsResponse{Revision: r.ID, Loaded: convert.TimeToProto(r.Loaded), Problem: r.Problem}
+	return &authorizerv1.RevisionsResponse{Revision: r.ID, Loaded: convert.TimeToProto(r.Loaded), Problem: r.Problem, LogProblem: r.LogProblem}
 }
 
 // RevisionFromProto decodes a revision.
 func RevisionFromProto(p *authorizerv1.RevisionsResponse) authorizer.Revision {
-	return authorizer.Revision{ID: p.GetRevision(), Loaded: convert.TimeFromProto(p.GetLoaded()), Problem: p.GetProblem()}
+	return authorizer.Revision{
+		ID: p.GetRevision(), Loaded: convert.TimeFromProto(p.GetLoaded()), Problem: p.GetProblem(), LogProblem: p.GetLogProblem(),
+	}
 }

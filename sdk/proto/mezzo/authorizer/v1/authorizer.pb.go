@@ -898,7 +898,9 @@ type RevisionsResponse struct {
 	Revision string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Loaded   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=loaded,proto3" json:"loaded,omitempty"`
 	// Why a newer policy was rejected. Empty if there is no problem.
-	Problem       string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Why decisions aren't reaching the plugin's decision log. Empty if they are, or if it has none.
+	LogProblem    string `protobuf:"bytes,4,opt,name=log_problem,json=logProblem,proto3" json:"log_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -950,6 +952,13 @@ func (x *RevisionsResponse) GetLoaded() *timestamppb.Timestamp {
 func (x *RevisionsResponse) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *RevisionsResponse) GetLogProblem() string {
+	if x != nil {
+		return x.LogProblem
 	}
 	return ""
 }
@@ -1010,11 +1019,13 @@ const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
 	"\x04Path\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\tR\x05steps\x12\x0e\n" +
 	"\x02up\x18\x02 \x01(\rR\x02up\"\x12\n" +
-	"\x10RevisionsRequest\"}\n" +
+	"\x10RevisionsRequest\"\x9e\x01\n" +
 	"\x11RevisionsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\tR\brevision\x122\n" +
 	"\x06loaded\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06loaded\x12\x18\n" +
-	"\aproblem\x18\x03 \x01(\tR\aproblem*\xed\x01\n" +
+	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x1f\n" +
+	"\vlog_problem\x18\x04 \x01(\tR\n" +
+	"logProblem*\xed\x01\n" +
 	"\x02Op\x12\x12\n" +
 	"\x0eOP_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aOP_TRUE\x10\x01\x12\f\n" +

@@ -1,0 +1,59 @@
+//go:build linux
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// A decision log that can't be written shows in the doctor and in the list of plugins, and the master stays healthy.
+func TestUnwritableDecisionLog(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Site{Authorizer: `user = "dynamic"`})
+	folder := filepath.Join(c.Dir, "decisions")
+	if err := os.Mkdir(folder, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	config := replaced(t, c.Master.Args[1], "policies =", fmt.Sprintf("decision_log { file = %q }\npolicies =", folder+"/log"))
+	warns := func() bool {
+		return strings.Contains(cluster.Command(t, "mezzo", "doctor", config).Stdout, "can't write the decision log")
+	}
+	if !warns() {
+		t.Error("the doctor doesn't warn")
+	}
+	c.Master.Args[1] = config
+	c.Master.Start()
+	list := func() string {
+		c.Mezzo("log-level", "normal") // a decision
+		return c.Mezzo("plugin", "list").Stdout
+	}
+	awaitText(t, list, "aren't reaching the decision log: .*permission denied")
+	if r := cluster.Ask(t, http.MethodGet, c.Address, "/health", "", nil); r.Status != http.StatusOK {
+		t.Errorf("/health: %d %s", r.Status, r.Body)
+	}
+
+	if err := os.Chmod(folder, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	awaitText(t, textOf(folder, "log"), "decision_id")
+	cluster.Eventually(t, "the warning ends", func() error {
+		if text := list(); strings.Contains(text, "aren't reaching") {
+			return errors.New(text)
+		}
+		return nil
+	})
+	if warns() {
+		t.Error("the doctor warns about a log that works")
+	}
+	if files, _ := os.ReadDir(folder); len(files) != 1 {
+		t.Errorf("the folder has %v", files)
+	}
+}
