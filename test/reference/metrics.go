@@ -78,7 +78,7 @@ var (
 	label  = regexp.MustCompile(`(\w+)="`)
 )
 
-// prometheusTable lists the metrics that only /metrics has. The copies of those with Mesos's names have no type.
+// prometheusTable lists the metrics that only /metrics has. It knows the copies of Mesos's metrics by their help.
 func prometheusTable(text string) string {
 	var rows [][]string
 	for _, m := range family.FindAllStringSubmatch(text, -1) {
@@ -88,7 +88,7 @@ func prometheusTable(text string) string {
 				labels = append(labels, code(l[1]))
 			}
 		}
-		if m[3] != "untyped" {
+		if !strings.HasSuffix(m[2], " of Mesos.") {
 			rows = append(rows, []string{code(m[1]), m[3], strings.Join(labels, ", "), prose(m[2])})
 		}
 	}

@@ -6,6 +6,7 @@ package metrics
 
 import (
 	"maps"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -70,8 +71,23 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 			continue
 		}
 		desc := prometheus.NewDesc("mezzo_"+identifier(name), "The metric "+name+" of Mesos.", nil, nil)
-		ch <- prometheus.MustNewConstMetric(desc, prometheus.UntypedValue, all[name])
+		ch <- prometheus.MustNewConstMetric(desc, valueType(name), all[name])
 	}
+}
+
+// counterName matches the names of the metrics that only grow. A test compares it with meanings.txt.
+var counterName = regexp.MustCompile(strings.Join([]string{
+	`/(messages|valid|invalid|slave|recovery_slave|task)_`,
+	`[/_](finished|succeeded|failed|error|errors|killed|lost|dropped|gone|gone_by_operator|cancelled|terminated|preempted)$`,
+	`/(dropped_messages|http_cache_hits|allocation_runs|writes)$`,
+	`^resource_provider_manager/events/`,
+}, "|"))
+
+func valueType(name string) prometheus.ValueType {
+	if counterName.MatchString(name) && !strings.Contains(name, "/slowest_step_secs/") { // any event's name can follow that
+		return prometheus.CounterValue
+	}
+	return prometheus.GaugeValue
 }
 
 // identifier replaces the characters that Prometheus doesn't allow in names.

@@ -27,7 +27,7 @@ func NewCollector(h *plugin.Host) prometheus.Collector {
 		calls:       desc("calls_total", "Calls to the plugin, by method.", "method"),
 		callErrors:  desc("call_errors_total", "Calls to the plugin that failed, by method.", "method"),
 		callSeconds: desc("call_seconds_total", "Time spent in calls to the plugin, by method.", "method"),
-		callLatest:  desc("call_seconds", "Duration of calls to the plugin, by method and quantile.", "method", "quantile"),
+		callLatest:  desc("call_seconds", "Duration of calls to the plugin, by method and quantile.", "method"),
 	}
 }
 
@@ -55,8 +55,8 @@ func (c *pluginCollector) Collect(ch chan<- prometheus.Metric) {
 			count(c.calls, float64(r.Count), r.Method)
 			count(c.callErrors, float64(r.Errors), r.Method)
 			count(c.callSeconds, r.Total.Seconds(), r.Method)
-			gauge(c.callLatest, r.P50.Seconds(), r.Method, "0.5")
-			gauge(c.callLatest, r.P99.Seconds(), r.Method, "0.99")
+			quantiles := map[float64]float64{0.5: r.P50.Seconds(), 0.99: r.P99.Seconds()}
+			ch <- prometheus.MustNewConstSummary(c.callLatest, r.Count, r.Total.Seconds(), quantiles, p.Kind, p.Name, r.Method)
 		}
 	}
 }
