@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/jobsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
@@ -26,21 +28,12 @@ and, on Windows or as root on Linux, the container runtime's plugin.
 Plugins need a checksum, in their block or in the lock file, unless the file has both a master and an agent block.
 
 With --offline it starts no plugins and doesn't need them on this machine. It checks their config blocks against the
-descriptions in the lock file, so it can't find errors that only a plugin knows about.`,
+descriptions in the lock file, so it can't find errors that only a plugin knows about.
+
+It also checks the job scheduler's file, and unless you pass --offline, the keys, certificates and secrets that it names.`,
 		Example: "  mezzo config validate configs/local.hcl\n  mezzo config validate --offline /etc/mezzo/master.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			settings, err := config.Load(a[0])
-			if err != nil {
-				return err
-			}
-			warnings, checked := settings.Warnings, 0
-			if offline {
-				checked, err = admin.ValidateOffline(settings)
-			} else {
-				var more []string
-				more, checked, err = daemon.Validate(cmd.Context(), settings)
-				warnings, err = append(warnings, more...), errors.Join(err, daemon.CheckRuntime(settings))
-			}
+			warnings, checked, err := validateConfig(cmd.Context(), a[0], offline)
 			for _, w := range warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
 			}
@@ -56,4 +49,25 @@ descriptions in the lock file, so it can't find errors that only a plugin knows 
 	validate.Flags().BoolVar(&offline, "offline", false, "don't start plugins; check their config blocks against the lock file")
 	cmd.AddCommand(validate, newConfigShow(o))
 	return cmd
+}
+
+// validateConfig checks the configuration of any daemon, and returns how many plugins it has checked.
+func validateConfig(ctx context.Context, path string, offline bool) (warnings []string, plugins int, _ error) {
+	if jobsconfig.Is(path) {
+		report, err := jobsconfig.Inspect(ctx, path)
+		if err != nil || offline {
+			return nil, 0, err
+		}
+		return report.Warnings, 0, report.Err()
+	}
+	settings, err := config.Load(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	if offline {
+		plugins, err = admin.ValidateOffline(settings)
+		return settings.Warnings, plugins, err
+	}
+	warnings, plugins, err = daemon.Validate(ctx, settings)
+	return append(settings.Warnings, warnings...), plugins, errors.Join(err, daemon.CheckRuntime(settings))
 }

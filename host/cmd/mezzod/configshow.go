@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/jobsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
@@ -19,7 +20,7 @@ func newConfigShow(o *cli.Options) *cobra.Command {
 	changed := false
 	cmd := &cobra.Command{
 		Use: "show FILE", Short: "Print the effective settings and where each comes from", Args: cli.Args(cobra.ExactArgs(1)),
-		Long: `Prints every setting of a configuration file or folder, with its value and its source: a file and line with the variables and
+		Long: `Prints every setting of a master's, an agent's or the job scheduler's configuration, with its value and its source: a file and line with the variables and
 the environment that it uses, the lock file, or the default. It reads the files, not a running daemon. For a setting that is "(not set)",
 docs/reference/settings.md says what the daemon does.
 
@@ -30,17 +31,13 @@ A plugin's settings are described in the lock file. If they aren't, it starts th
 'mezzo config validate'. If that fails, it hides all values in the plugin's config block.`,
 		Example: "  mezzo config show /etc/mezzo/agent.hcl\n  mezzo config show --changed --var rack=r7 /etc/mezzo/agent.d\n  mezzo config show -o json /etc/mezzo/master.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			settings, err := config.Load(a[0])
-			if err != nil {
-				return err
-			}
-			all, err := effective(cmd, settings)
+			files, all, err := settingsAt(cmd, a[0])
 			if err != nil {
 				return err
 			}
 			all = slices.DeleteFunc(all, func(e config.Effective) bool { return changed && e.Source == "default" })
 			if o.Output == "json" {
-				return o.Print(cmd.OutOrStdout(), cli.Rows{Value: map[string]any{"files": settings.Files, "settings": all}})
+				return o.Print(cmd.OutOrStdout(), cli.Rows{Value: map[string]any{"files": files, "settings": all}})
 			}
 			// A table would be as wide as the longest value.
 			for _, e := range all {
@@ -53,6 +50,20 @@ A plugin's settings are described in the lock file. If they aren't, it starts th
 	}
 	cmd.Flags().BoolVar(&changed, "changed", false, "leave out the settings that come from defaults")
 	return cmd
+}
+
+// settingsAt returns the files and the settings of any daemon's configuration.
+func settingsAt(cmd *cobra.Command, path string) (files []string, all []config.Effective, _ error) {
+	if jobsconfig.Is(path) {
+		report, err := jobsconfig.Inspect(cmd.Context(), path)
+		return []string{path}, report.Settings, err
+	}
+	settings, err := config.Load(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, err = effective(cmd, settings)
+	return settings.Files, all, err
 }
 
 // effective finds the plugins' schemas, and lists the settings. It prints warnings.

@@ -116,16 +116,22 @@ var urlPassword = regexp.MustCompile(`(://)[^/@\s"]+@`)
 
 // add takes any value that has a JSON form. a is nil for a default.
 func (l *listing) add(name string, value any, a *hclsyntax.Attribute) {
-	e := Effective{Name: name, Source: "default"}
-	text, _ := json.Marshal(value) // settings are plain data
-	_ = decodeJSON(urlPassword.ReplaceAllString(string(text), "$1"+hidden+"@"), &e.Value)
+	e := Effective{Name: name, Value: value, Source: "default"}
 	if a != nil {
 		e.Source, e.File, e.Line, e.Uses = "file", a.SrcRange.Filename, a.SrcRange.Start.Line, l.scope.Trace(a.Expr)
 	}
+	l.all = append(l.all, e.Masked())
+}
+
+// Masked returns the setting with its value in JSON's types, and without passwords in URLs and values of sensitive variables.
+func (e Effective) Masked() Effective {
+	text, _ := json.Marshal(e.Value) // settings are plain data
+	e.Value = nil
+	_ = decodeJSON(urlPassword.ReplaceAllString(string(text), "$1"+hidden+"@"), &e.Value)
 	if slices.ContainsFunc(e.Uses, func(u hclfile.Use) bool { return u.Sensitive }) {
 		e.Value = hidden
 	}
-	l.all = append(l.all, e)
+	return e
 }
 
 func (l *listing) fields(block string, body *hclsyntax.Body, fields []field) {

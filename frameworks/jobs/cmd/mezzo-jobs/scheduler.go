@@ -57,7 +57,10 @@ func (a *app) newScheduler() *cobra.Command {
 			return offline(args[0], func(o store.Options) error { return store.Recover(ctx, o) })
 		})
 	recovery.Long = recoverHelp
-	c.AddCommand(recovery,
+	inspection := command("inspect CONFIG", "Describe a configuration for mezzo config and mezzo doctor", "mezzo job scheduler inspect jobs.hcl", inspect)
+	inspection.Hidden = true
+	inspection.PersistentPreRunE = func(*cobra.Command, []string) error { return nil } // it needs no login
+	c.AddCommand(recovery, inspection,
 		command("validate CONFIG", "Check a configuration", "mezzo job scheduler validate /etc/mezzo/jobs.hcl", validate),
 		command("members", "List the schedulers", "mezzo job scheduler members", a.members),
 		command("backup FILE", "Save all jobs and secrets", "mezzo job scheduler backup jobs.json", a.backup),
@@ -98,6 +101,11 @@ func validate(_ context.Context, args []string) error {
 		say("%s is valid.", args[0])
 	}
 	return err
+}
+
+// inspect prints a report even about an invalid configuration.
+func inspect(_ context.Context, args []string) error {
+	return json.NewEncoder(os.Stdout).Encode(daemon.Inspect(args[0]))
 }
 
 // offline changes the data of a stopped scheduler.

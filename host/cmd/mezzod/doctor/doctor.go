@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/jobsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
@@ -39,6 +40,9 @@ type Finding struct {
 // Run checks this machine with the configuration in a file. It contacts only the masters and registries that the configuration
 // names, and the registries in more.
 func Run(ctx context.Context, file string, more []string) []Finding {
+	if jobsconfig.Is(file) {
+		return append(named("configuration", checkScheduler(ctx, file)), checkMachine(ctx, file, &config.Settings{})...)
+	}
 	s, err := config.Load(file)
 	if err != nil {
 		fix := ""
@@ -72,6 +76,18 @@ func checkConfiguration(ctx context.Context, file string, s *config.Settings) []
 		found = append(found, failure("make install    # in a checkout; or reinstall the package", "%v", err))
 	}
 	return orOK(found, "%s is valid; plugins checked: %d", file, plugins)
+}
+
+// checkScheduler checks the job scheduler's configuration.
+func checkScheduler(ctx context.Context, file string) (found []Finding) {
+	report, err := jobsconfig.Inspect(ctx, file)
+	for _, w := range report.Warnings {
+		found = append(found, warning("", "%s", w))
+	}
+	if err = errors.Join(err, report.Err()); err != nil {
+		found = append(found, failure("", "%v", err))
+	}
+	return orOK(found, "%s is valid for the job scheduler", file)
 }
 
 // checkFolders looks for the folders that a daemon would refuse, because others can write to them.

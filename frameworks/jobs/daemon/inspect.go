@@ -1,0 +1,142 @@
+package daemon
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/gohcl"
+	"github.com/hashicorp/hcl/v2/json"
+
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/reread"
+)
+
+// Report describes a configuration for `mezzo config` and `mezzo doctor`, which read it as JSON.
+type Report struct {
+	// Invalid is the error of [Load]. The other fields are then empty.
+	Invalid  string    `json:"invalid,omitempty"`
+	Settings []Setting `json:"settings"`
+	Warnings []string  `json:"warnings"`
+	// Unusable has an error for each key, certificate or secret that the scheduler couldn't load on this machine.
+	Unusable []string `json:"unusable"`
+}
+
+// Setting is a value and its source, which is "file" or "default". Whoever shows it must hide passwords and sensitive variables.
+type Setting struct {
+	Name   string        `json:"name"`
+	Value  any           `json:"value"`
+	Source string        `json:"source"`
+	File   string        `json:"file,omitempty"`
+	Line   int           `json:"line,omitempty"`
+	Uses   []hclfile.Use `json:"uses,omitempty"`
+}
+
+// Inspect loads a configuration and the files that it names. It changes nothing.
+func Inspect(path string) (r Report) {
+	c, err := Load(path)
+	if err != nil {
+		return Report{Invalid: err.Error()}
+	}
+	body, scope, problems := sourceOf(path)
+	if problems.HasErrors() {
+		return Report{Invalid: problems.Error()}
+	}
+	r.addSettings("", reflect.ValueOf(*c), body, scope)
+	for _, err := range c.loadFiles() {
+		if err != nil {
+			r.Unusable = append(r.Unusable, err.Error())
+		}
+	}
+	c.warn(slog.New(warningsOf{slog.DiscardHandler, &r}))
+	return r
+}
+
+// sourceOf returns the settings of a file as they are written. A file in JSON has no scope.
+func sourceOf(path string) (hcl.Body, *hclfile.Scope, hcl.Diagnostics) {
+	source, _ := os.ReadFile(path) // Load has read it
+	if strings.EqualFold(filepath.Ext(path), ".json") {
+		file, problems := json.Parse(source, path)
+		return file.Body, nil, problems
+	}
+	body, problems := hclfile.Parse(path, source)
+	if problems.HasErrors() {
+		return nil, nil, problems
+	}
+	scope, rest, problems := hclfile.Evaluate(body, hclfile.OfProcess(), hclfile.Options{})
+	return rest, scope, problems
+}
+
+// warningsOf is a log handler that adds the messages to a report.
+type warningsOf struct {
+	slog.Handler
+	report *Report
+}
+
+func (warningsOf) Enabled(context.Context, slog.Level) bool { return true }
+
+func (w warningsOf) Handle(_ context.Context, record slog.Record) error {
+	w.report.Warnings = append(w.report.Warnings, record.Message)
+	return nil
+}
+
+// addSettings adds the fields of a struct that gohcl has decoded from a body, and those of the blocks in it.
+func (r *Report) addSettings(prefix string, v reflect.Value, body hcl.Body, scope *hclfile.Scope) {
+	schema, _ := gohcl.ImpliedBodySchema(v.Interface())
+	content, _ := body.Content(schema) // decoding has checked it
+	for field, value := range v.Fields() {
+		name, kind, _ := strings.Cut(field.Tag.Get("hcl"), ",")
+		switch {
+		case name == "", kind == "label":
+		case kind == "block":
+			for i, block := range content.Blocks.OfType(name) {
+				r.addSettings(name+"."+block.Labels[0]+".", value.Index(i), block.Body, scope)
+			}
+		default:
+			r.Settings = append(r.Settings, settingOf(prefix+name, value, content.Attributes[name], scope))
+		}
+	}
+}
+
+// settingOf takes a nil attribute for a default, and a nil scope for a file in JSON.
+func settingOf(name string, value reflect.Value, a *hcl.Attribute, scope *hclfile.Scope) Setting {
+	s := Setting{Name: name, Source: "default"}
+	if a != nil || !value.IsZero() || value.Kind() == reflect.Bool {
+		s.Value = value.Interface()
+	}
+	if a != nil {
+		s.Source, s.File, s.Line = "file", a.Range.Filename, a.Range.Start.Line
+	}
+	if a != nil && scope != nil {
+		s.Uses = scope.Trace(a.Expr)
+	}
+	return s
+}
+
+// loadFiles returns the results of loading the keys, certificates and secrets. Those that succeed are nil.
+func (c *Config) loadFiles() []error {
+	log := slog.New(slog.DiscardHandler)
+	_, keys := c.StoreOptions(log)
+	_, trust := c.trust()
+	all := []error{keys, trust}
+	if c.CertFile != "" {
+		if _, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile); err != nil {
+			all = append(all, fmt.Errorf("read cert_file and key_file: %w", err))
+		}
+	}
+	for _, t := range c.Teams {
+		if t.SecretFile == "" {
+			continue
+		}
+		if _, err := reread.Secret(log, t.SecretFile); err != nil {
+			all = append(all, fmt.Errorf("team %q: read secret_file: %w", t.Name, err))
+		}
+	}
+	return all
+}

@@ -1,0 +1,79 @@
+// Package jobsconfig lets `mezzo config` and `mezzo doctor` take the job scheduler's file. It runs mezzo-jobs, because the host doesn't
+// import the scheduler. Only the command line imports it.
+package jobsconfig
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+)
+
+// Is reports whether a file is meant for the job scheduler. Only that takes JSON, team blocks, or data_dir outside of a block.
+func Is(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return false
+	}
+	if strings.EqualFold(filepath.Ext(path), ".json") {
+		return true
+	}
+	source, _ := os.ReadFile(path) // whoever loads the file reports its errors
+	body, problems := hclfile.Parse(path, source)
+	if problems.HasErrors() {
+		return false
+	}
+	has := func(kind string) bool {
+		return slices.ContainsFunc(body.Blocks, func(b *hclsyntax.Block) bool { return b.Type == kind })
+	}
+	return !has("master") && !has("agent") && (has("team") || body.Attributes["data_dir"] != nil)
+}
+
+// Report is what the scheduler says about its configuration.
+type Report struct {
+	Invalid  string             `json:"invalid"`
+	Settings []config.Effective `json:"settings"`
+	Warnings []string           `json:"warnings"`
+	Unusable []string           `json:"unusable"`
+}
+
+// Err says which of the files that the configuration names can't be used on this machine.
+func (r Report) Err() error {
+	if len(r.Unusable) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(r.Unusable, "\n"))
+}
+
+// Inspect asks the scheduler about a file, and fails if it's invalid. The values of --var reach the scheduler in the environment.
+func Inspect(ctx context.Context, path string) (r Report, _ error) {
+	self, err := os.Executable()
+	if err != nil {
+		return r, fmt.Errorf("find mezzo-jobs: %w", err)
+	}
+	cmd := exec.CommandContext(ctx, config.Program(filepath.Dir(self), "mezzo-jobs"), "job", "scheduler", "inspect", "--", path)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal(out, &r)
+	}
+	if err != nil {
+		return r, fmt.Errorf("ask mezzo-jobs about %s, which is for the job scheduler: %w", path, err)
+	}
+	if r.Invalid != "" {
+		return r, errors.New(r.Invalid)
+	}
+	for i, setting := range r.Settings {
+		r.Settings[i] = setting.Masked()
+	}
+	return r, nil
+}
