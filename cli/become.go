@@ -6,7 +6,8 @@ import (
 	"path/filepath"
 )
 
-// Become replaces this process by another program from the same folder. It returns only if that fails.
+// Become replaces this process by another program from the same folder, or from ../lib/mezzo if it's only there, as after
+// `make install`. It returns only if that fails.
 func Become(program string, arguments []string) error {
 	self, err := os.Executable()
 	if err == nil {
@@ -16,5 +17,13 @@ func Become(program string, arguments []string) error {
 		return fmt.Errorf("find %s: %w", program, err)
 	}
 	path := filepath.Join(filepath.Dir(self), program)
+	if installed := filepath.Join(filepath.Dir(self), "..", "lib", "mezzo", program); !exists(path) && exists(installed) {
+		path = installed
+	}
 	return fmt.Errorf("run %s: %w; all of Mezzo's programs must be in one folder", path, become(path, arguments))
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }

@@ -205,6 +205,7 @@ func TestReadme(t *testing.T) {
 		t.Errorf("after the restart: %s", got)
 	}
 	m.run("here", "grep kernel.pty.max /usr/local/lib/sysctl.d/60-mezzo.conf")
+	m.run("here", "[ ! -L /usr/local/bin/mezzo ] && /usr/local/lib/mezzo/mezzo config validate /etc/mezzo/agent.hcl") // for SELinux, and for older units
 	m.run("here", "echo '# edited' >>/etc/mezzo/agent.hcl; cd /etc/mezzo/policies; mv main.rego authz.rego; cd; make install")
 	m.run("here", "grep edited /etc/mezzo/agent.hcl; [ ! -e /etc/mezzo/policies/main.rego ]; mezzo config validate /etc/mezzo/agent.hcl")
 }

@@ -24,7 +24,7 @@ func (r *release) billOfMaterials(w io.Writer) error {
 	var dependencies []cdx.Dependency
 	libraries := map[string]cdx.Component{}
 	for _, f := range r.files {
-		if path.Dir(f.path) != programs {
+		if !f.mode.IsRegular() || path.Dir(f.path) != programs && path.Dir(f.path) != "/usr/bin" {
 			continue
 		}
 		data, err := os.ReadFile(f.source)
