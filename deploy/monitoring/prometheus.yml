@@ -15,3 +15,6 @@ scrape_configs:
       password_file: /etc/prometheus/mezzo-secret
     static_configs:
       - targets: ["10.0.0.1:5050", "10.0.0.2:5051"]
+    # Agents that joined with a token are scraped through the master. docs/monitoring.md shows how to list them.
+    file_sd_configs:
+      - files: [/etc/prometheus/mezzo-agents*.json]
