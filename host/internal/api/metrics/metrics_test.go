@@ -41,6 +41,9 @@ func TestTypesMatchTheMeanings(t *testing.T) {
 			}
 		}
 	}
+	for _, name := range expand("resource_providers/PROVIDER/csi_plugin/rpcs_{finished,failed,cancelled}") { // their line also has a gauge
+		want[name] = "COUNTER"
+	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(NewCollector(&Snapshot{sources: []Source{func(into map[string]float64) {
 		for name := range want {
