@@ -21,6 +21,9 @@ import (
 // longestWatch is how long a request waits for endpoints to change.
 const longestWatch = 30 * time.Second
 
+// usualStart is how long it's normal for a new instance to fail its checks.
+const usualStart = 5 * time.Second
+
 // Status is how a job is doing. It has no Versions.
 type Status struct {
 	job.Job
@@ -40,6 +43,8 @@ type Status struct {
 	Demand *Demand `json:"demand,omitempty"`
 	// Templates says what is wrong with the files that are templates, and whether instances wait for a change.
 	Templates []string `json:"templates,omitempty"`
+	// NotReady is the last result of a failing check of the current version. It leaves out instances that have only just started.
+	NotReady string `json:"not_ready,omitempty"`
 	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
 	Serving   int             `json:"serving"`
 	Updated   int             `json:"updated"`
@@ -140,7 +145,11 @@ func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 		s.Parameters = v.Spec.Parameters
 	}
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
-	for _, i := range s.Instances {
+	s.Replaced = nil
+	for n, i := range s.Instances {
+		if s.NotReady == "" && i.Unmet != 0 && time.Since(i.Started) >= usualStart {
+			s.NotReady = job.WhyNotReady(s.Instances[n:n+1], v.Revision)
+		}
 		if i.Serving() {
 			s.Serving++
 		}

@@ -157,6 +157,7 @@ func New(s *job.State, seed string) *Core {
 // clone copies the parts of a job that are modified in place.
 func clone(j job.Job) job.Job {
 	j.Runs, j.Ended = slices.Clone(j.Runs), slices.Clone(j.Ended)
+	j.Replaced = maps.Clone(j.Replaced)
 	for n := range j.Runs {
 		r := &j.Runs[n]
 		r.Attempts, r.Array.Again, r.Array.Failed = slices.Clone(r.Attempts), slices.Clone(r.Array.Again), slices.Clone(r.Array.Failed)

@@ -376,10 +376,10 @@ func TestMessagesAreCutInBytes(t *testing.T) {
 	w.keep(0, 6)
 	id, long := sorted(w.tasks)[0].Instance.ID, "x"+strings.Repeat("\U0001F600", 600)
 	w.Probed(id, job.Healthy, long, false)
-	w.equal(len(w.instances[id].Message), "497")
+	w.equal(len(w.instances[id].Message), "478")
 	w.Update(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_FAILED.Enum(), Message: &long})
 	w.step()
-	w.equal(w.state.Job("web").LastFailure.Message, long[:497])
+	w.equal(w.state.Job("web").LastFailure.Message, long[:237]+" ... "+long[len(long)-236:])
 }
 
 // A job counts as a fixed size, and every snapshot stores all of it. So failures must not make the job much larger, whatever the team does.

@@ -151,7 +151,7 @@ func (c *Core) reviewDrained(e *entry) {
 		switch d := c.drainOf(i); {
 		case d == nil || !live(i) || !c.awaited(i):
 		case c.movable(e, i) && c.due(e, d.deadline):
-			c.dismiss(i, shorten(stopsFirst+"no replacement was ready in time; "+cmp.Or(e.Waiting, "new instances don't pass their checks")))
+			c.dismiss(i, shorten(stopsFirst+"no replacement was ready in time; "+cmp.Or(e.Waiting, e.whyUnhealthy())))
 		case c.movable(e, i):
 			waiting = append(waiting, i)
 		case d.moving && !c.due(e, d.deadline):

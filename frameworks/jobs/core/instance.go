@@ -59,7 +59,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	}
 	i.TaskState = s.GetState().String()
 	if !i.Dismissed && i.Phase != job.Killing && (s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active()) {
-		i.Message = shorten(s.GetMessage())
+		i.Message = messageOf(c.jobs[i.Job].TaskOf(i), s)
 	}
 	switch {
 	case !phase.Active():
@@ -70,6 +70,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	case live(i):
 		c.enter(i, phase)
 		c.observe(i, s)
+		explainChecks(i, s.GetCheckStatus())
 	}
 }
 
@@ -99,8 +100,8 @@ func hasImageCheck(s *mesos.TaskStatus) bool {
 	return slices.ContainsFunc(s.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == job.ImageHealthLabel && l.GetValue() == "true" })
 }
 
-// shorten returns a copy of the beginning of a message, so that the rest doesn't stay in memory.
-func shorten(message string) string { return beginning(message, maxMessage) }
+// shorten returns a message as one short line. It's a copy, so that the rest doesn't stay in memory.
+func shorten(message string) string { return beginning(job.OneLine(message), maxMessage) }
 
 // beginning returns a copy of the longest prefix of text that fits in size bytes when it's stored as JSON.
 func beginning(text string, size int) string {
@@ -209,7 +210,9 @@ func (c *Core) Probed(id string, condition job.Condition, problem string, fatal 
 	c.edit(i)
 	i.Hurried = i.Hurried || condition&i.Unmet == job.Ready
 	c.meet(i, condition, problem == "")
-	i.Message = shorten(problem)
+	if fatal || i.Unmet&(job.Ready|job.Healthy)&^condition == 0 { // the agent gives its reason only once
+		i.Message = shorten(problem)
+	}
 	if fatal {
 		c.kill(i)
 	}
@@ -233,6 +236,7 @@ func (c *Core) enter(i *job.Instance, phase job.Phase) {
 		return
 	}
 	c.edit(i)
+	c.jobs[i.Job].passOnReplaced(i, phase)
 	i.Phase, i.Since = phase, c.now
 	c.noteReady(i)
 }

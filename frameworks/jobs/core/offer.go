@@ -250,6 +250,7 @@ func (c *Core) launch(e *entry, d *demand, s *candidate, size int) *job.Instance
 	if e.inArray(i) {
 		i.Failures = e.LastRun().Array.Take(i.Index)
 	}
+	i.Replaced = e.takeReplaced(i)
 	stage(i, &v.Spec.Task)
 	for check := range v.Spec.Task.Health {
 		i.Unmet |= job.Healthy << check

@@ -65,6 +65,8 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 	}
 	if s.GetMessage() != "" && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active() {
 		whole.Message = new(strings.TrimSuffix(container+": "+s.GetMessage(), ": "))
+	} else if s.GetHealthy() && strings.HasPrefix(i.Message, container+": "+healthFailed) {
+		whole.Message = nil
 	}
 	if leader.Phase == job.Lost && phaseOf(whole) != job.Lost {
 		whole.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()

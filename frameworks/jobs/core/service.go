@@ -274,7 +274,7 @@ func (c *Core) judge(e *entry, healthy, wanted int) {
 	case *u.MaxFailures > 0 && d.Failures >= *u.MaxFailures:
 		why = "new instances keep failing: " + e.LastFailure.Message
 	case healthy < wanted && c.overdue(e, u.Deadline.Value()):
-		why = fmt.Sprintf("no progress for %s: %s", u.Deadline, cmp.Or(e.Waiting, "new instances don't pass their checks"))
+		why = fmt.Sprintf("no progress for %s: %s", u.Deadline, cmp.Or(e.Waiting, e.whyUnhealthy()))
 	default:
 		return
 	}

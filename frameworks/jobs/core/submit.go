@@ -101,11 +101,14 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 	}
 	for n, spec := range specs {
 		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true, Sharing: &job.Sharing{}}
+		var stored *job.Job
 		if e := cmp.Or(c.jobs[spec.Name], c.jobs[spec.DispatchOf]); e != nil && !e.Purge {
+			stored = &e.Job
 			v.ImageDefaults, v.Sharing = job.ImageDefaults(&e.Job), new(e.Shares())
 		}
 		v.Spec.DropDefaults(v.ImageDefaults)
 		c.prepareResident(&v.Spec)
+		v.ChecksAtAddress = job.ChecksAtAddress(stored, &v.Spec)
 		if v.Secrets, err = secretsOf(&spec, secrets); err != nil {
 			return nil, err
 		}
@@ -169,7 +172,7 @@ func (e *entry) has(v *job.Version) bool {
 func (e *entry) revisionOf(v *job.Version) int {
 	for _, o := range slices.Backward(e.Versions) {
 		if reflect.DeepEqual(o.Spec.Task, v.Spec.Task) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
-			o.ImageDefaults == v.ImageDefaults && slices.Equal(o.Spec.OnlyRoles(), v.Spec.OnlyRoles()) {
+			o.ImageDefaults == v.ImageDefaults && o.ChecksAtAddress == v.ChecksAtAddress && slices.Equal(o.Spec.OnlyRoles(), v.Spec.OnlyRoles()) {
 			return o.Revision
 		}
 	}
@@ -208,6 +211,7 @@ func (c *Core) begin(e *entry, d job.Deployment, phase job.Phase) {
 	}
 	e.Deployment, e.demands, e.revived, e.move = d, nil, false, move{}
 	e.forgetFailures()
+	e.forgetReplaced()
 	c.setPhase(e, phase, "")
 	c.touch(e)
 }

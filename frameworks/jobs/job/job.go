@@ -44,6 +44,8 @@ type Job struct {
 	LastFailure *Instance `json:"last_failure,omitempty"`
 	// Ended holds the most recently ended instances. Like LastFailure, they keep only their first port.
 	Ended []*Instance `json:"ended,omitempty"`
+	// Replaced has the Instance.Replaced for the successors of instances that have failed, until they are launched.
+	Replaced map[Slot]int `json:"replaced,omitempty"`
 	// Renderings has the content of templates, for the revisions that need it. In a Change, nil keeps those that the job has.
 	Renderings []*Rendering `json:"renderings,omitzero"`
 	// Settled is set once State.Homes has had the job's local volumes. Format 3 of the store has no homes.
@@ -101,6 +103,9 @@ type Version struct {
 	// ImageDefaults makes the image's USER and HEALTHCHECK apply unless the Spec says otherwise. A job that was first stored in format 3 or
 	// older never has it, because its files belong to the team's user.
 	ImageDefaults bool `json:"image_defaults,omitempty"`
+	// ChecksAtAddress sends the agent's HTTP and TCP checks to the address that clients get, unless they ask for loopback. Tasks that an
+	// earlier release has stored don't have it, because their servers may listen only on loopback.
+	ChecksAtAddress bool `json:"checks_at_address,omitempty"`
 	// Sharing is nil in format 3 and older; see Shares.
 	Sharing *Sharing `json:"sharing,omitempty"`
 	// Secrets has the values that the Spec refers to, so that a rollback can undo a bad value. Never show them.
@@ -179,6 +184,9 @@ type Instance struct {
 	Index    int    `json:"index"`
 	// Failures counts the earlier failures of this index in an array.
 	Failures int `json:"failures,omitempty"`
+	// Replaced counts the instances before this one, of the same index and revision, that have failed one after the other. For a service,
+	// lost ones count, too.
+	Replaced int `json:"replaced,omitempty"`
 
 	Agent string `json:"agent"`
 	Host  string `json:"host"`

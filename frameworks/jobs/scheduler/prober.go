@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -58,6 +59,7 @@ type probe struct {
 	// met is what the core knows. passed is set after the first success.
 	met, passed bool
 	failures    int
+	reported    time.Time
 }
 
 func newProbe(t *job.Task, i *job.Instance, condition job.Condition, c job.Check) *probe {
@@ -203,8 +205,8 @@ func (p *prober) judge(b *probe) {
 	case b.condition != job.Reachable:
 		if b.passed || age >= b.Grace.Value() {
 			b.failures++
-			p.report(b, "health check failed: "+b.err.Error(), b.failures >= b.Failures)
 		}
+		p.report(b, "health check failed: "+causeOf(b.err), b.failures >= b.Failures)
 	case !b.passed:
 		pause += min(age/2, time.Minute) // there may be a firewall, or nothing listens by design
 	case b.failures == 0:
@@ -215,9 +217,18 @@ func (p *prober) judge(b *probe) {
 	b.next = time.Now().Add(pause)
 }
 
+// causeOf leaves out the local port, which differs every time.
+func causeOf(err error) string {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return fmt.Sprintf("%v: %v", op.Addr, op.Err)
+	}
+	return err.Error()
+}
+
+// report tells the core of a change at once, and of a lasting problem's latest cause every 10 seconds.
 func (p *prober) report(b *probe, problem string, fatal bool) {
-	if s := p.session; b.met != (problem == "") || fatal {
-		b.met = problem == ""
+	if s := p.session; b.met != (problem == "") || fatal || problem != "" && time.Since(b.reported) >= 10*time.Second {
+		b.met, b.reported = problem == "", time.Now()
 		s.post(func() { s.core.Probed(b.instance.ID, b.condition, problem, fatal) })
 	}
 }

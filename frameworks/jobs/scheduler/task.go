@@ -71,17 +71,30 @@ func (t task) labels() map[string]string {
 
 // labelChecks adds what Mesos's messages can't say about checks.
 func (t task) labelChecks(added map[string]string) map[string]string {
-	if len(t.Health) > 0 && t.Health[0].AtAddress {
-		added["health_check_address"] = "task"
+	if len(t.Health) > 0 {
+		t.labelAddress(added, "health_check_address", &t.Health[0])
 	}
-	c := cmp.Or(t.Ready, t.Watch, &job.Check{})
-	if c.AtAddress {
-		added["check_address"] = "task"
+	if c := cmp.Or(t.Ready, t.Watch); c != nil {
+		t.labelAddress(added, "check_address", c)
+		if c.HTTPS {
+			added["check_scheme"] = "https"
+		}
 	}
-	if c.HTTPS {
-		added["check_scheme"] = "https"
+	if len(t.Health) > 0 || t.Ready != nil || t.version.UsesImageHealthCheck() {
+		added["check_details"] = "true"
 	}
 	return added
+}
+
+// labelAddress says where a check goes, unless that is the loopback address. In a network, both values mean the container's address, but agents
+// of earlier releases know only the first. They take the second for loopback.
+func (t task) labelAddress(labels map[string]string, key string, c *job.Check) {
+	switch toClients := t.version.SendsToAddress(c); {
+	case c.AtAddress, toClients && len(t.Networks) > 0:
+		labels[key] = "task"
+	case toClients:
+		labels[key] = "advertised"
+	}
 }
 
 // pairs converts a map's entries, in the order of their keys.

@@ -51,10 +51,32 @@ func TestWhatTheImageDecides(t *testing.T) {
 		info := launchOf(t, c.fields, !c.old, c.team)
 		got := []string{info.GetCommand().GetUser()}
 		for _, l := range info.GetLabels().GetLabels() {
-			got = append(got, l.GetKey()+"="+l.GetValue())
+			if l.GetKey() != "check_details" {
+				got = append(got, l.GetKey()+"="+l.GetValue())
+			}
 		}
 		if fmt.Sprint(got) != c.want {
 			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestWhereChecksGo(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		task      job.Task
+		atAddress bool
+		want      string
+	}{
+		{job.Task{Ready: &job.Check{}, Health: []job.Check{{}}}, true, "advertised advertised"},
+		{job.Task{Ready: &job.Check{}, Health: []job.Check{{}}, Networks: []string{"bridge"}}, true, "task task"},
+		{job.Task{Ready: &job.Check{Command: "true"}, Health: []job.Check{{Command: "true"}}}, true, " "},
+		{job.Task{Ready: &job.Check{}, Health: []job.Check{{}}}, false, " "},
+		{job.Task{Ready: &job.Check{AtAddress: true}, Health: []job.Check{{}}}, false, "task "},
+	} {
+		labels := task{Task: &c.task, version: &job.Version{ChecksAtAddress: c.atAddress}}.labels()
+		if got := labels["check_address"] + " " + labels["health_check_address"]; got != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

@@ -25,6 +25,7 @@ function Problems({ job, session }) {
     ${job.deployment?.rollback && html`<${Notice} tone="warn">It went ${brief(job.reason)}<//>`}
     ${job.waiting && html`<${Notice} tone="warn">
       ${job.position ? html`<a href=${link(['queue'])}>Number ${job.position} in the queue:</a>` : html`<b>Waiting:</b>`} ${brief(job.waiting, 1000)}<//>`}
+    ${job.not_ready && !failed && html`<${Notice} tone="warn"><b>Not ready:</b> ${brief(job.not_ready, 500)}<//>`}
     ${job.templates?.map(text => html`<${Notice} tone="warn"><b>Templates:</b> ${brief(text)}<//>`)}
     ${logs && !failed && html`<${Notice} tone="warn"><b>An instance failed</b> ${when(failure.since)}: ${brief(failure.message)} ${logs}<//>`}`;
 }
@@ -87,6 +88,7 @@ function Instances({ job, session, params }) {
         { title: 'Version', kind: 'number', from: 'medium', cell: i => i.version },
         { title: 'Agent', from: 'medium', cell: i => html`<a href=${atMaster(session, ['agents', i.agent])}>${i.host}</a>${i.ports && `:${i.ports[0].number}`}` },
         { title: 'Since', from: 'wide', cell: i => when(i.since) },
+        { title: 'Replaced', kind: 'number', from: 'medium', cell: i => i.replaced ?? 0 },
         { title: 'Message', from: 'wide', cell: i => note(i.message) },
         { title: 'Output', cell: i => html`<a class="link" href=${taskAt(session, i, 'logs')}>Logs</a>` },
       ]} />

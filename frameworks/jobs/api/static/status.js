@@ -47,7 +47,7 @@ export const Meter = ({ done, of, word }) => of > 0
   : '–';
 
 // noteOf returns what a job waits for, or what went wrong.
-export const noteOf = job => job.waiting || (isBatch(job) ? lastRun(job).message : job.deployment?.message);
+export const noteOf = job => job.waiting || job.not_ready || (isBatch(job) ? lastRun(job).message : job.deployment?.message);
 
 export const resourcesOf = ({ cpus, mem, disk, gpus }) => amounts([cpus, mem, disk, gpus]);
 export const jobLink = ({ name }) => html`<a href=${link(['jobs', name])} title=${name}>${name}</a>`;

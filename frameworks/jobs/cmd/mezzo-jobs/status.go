@@ -61,20 +61,20 @@ func (a *app) printStatus(s api.Status) {
 		say("Failed indexes: %s", failed)
 	}
 	if f := s.LastFailure; f != nil {
-		say("Last failure: %s at %s: %s", f.ID, clock(f.Since), f.Message)
+		say("Last failure: %s at %s: %s", f.ID, clock(f.Since), job.OneLine(f.Message))
 	}
 	table("\nRUN VERSION STATE STARTED ENDED MESSAGE", s.Runs, func(r job.Run) []any {
-		return []any{r.Number, r.Version, r.Phase, clock(r.Started), clock(r.Ended), r.Message}
+		return []any{r.Number, r.Version, r.Phase, clock(r.Started), clock(r.Ended), job.OneLine(r.Message)}
 	})
 	if a.output == "wide" || s.Type == job.Batch {
 		s.Instances = append(s.Ended, s.Instances...)
 	}
-	table("\nINSTANCE INDEX VERSION STATE ADDRESS SINCE MESSAGE", s.Instances, func(i *job.Instance) []any {
+	table("\nINSTANCE INDEX VERSION STATE ADDRESS SINCE REPLACED MESSAGE", s.Instances, func(i *job.Instance) []any {
 		address := i.Host
 		if len(i.Ports) > 0 {
 			address = net.JoinHostPort(i.Address, strconv.Itoa(i.Ports[0].Number))
 		}
-		return []any{i.ID, i.Index, i.Version, stateOf(i), address, clock(i.Since), i.Message}
+		return []any{i.ID, i.Index, i.Version, stateOf(i), address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
 	})
 }
 
@@ -123,6 +123,9 @@ func summary(s api.Status) (text string) {
 	if s.Waiting != "" {
 		text += "; " + s.Waiting
 	}
+	if s.NotReady != "" {
+		text += "; " + s.NotReady
+	}
 	return text
 }
 
@@ -138,7 +141,7 @@ func runSummary(s api.Status) string {
 			text += fmt.Sprintf(", %d failed", failed)
 		}
 	case job.Failed:
-		text += ": " + r.Message
+		text += ": " + job.OneLine(r.Message)
 	}
 	if !s.NextRun.IsZero() {
 		text += "; next run at " + clock(s.NextRun)

@@ -1,0 +1,35 @@
+package job
+
+import (
+	"reflect"
+	"slices"
+)
+
+// ChecksAtAddress returns the Version.ChecksAtAddress of a job's next version. j is nil for a new job. A task that the job already has keeps
+// its checks where they are, so that a restart, a new secret or another count can't make its instances fail.
+func ChecksAtAddress(j *Job, next *Spec) bool {
+	if j != nil {
+		for _, v := range slices.Backward(j.Versions) {
+			if reflect.DeepEqual(v.Spec.Task, next.Task) {
+				return v.ChecksAtAddress
+			}
+		}
+	}
+	// Marathon's apps and pods say for each check where it goes.
+	return next.Meta[AppKey] == "" && len(next.Task.Containers) == 0
+}
+
+// SendsToAddress reports whether one of the version's checks goes to the address that clients get.
+func (v *Version) SendsToAddress(c *Check) bool {
+	return v.ChecksAtAddress && c.Command == "" && !c.IPv6
+}
+
+// WhyNotReady returns the last result of a failing check among the instances of a revision, or "" if there is none.
+func WhyNotReady(instances []*Instance, revision int) string {
+	for _, i := range instances {
+		if i.Revision == revision && i.Phase == Running && i.Unmet != 0 && i.Message != "" {
+			return i.Message
+		}
+	}
+	return ""
+}

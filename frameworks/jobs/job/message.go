@@ -1,0 +1,55 @@
+package job
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+// maxLine is the most bytes that OneLine returns.
+const maxLine = 480
+
+// outOfMemory matches Mesos's message for a kill for memory, which goes on with the kernel's counters.
+var outOfMemory = regexp.MustCompile(`(?s)Memory limit exceeded: Requested: (\S+) Maximum Used: .*`)
+
+// RaiseMem ends the message for a task that has reached its limit for memory.
+const RaiseMem = "raise the task's mem"
+
+// OneLine returns a message as one printable line. Of a long one, it keeps the first and the last words, because an error's cause comes last.
+func OneLine(message string) string {
+	const looked = 2 * maxLine // a message can have megabytes
+	head := message[:min(len(message), looked)]
+	if at := outOfMemory.FindStringSubmatchIndex(head); at != nil {
+		message = head[:at[0]] + describeOutOfMemory(head[at[2]:at[3]])
+	} else if len(message) > 2*looked {
+		message = head + gap + message[len(message)-looked:]
+	}
+	words := strings.FieldsFunc(strings.ToValidUTF8(message, ""), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+	line := strings.Join(words, " ")
+	if len(line) <= maxLine {
+		return line
+	}
+	return withoutMiddle(line)
+}
+
+func describeOutOfMemory(limit string) string {
+	if limit == "unlimited" {
+		return "Memory limit exceeded: the task has no limit of its own, and was killed when memory ran out; " + RaiseMem
+	}
+	return "Memory limit exceeded: killed at the limit of " + limit + "; " + RaiseMem
+}
+
+const gap = " ... "
+
+// withoutMiddle shortens a line to maxLine. It cuts between words, unless they are very long.
+func withoutMiddle(line string) string {
+	const half = (maxLine - len(gap)) / 2
+	first, last := line[:half], line[len(line)-half:]
+	if at := strings.LastIndexByte(first, ' '); at > half/2 {
+		first = first[:at]
+	}
+	if at := strings.IndexByte(last, ' '); at >= 0 && at < half/2 {
+		last = last[at+1:]
+	}
+	return strings.ToValidUTF8(first+gap+last, "")
+}
