@@ -33,6 +33,10 @@ type Options struct {
 	Memory []Memory
 	// Groups are more groups for the user, by name or number. The agent leaves them out if they'd be rights on the machine.
 	Groups []string
+	// Hosts are more lines for /etc/hosts.
+	Hosts []Host
+	// Runtime is the OCI runtime that has to start the container, or empty for any. Translate has also put it into RuntimeLabel.
+	Runtime string
 	// Ignored are the names of the parameters that have no effect.
 	Ignored []string
 }
@@ -58,12 +62,14 @@ type translation struct {
 var translated = map[string]parameter{
 	"cap-add":      func(t *translation, v string) error { return addCapability(&t.add, v) },
 	"cap-drop":     func(t *translation, v string) error { return addCapability(&t.drop, v) },
+	"cgroupns":     cgroupNamespace,
 	"env":          (*translation).env,
 	"hostname":     func(t *translation, v string) error { return set(&t.Container.Hostname, v) },
 	"init":         ignore, // every container has one
 	"ipc":          (*translation).ipc,
 	"label":        (*translation).label,
 	"memory-swap":  (*translation).memorySwap,
+	"network":      (*translation).network,
 	"pid":          (*translation).pid,
 	"privileged":   (*translation).privileged,
 	"rm":           ignore, // containers are always removed
@@ -78,18 +84,22 @@ var translated = map[string]parameter{
 // shorthands are the short names of parameters.
 var shorthands = map[string]string{
 	"c": "cpu-shares", "e": "env", "h": "hostname", "l": "label", "m": "memory", "p": "publish", "u": "user", "v": "volume", "w": "workdir",
-	"a": "attach", "d": "detach", "i": "interactive", "net": "network", "q": "quiet",
+	"a": "attach", "d": "detach", "i": "interactive", "net": "network", "net-alias": "network-alias", "q": "quiet",
 }
 
 // instead says what replaces parameters that aren't supported.
 var instead = map[string]string{
-	"cpu-period": "the task's resources and limits", "cpu-quota": "the task's resources and limits", "cpu-shares": "the task's resources and limits",
-	"cpus": "the task's resources and limits", "gpus": "the task's resources",
+	"cpu-period": "the task's resources and limits", "cpu-quota": "the task's resources and limits",
+	"cpus": "the task's resources and limits", "gpus": gpuResource,
 	"memory": "the task's resources and limits", "memory-reservation": "the task's resources and limits",
-	"network": "docker.network", "publish": "docker.port_mappings",
+	"storage-opt": "the task's resource disk, which isolator-disk enforces", "pids-limit": "the setting pids_limit of isolator-cgroups",
+	"network-alias": "the name of a job, which other jobs resolve, or add-host in the tasks that need the name",
+	"publish":       "docker.port_mappings", "sysctl": "the CNI plugin tuning in the network's configuration on the agent",
 	"dns": "the network's configuration on the agent", "dns-search": "the network's configuration on the agent",
 	"pull": "docker.force_pull_image",
 }
+
+const gpuResource = "the task's resource gpus, such as gpus = 1 in a job; the agent chooses the devices"
 
 // Reasons to ignore a parameter.
 const (
@@ -98,14 +108,14 @@ const (
 	ownChecks = "the task's own health check replaces Docker's"
 )
 
-// ignored are the parameters that only concern Docker's daemon or its client, with the reason.
+// ignored are the parameters that only concern Docker's daemon or its client, or that a task's own fields replace, with the reason.
 var ignored = map[string]string{
 	"log-driver": inSandbox, "log-opt": inSandbox, "attach": inSandbox, "detach": inSandbox,
 	"annotation": noDaemon, "cgroup-parent": noDaemon, "cidfile": noDaemon, "detach-keys": noDaemon, "disable-content-trust": noDaemon,
 	"expose": noDaemon, "interactive": noDaemon, "name": noDaemon, "quiet": noDaemon, "sig-proxy": noDaemon,
 	"health-cmd": ownChecks, "health-interval": ownChecks, "health-retries": ownChecks, "health-start-interval": ownChecks,
 	"health-start-period": ownChecks, "health-timeout": ownChecks, "no-healthcheck": ownChecks,
-	"restart": "the framework restarts tasks",
+	"restart": "the framework restarts tasks", "cpu-shares": "the task's resource cpus sets its share",
 }
 
 // Check says what becomes of a parameter: an error if agents refuse it, a warning if they ignore it, and neither if it works.
@@ -136,7 +146,9 @@ func long(name string) string {
 }
 
 // Translate replaces the parameters of a task's container by ordinary fields. It leaves those that have none or are invalid, for OptionsOf.
+// It also calls BindPaths.
 func Translate(task *mesos.TaskInfo) {
+	BindPaths(task.GetContainer())
 	d := task.GetContainer().GetDocker()
 	if task.GetContainer().GetType() != mesos.ContainerInfo_DOCKER || d == nil || len(d.GetParameters()) == 0 && d.VolumeDriver == nil {
 		return
@@ -149,6 +161,9 @@ func Translate(task *mesos.TaskInfo) {
 	for _, p := range d.GetParameters() {
 		if p.GetKey() == "volume-driver" {
 			continue // newTranslation has it
+		}
+		if p.GetKey() == "runtime" {
+			t.runtime(p.GetValue())
 		}
 		if f := translated[long(p.GetKey())]; f == nil || f(t, p.GetValue()) != nil {
 			left = append(left, p)
@@ -200,7 +215,9 @@ func OptionsOf(d *mesos.ContainerInfo_DockerInfo) (Options, error) {
 		switch f := translated[name]; {
 		case f != nil:
 			err := f(newTranslation(blankTask()), value)
-			if err == nil {
+			if err == nil && name == "network" {
+				err = errors.New("the task already has another network; use only docker.network, or a job's networks")
+			} else if err == nil {
 				err = errors.New("the task has the same setting elsewhere")
 			}
 			return o, fmt.Errorf("the Docker parameter %s=%.200s is invalid: %w", name, value, err)

@@ -29,28 +29,33 @@ func task(parameters ...string) *mesos.TaskInfo {
 func TestTranslate(t *testing.T) {
 	t.Parallel()
 	for parameters, want := range map[string]string{
-		"hostname=web":                    `container{hostname:"web"}`,
-		"env=A=b=c e=D=":                  `command{environment{variables{name:"A" value:"b=c"} variables{name:"D" value:""}}}`,
-		"label=team=web":                  `labels{labels{key:"team" value:"web"}}`,
-		"user=web":                        `command{user:"web"}`,
-		"user=1000:50":                    `command{user:"1000:50"}`,
-		"volume=/srv:/data:ro":            `container{volumes{mode:RO container_path:"/data" source{type:HOST_PATH host_path{path:"/srv"}}}}`,
-		"v=/srv:/data:rslave":             `container{volumes{mode:RW container_path:"/data" source{type:HOST_PATH host_path{path:"/srv" mount_propagation{mode:HOST_TO_CONTAINER}}}}}`,
-		"volume=db:/data":                 `container{volumes{mode:RW container_path:"/data" source{type:DOCKER_VOLUME docker_volume{driver:"local" name:"db"}}}}`,
-		"v=db:/d volume-driver=nfs":       `container{volumes{mode:RW container_path:"/d" source{type:DOCKER_VOLUME docker_volume{driver:"nfs" name:"db"}}}}`,
-		"ulimit=nofile=1024:2048":         `container{rlimit_info{rlimits{type:RLMT_NOFILE soft:1024 hard:2048}}}`,
-		"ulimit=core=-1":                  `container{rlimit_info{rlimits{type:RLMT_CORE soft:18446744073709551615 hard:18446744073709551615}}}`,
-		"shm-size=1500k":                  `container{linux_info{ipc_mode:PRIVATE shm_size:2}}`,
-		"ipc=host pid=host":               `container{linux_info{ipc_mode:SHARE_PARENT share_pid_namespace:true}}`,
-		"security-opt=seccomp=unconfined": `container{linux_info{seccomp{unconfined:true}}}`,
-		"privileged=true":                 `container{docker{privileged:true}}`,
-		"privileged=false init= rm=true":  ``,
-		"cap-drop=ALL":                    `container{linux_info{bounding_capabilities{}}}`,
-		"cap-add=NET_RAW cap-drop=all":    `container{linux_info{effective_capabilities{capabilities:NET_RAW}}}`,
-		"cap-drop=NET_ADMIN":              `labels{labels{key:"dropped_capabilities" value:"CAP_NET_ADMIN"}}`, // policies must see no request
-		"memory-swap=8g":                  `labels{labels{key:"memory_swap" value:"8589934592"}}`,
-		"memory-swap=-1":                  ``,
-		"stop-timeout=5":                  `kill_policy{grace_period{nanoseconds:5000000000}}`,
+		"hostname=web":                               `container{hostname:"web"}`,
+		"env=A=b=c e=D=":                             `command{environment{variables{name:"A" value:"b=c"} variables{name:"D" value:""}}}`,
+		"label=team=web":                             `labels{labels{key:"team" value:"web"}}`,
+		"user=web":                                   `command{user:"web"}`,
+		"user=1000:50":                               `command{user:"1000:50"}`,
+		"volume=/srv:/data:ro":                       `container{volumes{mode:RO container_path:"/data" source{type:HOST_PATH host_path{path:"/srv"}}}}`,
+		"v=/srv:/data:rslave":                        `container{volumes{mode:RW container_path:"/data" source{type:HOST_PATH host_path{path:"/srv" mount_propagation{mode:HOST_TO_CONTAINER}}}}}`,
+		"volume=db:/data":                            `container{volumes{mode:RW container_path:"/data" source{type:DOCKER_VOLUME docker_volume{driver:"local" name:"db"}}}}`,
+		"v=db:/d volume-driver=nfs":                  `container{volumes{mode:RW container_path:"/d" source{type:DOCKER_VOLUME docker_volume{driver:"nfs" name:"db"}}}}`,
+		"ulimit=nofile=1024:2048":                    `container{rlimit_info{rlimits{type:RLMT_NOFILE soft:1024 hard:2048}}}`,
+		"ulimit=core=-1":                             `container{rlimit_info{rlimits{type:RLMT_CORE soft:18446744073709551615 hard:18446744073709551615}}}`,
+		"shm-size=1500k":                             `container{linux_info{ipc_mode:PRIVATE shm_size:2}}`,
+		"ipc=host pid=host":                          `container{linux_info{ipc_mode:SHARE_PARENT share_pid_namespace:true}}`,
+		"security-opt=seccomp=unconfined":            `container{linux_info{seccomp{unconfined:true}}}`,
+		"privileged=true":                            `container{docker{privileged:true}}`,
+		"privileged=false init= rm=true":             ``,
+		"cap-drop=ALL":                               `container{linux_info{bounding_capabilities{}}}`,
+		"cap-add=NET_RAW cap-drop=all":               `container{linux_info{effective_capabilities{capabilities:NET_RAW}}}`,
+		"cap-drop=NET_ADMIN":                         `labels{labels{key:"dropped_capabilities" value:"CAP_NET_ADMIN"}}`, // policies must see no request
+		"memory-swap=8g":                             `labels{labels{key:"memory_swap" value:"8589934592"}}`,
+		"memory-swap=-1":                             ``,
+		"network=host cgroupns=private runtime=runc": `container{docker{parameters{key:"runtime" value:"runc"}}}`,
+		"net=bridge network=default":                 `container{docker{network:BRIDGE}}`,
+		"network=none":                               `container{docker{network:NONE}}`,
+		"network=lab network=lab":                    `container{docker{network:USER} network_infos{name:"lab"}}`,
+		"runtime=runsc":                              `labels{labels{key:"runtime" value:"runsc"}} container{docker{parameters{key:"runtime" value:"runsc"}}}`,
+		"stop-timeout=5":                             `kill_policy{grace_period{nanoseconds:5000000000}}`,
 	} {
 		got, wanted := task(strings.Fields(parameters)...), task()
 		docker.Translate(got)
@@ -78,6 +83,10 @@ func TestRefusals(t *testing.T) {
 		"ulimit=files=1": `unknown limit "files"`, "ulimit=nofile=x": "SOFT:HARD", "cap-add=EVERYTHING": "unknown capability", "shm-size=0": "such as 64m",
 		"shm-size=\u212a": "such as 64m", "volume=/data": "want NAME:PATH", "volume=a:/b:exec": "unknown option", "security-opt=apparmor=x": "only seccomp",
 		"ipc=container:1": "want host or private", "pid=container:1": "want host", "workdir=relative": "want an absolute path", "init=perhaps": "true or false",
+		"add-host=db": "want NAME:ADDRESS", "add-host=db:ten": "want NAME:ADDRESS", "add-host=a b:192.0.2.7": "want NAME:ADDRESS",
+		"add-host=db:fe80::1%x\n192.0.2.7 other": "want NAME:ADDRESS", "network=container:db": "use a task group", "net-alias=db": "use the name of a job",
+		"cgroupns=host": "host path /sys/fs/cgroup", "gpus=all": "resource gpus", "runtime=nvidia": "resource gpus", "runtime=": "one of isolator-oci's",
+		"storage-opt=size=1g": "resource disk", "sysctl=net.core.somaxconn=9": "CNI plugin tuning", "ulimit=nofile=2:1": "above the hard limit",
 		"volume=db:/data:shared": "unknown option", "tmpfs=run": "absolute path", "tmpfs=/run:suid": "unknown option", "tmpfs=/run:mode=x": "unknown option",
 	} {
 		got := task(parameter)
@@ -95,6 +104,43 @@ func TestRefusals(t *testing.T) {
 	docker.Translate(got)
 	if _, err := docker.OptionsOf(got.Container.Docker); got.Command.GetUser() != "web" || err == nil {
 		t.Errorf("the user is %q, %v", got.Command.GetUser(), err)
+	}
+}
+
+// A parameter doesn't move a task out of the network that it has chosen.
+func TestSecondNetwork(t *testing.T) {
+	t.Parallel()
+	for _, parameters := range []string{"network=bridge network=host", "network=lab network=other", "network=none network=lab"} {
+		got := task(strings.Fields(parameters)...)
+		docker.Translate(got)
+		if _, err := docker.OptionsOf(got.Container.Docker); err == nil || !strings.Contains(err.Error(), "another network") {
+			t.Errorf("%s: %v", parameters, err)
+		}
+	}
+}
+
+func TestAbsoluteVolumeNames(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		kind               mesos.ContainerInfo_Type
+		driver, name, want string
+	}{
+		{mesos.ContainerInfo_DOCKER, "local", "/srv/db", "/srv/db"},
+		{mesos.ContainerInfo_DOCKER, "nfs", "/srv/db", "/srv/db"},
+		{mesos.ContainerInfo_DOCKER, "local", "srv/db", ""},
+		{mesos.ContainerInfo_MESOS, "local", "/srv/db", "/srv/db"},
+		{mesos.ContainerInfo_MESOS, "", "/srv/db", "/srv/db"},
+		{mesos.ContainerInfo_MESOS, "nfs", "/export/db", ""},
+	} {
+		got := task()
+		v := &mesos.Volume{Source: &mesos.Volume_Source{
+			Type: mesos.Volume_Source_DOCKER_VOLUME.Enum(), DockerVolume: &mesos.Volume_Source_DockerVolume{Driver: &c.driver, Name: &c.name},
+		}}
+		got.Container.Type, got.Container.Volumes = &c.kind, []*mesos.Volume{v}
+		docker.Translate(got)
+		if v.Source.GetHostPath().GetPath() != c.want || (v.Source.DockerVolume == nil) != (c.want != "") {
+			t.Errorf("%+v becomes %v", c, v)
+		}
 	}
 }
 
@@ -178,7 +224,7 @@ func TestCheck(t *testing.T) {
 	t.Parallel()
 	for parameter, want := range map[string]string{
 		"memory-swap=-1": "works", "memory-swap=8589934592": "works", "group-add=998": "works", "volume-driver=nfs": "works", "e=A=b": "works",
-		"log-driver=syslog": "ignored", "log-opt=tag=x": "ignored", "d=true": "ignored",
+		"log-driver=syslog": "ignored", "log-opt=tag=x": "ignored", "d=true": "ignored", "cpu-shares=512": "ignored",
 		"memory-swap=much": "refused", "workdir=here": "refused", "dns=10.0.0.1": "refused", "frobnicate=1": "refused",
 	} {
 		key, value, _ := strings.Cut(parameter, "=")

@@ -108,8 +108,28 @@ func (t *translation) securityOption(value string) error {
 	return nil
 }
 
-// ulimit takes NAME=SOFT[:HARD], where -1 means no limit.
+// cgroupNamespace accepts what every container with an image has.
+func cgroupNamespace(_ *translation, value string) error {
+	if value != "private" {
+		return errors.New("want private; to see the machine's cgroups, use a volume with the host path /sys/fs/cgroup")
+	}
+	return nil
+}
+
 func (t *translation) ulimit(value string) error {
+	l, err := Ulimit(value)
+	if err != nil {
+		return err
+	}
+	if t.Container.RlimitInfo == nil {
+		t.Container.RlimitInfo = &mesos.RLimitInfo{}
+	}
+	t.Container.RlimitInfo.Rlimits = append(t.Container.RlimitInfo.Rlimits, l)
+	return nil
+}
+
+// Ulimit parses NAME=SOFT[:HARD], where -1 means no limit.
+func Ulimit(value string) (*mesos.RLimitInfo_RLimit, error) {
 	name, values, _ := strings.Cut(value, "=")
 	kind, ok := mesos.RLimitInfo_RLimit_Type_value["RLMT_"+strings.ToUpper(name)]
 	soft, hard, both := strings.Cut(values, ":")
@@ -117,7 +137,7 @@ func (t *translation) ulimit(value string) error {
 		hard = soft
 	}
 	if !ok || kind == 0 {
-		return fmt.Errorf("unknown limit %.80q", name)
+		return nil, fmt.Errorf("unknown limit %.80q", name)
 	}
 	l := &mesos.RLimitInfo_RLimit{Type: mesos.RLimitInfo_RLimit_Type(kind).Enum()}
 	for text, field := range map[*string]**uint64{&soft: &l.Soft, &hard: &l.Hard} {
@@ -126,15 +146,14 @@ func (t *translation) ulimit(value string) error {
 			n, err = math.MaxUint64, nil
 		}
 		if err != nil {
-			return errors.New("want NAME=SOFT:HARD")
+			return nil, errors.New("want NAME=SOFT:HARD")
 		}
 		*field = &n
 	}
-	if t.Container.RlimitInfo == nil {
-		t.Container.RlimitInfo = &mesos.RLimitInfo{}
+	if l.GetSoft() > l.GetHard() {
+		return nil, errors.New("the soft limit is above the hard limit")
 	}
-	t.Container.RlimitInfo.Rlimits = append(t.Container.RlimitInfo.Rlimits, l)
-	return nil
+	return l, nil
 }
 
 // every stands for all capabilities.

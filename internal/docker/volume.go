@@ -8,6 +8,27 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
+// BindPaths turns the Docker volumes whose names are absolute paths into host paths. Call it before a policy sees the container, which
+// may be nil.
+//
+// Mesos passes such a name to `docker run -v`, which ignores the driver and its options. In a container of type MESOS, the name goes to
+// the driver, so there it only counts as a path with DefaultDriver.
+func BindPaths(c *mesos.ContainerInfo) {
+	for _, v := range c.GetVolumes() {
+		d := v.GetSource().GetDockerVolume()
+		if v.GetSource().GetType() != mesos.Volume_Source_DOCKER_VOLUME || !strings.HasPrefix(d.GetName(), "/") {
+			continue
+		}
+		if c.GetType() == mesos.ContainerInfo_DOCKER || d.GetDriver() == DefaultDriver || d.GetDriver() == "" {
+			v.Source = hostPath(d.GetName())
+		}
+	}
+}
+
+func hostPath(path string) *mesos.Volume_Source {
+	return &mesos.Volume_Source{Type: mesos.Volume_Source_HOST_PATH.Enum(), HostPath: &mesos.Volume_Source_HostPath{Path: &path}}
+}
+
 // volume adds NAME:PATH[:OPTIONS] or /FROM:PATH[:OPTIONS].
 func (t *translation) volume(value string) error {
 	parts := strings.SplitN(value, ":", 4) // a fourth part is an error, and there may be millions
@@ -16,7 +37,7 @@ func (t *translation) volume(value string) error {
 	}
 	v := &mesos.Volume{Mode: mesos.Volume_RW.Enum(), ContainerPath: &parts[1], Source: named(t.driver, parts[0])}
 	if strings.HasPrefix(parts[0], "/") {
-		v.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_HOST_PATH.Enum(), HostPath: &mesos.Volume_Source_HostPath{Path: &parts[0]}}
+		v.Source = hostPath(parts[0])
 	}
 	if len(parts) == 3 {
 		for option := range strings.SplitSeq(parts[2], ",") {

@@ -64,7 +64,7 @@ func image(c *mesos.ContainerInfo) *containerizer.Image {
 		o, _ := docker.OptionsOf(d) // checkDocker has checked them
 		return &containerizer.Image{
 			Name: d.GetImage(), Refresh: d.GetForcePullImage(), LikeDocker: true, Entrypoint: o.Entrypoint, WorkingDir: o.WorkingDir, ReadOnly: o.ReadOnly,
-			StopSignal: o.StopSignal, Groups: o.Groups,
+			StopSignal: o.StopSignal, Groups: o.Groups, Hosts: hosts(o.Hosts), Runtime: o.Runtime,
 		}
 	}
 	i := c.GetMesos().GetImage()
@@ -82,6 +82,13 @@ func image(c *mesos.ContainerInfo) *containerizer.Image {
 	}
 }
 
+func hosts(all []docker.Host) (out []containerizer.Host) {
+	for _, h := range all {
+		out = append(out, containerizer.Host(h))
+	}
+	return out
+}
+
 // addOptions adds what only containers of type DOCKER can ask for, besides their image.
 func addOptions(s *containerizer.Spec, d *mesos.ContainerInfo_DockerInfo) {
 	o, _ := docker.OptionsOf(d) // checkDocker has checked them
@@ -94,7 +101,7 @@ func addOptions(s *containerizer.Spec, d *mesos.ContainerInfo_DockerInfo) {
 // warnOfIgnored logs the Docker parameters of a container that have no effect.
 func (a *Agent) warnOfIgnored(s *containerizer.Spec, c *mesos.ContainerInfo) {
 	if o, _ := docker.OptionsOf(c.GetDocker()); len(o.Ignored) > 0 { // checkDocker has checked them
-		a.complain(slog.LevelWarn, s.Principal, "Docker parameters ignored: they only concern Docker's daemon",
+		a.complain(slog.LevelWarn, s.Principal, "Docker parameters ignored: docs/reference/containers.md says what replaces them",
 			slog.String("container", s.ID), slog.String("parameters", strings.Join(o.Ignored, " ")))
 	}
 }

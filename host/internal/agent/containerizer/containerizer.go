@@ -6,6 +6,7 @@ package containerizer
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"runtime"
 	"syscall"
 	"time"
@@ -292,6 +293,16 @@ type Image struct {
 	ReadOnly bool
 	// Groups are more groups for the command's user, by number or by their names in the image.
 	Groups []string `json:",omitempty"`
+	// Hosts are more lines for /etc/hosts.
+	Hosts []Host `json:",omitempty"`
+	// Runtime is the OCI runtime that has to start the container, or empty for any.
+	Runtime string `json:",omitempty"`
+}
+
+// Host is a line of /etc/hosts. The zero Address stands for the agent's.
+type Host struct {
+	Name    string
+	Address netip.Addr
 }
 
 // Appc says which of the appc images with a name is wanted: by its ID, if it isn't empty, and by the labels version, os and arch.

@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	"github.com/mezzo-cluster/mezzo/internal/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -125,6 +126,7 @@ func readLaunch(call *v1.Call, asked *v1.Call_LaunchContainer) (*launching, erro
 	if err = cmp.Or(err, protofield.Limit(maxLaunchParts, encoded, asked.ProtoReflect().Descriptor())); err != nil {
 		return nil, endpoint.Invalid(call, "'%s' is too large: %v", field, err)
 	}
+	docker.BindPaths(asked.GetContainer())
 	l := &launching{Launch: adhoc.Launch{Name: name}, info: &mesos.TaskInfo{
 		Command:   cmp.Or(asked.GetCommand(), &mesos.CommandInfo{Shell: new(false)}),
 		Container: asked.GetContainer(), Resources: asked.GetResources(), Limits: asked.GetLimits(),

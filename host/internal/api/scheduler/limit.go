@@ -134,6 +134,7 @@ func dockerParts(call *scheduler.Call) (n int) {
 // translateExecutor does for an executor, which may be nil, what docker.Translate does for a task.
 func translateExecutor(e *mesos.ExecutorInfo) {
 	if e.GetCommand() == nil {
+		docker.BindPaths(e.GetContainer())
 		return
 	}
 	t := &mesos.TaskInfo{Command: e.GetCommand(), Container: e.GetContainer(), Labels: e.GetLabels(), Resources: e.GetResources()}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -97,6 +98,14 @@ func (l *Launcher) chooseRuntime(c *container, plan *merged) (*isolatorState, er
 			return nil, fmt.Errorf("isolator %q starts this container, which can't be in a task group or nested in a container that it hasn't started", plan.launcher)
 		}
 		plan.launcher = theirs
+	}
+	if i := c.spec.Image; i != nil && i.Runtime != "" {
+		if label := c.spec.Labels[docker.RuntimeLabel]; label != i.Runtime {
+			return nil, fmt.Errorf("the task has the Docker parameter runtime=%s, but its label runtime is %.80q", i.Runtime, label)
+		}
+		if plan.launcher == "" {
+			return nil, fmt.Errorf("the task has the Docker parameter runtime=%s, but this agent has no such runtime: add it to isolator-oci", i.Runtime)
+		}
 	}
 	return l.runtimeOf(plan.launcher)
 }

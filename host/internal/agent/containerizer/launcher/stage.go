@@ -43,6 +43,7 @@ func (l *Launcher) stages() []stage {
 		{name: "prepare isolators", prepare: l.prepareIsolators, cleanUp: l.cleanUpIsolators, recover: l.recoverIsolators},
 		{name: "prepare devices", prepare: l.prepareDevices},
 		{name: "prepare nesting", prepare: l.prepareNesting},
+		{name: "prepare hosts", prepare: l.prepareHosts},
 		{name: "prepare socket", prepare: prepareSocket, cleanUp: l.cleanUpRuntime}, // which ends the processes, so it goes first
 	}
 }
