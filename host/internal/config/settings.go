@@ -307,8 +307,8 @@ type Agent struct {
 	// It's nil if not set.
 	EffectiveCapabilities []string
 	// BoundingCapabilities are the Linux capabilities that any task can request, whatever its user. Containers are limited to them. With
-	// CHOWN, DAC_OVERRIDE, FOWNER, SETFCAP, SETGID or SETUID, any user can become root on the machine. By default, only root can request
-	// any.
+	// CHOWN, DAC_OVERRIDE, FOWNER, SETFCAP, SETGID or SETUID, any user can become root on the machine. By default, only a task that may
+	// be root on the machine can request more than Docker's.
 	//
 	// It's nil if not set.
 	BoundingCapabilities []string
@@ -340,7 +340,8 @@ type Agent struct {
 	// DefaultContainerInfo is a Mesos ContainerInfo in JSON, for tasks that have none. This gives each task its own /tmp: `jsonencode({
 	// type = "MESOS", volumes = [{ container_path = "/tmp", host_path = "tmp", mode = "RW" }] })`.
 	DefaultContainerInfo string
-	// AllowedDevices are devices that every container can use besides the safe defaults, as in ["/dev/fuse"].
+	// AllowedDevices are devices that every container can use besides the safe defaults, as in ["/dev/fuse"]. A folder, such as
+	// "/dev/infiniband", stands for the devices that it has when the agent starts.
 	AllowedDevices []string
 	// HostPathVolumeForceCreation lists folders in which the agent creates the host_path of a volume if it's missing, with root as the
 	// owner.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -20,7 +21,18 @@ var notOfMachine = []string{
 
 // addMachineDevices gives a container all devices of the machine that it doesn't have yet.
 func (m *merged) addMachineDevices() error {
-	return filepath.WalkDir("/dev", func(path string, d fs.DirEntry, err error) error {
+	all, err := devicesIn("/dev")
+	for _, d := range all {
+		if _, taken := m.requests[deviceRequest+d.Path]; !taken {
+			m.Devices = append(m.Devices, d)
+		}
+	}
+	return err
+}
+
+// devicesIn returns the machine's devices in a folder and below it. It follows no links.
+func devicesIn(folder string) (all []isolator.Device, _ error) {
+	err := filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // it has just been unplugged
 			return nil
@@ -31,28 +43,37 @@ func (m *merged) addMachineDevices() error {
 		case slices.Contains(notOfMachine, path) || d.Type()&fs.ModeDevice == 0:
 			return nil
 		}
-		device, err := machineDevice(path)
-		if err != nil {
-			return nil //nolint:nilerr // as above
-		}
-		if _, taken := m.requests[deviceRequest+path]; !taken {
-			m.Devices = append(m.Devices, device)
+		if device, err := machineDevice(path); err == nil { // as above
+			all = append(all, device)
 		}
 		return nil
 	})
+	return all, err
 }
 
-// findDevices returns devices of the machine.
+// findDevices returns devices of the machine. A folder stands for the devices that it has now.
 func findDevices(paths []string) ([]isolator.Device, error) {
 	var all []isolator.Device
 	for _, path := range paths {
-		d, err := machineDevice(path)
+		found, err := devicesAt(path)
 		if err != nil {
 			return nil, fmt.Errorf("find the device %s of allowed_devices: %w", path, err)
 		}
-		all = append(all, d)
+		all = append(all, found...)
 	}
 	return all, nil
+}
+
+func devicesAt(path string) ([]isolator.Device, error) {
+	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
+		d, err := machineDevice(path)
+		return []isolator.Device{d}, err
+	}
+	all, err := devicesIn(path)
+	if err == nil && len(all) == 0 {
+		return nil, errors.New("the folder has no devices")
+	}
+	return all, err
 }
 
 // machineDevice returns a device of the machine, with its owner and mode.

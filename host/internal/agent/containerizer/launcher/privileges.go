@@ -18,8 +18,8 @@ type Privileges struct {
 	// Effective are the capabilities of commands whose task asks for none. Without it, root has Docker's in a root
 	// filesystem of its own and all of them otherwise, and other users have none.
 	Effective []string
-	// Bounding are the capabilities that tasks may ask for. If it's set, no program in a container ever gets others. Without it, root may ask
-	// for Docker's, and other users for none.
+	// Bounding are the capabilities that tasks may ask for. If it's set, no program in a container ever gets others. Without it, a task that
+	// may be root on the machine can ask for any, root in a team's user namespace for Docker's, and other users for none.
 	Bounding []string
 	// SeccompDir has the profiles that tasks may choose by name, and SeccompProfile is the name of the one for tasks that choose none.
 	// Without a name, containers with their own root filesystem get a built-in profile.
@@ -190,15 +190,21 @@ func (m *merged) usualCapabilities(site Privileges) []string {
 // checkAsked returns an error if the task asks for a capability that it can't have.
 func (m *merged) checkAsked(site Privileges, asked containerizer.Linux) error {
 	limit := site.Bounding
-	if limit == nil {
-		// With SETUID or DAC_OVERRIDE, any user could become root on the machine.
-		if m.owner != nil && len(asked.Effective) > 0 {
-			return fmt.Errorf("the task asks for %s, but only root may do that unless this agent has bounding_capabilities", strings.Join(asked.Effective, ", "))
-		}
+	switch {
+	case limit != nil:
+	case m.isMachineRoot() || m.trust == containerizer.AsRoot: // policy has seen what it asks for
+		limit = kernel.Capabilities
+	case m.owner != nil && len(asked.Effective) > 0: // with SETUID or DAC_OVERRIDE, any user could become root on the machine
+		return fmt.Errorf("the task asks for %s, but only root may do that unless this agent has bounding_capabilities", strings.Join(asked.Effective, ", "))
+	default:
 		limit = m.usualCapabilities(site)
 	}
 	for _, name := range slices.Concat(asked.Effective, asked.Bounding) {
-		if !slices.Contains(limit, name) {
+		switch {
+		case slices.Contains(limit, name):
+		case site.Bounding == nil:
+			return fmt.Errorf("the task asks for %s, but only root on the machine may do that unless this agent has bounding_capabilities", name)
+		default:
 			return fmt.Errorf("the task asks for %s, but bounding_capabilities of this agent only allow %s", name, cmp.Or(strings.Join(limit, ", "), "none"))
 		}
 	}
