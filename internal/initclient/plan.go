@@ -105,6 +105,9 @@ func (l *Launch) addRlimits() error {
 		if limit.Soft > limit.Hard {
 			return fmt.Errorf("limit %s: the soft value is higher than the hard value", limit.Type)
 		}
+		if err := proc.CheckRlimit(n, limit.Hard); err != nil {
+			return err
+		}
 		l.Plan.Rlimits = append(l.Plan.Rlimits, initproto.Rlimit{Resource: uint32(n), Soft: limit.Soft, Hard: limit.Hard}) //nolint:gosec // a small number
 	}
 	return nil

@@ -105,6 +105,7 @@ var kinds = []KindInfo{
 		numbers("limit_amounts", "the same, but with its limits in place of the requests; unlimited is 1e15"),
 		numbers("group_amounts", "what all tasks of its group request, together with their executor; only for run_task of a task group"),
 		texts("capabilities", "the Linux capabilities it asks for, such as CAP_NET_RAW"),
+		texts("rlimits", "the limits of its processes that it sets, such as RLIMIT_MEMLOCK; they can be above the agent's own"),
 		text("seccomp_profile", "the name of the seccomp profile it asks for, or unconfined for none; not set for the agent's default"),
 		texts("privileges", "privileged if its container gets all rights of root; agent_ipc and agent_pid if it shares these namespaces of the agent; own_cgroups for a nested container that a client launches outside of its parent's limits"),
 		object("framework", FrameworkKind, "the framework it belongs to"),

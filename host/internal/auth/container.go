@@ -68,6 +68,15 @@ func capabilities(info *mesos.TaskInfo, trust containerizer.Trust) authorizer.Va
 	return list(names)
 }
 
+// rlimits returns the names of the limits of setrlimit(2) that a task sets.
+func rlimits(info *mesos.TaskInfo) authorizer.Value {
+	var names []string
+	for _, l := range info.GetContainer().GetRlimitInfo().GetRlimits() {
+		names = append(names, "RLIMIT_"+strings.TrimPrefix(l.GetType().String(), "RLMT_"))
+	}
+	return list(names)
+}
+
 func seccompProfile(info *mesos.TaskInfo) authorizer.Value {
 	asked := info.GetContainer().GetLinuxInfo().GetSeccomp()
 	if asked.GetUnconfined() {

@@ -76,6 +76,8 @@ func (t *Task) Field(name string) authorizer.Value {
 		return amounts(t.Group)
 	case "capabilities":
 		return capabilities(t.info(), t.Trust)
+	case "rlimits":
+		return rlimits(t.info())
 	case "seccomp_profile":
 		return seccompProfile(t.info())
 	case "privileges":
@@ -242,7 +244,7 @@ func (t *Task) Each(yield func(string, authorizer.Value) bool) {
 	each(t, []string{
 		"id", "name", "user", "user_scope", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "volume_roles",
 		"host_paths", "networks", "resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
-		"amounts", "limit_amounts", "group_amounts",
+		"amounts", "limit_amounts", "group_amounts", "rlimits",
 	}, yield)
 }
 

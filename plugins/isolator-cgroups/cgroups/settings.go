@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -53,7 +54,7 @@ func withSwapOf(labels map[string]string) int64 {
 }
 
 // swapLimit returns the limit on memory and swap together, if there is one to write into a cgroup's file. The setting limit_swap always
-// wins. A task's own limit is dropped if the kernel doesn't count swap, as Docker does.
+// wins. If the kernel doesn't count swap, there is nothing to write; see checkSwap.
 func (s settings) swapLimit(limitSwap bool, folder, file string) (int64, bool) {
 	switch {
 	case limitSwap:
@@ -64,6 +65,23 @@ func (s settings) swapLimit(limitSwap bool, folder, file string) (int64, bool) {
 		return unlimited, true
 	}
 	return max(s.memory, s.withSwap), true
+}
+
+// checkSwap returns an error if a new container could exceed its own limit on swap, because its cgroup lacks the file for it. swap is how
+// much the machine has.
+func (s settings) checkSwap(folder, file string, swap uint64) error {
+	if s.withSwap == 0 || swap == 0 || read(folder, file) != "" {
+		return nil
+	}
+	return sdk.Errorf(sdk.FailedPrecondition, "set %s for the task's memory-swap: the machine has swap, but its kernel doesn't count it; "+
+		"boot with swapaccount=1, or turn swap off", file)
+}
+
+// machineSwap returns how many bytes of swap the machine has.
+func machineSwap() uint64 {
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info)                           // it only fails for a bad address
+	return uint64(info.Totalswap) * uint64(info.Unit) //nolint:unconvert // the types depend on the architecture
 }
 
 // machinePids returns how many process IDs and how many threads the machine can have, or zeros if the kernel doesn't say.

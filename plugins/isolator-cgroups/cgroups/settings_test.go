@@ -3,7 +3,11 @@
 package cgroups
 
 import (
+	"errors"
 	"math"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -125,4 +129,21 @@ func TestScale(t *testing.T) {
 			t.Fatalf("scale(%d, %d) = %d", n, per, got)
 		}
 	})
+}
+
+// A kernel that doesn't count swap can't keep a task within its memory-swap, unless the machine has no swap.
+func TestUncountedSwap(t *testing.T) {
+	t.Parallel()
+	const file = "memory.swap.max"
+	counted, uncounted := t.TempDir(), t.TempDir()
+	if err := os.WriteFile(filepath.Join(counted, file), []byte("max\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	asks := settings{withSwap: 1 << 30}
+	if err := asks.checkSwap(uncounted, file, 1<<30); err == nil || !strings.Contains(err.Error(), "memory-swap") {
+		t.Errorf("got %v, want an error that names the limit", err)
+	}
+	if err := errors.Join(asks.checkSwap(counted, file, 1<<30), asks.checkSwap(uncounted, file, 0), settings{}.checkSwap(uncounted, file, 1<<30)); err != nil {
+		t.Error(err)
+	}
 }

@@ -115,6 +115,9 @@ func (h *separate) create(g group, s settings) ([]string, error) {
 			return nil, err
 		}
 	}
+	if err := s.checkSwap(h.folder(g, "memory"), "memory.memsw.limit_in_bytes", machineSwap()); err != nil {
+		return nil, err
+	}
 	return paths, h.apply(g, s, true)
 }
 

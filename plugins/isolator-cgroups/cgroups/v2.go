@@ -54,6 +54,9 @@ func (h *unified) create(g group, s settings) ([]string, error) {
 	if err := limitMemoryTogether(filepath.Join(h.base, g.parent()), "memory.max", "memory.current"); err != nil {
 		return nil, err
 	}
+	if err := s.checkSwap(folder, "memory.swap.max", machineSwap()); err != nil {
+		return nil, err
+	}
 	return []string{folder}, h.apply(g, s, true)
 }
 

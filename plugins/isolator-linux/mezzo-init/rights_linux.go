@@ -1,13 +1,15 @@
 package main
 
 import (
+	"errors"
 	"math"
-	"strconv"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/filelimit"
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // applyRights sets limits, capabilities and user, in an order in which each step is still permitted.
@@ -16,9 +18,11 @@ func (s *script) applyRights(plan *initproto.Plan, dieWithParent bool) error {
 		s.try(unix.SYS_PRCTL, unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL))
 	}
 	s.forbidRest(plan)
-	s.try(unix.SYS_PRLIMIT64, 0, unix.RLIMIT_NOFILE, address(s, &filelimit.Inherited))
+	if !slices.ContainsFunc(plan.Rlimits, func(l initproto.Rlimit) bool { return l.Resource == unix.RLIMIT_NOFILE }) { // or it would undo raiseHardLimits
+		s.try(unix.SYS_PRLIMIT64, 0, unix.RLIMIT_NOFILE, address(s, &filelimit.Inherited))
+	}
 	for _, l := range plan.Rlimits {
-		s.must("set limit "+strconv.Itoa(int(l.Resource)), unix.SYS_PRLIMIT64, 0, uintptr(l.Resource), address(s, &unix.Rlimit{Cur: l.Soft, Max: l.Hard}))
+		s.must("set "+kernel.RlimitName(int(l.Resource)), unix.SYS_PRLIMIT64, 0, uintptr(l.Resource), address(s, &unix.Rlimit{Cur: l.Soft, Max: l.Hard}))
 	}
 	// Only no_new_privs permits it after the other rights are gone.
 	if !plan.NoNewPrivs {
@@ -45,6 +49,22 @@ func (s *script) applyRights(plan *initproto.Plan, dieWithParent bool) error {
 	if plan.NoNewPrivs {
 		s.must("set no_new_privs", unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1)
 		return s.checkCalls(plan.Seccomp)
+	}
+	return nil
+}
+
+// raiseHardLimits raises this process's hard limits to those of the plan. A command in a user namespace can't do that for itself, because
+// it takes CAP_SYS_RESOURCE on the machine. The soft limits stay: they cap what a new user namespace can use of processes and signals.
+func raiseHardLimits(limits []initproto.Rlimit) error {
+	for _, l := range limits {
+		var own unix.Rlimit
+		err := unix.Getrlimit(int(l.Resource), &own)
+		if err == nil && l.Hard > own.Max {
+			err = unix.Setrlimit(int(l.Resource), &unix.Rlimit{Cur: own.Cur, Max: l.Hard})
+		}
+		if err != nil {
+			return errors.New("raise " + kernel.RlimitName(int(l.Resource)) + ": " + err.Error())
+		}
 	}
 	return nil
 }

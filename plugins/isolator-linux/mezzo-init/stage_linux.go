@@ -26,6 +26,11 @@ func needsStage(plan *initproto.Plan) bool {
 // The container may be running already. It can't trace or read the process, which is as undumpable as mezzo-init until it executes the
 // command. No earlier step uses a path.
 func spawnStage(plan *initproto.Plan, files []uintptr) (pid int, err error) {
+	if plan.Users != nil {
+		if err := raiseHardLimits(plan.Rlimits); err != nil {
+			return 0, err
+		}
+	}
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return 0, errors.New("make a socket: " + err.Error())

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/kernel"
 )
 
 // The stage is a second mezzo-init that sets the command's limits, which must not apply to the first one, and becomes the command.
@@ -64,7 +65,7 @@ func stage() error {
 		setRlimit(&limit.Cur, l.Soft)
 		setRlimit(&limit.Max, l.Hard)
 		if err := unix.Setrlimit(int(l.Resource), &limit); err != nil {
-			return errors.New("set limits: " + err.Error())
+			return errors.New("set " + kernel.RlimitName(int(l.Resource)) + ": " + err.Error())
 		}
 	}
 	path, err := lookUp(plan.Path, plan.Env)

@@ -11,6 +11,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -26,6 +27,9 @@ func splitRlimits(wanted []isolator.Rlimit) (command map[string]syscall.Rlimit, 
 		resource, known := kernel.RlimitNumber(name)
 		if !known {
 			return nil, nil, sdk.Errorf(sdk.InvalidArgument, "unknown limit %.40q", name)
+		}
+		if err := proc.CheckRlimit(resource, command[name].Max); err != nil {
+			return nil, nil, sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 		}
 		var own syscall.Rlimit
 		if err := syscall.Getrlimit(resource, &own); err != nil {
