@@ -18,7 +18,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
-	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
 // starved is a mezzo-init that gets so little CPU time that it neither finishes its setup nor ends when it's killed.
@@ -178,10 +177,4 @@ func TestChargeMemory(t *testing.T) {
 			t.Errorf("%s next to %s has %q, want %q", c.file, c.sibling, got, c.want)
 		}
 	}
-}
-
-// The notes that the first processes of earlier releases hold are read whole.
-func TestPromisedNote(t *testing.T) {
-	t.Parallel()
-	recorded.Format(t, "container-note", Note{Version: noteVersion}, nil, ".Users.LowPorts") // that only mattered to the container's start
 }

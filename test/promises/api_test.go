@@ -12,12 +12,23 @@ import (
 // The rules are in buf.yaml.
 func TestProtobuf(t *testing.T) {
 	t.Parallel()
-	recorded.Run(t, cluster.Suite.Root, "scripts/tool", "buf", "breaking", "--against", recorded.Checkout(t, "buf.yaml", "*.proto"))
+	for _, release := range recorded.Releases() {
+		t.Run(release, func(t *testing.T) {
+			old := recorded.Checkout(t, release, "buf.yaml", "*.proto")
+			recorded.Run(t, cluster.Suite.Root, "scripts/tool", "buf", "breaking", "--against", old)
+		})
+	}
 }
 
+// Only the SDK and host/client are promised to other Go modules.
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	// The SDK is loaded as a dependency of the main module, because that is how the build has compiled it.
 	const module = "github.com/mezzo-cluster/mezzo"
-	recorded.Run(t, cluster.Suite.Root, "go", "-C", "tools", "run", "./apidiff", recorded.Checkout(t), cluster.Suite.Root, module+"/sdk/...", module+"/host/client")
+	for _, release := range recorded.Releases() {
+		t.Run(release, func(t *testing.T) {
+			root, old := cluster.Suite.Root, recorded.Checkout(t, release)
+			recorded.Run(t, root, "go", "-C", "tools", "run", "./apidiff", old, root, module+"/sdk/...", module+"/host/client")
+		})
+	}
 }

@@ -29,19 +29,43 @@ func TestJobStoreIsEncrypted(t *testing.T) {
 		}
 		recorded.Must(t, store.Restore(restored, d.JSON(t)))
 		for _, o := range []store.Options{stored, restored} {
-			s, err := store.Open(o)
-			recorded.Must(t, err)
-			ctx, caughtUp := context.WithCancel(patience(t))
-			recorded.Must(t, s.Lead(ctx, func(context.Context, store.Commit) { caughtUp() }), s.Close())
-			for team, want := range object(t, object(t, d.JSON(t))["teams"]) {
-				state, _ := s.State(team)
-				recorded.Contains(t, state.Export(), want)
-			}
+			checkTeams(t, o, d.JSON(t))
 			if found := filesWith(t, o.Dir, secret); len(found) > 0 {
 				t.Errorf("the secret is still in %q", found)
 			}
 		}
 	})
+}
+
+// Encrypted stores and backups open with their key. They have the same content as the plain store of the same commit.
+func TestEncryptedJobStore(t *testing.T) {
+	t.Parallel()
+	keys, err := store.ParseKeys(strings.Repeat("a", 64)) // as in testdata/writers
+	recorded.Must(t, err)
+	recorded.Each(t, "encrypted-job-store.tar.gz", func(t *testing.T, d recorded.Data) {
+		if !store.IsEncrypted(d.JSON(t)) {
+			t.Error("the backup isn't recognized as encrypted")
+		}
+		stored := store.Options{Dir: d.Unpack(t, t.TempDir()), Keys: keys, Log: slog.New(slog.DiscardHandler)}
+		restored := store.Options{Dir: t.TempDir(), Keys: keys, Log: stored.Log}
+		recorded.Must(t, store.Restore(restored, d.JSON(t)))
+		for _, o := range []store.Options{stored, restored} {
+			checkTeams(t, o, d.Beside("job-store").JSON(t))
+		}
+	})
+}
+
+// checkTeams fails the test unless a store has all that a plain backup has.
+func checkTeams(t *testing.T, o store.Options, backup []byte) {
+	t.Helper()
+	s, err := store.Open(o)
+	recorded.Must(t, err)
+	ctx, caughtUp := context.WithCancel(patience(t))
+	recorded.Must(t, s.Lead(ctx, func(context.Context, store.Commit) { caughtUp() }), s.Close())
+	for team, want := range object(t, object(t, backup)["teams"]) {
+		state, _ := s.State(team)
+		recorded.Contains(t, state.Export(), want)
+	}
 }
 
 func filesWith(t *testing.T, dir, text string) (found []string) {

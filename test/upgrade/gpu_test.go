@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// An agent of the release gains the attributes of its GPUs, except one that the operator has set. It keeps its ID and its task
+// An agent of the release gains or keeps the attributes of its GPUs, except one that the operator has set. It keeps its ID and its task
 // without reconfiguration_policy, also while the plugin is down and when the plugin is rolled back.
 func TestAgentGainsGPUAttributes(t *testing.T) {
 	release := releaseBin(t)
@@ -48,7 +48,11 @@ func TestAgentGainsGPUAttributes(t *testing.T) {
 	root = t.TempDir() // has no driver, so the plugin can't start
 	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4")
 	root = d.Root
-	restart(release, "gpu_memory=plenty")
+	if fromOldest() {
+		restart(release, "gpu_memory=plenty")
+	} else {
+		restart(release, "gpu_memory=plenty", "gpu_model=Tesla-T4")
+	}
 	f.Kill("holder", 0)
 	f.End("holder", "STARTING RUNNING KILLED")
 }

@@ -4,10 +4,12 @@ package upgrade
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,24 +17,35 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
+var releaseCommit = flag.String("release", recorded.Release, "the commit of the release to upgrade from")
+
+// fromOldest reports whether the upgrade starts from c17f77ff, which has no isolator-linux and no attributes for GPUs, and ignores an image's USER.
+func fromOldest() bool { return *releaseCommit == "c17f77ff" }
+
 func TestMain(m *testing.M) { cluster.Main(m) }
 
 // releaseBin returns the folder with the release's programs. It builds them if necessary.
 func releaseBin(t *testing.T) string {
 	t.Helper()
+	if !slices.Contains(recorded.Releases(), *releaseCommit) {
+		t.Fatalf("-release must be one of %q", recorded.Releases())
+	}
+	if given := os.Getenv("MEZZO_RELEASE_BIN"); given != "" {
+		bin, err := filepath.Abs(given)
+		recorded.Must(t, err)
+		version := says(t, run(bin, nil, "", "--version"))
+		if strings.Contains(version, *releaseCommit) {
+			return bin
+		}
+		t.Logf("ignoring MEZZO_RELEASE_BIN, which doesn't have the release %s: %s", *releaseCommit, version)
+	}
 	cache, err := os.UserCacheDir()
 	recorded.Must(t, err)
-	bin := os.Getenv("MEZZO_RELEASE_BIN")
-	if bin == "" {
-		if bin = filepath.Join(cache, "mezzo-test", "release-"+recorded.Release); !cluster.Exists(bin) {
-			buildRelease(t, bin)
-		}
+	bin := filepath.Join(cache, "mezzo-test", "release-"+*releaseCommit)
+	if !cluster.Exists(bin) {
+		buildRelease(t, bin)
 	}
-	bin, err = filepath.Abs(bin)
-	recorded.Must(t, err)
-	if r := run(bin, nil, "", "--version"); !strings.Contains(r.Stdout, recorded.Release) {
-		t.Fatalf("%s doesn't have the release %s: %s", bin, recorded.Release, r)
-	}
+	says(t, run(bin, nil, "", "--version"), *releaseCommit)
 	return bin
 }
 
@@ -43,7 +56,8 @@ func buildRelease(t *testing.T, bin string) {
 	draft, err := os.MkdirTemp(filepath.Dir(bin), "release-draft-")
 	recorded.Must(t, err)
 	defer os.RemoveAll(draft)
-	recorded.Run(t, recorded.Checkout(t), "env", "-u", "MAKEFLAGS", "make", "programs", "VERSION="+recorded.Release, "BIN="+draft+"/bin")
+	source := recorded.Checkout(t, *releaseCommit)
+	recorded.Run(t, source, "env", "-u", "MAKEFLAGS", "make", "programs", "VERSION="+*releaseCommit, "BIN="+draft+"/bin")
 	if err := os.Rename(draft+"/bin", bin); !cluster.Exists(bin) { // another test may have been faster
 		t.Fatal(err)
 	}
@@ -75,7 +89,7 @@ func says(t *testing.T, r cluster.Result, texts ...string) string {
 
 // The release's plugins pass today's conformance tests.
 func TestReleasePlugins(t *testing.T) {
-	release := recorded.Checkout(t, "configs")
+	release := recorded.Checkout(t, *releaseCommit, "configs")
 	bin, local := filepath.Join(release, "bin"), filepath.Join(release, "configs", "local.hcl")
 	text, err := os.ReadFile(local)
 	recorded.Must(t, err, os.Symlink(releaseBin(t), bin))
@@ -85,12 +99,16 @@ func TestReleasePlugins(t *testing.T) {
 				runtime "runc" { path = "/usr/sbin/runc" }
 			}
 		}`)
-	for plugin, flags := range map[string][]string{
+	verified := map[string][]string{
 		"allocator-drf": {"--config", local}, "authorizer-opa": {"--config", local}, "isolator-cgroups": {"--config", local},
 		"isolator-cni": {"--network", "none"}, "isolator-disk": nil, "isolator-oci": {"--config", local}, "isolator-process": nil,
 		"volume-local": nil, "volume-tmpfs": nil, "oversubscription-slack": nil,
 		"logger-archive": nil, "hook-site": nil, "secret-files": nil, "authenticator-tokens": nil,
-	} {
+	}
+	if !fromOldest() {
+		verified["isolator-linux"] = nil
+	}
+	for plugin, flags := range verified {
 		t.Run(plugin, func(t *testing.T) {
 			t.Parallel()
 			says(t, run(cluster.Suite.Bin, nil, "", append([]string{"plugin", "verify", filepath.Join(bin, plugin)}, flags...)...))

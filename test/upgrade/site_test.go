@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,7 +44,7 @@ type master struct {
 func startSite(t *testing.T) *site {
 	s := &site{Cluster: &cluster.Cluster{T: t, Dir: t.TempDir()}, release: releaseBin(t)}
 	s.Site = cluster.Site{Operator: operator, Plugins: filepath.Join(s.Dir, "plugins")}
-	s.configs = filepath.Join(recorded.Checkout(t, "configs"), "configs")
+	s.configs = filepath.Join(recorded.Checkout(t, *releaseCommit, "configs"), "configs")
 	// Plugins have users of their own, who must get to the policies.
 	recorded.Must(t, os.Chmod(filepath.Dir(s.Dir), 0o755), os.Chmod(s.Dir, 0o755), os.Mkdir(s.Site.Plugins, 0o755),
 		os.CopyFS(filepath.Join(s.Dir, "policies"), os.DirFS(filepath.Join(s.configs, "policies"))))
@@ -108,7 +109,7 @@ func (s *site) configureJobs() {
 	login := func(l cluster.Login) string {
 		return fmt.Sprintf("principal = %q\nsecret_file = %q\n", l.Principal, filepath.Join(s.Dir, l.Principal))
 	}
-	config := s.configure("jobs", "jobs.hcl", "127.0.0.1:5057", cluster.FreeAddress(s.T), `team "default" {`,
+	config := s.configure("jobs", "jobs.hcl", "127.0.0.1:5057", cluster.FreeAddress(s.T), `":5055"`, strconv.Quote(cluster.FreeAddress(s.T)), `team "default" {`,
 		fmt.Sprintf("listen = %q\nmasters = %s\nteam \"web\" {\nrole = \"eng/web\"\n%s}\nteam \"default\" {\n%s", s.jobs.Address, s.masterList(), login(team), login(operator)))
 	s.jobs.Daemon = cluster.NewDaemon(s.T, "jobs", s.Dir, "job", "scheduler", config)
 	s.jobs.Bin = s.release

@@ -160,7 +160,11 @@ func (ts *tasks) finish() {
 			ts.End(id, "STARTING RUNNING KILLED")
 			continue
 		}
-		says(ts.T, u.mezzo("exec", id, "--", "id", "-u"), "65534\n")
+		user := "65534\n"
+		if strings.Contains(id, "-image-") && !fromOldest() {
+			user = "4321\n" // the image's USER, which the oldest release ignores
+		}
+		says(ts.T, u.mezzo("exec", id, "--", "id", "-u"), user)
 		u.mezzo("exec", id, "--", "sh", "-c", "touch $MESOS_SANDBOX/end") // the task may end first, and the session with it
 		if n := ts.exited(id); id == "persistent-entered" {
 			rows = n

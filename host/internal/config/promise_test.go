@@ -20,7 +20,12 @@ func TestPromisedLock(t *testing.T) {
 		SHA256: strings.Repeat("ab", 32), Name: "site", Version: "1.2", Services: []string{"mezzo.isolator.v1.IsolatorService"},
 		Capabilities: []string{"launch"}, Schema: &pluginv1.Block{Attributes: []*pluginv1.Attribute{size}},
 	}}}
-	recorded.Value(t, "lock", lock, func(text []byte) (Lock, error) {
+	promisedLock(t, "lock", lock)
+}
+
+func promisedLock(t *testing.T, name string, lock Lock) {
+	t.Helper()
+	recorded.Value(t, name, lock, func(text []byte) (Lock, error) {
 		path := filepath.Join(t.TempDir(), "agent.hcl")
 		recorded.Must(t, os.WriteFile(LockPath(path), text, 0o600))
 		return readLock(path)

@@ -15,8 +15,11 @@ import (
 	"testing"
 )
 
-// Release is the commit that today's code has to stay compatible with.
-const Release = "c17f77ff"
+// Release is the commit of the latest release.
+const Release = "32c06437"
+
+// Releases returns the commits whose programs and APIs today's code has to stay compatible with, oldest first.
+func Releases() []string { return []string{"c17f77ff", Release} }
 
 // Recording reports whether tests are to write their data instead of checking it.
 func Recording() bool { return os.Getenv("MEZZO_RECORD") != "" }
@@ -57,15 +60,15 @@ func Root(t *testing.T) string {
 	return ""
 }
 
-// Checkout returns a temporary folder with the release's files: all of them, or those that match the paths.
-func Checkout(t *testing.T, paths ...string) string {
+// Checkout returns a temporary folder with a release's files: all of them, or those that match the paths.
+func Checkout(t *testing.T, release string, paths ...string) string {
 	t.Helper()
-	if out, err := exec.Command("git", "-C", Root(t), "cat-file", "-e", Release+"^{commit}").CombinedOutput(); err != nil {
+	if out, err := exec.Command("git", "-C", Root(t), "cat-file", "-e", release+"^{commit}").CombinedOutput(); err != nil {
 		t.Fatalf("this test needs the release, commit %s, which isn't in this checkout's history: "+
-			"run `git fetch --unshallow`, or use a full clone (%v: %s)", Release, err, out)
+			"run `git fetch --unshallow`, or use a full clone (%v: %s)", release, err, out)
 	}
 	archive, dir := filepath.Join(t.TempDir(), "release.tar"), t.TempDir()
-	Run(t, Root(t), append([]string{"git", "archive", "-o", archive, Release, "--"}, paths...)...)
+	Run(t, Root(t), append([]string{"git", "archive", "-o", archive, release, "--"}, paths...)...)
 	Run(t, dir, "tar", "-xf", archive, "--no-same-owner", "--no-same-permissions")
 	return dir
 }
@@ -88,6 +91,11 @@ func Each(t *testing.T, file string, check func(*testing.T, Data)) {
 		d := Data{Commit: filepath.Base(filepath.Dir(path)), path: filepath.Join(filepath.Dir(path), name)}
 		t.Run(name+"@"+d.Commit, func(t *testing.T) { check(t, d) })
 	}
+}
+
+// Beside returns what the same commit has recorded under another name.
+func (d Data) Beside(name string) Data {
+	return Data{Commit: d.Commit, path: filepath.Join(filepath.Dir(d.path), name)}
 }
 
 // SaveJSON records a value as NAME.json.

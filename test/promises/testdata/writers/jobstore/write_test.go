@@ -14,10 +14,12 @@ import (
 // added are the kinds of changes that later formats have added.
 var added []job.Change
 
-// TestPromisedJobStore stores one team in a snapshot, and another in the log after it.
-func TestPromisedJobStore(t *testing.T) {
-	dir := t.TempDir()
-	s, err := Open(Options{Dir: dir, API: "api", Log: slog.New(slog.DiscardHandler)})
+func TestPromisedJobStore(t *testing.T) { recordStore(t, "job-store", Options{}) }
+
+// recordStore stores one team in a snapshot, and another in the log after it.
+func recordStore(t *testing.T, name string, o Options) {
+	o.Dir, o.API, o.Log = t.TempDir(), "api", slog.New(slog.DiscardHandler)
+	s, err := Open(o)
 	recorded.Must(t, err)
 	all := recorded.Filled(job.Change{
 		Jobs:      []*job.Job{{Name: "job", Versions: []*job.Version{{Number: 1}, {Number: 2}}}, {Name: "removed"}},
@@ -37,6 +39,6 @@ func TestPromisedJobStore(t *testing.T) {
 	}))
 	var backup bytes.Buffer
 	recorded.Must(t, s.Backup(&backup), s.Close())
-	recorded.SaveJSON(t, "job-store", json.RawMessage(backup.Bytes()))
-	recorded.SaveFolder(t, "job-store", dir)
+	recorded.SaveJSON(t, name, json.RawMessage(backup.Bytes()))
+	recorded.SaveFolder(t, name, o.Dir)
 }
