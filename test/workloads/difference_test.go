@@ -66,7 +66,7 @@ var differences = []difference{
 			}
 		}
 	}},
-	{"`fsync`", func(situation, facts, facts) {}}, // it changes none of the facts
+	{"`fsync`", func(_ situation, want, _ facts) { want.set("fsync waits for the disk", "no") }},
 	{"`/etc/hosts`", func(_ situation, want, _ facts) { want.set("write to /etc/hosts", "no") }},
 	{"`/dev/mqueue` and `/etc/mtab`", func(_ situation, want, _ facts) {
 		want.set("/dev", strings.Replace(want["/dev"], " mqueue", "", 1))
