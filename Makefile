@@ -2,7 +2,7 @@
 
 GO      ?= go
 SOURCE  := $(shell sed -n 's/^const Source = "\(.*\)"/\1/p' internal/version/version.go)
-# v0.1.0-dev.12.gabc1234 before the source's version has a tag, v0.1.0 at the tag or without git, and v0.1.0-3-gabc1234 after it.
+# v0.2.0-dev.12.gabc1234 before the source's version has a tag, v0.2.0 at the tag or without git, and v0.2.0-3-gabc1234 after it.
 VERSION ?= $(shell git describe --tags --match $(SOURCE) --dirty 2>/dev/null || \
              { n=$$(git rev-list --count HEAD 2>/dev/null) && echo $(SOURCE)-dev.$$n.g$$(git describe --always --exclude '*' --dirty=.dirty); } || echo $(SOURCE))
 LDFLAGS  = -s -w -X github.com/mezzo-cluster/mezzo/internal/version.version=$(VERSION)
@@ -180,13 +180,16 @@ lint: ## run gofmt and buf lint, and golangci-lint, ruff and mypy on new code
 fmt: ## format the Go files
 	git ls-files '*.go' | xargs gofmt -w
 
-.PHONY: get tidy
+.PHONY: get tidy pin-sdk
 get: ## add or upgrade a dependency (MODULE=path@version)
 	scripts/modules get $(or $(MODULE),$(error name the dependency: make get MODULE=path@version))
 
 tidy: ## tidy go.mod and sdk/go.mod
 	go -C sdk mod tidy
 	scripts/modules mod tidy
+
+pin-sdk: ## make go.mod, go.sum and go.work name the last commit that changed sdk/
+	@scripts/pin-sdk
 
 generate: ## generate Go from the .proto files
 	scripts/tool buf generate

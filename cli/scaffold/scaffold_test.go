@@ -89,7 +89,7 @@ func read(t *testing.T, name string) string {
 // A released program's skeleton requires the SDK of the same release, and nothing of this machine.
 func TestReleased(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"v0.3.0", "v1.0.0-rc.1", "v1.12.3"} {
+	for _, version := range []string{"v0.3.0", "v1.0.0-rc.1", "v1.12.3", "v0.0.0-20300101000000-0123456789ab"} {
 		dir := filepath.Join(t.TempDir(), "new")
 		p := mustNew(t, Options{Kind: "allocator", Name: "mine", Dir: dir, Version: version})
 		want := "module example.com/allocator-mine\n\ngo " + goVersion + "\n\nrequire github.com/mezzo-cluster/mezzo/sdk " + version + "\n"
@@ -110,24 +110,6 @@ func TestReleased(t *testing.T) {
 	}
 	if f.Go.Version != goVersion {
 		t.Errorf("the SDK needs Go %s, and a skeleton says %s", f.Go.Version, goVersion)
-	}
-}
-
-// Mezzo and new plugins require the SDK with the source's version, and `go install` accepts the module.
-func TestSDKVersion(t *testing.T) {
-	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "new")
-	mustNew(t, Options{Kind: "allocator", Name: "mine", Dir: dir})
-	for _, name := range []string{filepath.Join(dir, "go.mod"), "../../go.mod", "../../go.work"} {
-		if want := sdkModule + " " + version.Source; !slices.ContainsFunc([]string{"\n", " =>"}, func(end string) bool { return strings.Contains(read(t, name), want+end) }) {
-			t.Errorf("%s doesn't name %s", name, want)
-		}
-	}
-	for _, name := range []string{"../../go.mod", checkout + "/go.mod"} {
-		f, err := modfile.Parse(name, []byte(read(t, name)), nil)
-		if err != nil || len(f.Replace)+len(f.Exclude) > 0 {
-			t.Errorf("%s must have no replace or exclude, or go install refuses it: %v", name, err)
-		}
 	}
 }
 

@@ -2,15 +2,20 @@
 // packages of the host.
 package version
 
-import "runtime/debug"
+import (
+	"runtime/debug"
+	"strings"
+)
 
 // Mesos is the version of Apache Mesos whose API we implement. Clients read it from /version to decide which features
 // they can use, so it must have only numbers and dots.
 const Mesos = "1.12.0"
 
 // Source is the version of this source code and of its SDK: that of the latest release, or of the one being prepared. The Makefile
-// reads this line. CONTRIBUTING.md says what else changes with it.
-const Source = "v0.1.0"
+// reads this line.
+const Source = "v0.2.0"
+
+const sdkModule = "github.com/mezzo-cluster/mezzo/sdk"
 
 // version is set by the linker.
 var version string
@@ -21,19 +26,43 @@ func Mezzo() string {
 	if version != "" {
 		return version
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Sum != "" {
-		return info.Main.Version
+	return mezzoOf(buildInfo())
+}
+
+func mezzoOf(info *debug.BuildInfo) string {
+	if info.Main.Sum == "" {
+		return Source + "-dev"
 	}
-	return Source + "-dev"
+	// In a repository without tags, Go calls a commit v0.0.0-TIME-HASH.
+	if commit, untagged := strings.CutPrefix(info.Main.Version, "v0.0.0-"); untagged {
+		return Source + "-dev." + commit
+	}
+	return info.Main.Version
+}
+
+// SDK returns the version of the SDK that new plugins require: the one that `go install` downloaded for this build, or else Source.
+func SDK() string { return sdkOf(buildInfo()) }
+
+func sdkOf(info *debug.BuildInfo) string {
+	for _, m := range info.Deps {
+		if m.Path == sdkModule && m.Sum != "" {
+			return m.Version
+		}
+	}
+	return Source
+}
+
+// buildInfo is empty if the program has none.
+func buildInfo() *debug.BuildInfo {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return info
+	}
+	return &debug.BuildInfo{}
 }
 
 // Revision returns the commit that this build was made from, or "" if it is unknown.
 func Revision() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return ""
-	}
-	for _, s := range info.Settings {
+	for _, s := range buildInfo().Settings {
 		if s.Key == "vcs.revision" {
 			return s.Value
 		}

@@ -13,15 +13,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
-// publish puts the work tree into a repository with the tags of a release, and makes git use that for Mezzo's URL. Go gets a new module cache,
-// because this release isn't the real one. It takes other modules from the machine's cache.
+// publish puts the history and the work tree into a repository without tags, and makes git use that for Mezzo's URL. Go gets a new module cache,
+// because this repository isn't the real one. It takes other modules from the machine's cache.
 const publish = `export GOCACHE=$2 GOPROXY=file://$3/cache/download GOSUMDB=off GOPRIVATE=github.com/mezzo-cluster/mezzo
 	export GOMODCACHE=~/modules GOBIN=$4 GOFLAGS="$GOFLAGS -modcacherw" CGO_ENABLED=0
 	git config --global url."file://$HOME/origin".insteadOf https://github.com/mezzo-cluster/mezzo
-	git init -q --bare ~/origin
+	git init -q --bare --initial-branch main ~/origin
 	origin() { git -C "$repository" -c user.name=test -c user.email=test@example.com --git-dir ~/origin --work-tree . "$@"; }
 	repository=$5
-	origin add --all; origin commit -qm release; origin tag "$6"; origin tag "sdk/$6"
+	git -C "$repository" push -q --no-follow-tags ~/origin HEAD:refs/heads/main
+	origin read-tree HEAD; origin add --all; origin commit -q --allow-empty -m 'work tree'
 	mkdir ~/empty; cd ~/empty`
 
 // localCluster starts a cluster as a user, without any configuration, and runs a task and a job.
@@ -48,7 +49,7 @@ func TestInstallWithGo(t *testing.T) {
 	caches := strings.Fields(s.run(`HOME=$2 go env GOCACHE GOMODCACHE`, os.Getenv("HOME")))
 	programs := filepath.Join(os.Getenv("MEZZO_RELEASES"), "go")
 	t.Cleanup(func() { _ = os.RemoveAll(programs) })
-	s.run(publish, caches[0], caches[1], programs, repository, version.Source)
+	s.run(publish, caches[0], caches[1], programs, repository)
 	guide, err := os.ReadFile("../../docs/install.md")
 	if err != nil {
 		t.Fatal(err)
@@ -58,17 +59,18 @@ func TestInstallWithGo(t *testing.T) {
 		t.Fatal("the guide has no go install")
 	}
 	s.run(string(command))
-	s.expect(s.run("export PATH=$GOBIN:$PATH; mezzo --version"), "^mezzo "+regexp.QuoteMeta(version.Source)+" ", 1)
+	s.expect(s.run("export PATH=$GOBIN:$PATH; mezzo --version"), "^mezzo "+regexp.QuoteMeta(version.Source+"-dev."), 1)
 
 	t.Run("plugin", func(t *testing.T) {
 		s := &site{t, s.home}
+		sdk := strings.TrimSpace(s.run(`awk '$1 ~ /mezzo\/sdk$/ { print $2 }' "$2/go.mod"`, repository))
 		s.expect(s.run("mezzo plugin new hook mine"), "go mod tidy", 0)
-		s.run("(cd hook-mine; grep -q 'mezzo/sdk " + version.Source + " h1:' go.sum; GOPROXY=off go build -o bin/hook-mine .; mezzo plugin verify --config local.hcl bin/hook-mine)")
+		s.run("(cd hook-mine; grep -q 'mezzo/sdk " + sdk + " h1:' go.sum; GOPROXY=off go build -o bin/hook-mine .; mezzo plugin verify --config local.hcl bin/hook-mine)")
 
-		// Without the tag, the command says what else to do, and that works.
-		advice := s.run(`git -C ~/origin tag -d sdk/$2; rm -r ~/modules/cache/vcs ~/modules/{,cache/download/}github.com/mezzo-cluster
-			mezzo plugin new hook other`, version.Source)
-		s.expect(advice, "unknown revision sdk/"+version.Source, 1)
+		// If the repository doesn't have the SDK, the command says what else to do, and that works.
+		advice := s.run(`rm -r ~/origin ~/modules/cache/vcs ~/modules/{,cache/download/}github.com/mezzo-cluster; git init -q --bare ~/origin
+			mezzo plugin new hook other`)
+		s.expect(advice, "unknown revision", 1)
 		edit := regexp.MustCompile(`go mod edit .*`).FindString(advice)
 		s.run("(cd hook-other; " + strings.ReplaceAll(edit, "FOLDER", repository+"/sdk") + "; go mod tidy; go list -deps .)")
 	})

@@ -30,7 +30,7 @@ The module uses the SDK of this release, which Go downloads. To use a copy inste
 checkout, or /usr/share/mezzo/sdk from a package.`
 
 func newPluginNew(o *cli.Options) *cobra.Command {
-	s := scaffold.Options{Version: version.Source}
+	s := scaffold.Options{Version: version.SDK()}
 	cmd := &cobra.Command{
 		Use: "new KIND NAME", Short: "Create a plugin to start from", Args: cli.Args(cobra.ExactArgs(2)), Long: newHelp,
 		Example: `  mezzo plugin new allocator mine
