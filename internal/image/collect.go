@@ -14,25 +14,41 @@ import (
 // Watch removes what isn't needed: what earlier agents have left, old versions of images, and, when the disk is short of space,
 // images that no container uses. It returns when ctx ends.
 func (s *Store) Watch(ctx context.Context) {
-	const interval = time.Minute
 	s.mu.Lock()
 	all := slices.Collect(maps.Values(s.images))
 	s.mu.Unlock()
 	s.settleLater(all...)
+	var swept time.Time
 	for {
-		if err := errors.Join(s.removeLayers(), s.makeRoom()); err != nil {
+		var err error
+		switch {
+		case time.Since(swept) >= time.Minute:
+			err = errors.Join(s.removeLayers(), s.makeRoom())
+			swept = time.Now()
+		case s.isPulling(): // stay ahead of it, or it would fill the disk and start again
+			_ = s.makeRoom() // the next sweep reports the error
+		}
+		if err != nil {
 			s.config.Log.Warn("could not remove unused images", "error", err)
 		}
 		select {
-		case <-time.After(interval):
+		case <-time.After(time.Second):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
+func (s *Store) isPulling() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.pulls) > 0
+}
+
 // makeRoom removes unused images until enough of the disk is free, beginning with the one that was used least recently.
 func (s *Store) makeRoom() error {
+	s.evicting.Lock()
+	defer s.evicting.Unlock()
 	for {
 		free, err := freeShare(s.config.Folder)
 		if err != nil || free >= s.config.Headroom {
@@ -42,6 +58,7 @@ func (s *Store) makeRoom() error {
 		if err != nil || removed == "" {
 			return err
 		}
+		s.evicted.Add(1)
 		s.config.Log.Info("image removed to make room on the disk", "image", removed, "free", fmt.Sprintf("%.0f%%", free*100))
 		if err := s.removeLayers(); err != nil {
 			return err

@@ -47,6 +47,9 @@ func (s *Store) Mount(container, destination string, i *Image, copyLayers func(C
 		if err = os.Mkdir(root, 0o755); err == nil {
 			err = copyLayers(CopyJob{From: from, To: root})
 		}
+		if IsDiskFull(err) {
+			_ = trash.Remove(own, root) // if it fails, Remove tries again
+		}
 		if err != nil {
 			return isolator.Mount{}, fmt.Errorf("copy the image for the container: %w", err)
 		}

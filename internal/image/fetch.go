@@ -114,6 +114,8 @@ func lastUpdate(socket io.Reader, limit memory.Limit, progress func(string)) (Up
 		switch err := decoder.Decode(&u); {
 		case err != nil:
 			return u, fmt.Errorf("mezzo-fetch ended too soon, probably because %w", limit.Exceeded())
+		case u.DiskFull:
+			return u, diskFullError{errors.New(u.Error)}
 		case u.Error != "":
 			return u, errors.New(u.Error)
 		case u.Progress == "":

@@ -151,6 +151,7 @@ type Update struct {
 	Progress string `json:"progress,omitempty"`
 	Image    *Image `json:"image,omitempty"`
 	Error    string `json:"error,omitempty"`
+	DiskFull bool   `json:"disk_full,omitempty"` // that is the cause of Error
 }
 
 // Layer describes a layer in the store. It's in the file layer.json beside the layer's content.

@@ -26,11 +26,15 @@ func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, p
 		return p, err
 	}
 	p.Layers, p.Image = i.Layers, isolator.Image{Name: i.Name, Digest: i.Digest}
-	p.Mount, err = s.Mount(r.Container, r.Destination, i, func(job CopyJob) error {
+	copyLayers := func(job CopyJob) error {
 		if job.Memory = want.Memory; job.Memory == 0 {
 			return errNeedsDownload
 		}
 		return s.fetcher.copy(ctx, job)
+	}
+	err = s.withRoom(ctx, func() (err error) {
+		p.Mount, err = s.Mount(r.Container, r.Destination, i, copyLayers)
+		return err
 	})
 	if err != nil || want.Brief {
 		return p, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"sync"
 	"time"
@@ -89,18 +90,17 @@ func (s *Store) forget(p *pull) {
 // run pulls an image and tells those who wait for it.
 func (s *Store) run(ctx context.Context, p *pull, r Request) {
 	log, began := s.config.Log.With("image", fmt.Sprintf("%.256s", r.Name)), time.Now()
-	staging, lock, err := NewStaging(s.config.Folder)
-	if p.err = err; err == nil {
-		job := Job{
-			Folder: s.config.Folder, Staging: staging, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc,
-			DockerConfig: r.DockerConfig, Memory: r.Memory, Digest: r.digest,
+	var tidy func()
+	p.err = s.withRoom(ctx, func() (err error) {
+		if tidy != nil {
+			p.report("The disk was full: unused images were removed, and the pull starts again")
 		}
-		job.Logins = s.logins(ctx, job)
-		p.err = s.config.Pull(ctx, job, func(line string) {
-			log.Debug("pulling image", "progress", line)
-			p.report(line)
-		}, func(i *Image) error { return s.deliver(p, i) })
-	}
+		tidy, err = s.attempt(ctx, p, r, log)
+		if IsDiskFull(err) {
+			tidy()
+		}
+		return err
+	})
 	s.mu.Lock()
 	s.forget(p)
 	s.mu.Unlock()
@@ -112,14 +112,32 @@ func (s *Store) run(ctx context.Context, p *pull, r Request) {
 		log.Info("image pulled", "digest", p.image.Digest)
 		s.settleLater(p.image)
 	}
-	if err == nil {
-		_ = trash.Remove(filepath.Dir(staging), staging) // if it fails, empty tries again and reports that
-		_ = lock.Close()
-	}
+	tidy()
 	// Leave removedFolder to Watch. It can have 50,000 entries, and every pull that ends meanwhile would keep a list of them in memory.
 	if err := s.empty(stagingFolder); err != nil {
 		log.Warn("could not remove what a pull has left", "error", err)
 	}
+}
+
+// attempt runs mezzo-fetch once. tidy removes its staging folder, which can take long.
+func (s *Store) attempt(ctx context.Context, p *pull, r Request, log *slog.Logger) (tidy func(), err error) {
+	staging, lock, err := NewStaging(s.config.Folder)
+	if err != nil {
+		return func() {}, err
+	}
+	tidy = sync.OnceFunc(func() {
+		_ = trash.Remove(filepath.Dir(staging), staging) // if it fails, empty tries again and reports that
+		_ = lock.Close()
+	})
+	job := Job{
+		Folder: s.config.Folder, Staging: staging, Boot: s.config.Boot, Name: r.Name, Sources: s.config.Sources, Appc: r.Appc,
+		DockerConfig: r.DockerConfig, Memory: r.Memory, Digest: r.digest,
+	}
+	job.Logins = s.logins(ctx, job)
+	return tidy, s.config.Pull(ctx, job, func(line string) {
+		log.Debug("pulling image", "progress", line)
+		p.report(line)
+	}, func(i *Image) error { return s.deliver(p, i) })
 }
 
 // deliver adds a pulled image to the store, and keeps it for the containers that wait for it.

@@ -88,6 +88,8 @@ type Store struct {
 	decode     func(text []byte, into any) error
 	removed    atomic.Int64   // counts the discarded folders
 	collecting sync.Mutex     // held by discardLayers
+	evicted    atomic.Int64   // counts the images that were removed for lack of disk space
+	evicting   sync.Mutex     // held while they are removed, so that the next holder finds their space free
 	helperLog  rate.Sometimes // any task can make a broken credential helper run
 
 	choosing        sync.Mutex // held by usesOverlay

@@ -38,6 +38,7 @@ func serveImage(kind string) {
 		last := image.Update{}
 		if err != nil {
 			last.Error = shortened(err.Error())
+			last.DiskFull = image.IsDiskFull(err)
 		}
 		send(last)
 		os.Exit(0)

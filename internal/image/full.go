@@ -1,0 +1,59 @@
+package image
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"syscall"
+)
+
+// IsDiskFull reports whether an error means that a disk has no space or no inodes left.
+func IsDiskFull(err error) bool {
+	const windowsDiskFull = syscall.Errno(112) // ERROR_DISK_FULL
+	if runtime.GOOS == "windows" && errors.Is(err, windowsDiskFull) {
+		return true
+	}
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// diskFullError is an error of mezzo-fetch for which IsDiskFull was true there.
+type diskFullError struct{ error }
+
+// Unwrap keeps IsDiskFull true.
+func (diskFullError) Unwrap() error { return syscall.ENOSPC }
+
+// withRoom calls write. While that finds the disk full, withRoom removes unused images and calls it again. Nobody knows an image's size before
+// it's unpacked, so each round removes twice as many as the one before: that spares most images, and takes few rounds.
+//
+// If write fails, it must remove what it has written. So an image that is too large doesn't leave the disk full.
+func (s *Store) withRoom(ctx context.Context, write func() error) error {
+	for count := 1; ; count *= 2 {
+		before := s.evicted.Load()
+		err := write()
+		if !IsDiskFull(err) {
+			return err
+		}
+		if ctx.Err() != nil || count > maxImages {
+			return err
+		}
+		if err := s.evict(count); err != nil {
+			s.config.Log.Warn("could not remove unused images", "error", err)
+		}
+		if s.evicted.Load() == before { // nor have Watch and other pulls removed any
+			return err
+		}
+	}
+}
+
+// evict removes up to that many unused images, those that were used least recently first, and all layers that nobody needs.
+func (s *Store) evict(count int) error {
+	s.evicting.Lock()
+	defer s.evicting.Unlock()
+	err := s.removeUnused(s.unused(s.config.Keep), func(name string) bool {
+		s.config.Log.Info("image removed to make room for another", "image", name)
+		s.evicted.Add(1)
+		count--
+		return count > 0
+	})
+	return errors.Join(err, s.removeLayers())
+}
