@@ -22,6 +22,7 @@ type agentLine struct {
 	Address    string             `json:"address"`
 	Active     bool               `json:"active"`
 	State      string             `json:"state"`
+	Refusal    string             `json:"refusal,omitempty"` // why it refuses new tasks
 	Version    string             `json:"version"`
 	Registered time.Time          `json:"registered"`
 	Total      map[string]float64 `json:"total"`
@@ -38,14 +39,27 @@ func newAgents(o *Options) *cobra.Command {
 	cmd.AddCommand(AgentCommands(o)...)
 	return o.Listing(cmd, func(ctx context.Context, c *client.Client, _ []string) (Rows, error) {
 		agents, err := c.Agents(ctx)
-		return agentRows(agents), err
+		var refusing []client.RefusingAgent
+		if slices.ContainsFunc(agents, func(a *master.Response_GetAgents_Agent) bool { return !a.GetActive() }) {
+			refusing, err = c.RefusingAgents(ctx)
+		}
+		return agentRows(agents, refusing...), err
 	})
 }
 
-func agentRows(agents []*master.Response_GetAgents_Agent) Rows {
+func agentRows(agents []*master.Response_GetAgents_Agent, refusing ...client.RefusingAgent) Rows {
+	refusals := map[string]string{}
+	for _, a := range refusing {
+		refusals[a.ID] = a.Refusal
+	}
 	list := []agentLine{}
 	for _, a := range agents {
-		list = append(list, agentOf(a))
+		line := agentOf(a)
+		line.Refusal = refusals[line.ID]
+		if line.Refusal != "" && line.State == "disconnected" { // to the operator API, it's only inactive
+			line.State = "refusing"
+		}
+		list = append(list, line)
 	}
 	slices.SortFunc(list, func(a, b agentLine) int { return cmp.Or(cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.ID, b.ID)) })
 	r := Rows{
@@ -58,6 +72,9 @@ func agentRows(agents []*master.Response_GetAgents_Agent) Rows {
 	}
 	short := shortIDs(ids)
 	for _, a := range list {
+		if a.Refusal != "" {
+			r.Fact("Problem", a.Hostname+" refuses new tasks: "+a.Refusal)
+		}
 		others := maps.Clone(a.Attributes)
 		delete(others, "os")
 		delete(others, "os_version")

@@ -44,7 +44,7 @@ func (p palette) state(s string) string {
 	case "STAGING", "STARTING", "KILLING", "starting", "stopping", "inactive", "recovered", "draining", "drained", "deactivated", "down":
 		return p.paint(text.FgYellow, s)
 	case "FAILED", "ERROR", "LOST", "DROPPED", "GONE", "GONE_BY_OPERATOR", "UNREACHABLE", "RUNNING (unhealthy)",
-		"disconnected", "failed", "backing_off", "no":
+		"disconnected", "refusing", "failed", "backing_off", "no":
 		return p.paint(text.FgRed, s)
 	}
 	return s

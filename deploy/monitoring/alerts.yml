@@ -66,6 +66,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The agent {{ $labels.instance }} refuses tasks because a disk is full. Free some space."
+      - alert: MezzoAgentRefusesTasks
+        expr: mezzo_agent_refusing{cause!="disk_full"} == 1 # MezzoDiskFull covers that cause
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The agent {{ $labels.instance }} refuses tasks ({{ $labels.cause }}). Run mezzo agents."
       - alert: MezzoPluginDown
         expr: mezzo_plugin_up == 0
         for: 1m

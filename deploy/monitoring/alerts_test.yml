@@ -16,6 +16,8 @@ tests:
       - {series: 'mezzo_master_mem_percent{job="mezzo"}', values: '0.8x20 0.95x30'}
       - {series: 'mezzo_master_slowest_step_secs{job="mezzo"}', values: '0.1x20 2x30'}
       - {series: 'mezzo_agent_disk_full{job="mezzo"}', values: '0x20 1x30'}
+      - {series: 'mezzo_agent_refusing{job="mezzo", cause="disk_full"}', values: '0x20 1x30'}
+      - {series: 'mezzo_agent_refusing{job="mezzo", cause="disk_unwritable"}', values: '0x20 1x30'}
       - {series: 'mezzo_plugin_up{job="mezzo"}', values: '1x20 0x30'}
       - {series: 'mezzo_plugin_restarts_total{job="mezzo"}', values: '0x20 1+1x30'}
       - {series: 'mezzo_plugin_contract_violations_total{job="mezzo"}', values: '0x20 1+1x30'}
@@ -35,6 +37,7 @@ tests:
           - {labels: '{alertname="MezzoMemoryNearlyUsedUp"}', value: 1}
           - {labels: '{alertname="MezzoMasterSlow"}', value: 1}
           - {labels: '{alertname="MezzoDiskFull"}', value: 1}
+          - {labels: '{alertname="MezzoAgentRefusesTasks"}', value: 1}
           - {labels: '{alertname="MezzoPluginDown"}', value: 1}
           - {labels: '{alertname="MezzoPluginRestarting"}', value: 1}
           - {labels: '{alertname="MezzoPluginBroken"}', value: 1}

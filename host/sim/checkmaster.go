@@ -238,6 +238,8 @@ func (c *masterCheck) offers(s *master.State) {
 			c.l.w.violate("%s: offer %s outlives its agent", c.l.name, o.ID)
 		case s.Deactivation(o.Agent) != nil:
 			c.l.w.violate("%s: offer %s is for a deactivated agent", c.l.name, o.ID)
+		case a.Refusal() != "":
+			c.l.w.violate("%s: offer %s is for an agent that refuses tasks", c.l.name, o.ID)
 		case f == nil || !f.Connected:
 			c.l.w.violate("%s: offer %s outlives its framework's stream", c.l.name, o.ID)
 		case !c.offered[f.Stream][o.ID]:

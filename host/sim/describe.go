@@ -162,8 +162,8 @@ func (w *world) traceAgentEvent(who string, event agent.Event) {
 		t("Estimated").end()
 	case agent.DiskUsed:
 		t("DiskUsed").end()
-	case agent.RoomChanged:
-		t("RoomChanged").str("lacking", e.Lacking).end()
+	case agent.RefusalChanged:
+		t("RefusalChanged").str("reason", e.Reason).end()
 	case agent.ResourcesChanged:
 		t("ResourcesChanged").str("total", e.Total.String()).end()
 	case agent.Shutdown:

@@ -123,8 +123,16 @@ func (m *machine) reimage() {
 func (m *machine) setLacking(lacking string) {
 	m.disk.lacking = lacking
 	if m.process != nil {
-		m.process.post(agent.RoomChanged{Lacking: lacking})
+		m.process.post(m.refusal())
 	}
+}
+
+// refusal returns the event that tells the agent whether the disk has room.
+func (m *machine) refusal() agent.RefusalChanged {
+	if m.disk.lacking == "" {
+		return agent.RefusalChanged{}
+	}
+	return agent.RefusalChanged{Refusal: agent.Refusal{Cause: agent.DiskFull, Reason: m.disk.lacking}}
 }
 
 // setWorking changes which of the machine's resources work, and tells the agent.

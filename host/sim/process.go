@@ -58,7 +58,7 @@ func startProcess(m *machine) *process {
 	p.post(agent.Started{})
 	p.subscribeProvider()
 	if m.disk.lacking != "" {
-		p.post(agent.RoomChanged{Lacking: m.disk.lacking})
+		p.post(m.refusal())
 	}
 	m.w.after(m.w.between(time.Millisecond, 50*time.Millisecond), p.dial)
 	return p

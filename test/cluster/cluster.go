@@ -176,20 +176,21 @@ type Slaves struct {
 	Slaves []struct {
 		ID           string  `json:"id"`
 		Active       bool    `json:"active"`
+		Refusal      string  `json:"refusal"`
 		Port         int     `json:"port"`
 		Registered   float64 `json:"registered_time"`
 		Reregistered float64 `json:"reregistered_time"`
 	} `json:"slaves"`
 }
 
-// Registered returns when an agent last registered, or 0 while it isn't active.
+// Registered returns when an agent last registered, or 0 while it's neither active nor refusing tasks.
 func (c *Cluster) Registered(a *Agent) float64 {
 	var list Slaves
 	if c.Get("/slaves", &list) != nil {
 		return 0
 	}
 	for _, s := range list.Slaves {
-		if s.Active && strings.HasSuffix(a.Address, fmt.Sprintf(":%d", s.Port)) {
+		if (s.Active || s.Refusal != "") && strings.HasSuffix(a.Address, fmt.Sprintf(":%d", s.Port)) {
 			return max(s.Registered, s.Reregistered)
 		}
 	}

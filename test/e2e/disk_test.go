@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -74,11 +75,38 @@ func TestDiskFull(t *testing.T) {
 	f := cluster.Subscribe(t, c)
 	f.Run(cluster.Sleeper("stays"), cluster.Sleeper("ends"))
 	stay := cluster.ProcessesOf(t, f.Await("stays", mesos.TaskState_TASK_RUNNING))
-	f.Run(cluster.Shell("fills", "while :; do dd if=/dev/zero bs=4096 2>/dev/null >>filler; sleep 0.01; done",
+	gate := filepath.Join(t.TempDir(), "gate")
+	f.Run(cluster.Shell("fills", "until [ -e "+gate+" ]; do sleep 0.01; done; while :; do dd if=/dev/zero bs=4096 2>/dev/null >>filler; sleep 0.01; done",
 		cluster.Resources(cluster.Scalar("cpus", 0.1), cluster.Scalar("mem", 256)))) // the disk is memory, too
 	const reason = "has less than 16 MiB free"
+	// Another task fills the disk while this one waits for its download.
+	asked, filled := make(chan struct{}, 10), make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		asked <- struct{}{}
+		select {
+		case <-filled:
+			w.Write(make([]byte, 12<<20))
+		case <-r.Context().Done():
+		}
+	}))
+	t.Cleanup(server.Close)
+	f.Launch(cluster.Shell("refused", "echo hello", cluster.Fetching(uri(server.URL+"/file"))))
+	cluster.Eventually(t, "the download begins", func() error {
+		if len(asked) == 0 {
+			return errNotYet("no request")
+		}
+		return nil
+	})
+	cluster.Write(t, filepath.Dir(gate), "gate", "")
+	cluster.Eventually(t, "the disk is full, and the agent isn't offered", func() error {
+		var fs syscall.Statfs_t
+		if err := syscall.Statfs(a.WorkDir(), &fs); err != nil || fs.Bavail > 0 || len(f.Offers()) > 0 {
+			return fmt.Errorf("%d blocks are free, and there are %d offers: %w", fs.Bavail, len(f.Offers()), err)
+		}
+		return nil
+	})
 	mustBeHealthy(t, a, 503, reason)
-	f.Launch(cluster.Shell("refused", "echo hello"))
+	close(filled)
 	s := f.Await("refused", mesos.TaskState_TASK_FAILED)
 	if !strings.Contains(s.GetMessage(), "the agent refuses new tasks: work_dir "+a.WorkDir()+" "+reason) {
 		t.Errorf("the task failed since %q", s.GetMessage())
@@ -88,7 +116,7 @@ func TestDiskFull(t *testing.T) {
 	a.Kill()
 	c.Restart(a)
 	allSame(t, stay)
-	if n := strings.Count(a.Output(), "too little disk space"); n != 2 {
+	if n := strings.Count(a.Output(), "refusing new tasks"); n != 2 {
 		t.Errorf("the log says %d times that the disk is full, and not once for each process", n)
 	}
 	f.Kill("fills", 0)
@@ -115,12 +143,15 @@ func TestOperationsOnFullDisk(t *testing.T) {
 	f := storing(t, c)
 	f.Run(cluster.Sleeper("stays"))
 	filler := filepath.Join(a.WorkDir(), "filler")
+	offer := f.OfferWith(cluster.Disk(10))
+	a.Signal(syscall.SIGSTOP) // or it would have the offer rescinded
 	fill(t, filler)
 	var ops []*mesos.Offer_Operation
 	for range 100 { // more than the free pages of the database hold
 		ops = append(ops, cluster.Reserve(cluster.Disk(0.1, dbRole)))
 	}
-	ids := f.Begin(f.OfferWith(cluster.Disk(10)), ops...)
+	ids := f.Begin(offer, ops...)
+	a.Signal(syscall.SIGCONT)
 	f.Kill("stays", 0)
 	f.End("stays", "STARTING RUNNING KILLED")
 	var messages strings.Builder

@@ -38,7 +38,7 @@ func TestFullDisks(t *testing.T) { //nolint:paralleltest // it fills /run/mezzo,
 	c.cluster.Wait()
 	c.f = cluster.Subscribe(t, c.cluster)
 	c.launch(0, "large", func(t *mesos.TaskInfo) { t.Container.Mesos.Image.Docker.Name = proto.String("large") })
-	if s := c.f.End("large", "FAILED"); !strings.Contains(s.GetMessage(), "no space left on device") {
+	if s := c.f.End("large", "FAILED"); !strings.Contains(s.GetMessage(), "no space left on device") || strings.Contains(s.GetMessage(), "refuses") {
 		t.Errorf("an image that's too large: %q", s.GetMessage())
 	}
 	// The agent may start refusing tasks after it has reported that failure. So keep launching until it accepts one.
@@ -73,11 +73,13 @@ func (c *crew) fill(setting, folder string) {
 	fill(c.T, filler)
 	a.Kill()
 	c.cluster.Restart(a)
-	refused := "refused by " + setting
-	c.f.Launch(cluster.Shell(refused, "true"))
-	if s := c.f.End(refused, "FAILED"); !strings.Contains(s.GetMessage(), "the agent refuses new tasks: "+setting+" "+folder+" has less than") {
-		c.Errorf("%s is full: %q", folder, s.GetMessage())
-	}
+	cluster.Eventually(c.T, "the master knows why the agent refuses tasks", func() error {
+		r := cluster.Ask(c.T, http.MethodGet, c.cluster.Master.Address, "/slaves?refusing=true", "", nil)
+		if !strings.Contains(r.Body, setting+" "+folder+" has less than") {
+			return fmt.Errorf("%d: %s", r.Status, r.Body)
+		}
+		return nil
+	})
 	c.f.Kill(setting, 0)
 	c.f.End(setting, "STARTING RUNNING KILLED")
 	if err := os.Remove(filler); err != nil {

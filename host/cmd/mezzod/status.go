@@ -31,6 +31,8 @@ type clusterStatus struct {
 	Allocated  map[string]float64 `json:"allocated"`
 	// UnhealthyPlugins has the names of agents, for each plugin that is down or has a problem on them. Its keys look like isolator/linux.
 	UnhealthyPlugins map[string][]string `json:"unhealthy_plugins"`
+	// RefusingAgents are those that refuse new tasks.
+	RefusingAgents []client.RefusingAgent `json:"refusing_agents,omitempty"`
 	// SilentAgents are those whose plugins are unknown. That isn't a problem: the master may have been too busy to pass the question on.
 	SilentAgents []string `json:"silent_agents"`
 }
@@ -69,16 +71,37 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 		}
 		return out
 	}
-	s.Agents, s.Frameworks = pick("slaves_%s", "active", "disconnected", "unreachable"), pick("frameworks_%s", "active", "disconnected")
+	s.Agents, s.Frameworks = pick("slaves_%s", "active", "disconnected", "refusing", "unreachable"), pick("frameworks_%s", "active", "disconnected")
 	s.Tasks = pick("tasks_%s", "staging", "starting", "running", "killing", "unreachable", "finished", "failed", "killed", "lost", "error")
 	s.Total, s.Allocated = pick("%s_total", "cpus", "mem", "disk", "gpus"), pick("%s_used", "cpus", "mem", "disk", "gpus")
 	s.problem(s.Agents["active"] == 0, "no agent is active, so no task can start")
 	s.problem(s.Agents["disconnected"] > 0, "agents are disconnected (see `mezzo agents`)")
 	s.problem(s.Agents["unreachable"] > 0, "agents are unreachable; `mezzo agent gone` removes one that won't come back")
+	if err := s.readRefusals(ctx, c); err != nil {
+		return err
+	}
 	if err := s.readDaemons(ctx, c); err != nil {
 		return err
 	}
 	return s.readAgents(ctx, c)
+}
+
+// readRefusals adds the agents that refuse new tasks. Each reason gets one line, however many agents have it.
+func (s *clusterStatus) readRefusals(ctx context.Context, c *client.Client) (err error) {
+	if s.Agents["refusing"] == 0 {
+		return nil
+	}
+	s.RefusingAgents, err = c.RefusingAgents(ctx)
+	s.problem(len(s.RefusingAgents) == 0, "agents refuse new tasks; their page /health says why")
+	byReason := map[string][]string{}
+	for _, a := range s.RefusingAgents {
+		byReason[a.Refusal] = append(byReason[a.Refusal], a.Hostname)
+	}
+	for _, why := range slices.Sorted(maps.Keys(byReason)) {
+		slices.Sort(byReason[why])
+		s.problem(true, "on "+someOf(byReason[why])+": the agent refuses new tasks: "+why)
+	}
+	return err
 }
 
 // readAgents adds the problems of the agents' plugins, if the user may see them. Each plugin gets one line, however many agents have it.

@@ -54,7 +54,7 @@ type Agent struct {
 	free       resource.Resources   // what is left of total, without roles
 	released   []resource.Resources // what is still to be subtracted from used
 	stale      bool                 // used or free are out of date; see recount
-	lacking    string               // why there's too little disk space for new tasks; empty if there's enough
+	unfit      Refusal              // zero while the machine can launch tasks
 	drain      *Drain               // nil unless the agent is draining or drained
 	exit       *exit                // set once the agent is shutting down
 	timers     map[TimerID]time.Duration
@@ -202,8 +202,8 @@ func (a *Agent) handle(ev numbered) {
 		a.volumesDeleted(e.Sync)
 	case DiskUsed:
 		a.diskUsed(e.Share)
-	case RoomChanged:
-		a.roomChanged(e.Lacking)
+	case RefusalChanged:
+		a.refusalChanged(e.Refusal)
 	case ResourcesChanged:
 		a.resourcesChanged(e.Total)
 	case Estimated:

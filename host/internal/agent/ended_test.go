@@ -38,7 +38,7 @@ func TestTasksOfRemovedFrameworksDontPileUp(t *testing.T) {
 	} {
 		r := newRig(t)
 		r.register()
-		r.step(RoomChanged{Lacking: "no room"})
+		r.step(RefusalChanged{Refusal{DiskFull, "no room"}})
 		for _, id := range []string{"f1", "f2", "f3"} {
 			launch(r, id)
 			kept := 0
@@ -62,7 +62,7 @@ func TestEndsOfRemovedFrameworksNeedNoCredit(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.register()
-	r.step(RoomChanged{Lacking: strings.Repeat("x", maxStatusMessage)})
+	r.step(RefusalChanged{Refusal{DiskFull, strings.Repeat("x", maxStatusMessage)}})
 	r.say(runMessage("f1", "t1"))
 	r.log = nil
 	r.removeFramework("f1")

@@ -77,11 +77,8 @@ type SandboxRemoved struct {
 // master, and exits.
 type Shutdown struct{ Reason string }
 
-// RoomChanged reports whether there's enough disk space for new tasks.
-type RoomChanged struct {
-	// Lacking says what space is missing, and where. It's empty if there's enough.
-	Lacking string
-}
+// RefusalChanged reports that the machine can't launch tasks, or, with a zero Refusal, that it can again.
+type RefusalChanged struct{ Refusal }
 
 // ResourcesChanged reports that the agent has more or fewer resources than before, for example because a GPU has failed.
 type ResourcesChanged struct {
@@ -89,7 +86,7 @@ type ResourcesChanged struct {
 	Total resource.Resources
 }
 
-func (RoomChanged) event()      {}
+func (RefusalChanged) event()   {}
 func (ResourcesChanged) event() {}
 func (Started) event()          {}
 func (MasterConnected) event()  {}

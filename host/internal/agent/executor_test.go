@@ -405,7 +405,7 @@ func TestProofsAreReturned(t *testing.T) {
 	first.GetRunTask().ExecutorProof = []byte("executor")
 	r.say(first)
 	c := r.subscribeExecutor("e")
-	r.step(RoomChanged{Lacking: "no room"})
+	r.step(RefusalChanged{Refusal{DiskFull, "no room"}})
 	for _, m := range []*linkv1.ToAgent{inExecutor("t2", false), runMessage("f1", "t3")} {
 		m.GetRunTask().Proof, m.GetRunTask().ShrunkProof = []byte("whole"), []byte("shrunk")
 		r.say(m)

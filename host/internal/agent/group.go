@@ -141,7 +141,7 @@ func (a *Agent) refusal(x *arrival) *mesos.TaskStatus {
 	}
 	need, size, err := x.needs()
 	if lacking := a.lacksToLaunch(f, size); lacking != "" {
-		return noRoom(lacking)
+		return refusedStatus(lacking)
 	}
 	if err = cmp.Or(x.invalid, err, x.checkExecutor(need), x.checkMounts()); err != nil {
 		reason := mesos.TaskStatus_REASON_TASK_INVALID
@@ -231,7 +231,7 @@ func (a *Agent) refuseArrival(x *arrival, status *mesos.TaskStatus) {
 func (e Authorized) refusal(grouped bool) *mesos.TaskStatus {
 	switch {
 	case e.Unavailable != "":
-		return launchFailed(e.Unavailable)
+		return refusedStatus(e.Unavailable)
 	case e.Denied == "":
 		return nil
 	case grouped:

@@ -170,6 +170,6 @@ func (a *Agent) endHold(e *executor) {
 func (a *Agent) holdTimedOut(e *executor) {
 	a.endHold(e)
 	loop.Each(a.budget, slices.Clone(e.queue), func(g *group) {
-		a.refuseGroup(g, noRoom("this principal has executors that were killed but haven't exited, and they keep too much memory"))
+		a.refuseGroup(g, refusedStatus("this principal has executors that were killed but haven't exited, and they keep too much memory"))
 	})
 }

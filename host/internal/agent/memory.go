@@ -84,8 +84,8 @@ func (a *Agent) refundFirstTask(e *executor) {
 func (a *Agent) lacks(f *framework, more int) string {
 	room := a.quota.room(f.principal) - more
 	switch excess := a.excessSandboxes(f.principal); {
-	case a.lacking != "":
-		return a.lacking
+	case a.unfit.Reason != "":
+		return a.unfit.Reason
 	case room >= 0:
 		return ""
 	case room+excess*removalBytes >= 0:

@@ -148,7 +148,8 @@ func (a *Agent) publish() {
 	s.Total, s.Providers, s.ProviderBacklog = a.total, a.providers.subscribed, len(a.providers.events)
 	s.Master, s.MasterAddress, s.Registered = a.link.master, a.link.address, a.link.registered
 	s.WithoutMaster, s.Drain = a.withoutMaster, a.drain
-	s.Lacking, s.ShuttingDown = a.lacking, a.exit != nil
+	s.Lacking, s.RefusalCause = a.unfit.Reason, a.unfit.Cause
+	s.ShuttingDown = a.exit != nil
 	s.frameworks, s.completed = v.frameworks, slices.Clip(v.completed)
 	s.counts, s.operations = a.counts, v.operations
 	v.state = &s

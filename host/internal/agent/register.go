@@ -76,8 +76,10 @@ type registration struct {
 func (a *Agent) newRegistration() *registration {
 	a.link.total, a.link.disagrees = a.total, false
 	a.link.totals++
+	a.link.refusal = a.unfit
 	first := &linkv1.Register{
 		AgentInfo: a.encodedInfo(), Version: a.cfg.Version, HttpAddress: a.cfg.Address, TaskUser: a.cfg.TaskUser, TotalNumber: a.link.totals,
+		Refusal: a.unfit.forMaster(),
 	}
 	if !a.reserved.IsEmpty() || !a.revocable.IsEmpty() || len(a.providers.subscribed) > 0 {
 		first.TotalResources = encodeAll(a.total)

@@ -8,20 +8,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// roomChanged notes whether there's disk space for new tasks. Running tasks continue in either case.
-func (a *Agent) roomChanged(lacking string) {
-	switch {
-	case lacking == a.lacking:
-		return
-	case lacking == "":
-		a.log(slog.LevelInfo, "disk space available again; accepting tasks")
-	case a.lacking == "":
-		a.log(slog.LevelError, "too little disk space; refusing new tasks", slog.String("reason", lacking))
-	}
-	a.lacking = lacking
-}
-
-// refuseForRoom refuses a task because disk space or memory is lacking. It keeps little more than the task's id, because there
+// refuseForRoom refuses a task because the machine can't launch any, or memory is lacking. It keeps little more than the task's id, because there
 // might be no room for a large task, or for many.
 func (a *Agent) refuseForRoom(t *task, ti *mesos.TaskInfo, proof []byte, lacking string) {
 	t.shrink(ti, proof)
@@ -29,7 +16,7 @@ func (a *Agent) refuseForRoom(t *task, ti *mesos.TaskInfo, proof []byte, lacking
 	size := sizeOf(t.info)
 	a.charge(t.framework(), size-t.size)
 	t.size = size
-	a.refuse(t, noRoom(lacking))
+	a.refuse(t, refusedStatus(lacking))
 }
 
 // continueUnsaved undoes a batch that couldn't be saved because the disk is full. Waiting for space would hold up all messages from the
@@ -63,10 +50,6 @@ func (b *operating) failUnsaved(o *operation) {
 		o.State, o.Message = uint64(mesos.OperationState_OPERATION_FAILED), "The agent's disk is full"
 		b.setStatus(o)
 	}
-}
-
-func noRoom(lacking string) *mesos.TaskStatus {
-	return launchFailed("the agent refuses new tasks: " + lacking)
 }
 
 func (t *task) shrink(ti *mesos.TaskInfo, proof []byte) {

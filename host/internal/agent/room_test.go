@@ -16,7 +16,7 @@ func TestDiskFull(t *testing.T) {
 	r.connect()
 	r.register()
 	container := r.run("t1")
-	r.step(RoomChanged{Lacking: "work_dir /w has less than 16 MiB free"})
+	r.step(RefusalChanged{Refusal{DiskFull, "work_dir /w has less than 16 MiB free"}})
 	r.say(runMessage("f1", "t2", with(func(ti *mesos.TaskInfo) { ti.Data = make([]byte, 1<<20) })))
 	s := r.lastUpdate("t2")
 	if s.GetState() != mesos.TaskState_TASK_FAILED || !strings.Contains(s.GetMessage(), "refuses new tasks: work_dir /w has less than") {
@@ -37,7 +37,7 @@ func TestDiskFull(t *testing.T) {
 	if s := r.lastUpdate("t1"); s.GetState() != mesos.TaskState_TASK_FINISHED {
 		t.Errorf("status %v", s)
 	}
-	r.step(RoomChanged{})
+	r.step(RefusalChanged{})
 	r.launch("t3")
 	if r.a.State().Lacking != "" {
 		t.Error("the agent still reports a full disk")

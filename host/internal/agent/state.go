@@ -49,8 +49,9 @@ type State struct {
 	WithoutMaster time.Time
 	// Epoch is the latest term of leadership that the agent has seen.
 	Epoch uint64
-	// Lacking says what disk space is missing while the agent refuses new tasks for that reason. Otherwise it's empty.
-	Lacking string
+	// Lacking says what is missing while the agent refuses all new tasks, such as disk space or a plugin. Otherwise it's empty.
+	Lacking      string
+	RefusalCause RefusalCause
 	// Drain is nil unless the agent is draining or drained.
 	Drain *Drain
 	// ShuttingDown is true once the agent is shutting down. It accepts no tasks then.

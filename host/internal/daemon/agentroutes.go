@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/about"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/agentapi"
@@ -28,12 +30,12 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 		Read: agentapi.RealmRead, Write: agentapi.RealmWrite,
 	}
 	registry := prometheusRegistry(a.plugins, a.measured)
-	registry.MustRegister(a.fullMetric())
+	registry.MustRegister(a.refusalMetrics()...)
 	return api.NewAgent(api.AgentConfig{
 		Calls: a.executors.calls,
 		Common: api.Common{
 			Disabled: a.conf.DisabledEndpoints, AllowAnonymous: a.conf.AllowAnonymous, Gate: a.gate, Audit: audit,
-			Authenticator: ways.Authenticator, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.full), Flags: about.Flags(a.conf), Started: a.started,
+			Authenticator: ways.Authenticator, Control: a.control, Problems: problems(a.plugins, a.recovering, a.masterless, a.refusing), Flags: about.Flags(a.conf), Started: a.started,
 			Metrics: []metrics.Source{a.metrics}, Registry: registry,
 			Extra: append(plugins.Routes(), plugins.VersionRoute(agentapi.Guard(a, a.control)), a.executorRoute()),
 			Log:   a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
@@ -91,17 +93,32 @@ func masterless(hadOne bool, since time.Time, masters []string, lastErr error) [
 	return []string{text}
 }
 
-// full returns a problem if the agent refuses new tasks because a disk is full.
-func (a *agentDaemon) full() []string {
+// refusing returns a problem if the agent refuses new tasks.
+func (a *agentDaemon) refusing() []string {
 	if s := a.State(); s != nil && s.Lacking != "" {
-		return []string{"the agent refuses new tasks: " + s.Lacking}
+		return []string{containerizer.Refuses + s.Lacking}
 	}
 	return nil
 }
 
-// fullMetric returns a metric that is 1 while a disk is full.
-func (a *agentDaemon) fullMetric() prometheus.Collector {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+// refusalMetrics returns the metrics that say whether the agent refuses new tasks, and why.
+func (a *agentDaemon) refusalMetrics() []prometheus.Collector {
+	gauge := func(cause agent.RefusalCause, opts prometheus.GaugeOpts) prometheus.Collector {
+		return prometheus.NewGaugeFunc(opts, func() float64 {
+			if s := a.State(); s != nil && s.RefusalCause == cause {
+				return 1
+			}
+			return 0
+		})
+	}
+	all := []prometheus.Collector{gauge(agent.DiskFull, prometheus.GaugeOpts{
 		Name: "mezzo_agent_disk_full", Help: "1 while the agent refuses new tasks because a disk is full, 0 otherwise.",
-	}, func() float64 { return float64(len(a.full())) })
+	})}
+	for _, cause := range []agent.RefusalCause{agent.DiskFull, agent.DiskUnwritable, agent.PluginDown} {
+		all = append(all, gauge(cause, prometheus.GaugeOpts{
+			Name: "mezzo_agent_refusing", ConstLabels: prometheus.Labels{"cause": string(cause)},
+			Help: "1 while the agent refuses new tasks for this cause: disk_full, disk_unwritable or plugin_down.",
+		}))
+	}
+	return all
 }

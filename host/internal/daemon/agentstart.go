@@ -130,6 +130,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.inventory.Isolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
 		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.Out, Privileges: a.privileges(), Images: a.images(), ImageCounts: &a.imageStore, Recovered: a.ready, Budget: a.quota,
+		MachineFault: a.fitness().Fault,
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),
@@ -315,8 +316,8 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 			}
 		}
 	}()
+	a.fitness().Watch(ctx, a.Post)
 	go a.client.Run(ctx)
-	go a.inventory.WatchRoom(ctx, a.runtimeDir())
 	go a.inventory.WatchDisk(ctx)
 	go a.launched.Collect(ctx)
 	a.inventory.WatchContributions(ctx)
@@ -324,6 +325,10 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		go inventory.Oversubscribe(ctx, p, a.loop, a.containers, a.Log)
 	}
 	return nil
+}
+
+func (a *agentDaemon) fitness() *inventory.Fitness {
+	return inventory.NewFitness(a.conf.WorkDir, a.runtimeDir(), a.plugins)
 }
 
 // newRandom returns a randomly seeded source for IDs.

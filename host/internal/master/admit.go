@@ -95,6 +95,7 @@ func (m *Master) describeAgent(a Agent, r *registration) *Agent {
 		offerParts: offerParts(a.ID, r), runsExecutors: r.from.runsExecutors, imageUsers: r.from.imageUsers, size: r.described,
 	}
 	a.reported, a.totals, a.Providers, a.providersSize = r.resources, r.totals, nil, 0
+	a.refusal = r.refusal
 	m.movePeer(a.ID, r.peer)
 	m.agents.put(&a)
 	m.identities.put(&identity{agent: a.ID, certificate: r.principal, instance: r.instance, hostname: a.Hostname})

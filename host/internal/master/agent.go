@@ -21,7 +21,7 @@ type Agent struct {
 	Connected bool
 	Conn      ConnID
 	// Active reports whether the agent's resources may be offered. It becomes true once the agent is connected
-	// and the master has reconciled its tasks, unless it's deactivated.
+	// and the master has reconciled its tasks, unless it's deactivated or refuses new tasks.
 	Active bool
 	// Deactivation is nil unless an operator has deactivated or drained the agent.
 	Deactivation *Deactivation
@@ -45,6 +45,7 @@ type Agent struct {
 	converting    resource.Resources // see reservedSource
 	excess        map[string]int     // see countReserved; replaced, never changed
 	totals        uint64             // the number of that total; see linkv1.ApplyOperation
+	refusal       string             // see Refusal
 	lastOffer     string             // the ID of its latest offer
 	overcommitted bool               // tasks use more than Total
 	ready         bool               // it's connected, and its tasks are reconciled

@@ -62,6 +62,8 @@ func (m *Master) registeredMessage(a *Agent, ev AgentMessage) {
 		m.statusUpdate(a, body.Update, ev)
 	case *linkv1.ToMaster_ResourcesChanged:
 		m.resourcesChanged(a, ev)
+	case *linkv1.ToMaster_RefusalChanged:
+		m.refusalChanged(a, body.RefusalChanged)
 	case *linkv1.ToMaster_OperationUpdate:
 		m.operationUpdate(a, body.OperationUpdate)
 	case *linkv1.ToMaster_Message:

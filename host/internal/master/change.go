@@ -151,7 +151,8 @@ func (AgentChange) Owner() string { return "" }
 func (c AgentChange) matters() bool {
 	a, b := c.Old, c.New
 	return a == nil || b == nil || a.AgentDescription != b.AgentDescription ||
-		a.Connected != b.Connected || a.Active != b.Active || !a.Total.Equal(b.Total) || a.Deactivation != b.Deactivation || a.Maintenance != b.Maintenance
+		a.Connected != b.Connected || a.Active != b.Active || !a.Total.Equal(b.Total) || a.Deactivation != b.Deactivation || a.Maintenance != b.Maintenance ||
+		a.refusal != b.refusal
 }
 
 // AgentUpdate says that a registered agent has changed in more than Free and Uses. It has only the agent's ID, because a tenant can cause

@@ -91,18 +91,26 @@ func (m *Master) deactivationChanged(agent string) {
 		return
 	}
 	m.activate(a)
+	m.activityChanged(a)
+}
+
+// activityChanged tells the allocator whether an agent is active, and rescinds its offers if it isn't.
+func (m *Master) activityChanged(a *Agent) {
 	m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
 	if !a.Active {
-		m.returnOffers(m.offersOn, agent, true)
+		m.returnOffers(m.offersOn, a.ID, true)
 	}
 }
 
-// activate lets an agent be offered unless it's deactivated, and begins, continues or ends its drain. The agent's tasks must be
+// InService reports whether the agent is active once its tasks are reconciled.
+func (a *Agent) InService() bool { return a.Connected && a.Deactivation == nil && a.refusal == "" }
+
+// activate lets an agent be offered if it's in service, and begins, continues or ends its drain. The agent's tasks must be
 // reconciled. The caller tells the allocator.
 func (m *Master) activate(a *Agent) {
 	before := a.Deactivation
 	a.Deactivation = m.deactivations.get(a.ID)
-	a.ready, a.Active = a.Connected, a.Connected && a.Deactivation == nil
+	a.ready, a.Active = a.Connected, a.InService()
 	if before.DrainInfo() != nil || a.Deactivation.DrainInfo() != nil {
 		m.tellDrain(a)
 	}

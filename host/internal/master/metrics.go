@@ -37,7 +37,7 @@ func ZeroMetrics() map[string]float64 {
 	m := map[string]float64{}
 	for _, name := range slices.Concat(externalMetrics, counterNames[:], []string{
 		"outstanding_offers", "frameworks_connected", "frameworks_disconnected", "frameworks_active", "frameworks_inactive",
-		"slaves_connected", "slaves_disconnected", "slaves_active", "slaves_inactive", "slaves_unreachable",
+		"slaves_connected", "slaves_disconnected", "slaves_active", "slaves_inactive", "slaves_refusing", "slaves_unreachable",
 		"tasks_staging", "tasks_starting", "tasks_running", "tasks_killing", "tasks_unreachable",
 	}) {
 		m["master/"+name] = 0
@@ -99,7 +99,7 @@ func (s *State) frameworkMetrics(m map[string]float64) {
 }
 
 func (s *State) agentMetrics(m map[string]float64) {
-	var connected, active, all float64
+	var connected, active, refusing, all float64
 	var total, used amounts
 	for a := range s.Agents() {
 		all++
@@ -109,11 +109,15 @@ func (s *State) agentMetrics(m map[string]float64) {
 		if a.Active {
 			active++
 		}
+		if a.Refusal() != "" {
+			refusing++
+		}
 		total.add(a.Total)
 		used.add(a.Used())
 	}
 	m["master/slaves_connected"], m["master/slaves_disconnected"] = connected, all-connected
 	m["master/slaves_active"], m["master/slaves_inactive"] = active, all-active
+	m["master/slaves_refusing"] = refusing
 	m["master/slaves_unreachable"] = float64(s.unreachableAgents.len())
 	for i, name := range measured {
 		put(m, name, total[i].steady, used[i].steady)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/internal/display"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"google.golang.org/protobuf/proto"
 )
@@ -52,6 +53,7 @@ type registration struct {
 	principal string
 	peer      string // the agents with which it shares limits; see linkv1.Peer
 	taskUser  string
+	refusal   string
 	// principals maps the agent's frameworks to their principals, according to the agent.
 	principals map[string]string
 }
@@ -67,6 +69,7 @@ func (m *Master) register(c *conn, ev AgentMessage) {
 		c.pending = &registration{
 			conn: c.id, from: c, instance: c.instance, principal: c.principal, peer: c.peer,
 			version: chunk.GetVersion(), http: chunk.GetHttpAddress(), taskUser: chunk.GetTaskUser(),
+			refusal: display.Excerpt(chunk.GetRefusal(), maxRefusalText),
 		}
 	}
 	if err := m.addChunk(c, ev); err != nil {

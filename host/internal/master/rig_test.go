@@ -288,6 +288,8 @@ func toMaster(body any) *linkv1.ToMaster {
 		msg.Body = &linkv1.ToMaster_Update{Update: b}
 	case *linkv1.ResourcesChanged:
 		msg.Body = &linkv1.ToMaster_ResourcesChanged{ResourcesChanged: b}
+	case *linkv1.RefusalChanged:
+		msg.Body = &linkv1.ToMaster_RefusalChanged{RefusalChanged: b}
 	case *linkv1.OperationUpdate:
 		msg.Body = &linkv1.ToMaster_OperationUpdate{OperationUpdate: b}
 	case *linkv1.Pong:

@@ -141,7 +141,7 @@ func (a *Allocator) reason(code allocator.ReasonCode, c *client, t *tally) alloc
 func (a *Allocator) words(code allocator.ReasonCode, c *client) string {
 	switch code {
 	case allocator.ReasonAgentInactive:
-		return "Disconnected, draining or deactivated."
+		return "Disconnected, draining, deactivated, or refusing new tasks."
 	case allocator.ReasonRegion:
 		return "In a different region than the masters, and the framework lacks the capability REGION_AWARE."
 	case allocator.ReasonCapability:

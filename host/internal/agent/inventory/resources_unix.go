@@ -3,6 +3,7 @@
 package inventory
 
 import (
+	"errors"
 	"math"
 	"regexp"
 
@@ -21,6 +22,14 @@ func freeSpace(dir string) (bytes, inodes uint64, ok bool) {
 		inodes = math.MaxUint64
 	}
 	return info.Bavail * uint64(info.Bsize), inodes, true
+}
+
+// checkWritable returns an error if a folder exists but can't be written to, for example because Linux has made its failing disk read-only.
+func checkWritable(dir string) error {
+	if err := unix.Access(dir, unix.W_OK); !errors.Is(err, unix.ENOENT) {
+		return err
+	}
+	return nil
 }
 
 // totalDisk returns the size of a folder's file system in MB, or 0 if it is unknown.

@@ -26,6 +26,9 @@ func freeSpace(dir string) (bytes, inodes uint64, ok bool) {
 	return free, math.MaxUint64, total > 0
 }
 
+// checkWritable returns nil: Windows takes a failing disk offline, which stops the agent.
+func checkWritable(string) error { return nil }
+
 func totalDisk(dir string) uint64 {
 	_, total := space(dir)
 	return megabytes(total)

@@ -3,18 +3,15 @@ package inventory
 import (
 	"context"
 	"fmt"
-	"time"
+	"io/fs"
+	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-const (
-	// roomInterval is the interval between checks whether a disk is full.
-	roomInterval = time.Second
-	// minInodes is how many inodes must be free.
-	minInodes = 100
-)
+// minInodes is how many inodes must be free.
+const minInodes = 100
 
 // folder is a folder that the agent writes to.
 type folder struct {
@@ -23,39 +20,43 @@ type folder struct {
 	least uint64
 }
 
-// lacking returns which folder has too little space for new tasks, or "". If one had too little before, twice the
-// minimum must be free, so that the result doesn't change every second.
-func lacking(folders []folder, before bool) string {
-	factor := uint64(1)
-	if before {
-		factor = 2
+// refusal returns why new tasks can't use the folder, or zero. factor multiplies the minimum of free space.
+func (f folder) refusal(factor uint64) agent.Refusal {
+	refuse := func(cause agent.RefusalCause, format string, value any) agent.Refusal {
+		return agent.Refusal{Cause: cause, Reason: f.setting + " " + f.path + " " + fmt.Sprintf(format, value)}
 	}
-	for _, f := range folders {
-		bytes, inodes, ok := freeSpace(f.path)
-		switch {
-		case !ok:
-		case bytes < factor*f.least:
-			return fmt.Sprintf("%s %s has less than %d MiB free", f.setting, f.path, factor*f.least>>20)
-		case inodes < factor*minInodes:
-			return fmt.Sprintf("%s %s has fewer than %d inodes free", f.setting, f.path, factor*minInodes)
-		}
+	if err := checkWritable(f.path); err != nil {
+		return refuse(agent.DiskUnwritable, "isn't writable: %v", err)
 	}
-	return ""
+	bytes, inodes, ok := freeSpace(f.path)
+	switch {
+	case !ok:
+	case bytes < factor*f.least:
+		return refuse(agent.DiskFull, "has less than %d MiB free", factor*f.least>>20)
+	case inodes < factor*minInodes:
+		return refuse(agent.DiskFull, "has fewer than %d inodes free", factor*minInodes)
+	}
+	return agent.Refusal{}
 }
 
-// WatchRoom tells the state machine when a disk becomes full or has space again, until ctx ends.
-func (v *Inventory) WatchRoom(ctx context.Context, runtimeDir string) {
-	folders := []folder{{"work_dir", v.Conf.WorkDir, 16 << 20}, {"runtime_dir", runtimeDir, 1 << 20}}
-	told := ""
-	for {
-		if now := lacking(folders, told != ""); (now == "") != (told == "") {
-			told = now
-			v.Post(agent.RoomChanged{Lacking: now})
+// filledBy reports whether a sandbox has at least the space or the inodes that the agent keeps free in the folder.
+func (f folder) filledBy(sandbox string) (filled bool) {
+	var bytes, inodes uint64
+	_ = filepath.WalkDir(sandbox, func(_ string, entry fs.DirEntry, err error) error { // what can't be read doesn't count
+		if err != nil {
+			return nil
 		}
-		if backoff.Sleep(ctx, roomInterval) != nil {
-			return
+		if info, err := entry.Info(); err == nil {
+			bytes += uint64(max(info.Size(), 0))
 		}
-	}
+		inodes++
+		filled = bytes >= f.least || inodes >= minInodes
+		if filled {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return filled
 }
 
 // WatchDisk tells the state machine regularly how full the disk of the sandboxes is, until ctx ends.

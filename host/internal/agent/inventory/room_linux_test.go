@@ -12,13 +12,14 @@ func TestLacking(t *testing.T) {
 		{"enough", "size=8m,nr_inodes=1000", ""},
 		{"few bytes", "size=1m,nr_inodes=1000", "has less than 2 MiB free"},
 		{"few inodes", "size=8m,nr_inodes=50", "has fewer than 100 inodes free"},
+		{"read-only", "size=8m,ro", "isn't writable: read-only file system"},
 		{"no limit on inodes", "size=8m,nr_inodes=0", ""},
 	} {
 		dir := t.TempDir()
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, c.options); err != nil {
 			t.Fatalf("mount a small disk, which takes root: %v", err)
 		}
-		got := lacking([]folder{{"runtime_dir", dir, 2 << 20}}, false)
+		got := folder{"runtime_dir", dir, 2 << 20}.refusal(1).Reason
 		if (got == "") != (c.want == "") || !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s: %q", c.name, got)
 		}
@@ -26,7 +27,7 @@ func TestLacking(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got := lacking([]folder{{"work_dir", "/nowhere", 1}}, false); got != "" {
+	if got := (folder{"work_dir", "/nowhere", 1}).refusal(1).Reason; got != "" {
 		t.Errorf("of a folder that isn't there: %q", got)
 	}
 }

@@ -10,20 +10,30 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 )
 
-// writeSlaves writes /slaves, or only the agent given by `slave_id`.
+// writeSlaves writes /slaves, or only the agent given by `slave_id`. With `refusing=true`, it has only the agents that refuse new tasks.
 func writeSlaves(ctx context.Context, doc *document.Writer, v *view.Viewer, q url.Values) {
 	doc.Begin("")
-	writeAgents(ctx, doc, v, q.Get("slave_id"), writeAgentFull)
+	only := agentFilter{id: q.Get("slave_id"), refusing: q.Get("refusing") == "true"}
+	writeAgents(ctx, doc, v, only, writeAgentFull)
 	doc.End()
 }
 
-// writeAgents writes `slaves` and `recovered_slaves`. If only isn't empty, it writes only the agent with that ID. end
-// writes the last fields of each agent.
-func writeAgents(ctx context.Context, doc *document.Writer, v *view.Viewer, only string,
+// agentFilter chooses agents. The zero value matches all.
+type agentFilter struct {
+	id       string
+	refusing bool
+}
+
+func (f agentFilter) matches(id, refusal string) bool {
+	return (f.id == "" || f.id == id) && (!f.refusing || refusal != "")
+}
+
+// writeAgents writes `slaves` and `recovered_slaves`. end writes the last fields of each agent.
+func writeAgents(ctx context.Context, doc *document.Writer, v *view.Viewer, only agentFilter,
 	end func(context.Context, *document.Writer, *view.Viewer, *master.Agent)) {
 	doc.BeginList("slaves")
 	for a := range v.State.Agents() {
-		if only == "" || only == a.ID {
+		if only.matches(a.ID, a.Refusal()) {
 			doc.Begin("")
 			writeAgentHead(ctx, doc, v, a)
 			end(ctx, doc, v, a)
@@ -33,7 +43,7 @@ func writeAgents(ctx context.Context, doc *document.Writer, v *view.Viewer, only
 	doc.EndList()
 	doc.BeginList("recovered_slaves")
 	for a := range v.State.RecoveredAgents() {
-		if only == "" || only == a.ID {
+		if only.matches(a.ID, "") {
 			doc.Proto("", a.Info())
 		}
 	}
@@ -62,6 +72,9 @@ func writeAgentHead(ctx context.Context, doc *document.Writer, v *view.Viewer, a
 	legacy.Resources(doc, "unreserved_resources", total.Unreserved())
 	doc.Bool("active", a.Active)
 	doc.Bool("deactivated", a.Deactivation != nil)
+	if why := a.Refusal(); why != "" {
+		doc.Str("refusal", why)
+	}
 	if info := a.Deactivation.DrainInfo(); info != nil {
 		doc.Proto("drain_info", info)
 		doc.Num("estimated_drain_start_time_seconds", view.Seconds(a.Deactivation.Drain.Started))

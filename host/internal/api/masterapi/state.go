@@ -17,7 +17,7 @@ func (e *Endpoints) writeState(ctx context.Context, doc *document.Writer, v *vie
 	if v.Settings(ctx) {
 		e.About.WriteFlags(doc)
 	}
-	writeAgents(ctx, doc, v, "", writeAgentEnd)
+	writeAgents(ctx, doc, v, agentFilter{}, writeAgentEnd)
 	writeFrameworkLists(ctx, doc, v, "")
 	for _, never := range []string{"orphan_tasks", "unregistered_frameworks"} {
 		doc.Strs(never, nil)

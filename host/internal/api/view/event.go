@@ -91,7 +91,7 @@ func (v *Viewer) agentEvents(ctx context.Context, c master.AgentChange) events.P
 			return []*operator.Event{{Type: operator.Event_AGENT_REMOVED.Enum(), AgentRemoved: &operator.Event_AgentRemoved{AgentId: id}}}
 		}
 		m := v.AgentMessage(ctx, c.New)
-		m.Active = new(c.New.Connected && c.New.Deactivation == nil) // the master may still be adding its tasks, and no event says when that's done
+		m.Active = new(c.New.InService()) // the master may still be adding its tasks, and no event says when that's done
 		return []*operator.Event{{Type: operator.Event_AGENT_ADDED.Enum(), AgentAdded: &operator.Event_AgentAdded{Agent: m}}}
 	}}
 }

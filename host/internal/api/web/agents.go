@@ -34,6 +34,9 @@ func agentRow(s *census.Sight, a *census.Agent) object {
 	o["os"] = a.Attributes["os"]
 	if a.Registered != nil {
 		o["registered"] = millis(a.Registered.RegisteredTime)
+		if why := a.Registered.Refusal(); why != "" {
+			o["refusal"] = why
+		}
 	}
 	return o
 }

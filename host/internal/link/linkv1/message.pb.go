@@ -41,6 +41,7 @@ type ToMaster struct {
 	//	*ToMaster_ExecutorExited
 	//	*ToMaster_Pong
 	//	*ToMaster_ResourcesChanged
+	//	*ToMaster_RefusalChanged
 	//	*ToMaster_OperationUpdate
 	//	*ToMaster_CreditRequest
 	Body          isToMaster_Body `protobuf_oneof:"body"`
@@ -157,6 +158,15 @@ func (x *ToMaster) GetResourcesChanged() *ResourcesChanged {
 	return nil
 }
 
+func (x *ToMaster) GetRefusalChanged() *RefusalChanged {
+	if x != nil {
+		if x, ok := x.Body.(*ToMaster_RefusalChanged); ok {
+			return x.RefusalChanged
+		}
+	}
+	return nil
+}
+
 func (x *ToMaster) GetOperationUpdate() *OperationUpdate {
 	if x != nil {
 		if x, ok := x.Body.(*ToMaster_OperationUpdate); ok {
@@ -211,6 +221,10 @@ type ToMaster_ResourcesChanged struct {
 	ResourcesChanged *ResourcesChanged `protobuf:"bytes,8,opt,name=resources_changed,json=resourcesChanged,proto3,oneof"`
 }
 
+type ToMaster_RefusalChanged struct {
+	RefusalChanged *RefusalChanged `protobuf:"bytes,9,opt,name=refusal_changed,json=refusalChanged,proto3,oneof"`
+}
+
 type ToMaster_OperationUpdate struct {
 	OperationUpdate *OperationUpdate `protobuf:"bytes,20,opt,name=operation_update,json=operationUpdate,proto3,oneof"`
 }
@@ -234,6 +248,8 @@ func (*ToMaster_ExecutorExited) isToMaster_Body() {}
 func (*ToMaster_Pong) isToMaster_Body() {}
 
 func (*ToMaster_ResourcesChanged) isToMaster_Body() {}
+
+func (*ToMaster_RefusalChanged) isToMaster_Body() {}
 
 func (*ToMaster_OperationUpdate) isToMaster_Body() {}
 
@@ -799,6 +815,8 @@ type Register struct {
 	// The OS user that all tasks on the agent run as, whatever user they ask for. Empty if tasks run as the user they ask
 	// for.
 	TaskUser string `protobuf:"bytes,9,opt,name=task_user,json=taskUser,proto3" json:"task_user,omitempty"`
+	// Why the agent refuses new tasks; see RefusalChanged.
+	Refusal string `protobuf:"bytes,10,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The agent's total if it has dynamic reservations: encoded mesos.v1.Resource messages in the refined format. Otherwise
 	// it's empty, and agent_info has the total.
 	TotalResources [][]byte `protobuf:"bytes,20,rep,name=total_resources,json=totalResources,proto3" json:"total_resources,omitempty"`
@@ -898,6 +916,13 @@ func (x *Register) GetHttpAddress() string {
 func (x *Register) GetTaskUser() string {
 	if x != nil {
 		return x.TaskUser
+	}
+	return ""
+}
+
+func (x *Register) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
 	}
 	return ""
 }
@@ -1426,6 +1451,53 @@ func (x *ResourcesChanged) GetProviderInfos() [][]byte {
 	return nil
 }
 
+// RefusalChanged says whether a registered agent refuses new tasks, for example because a disk is full. While it does, the master
+// doesn't offer its resources. Older masters drop the message.
+type RefusalChanged struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why, for people. Empty if the agent accepts tasks again.
+	Reason        string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusalChanged) Reset() {
+	*x = RefusalChanged{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusalChanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusalChanged) ProtoMessage() {}
+
+func (x *RefusalChanged) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusalChanged.ProtoReflect.Descriptor instead.
+func (*RefusalChanged) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *RefusalChanged) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Operation is an offer operation, such as RESERVE, that changes an agent's resources.
 type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1446,7 +1518,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[13]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1530,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[13]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1471,7 +1543,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{13}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Operation) GetUuid() []byte {
@@ -1525,7 +1597,7 @@ type OperationStatus struct {
 
 func (x *OperationStatus) Reset() {
 	*x = OperationStatus{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[14]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1537,7 +1609,7 @@ func (x *OperationStatus) String() string {
 func (*OperationStatus) ProtoMessage() {}
 
 func (x *OperationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[14]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1550,7 +1622,7 @@ func (x *OperationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationStatus.ProtoReflect.Descriptor instead.
 func (*OperationStatus) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{14}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OperationStatus) GetState() int32 {
@@ -1595,7 +1667,7 @@ type ApplyOperation struct {
 
 func (x *ApplyOperation) Reset() {
 	*x = ApplyOperation{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[15]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1679,7 @@ func (x *ApplyOperation) String() string {
 func (*ApplyOperation) ProtoMessage() {}
 
 func (x *ApplyOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[15]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1692,7 @@ func (x *ApplyOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyOperation.ProtoReflect.Descriptor instead.
 func (*ApplyOperation) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{15}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ApplyOperation) GetOperation() *Operation {
@@ -1648,7 +1720,7 @@ type OperationUpdate struct {
 
 func (x *OperationUpdate) Reset() {
 	*x = OperationUpdate{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[16]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1732,7 @@ func (x *OperationUpdate) String() string {
 func (*OperationUpdate) ProtoMessage() {}
 
 func (x *OperationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[16]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1745,7 @@ func (x *OperationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationUpdate.ProtoReflect.Descriptor instead.
 func (*OperationUpdate) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{16}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OperationUpdate) GetOperationUuid() []byte {
@@ -1701,7 +1773,7 @@ type AcknowledgeOperation struct {
 
 func (x *AcknowledgeOperation) Reset() {
 	*x = AcknowledgeOperation{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[17]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1785,7 @@ func (x *AcknowledgeOperation) String() string {
 func (*AcknowledgeOperation) ProtoMessage() {}
 
 func (x *AcknowledgeOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[17]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1798,7 @@ func (x *AcknowledgeOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcknowledgeOperation.ProtoReflect.Descriptor instead.
 func (*AcknowledgeOperation) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{17}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AcknowledgeOperation) GetOperationUuid() []byte {
@@ -1769,7 +1841,7 @@ type StatusUpdate struct {
 
 func (x *StatusUpdate) Reset() {
 	*x = StatusUpdate{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[18]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1853,7 @@ func (x *StatusUpdate) String() string {
 func (*StatusUpdate) ProtoMessage() {}
 
 func (x *StatusUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[18]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1866,7 @@ func (x *StatusUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusUpdate.ProtoReflect.Descriptor instead.
 func (*StatusUpdate) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{18}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StatusUpdate) GetFrameworkId() string {
@@ -1891,7 +1963,7 @@ type RunTask struct {
 
 func (x *RunTask) Reset() {
 	*x = RunTask{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[19]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +1975,7 @@ func (x *RunTask) String() string {
 func (*RunTask) ProtoMessage() {}
 
 func (x *RunTask) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[19]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +1988,7 @@ func (x *RunTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunTask.ProtoReflect.Descriptor instead.
 func (*RunTask) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{19}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RunTask) GetFrameworkInfo() []byte {
@@ -2000,7 +2072,7 @@ type RunGroup struct {
 
 func (x *RunGroup) Reset() {
 	*x = RunGroup{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[20]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2084,7 @@ func (x *RunGroup) String() string {
 func (*RunGroup) ProtoMessage() {}
 
 func (x *RunGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[20]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2097,7 @@ func (x *RunGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunGroup.ProtoReflect.Descriptor instead.
 func (*RunGroup) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{20}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RunGroup) GetTasks() []*RunTask {
@@ -2053,7 +2125,7 @@ type KillTask struct {
 
 func (x *KillTask) Reset() {
 	*x = KillTask{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[21]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2137,7 @@ func (x *KillTask) String() string {
 func (*KillTask) ProtoMessage() {}
 
 func (x *KillTask) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[21]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2150,7 @@ func (x *KillTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KillTask.ProtoReflect.Descriptor instead.
 func (*KillTask) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{21}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KillTask) GetFrameworkId() string {
@@ -2128,7 +2200,7 @@ type Acknowledge struct {
 
 func (x *Acknowledge) Reset() {
 	*x = Acknowledge{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[22]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2212,7 @@ func (x *Acknowledge) String() string {
 func (*Acknowledge) ProtoMessage() {}
 
 func (x *Acknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[22]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2225,7 @@ func (x *Acknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledge.ProtoReflect.Descriptor instead.
 func (*Acknowledge) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{22}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Acknowledge) GetFrameworkId() string {
@@ -2188,7 +2260,7 @@ type ShutdownExecutor struct {
 
 func (x *ShutdownExecutor) Reset() {
 	*x = ShutdownExecutor{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[23]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2200,7 +2272,7 @@ func (x *ShutdownExecutor) String() string {
 func (*ShutdownExecutor) ProtoMessage() {}
 
 func (x *ShutdownExecutor) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[23]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2213,7 +2285,7 @@ func (x *ShutdownExecutor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownExecutor.ProtoReflect.Descriptor instead.
 func (*ShutdownExecutor) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{23}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ShutdownExecutor) GetFrameworkId() string {
@@ -2240,7 +2312,7 @@ type ShutdownFramework struct {
 
 func (x *ShutdownFramework) Reset() {
 	*x = ShutdownFramework{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[24]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2324,7 @@ func (x *ShutdownFramework) String() string {
 func (*ShutdownFramework) ProtoMessage() {}
 
 func (x *ShutdownFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[24]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2337,7 @@ func (x *ShutdownFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownFramework.ProtoReflect.Descriptor instead.
 func (*ShutdownFramework) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{24}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ShutdownFramework) GetFrameworkId() string {
@@ -2289,7 +2361,7 @@ type UpdateFramework struct {
 
 func (x *UpdateFramework) Reset() {
 	*x = UpdateFramework{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[25]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2373,7 @@ func (x *UpdateFramework) String() string {
 func (*UpdateFramework) ProtoMessage() {}
 
 func (x *UpdateFramework) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[25]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2386,7 @@ func (x *UpdateFramework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFramework.ProtoReflect.Descriptor instead.
 func (*UpdateFramework) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{25}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *UpdateFramework) GetFrameworkInfo() []byte {
@@ -2352,7 +2424,7 @@ type FrameworkMessage struct {
 
 func (x *FrameworkMessage) Reset() {
 	*x = FrameworkMessage{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[26]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2364,7 +2436,7 @@ func (x *FrameworkMessage) String() string {
 func (*FrameworkMessage) ProtoMessage() {}
 
 func (x *FrameworkMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[26]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2377,7 +2449,7 @@ func (x *FrameworkMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkMessage.ProtoReflect.Descriptor instead.
 func (*FrameworkMessage) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{26}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FrameworkMessage) GetFrameworkId() string {
@@ -2421,7 +2493,7 @@ type ExecutorExited struct {
 
 func (x *ExecutorExited) Reset() {
 	*x = ExecutorExited{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[27]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2505,7 @@ func (x *ExecutorExited) String() string {
 func (*ExecutorExited) ProtoMessage() {}
 
 func (x *ExecutorExited) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[27]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2518,7 @@ func (x *ExecutorExited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutorExited.ProtoReflect.Descriptor instead.
 func (*ExecutorExited) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{27}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExecutorExited) GetFrameworkId() string {
@@ -2483,7 +2555,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[28]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2567,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[28]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2580,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{28}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Drain) GetConfig() []byte {
@@ -2535,7 +2607,7 @@ type Shutdown struct {
 
 func (x *Shutdown) Reset() {
 	*x = Shutdown{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[29]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2619,7 @@ func (x *Shutdown) String() string {
 func (*Shutdown) ProtoMessage() {}
 
 func (x *Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[29]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2632,7 @@ func (x *Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
 func (*Shutdown) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{29}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Shutdown) GetReason() string {
@@ -2581,7 +2653,7 @@ type OpenTunnel struct {
 
 func (x *OpenTunnel) Reset() {
 	*x = OpenTunnel{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[30]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2665,7 @@ func (x *OpenTunnel) String() string {
 func (*OpenTunnel) ProtoMessage() {}
 
 func (x *OpenTunnel) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[30]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2678,7 @@ func (x *OpenTunnel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenTunnel.ProtoReflect.Descriptor instead.
 func (*OpenTunnel) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{30}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OpenTunnel) GetTicket() string {
@@ -2629,7 +2701,7 @@ type CreditRequest struct {
 
 func (x *CreditRequest) Reset() {
 	*x = CreditRequest{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[31]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2713,7 @@ func (x *CreditRequest) String() string {
 func (*CreditRequest) ProtoMessage() {}
 
 func (x *CreditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[31]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2726,7 @@ func (x *CreditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreditRequest.ProtoReflect.Descriptor instead.
 func (*CreditRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{31}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreditRequest) GetAccount() []byte {
@@ -2681,7 +2753,7 @@ type Credit struct {
 
 func (x *Credit) Reset() {
 	*x = Credit{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +2765,7 @@ func (x *Credit) String() string {
 func (*Credit) ProtoMessage() {}
 
 func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +2778,7 @@ func (x *Credit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credit.ProtoReflect.Descriptor instead.
 func (*Credit) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{32}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Credit) GetAccount() []byte {
@@ -2720,7 +2792,7 @@ var File_mezzo_link_v1_message_proto protoreflect.FileDescriptor
 
 const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\x81\x05\n" +
+	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\xcb\x05\n" +
 	"\bToMaster\x12,\n" +
 	"\x05hello\x18\x01 \x01(\v2\x14.mezzo.link.v1.HelloH\x00R\x05hello\x125\n" +
 	"\bregister\x18\x02 \x01(\v2\x17.mezzo.link.v1.RegisterH\x00R\bregister\x12;\n" +
@@ -2731,7 +2803,8 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\amessage\x18\x05 \x01(\v2\x1f.mezzo.link.v1.FrameworkMessageH\x00R\amessage\x12H\n" +
 	"\x0fexecutor_exited\x18\x06 \x01(\v2\x1d.mezzo.link.v1.ExecutorExitedH\x00R\x0eexecutorExited\x12)\n" +
 	"\x04pong\x18\a \x01(\v2\x13.mezzo.link.v1.PongH\x00R\x04pong\x12N\n" +
-	"\x11resources_changed\x18\b \x01(\v2\x1f.mezzo.link.v1.ResourcesChangedH\x00R\x10resourcesChanged\x12K\n" +
+	"\x11resources_changed\x18\b \x01(\v2\x1f.mezzo.link.v1.ResourcesChangedH\x00R\x10resourcesChanged\x12H\n" +
+	"\x0frefusal_changed\x18\t \x01(\v2\x1d.mezzo.link.v1.RefusalChangedH\x00R\x0erefusalChanged\x12K\n" +
 	"\x10operation_update\x18\x14 \x01(\v2\x1e.mezzo.link.v1.OperationUpdateH\x00R\x0foperationUpdate\x12E\n" +
 	"\x0ecredit_request\x18\x1e \x01(\v2\x1c.mezzo.link.v1.CreditRequestH\x00R\rcreditRequestB\x06\n" +
 	"\x04body\"\xa5\t\n" +
@@ -2777,7 +2850,7 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"connection\x18\x05 \x01(\tR\n" +
 	"connection\x12+\n" +
 	"\x11anonymous_clients\x18\a \x01(\bR\x10anonymousClients\x12\x17\n" +
-	"\ano_root\x18\b \x01(\bR\x06noRootJ\x04\b\x06\x10\a\"\xd7\x03\n" +
+	"\ano_root\x18\b \x01(\bR\x06noRootJ\x04\b\x06\x10\a\"\xf1\x03\n" +
 	"\bRegister\x12\x1d\n" +
 	"\n" +
 	"agent_info\x18\x01 \x01(\fR\tagentInfo\x12\x18\n" +
@@ -2788,7 +2861,9 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x05tasks\x18\x06 \x03(\v2\x13.mezzo.link.v1.TaskR\x05tasks\x12\x12\n" +
 	"\x04last\x18\a \x01(\bR\x04last\x12!\n" +
 	"\fhttp_address\x18\b \x01(\tR\vhttpAddress\x12\x1b\n" +
-	"\ttask_user\x18\t \x01(\tR\btaskUser\x12'\n" +
+	"\ttask_user\x18\t \x01(\tR\btaskUser\x12\x18\n" +
+	"\arefusal\x18\n" +
+	" \x01(\tR\arefusal\x12'\n" +
 	"\x0ftotal_resources\x18\x14 \x03(\fR\x0etotalResources\x12!\n" +
 	"\ftotal_number\x18\x15 \x01(\x04R\vtotalNumber\x128\n" +
 	"\n" +
@@ -2828,7 +2903,9 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\tresources\x18\x01 \x03(\fR\tresources\x12!\n" +
 	"\ftotal_number\x18\x02 \x01(\x04R\vtotalNumber\x12\x14\n" +
 	"\x05added\x18\x03 \x03(\fR\x05added\x12%\n" +
-	"\x0eprovider_infos\x18\x04 \x03(\fR\rproviderInfos\"\xac\x01\n" +
+	"\x0eprovider_infos\x18\x04 \x03(\fR\rproviderInfos\"(\n" +
+	"\x0eRefusalChanged\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xac\x01\n" +
 	"\tOperation\x12\x12\n" +
 	"\x04uuid\x18\x01 \x01(\fR\x04uuid\x12!\n" +
 	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\x12\x1c\n" +
@@ -2936,7 +3013,7 @@ func file_mezzo_link_v1_message_proto_rawDescGZIP() []byte {
 	return file_mezzo_link_v1_message_proto_rawDescData
 }
 
-var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*ToMaster)(nil),             // 0: mezzo.link.v1.ToMaster
 	(*ToAgent)(nil),              // 1: mezzo.link.v1.ToAgent
@@ -2951,68 +3028,70 @@ var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*Ping)(nil),                 // 10: mezzo.link.v1.Ping
 	(*Pong)(nil),                 // 11: mezzo.link.v1.Pong
 	(*ResourcesChanged)(nil),     // 12: mezzo.link.v1.ResourcesChanged
-	(*Operation)(nil),            // 13: mezzo.link.v1.Operation
-	(*OperationStatus)(nil),      // 14: mezzo.link.v1.OperationStatus
-	(*ApplyOperation)(nil),       // 15: mezzo.link.v1.ApplyOperation
-	(*OperationUpdate)(nil),      // 16: mezzo.link.v1.OperationUpdate
-	(*AcknowledgeOperation)(nil), // 17: mezzo.link.v1.AcknowledgeOperation
-	(*StatusUpdate)(nil),         // 18: mezzo.link.v1.StatusUpdate
-	(*RunTask)(nil),              // 19: mezzo.link.v1.RunTask
-	(*RunGroup)(nil),             // 20: mezzo.link.v1.RunGroup
-	(*KillTask)(nil),             // 21: mezzo.link.v1.KillTask
-	(*Acknowledge)(nil),          // 22: mezzo.link.v1.Acknowledge
-	(*ShutdownExecutor)(nil),     // 23: mezzo.link.v1.ShutdownExecutor
-	(*ShutdownFramework)(nil),    // 24: mezzo.link.v1.ShutdownFramework
-	(*UpdateFramework)(nil),      // 25: mezzo.link.v1.UpdateFramework
-	(*FrameworkMessage)(nil),     // 26: mezzo.link.v1.FrameworkMessage
-	(*ExecutorExited)(nil),       // 27: mezzo.link.v1.ExecutorExited
-	(*Drain)(nil),                // 28: mezzo.link.v1.Drain
-	(*Shutdown)(nil),             // 29: mezzo.link.v1.Shutdown
-	(*OpenTunnel)(nil),           // 30: mezzo.link.v1.OpenTunnel
-	(*CreditRequest)(nil),        // 31: mezzo.link.v1.CreditRequest
-	(*Credit)(nil),               // 32: mezzo.link.v1.Credit
+	(*RefusalChanged)(nil),       // 13: mezzo.link.v1.RefusalChanged
+	(*Operation)(nil),            // 14: mezzo.link.v1.Operation
+	(*OperationStatus)(nil),      // 15: mezzo.link.v1.OperationStatus
+	(*ApplyOperation)(nil),       // 16: mezzo.link.v1.ApplyOperation
+	(*OperationUpdate)(nil),      // 17: mezzo.link.v1.OperationUpdate
+	(*AcknowledgeOperation)(nil), // 18: mezzo.link.v1.AcknowledgeOperation
+	(*StatusUpdate)(nil),         // 19: mezzo.link.v1.StatusUpdate
+	(*RunTask)(nil),              // 20: mezzo.link.v1.RunTask
+	(*RunGroup)(nil),             // 21: mezzo.link.v1.RunGroup
+	(*KillTask)(nil),             // 22: mezzo.link.v1.KillTask
+	(*Acknowledge)(nil),          // 23: mezzo.link.v1.Acknowledge
+	(*ShutdownExecutor)(nil),     // 24: mezzo.link.v1.ShutdownExecutor
+	(*ShutdownFramework)(nil),    // 25: mezzo.link.v1.ShutdownFramework
+	(*UpdateFramework)(nil),      // 26: mezzo.link.v1.UpdateFramework
+	(*FrameworkMessage)(nil),     // 27: mezzo.link.v1.FrameworkMessage
+	(*ExecutorExited)(nil),       // 28: mezzo.link.v1.ExecutorExited
+	(*Drain)(nil),                // 29: mezzo.link.v1.Drain
+	(*Shutdown)(nil),             // 30: mezzo.link.v1.Shutdown
+	(*OpenTunnel)(nil),           // 31: mezzo.link.v1.OpenTunnel
+	(*CreditRequest)(nil),        // 32: mezzo.link.v1.CreditRequest
+	(*Credit)(nil),               // 33: mezzo.link.v1.Credit
 }
 var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	2,  // 0: mezzo.link.v1.ToMaster.hello:type_name -> mezzo.link.v1.Hello
 	4,  // 1: mezzo.link.v1.ToMaster.register:type_name -> mezzo.link.v1.Register
 	9,  // 2: mezzo.link.v1.ToMaster.unregister:type_name -> mezzo.link.v1.Unregister
-	18, // 3: mezzo.link.v1.ToMaster.update:type_name -> mezzo.link.v1.StatusUpdate
-	26, // 4: mezzo.link.v1.ToMaster.message:type_name -> mezzo.link.v1.FrameworkMessage
-	27, // 5: mezzo.link.v1.ToMaster.executor_exited:type_name -> mezzo.link.v1.ExecutorExited
+	19, // 3: mezzo.link.v1.ToMaster.update:type_name -> mezzo.link.v1.StatusUpdate
+	27, // 4: mezzo.link.v1.ToMaster.message:type_name -> mezzo.link.v1.FrameworkMessage
+	28, // 5: mezzo.link.v1.ToMaster.executor_exited:type_name -> mezzo.link.v1.ExecutorExited
 	11, // 6: mezzo.link.v1.ToMaster.pong:type_name -> mezzo.link.v1.Pong
 	12, // 7: mezzo.link.v1.ToMaster.resources_changed:type_name -> mezzo.link.v1.ResourcesChanged
-	16, // 8: mezzo.link.v1.ToMaster.operation_update:type_name -> mezzo.link.v1.OperationUpdate
-	31, // 9: mezzo.link.v1.ToMaster.credit_request:type_name -> mezzo.link.v1.CreditRequest
-	3,  // 10: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
-	7,  // 11: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
-	8,  // 12: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
-	10, // 13: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
-	19, // 14: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
-	21, // 15: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
-	22, // 16: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
-	23, // 17: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
-	24, // 18: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
-	25, // 19: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
-	26, // 20: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
-	29, // 21: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
-	28, // 22: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
-	20, // 23: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
-	15, // 24: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
-	17, // 25: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
-	30, // 26: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
-	32, // 27: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
-	5,  // 28: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
-	6,  // 29: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
-	13, // 30: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
-	14, // 31: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
-	13, // 32: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
-	14, // 33: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
-	19, // 34: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	13, // 8: mezzo.link.v1.ToMaster.refusal_changed:type_name -> mezzo.link.v1.RefusalChanged
+	17, // 9: mezzo.link.v1.ToMaster.operation_update:type_name -> mezzo.link.v1.OperationUpdate
+	32, // 10: mezzo.link.v1.ToMaster.credit_request:type_name -> mezzo.link.v1.CreditRequest
+	3,  // 11: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
+	7,  // 12: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
+	8,  // 13: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
+	10, // 14: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
+	20, // 15: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
+	22, // 16: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
+	23, // 17: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
+	24, // 18: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
+	25, // 19: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
+	26, // 20: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
+	27, // 21: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
+	30, // 22: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
+	29, // 23: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
+	21, // 24: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
+	16, // 25: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
+	18, // 26: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
+	31, // 27: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
+	33, // 28: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
+	5,  // 29: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
+	6,  // 30: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
+	14, // 31: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
+	15, // 32: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
+	14, // 33: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
+	15, // 34: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
+	20, // 35: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_link_v1_message_proto_init() }
@@ -3029,6 +3108,7 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToMaster_ExecutorExited)(nil),
 		(*ToMaster_Pong)(nil),
 		(*ToMaster_ResourcesChanged)(nil),
+		(*ToMaster_RefusalChanged)(nil),
 		(*ToMaster_OperationUpdate)(nil),
 		(*ToMaster_CreditRequest)(nil),
 	}
@@ -3058,7 +3138,7 @@ func file_mezzo_link_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_link_v1_message_proto_rawDesc), len(file_mezzo_link_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -92,6 +92,8 @@ type Config struct {
 	Agent containerizer.AgentInfo
 	// LaunchTimeout is how long each stage of a launch waits for plugins that are down; one minute by default.
 	LaunchTimeout time.Duration
+	// MachineFault returns what is wrong with the machine after a launch with this sandbox has failed, or "". It may be nil.
+	MachineFault func(sandbox string) string
 	// Rotation limits the files stdout and stderr of containers, if their runtime can.
 	Rotation isolator.Rotation
 	// Ports is a file that every container holds, so that no task takes certain ports while the agent is away; nil for none.

@@ -11,7 +11,7 @@ import (
 // Agent is an agent, with what lists show of it. It never changes.
 type Agent struct {
 	ID, Name string
-	// Status is "active", "deactivated", "draining", "drained", "disconnected", "recovering" or "unreachable".
+	// Status is "active", "deactivated", "draining", "drained", "refusing", "disconnected", "recovering" or "unreachable".
 	Status string
 	// Registered is nil unless the agent is registered.
 	Registered *master.Agent
@@ -63,6 +63,8 @@ func newAgent(from *master.Agent, old *Agent) *Agent {
 		a.Status = strings.ToLower(d.DrainInfo().GetState().String())
 	case d != nil:
 		a.Status = "deactivated"
+	case from.Refusal() != "":
+		a.Status = "refusing"
 	default:
 		a.Status = "recovering"
 	}

@@ -4,7 +4,7 @@ import { amounts, count, number, ratio, resources } from '../format.js';
 import { html } from '../html.js';
 import { List } from '../list.js';
 import { useLive, useMay } from '../live.js';
-import { Ago, Bar, Capacity, Card, Facts, Head, Missing, State, Tabs, Waiting, agentLink, chips, code, frameworkLink, taskLink } from '../parts.js';
+import { Ago, Bar, Capacity, Card, Facts, Head, Missing, Notice, State, Tabs, Waiting, agentLink, chips, code, frameworkLink, taskLink } from '../parts.js';
 import { link } from '../route.js';
 import { Pager, Table, pageSize } from '../table.js';
 import { Metrics } from './diagnosis.js';
@@ -19,7 +19,7 @@ const meter = ({ index: i, text }) => ({ total, used, offered }) => !total[i] ? 
 
 const columns = [
   { title: 'Agent', sort: 'name', cell: agentLink },
-  { title: 'State', cell: a => html`<${State} of=${a.state} />` },
+  { title: 'State', cell: a => html`<span title=${a.refusal}><${State} of=${a.state} /></span>` },
   { title: 'Tasks', kind: 'number', cell: a => number(a.tasks) },
   ...resources.map(r => ({ title: r.title, sort: r.name, from: r.index < 2 ? 'medium' : 'wide', cell: meter(r) })),
   { title: 'OS', from: 'wide', cell: a => a.os || '–' },
@@ -29,7 +29,7 @@ const columns = [
 export const Agents = () => html`<${Head} title="Agents" about="The machines that run tasks." />
   <${List} noun="agent" columns=${columns} empty="No agents are registered."
     states=${{ '': 'All', active: 'Active', draining: 'Draining', drained: 'Drained', deactivated: 'Deactivated',
-      disconnected: 'Disconnected', recovering: 'Recovering', unreachable: 'Unreachable' }} />`;
+      refusing: 'Refusing', disconnected: 'Disconnected', recovering: 'Recovering', unreachable: 'Unreachable' }} />`;
 
 const has = x => amounts(resources.map(r => x.resources[r.name]));
 
@@ -83,6 +83,7 @@ export function Agent({ path: [id, tab = ''], params }) {
   if (!a) return html`<${Missing} what="agent" />`;
   return html`
     <${Head} title=${a.name || id} parent="agents" state=${a.state} about="${count(a.tasks, 'active task')}."><${Service} a=${a} /><${MarkGone} a=${a} /><//>
+    ${a.refusal && html`<${Notice} tone="bad"><b>This agent refuses new tasks:</b> ${a.refusal}. Its running tasks continue.<//>`}
     ${a.draining && html`<${DrainProgress} agent=${id} />`}
     <${Tabs} base=${['agents', id]} current=${tab} tabs=${{ '': 'Tasks', details: 'Details', reservations: 'Reservations', executors: 'Executors', plugins: 'Plugins', metrics: 'Metrics', log: 'Log' }} />
     ${tab === '' && html`<${Capacity} ...${a} /><${TaskList} agent=${id} />`}

@@ -22,6 +22,7 @@ function problems(data, session, quotas, now) {
     ...(session.problems ?? []).map(text => ['bad', 'The master has a problem:', text, link(['plugins'])]),
     !sum(Object.values(data.agents)) && ['warn', 'No agents are registered.', 'Tasks have nowhere to run.', link(['agents'])],
     some('bad', 'agent', 'unreachable', 'Tasks there may or may not be running.'),
+    some('bad', 'agent', 'refusing', 'No new tasks can start there. Each agent\'s page says why.'),
     some('warn', 'agent', 'disconnected', 'Nothing there is offered for now.'),
     some('warn', 'agent', 'recovering', 'The master is waiting to hear what runs there.'),
     some('warn', 'agent', 'draining', 'Tasks there are being killed.'),

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// RefusingAgent is an agent that refuses new tasks, for example because a disk is full. The master doesn't offer it.
+type RefusingAgent struct {
+	ID       string `json:"id"`
+	Hostname string `json:"hostname"`
+	// Refusal says why, for people.
+	Refusal string `json:"refusal"`
+}
+
+// RefusingAgents returns the agents that refuse new tasks. Mesos's operator API has no field for that, so it reads /slaves. It returns none
+// if that endpoint is disabled, or if the master is too old to know.
+func (c *Client) RefusingAgents(ctx context.Context) ([]RefusingAgent, error) {
+	var listed struct {
+		Agents []RefusingAgent `json:"slaves"`
+	}
+	err := c.GetJSON(ctx, nil, "/slaves?refusing=true", &listed)
+	if leader.IsStatus(err, http.StatusForbidden) {
+		err = nil
+	}
+	refusing := []RefusingAgent{}
+	for _, a := range listed.Agents {
+		if a.Refusal != "" { // older masters list all agents
+			refusing = append(refusing, a)
+		}
+	}
+	return refusing, err
+}

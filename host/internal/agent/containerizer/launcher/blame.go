@@ -1,0 +1,24 @@
+package launcher
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+)
+
+// blameMachine marks the error of a launch as a refusal if the machine is the cause, and not the task.
+func (l *Launcher) blameMachine(c *container, err error) error {
+	if err == nil || c.ctx.Err() != nil || l.config.MachineFault == nil {
+		return err
+	}
+	if fault := l.config.MachineFault(c.spec.Sandbox); fault != "" {
+		return fmt.Errorf("%s%s: %w", containerizer.Refuses, fault, err)
+	}
+	// The disk may have been full for only a moment. Downloads fail in other processes, so this is about one of the agent's own small files.
+	if errors.Is(err, syscall.ENOSPC) {
+		return fmt.Errorf("%s%w", containerizer.Refuses, err)
+	}
+	return err
+}

@@ -1,0 +1,112 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+)
+
+const (
+	// fitnessInterval is the interval between checks whether the machine can launch tasks.
+	fitnessInterval = time.Second
+	// pluginGrace is how long a plugin may be down before the agent refuses tasks. Until then, launches wait for it.
+	pluginGrace = 30 * time.Second
+)
+
+// Fitness finds out whether the machine can launch tasks at all. That takes disks with some room, and the plugins that every launch calls.
+type Fitness struct {
+	workDir, runtimeDir folder
+	// downPlugin names a plugin that every launch needs and that is down, or returns "".
+	downPlugin func() string
+
+	// Only check uses these two.
+	last      agent.Refusal
+	pluginsUp time.Time // when all were last seen running
+}
+
+// NewFitness returns the Fitness of an agent with these folders and plugins.
+func NewFitness(workDir, runtimeDir string, plugins *plugin.Host) *Fitness {
+	return &Fitness{
+		workDir:    folder{"work_dir", workDir, 16 << 20},
+		runtimeDir: folder{"runtime_dir", runtimeDir, 1 << 20},
+		downPlugin: func() string { return downPlugin(plugins) },
+	}
+}
+
+func downPlugin(plugins *plugin.Host) string {
+	for _, needed := range []string{kind.Isolator, kind.Authorizer} {
+		for _, p := range plugins.Of(needed) {
+			if s := p.Status(); s.State != plugin.Ready {
+				return fmt.Sprintf("%s %q", s.Kind, s.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// Watch posts an event whenever the machine becomes unable to launch tasks, or able again, until ctx ends. It returns after
+// the first check, so that the agent can register with the result.
+func (f *Fitness) Watch(ctx context.Context, post func(agent.Event)) {
+	report := func() {
+		if f.check(time.Now()) {
+			post(agent.RefusalChanged{Refusal: f.last})
+		}
+	}
+	f.pluginsUp = time.Now()
+	report()
+	go func() {
+		for backoff.Sleep(ctx, fitnessInterval) == nil {
+			report()
+		}
+	}()
+}
+
+// check updates f.last, and reports whether it has changed.
+func (f *Fitness) check(now time.Time) (changed bool) {
+	down := f.pluginRefusal()
+	if down.Reason == "" {
+		f.pluginsUp = now
+	}
+	found := f.diskRefusal(1)
+	if f.last.Cause == agent.DiskFull && found.Reason == "" {
+		found = f.diskRefusal(2) // so that the result doesn't change every second
+	}
+	if found.Reason == "" && now.Sub(f.pluginsUp) >= pluginGrace {
+		found = down
+	}
+	if found == f.last || found.Cause == agent.DiskFull && f.last.Cause == agent.DiskFull {
+		return false
+	}
+	f.last = found
+	return true
+}
+
+func (f *Fitness) diskRefusal(factor uint64) agent.Refusal {
+	if r := f.workDir.refusal(factor); r.Reason != "" {
+		return r
+	}
+	return f.runtimeDir.refusal(factor)
+}
+
+func (f *Fitness) pluginRefusal() agent.Refusal {
+	name := f.downPlugin()
+	if name == "" {
+		return agent.Refusal{}
+	}
+	return agent.Refusal{Cause: agent.PluginDown, Reason: name + " is down"}
+}
+
+// Fault returns what is wrong with the machine right after a launch has failed, or "" if the task is to blame. A disk that the launch's own
+// downloads have filled is the task's fault: it would fill the next agent's, too. It's safe for concurrent use.
+func (f *Fitness) Fault(sandbox string) string {
+	r := f.diskRefusal(1)
+	if r.Reason == "" || r.Cause == agent.DiskFull && f.workDir.filledBy(sandbox) {
+		r = f.pluginRefusal()
+	}
+	return r.Reason
+}

@@ -1,0 +1,57 @@
+package agent
+
+import (
+	"log/slog"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// Refusal says why the machine can't launch any task. It's zero if the machine can.
+type Refusal struct {
+	Cause RefusalCause
+	// Reason is for people. It names the folder or the plugin.
+	Reason string
+}
+
+// RefusalCause is the kind of a Refusal. Metrics have it as a label.
+type RefusalCause string
+
+// The causes of refusals.
+const (
+	DiskFull       RefusalCause = "disk_full"
+	DiskUnwritable RefusalCause = "disk_unwritable"
+	PluginDown     RefusalCause = "plugin_down"
+)
+
+// refusalChanged notes whether the machine can launch tasks. Running tasks continue in either case.
+func (a *Agent) refusalChanged(r Refusal) {
+	switch {
+	case r == a.unfit:
+		return
+	case r.Reason == "":
+		a.log(slog.LevelInfo, "accepting new tasks again")
+	default:
+		a.log(slog.LevelError, "refusing new tasks", slog.String("reason", r.Reason))
+	}
+	a.unfit = r
+	a.sendRefusal()
+}
+
+// sendRefusal tells the master why the agent refuses tasks, or that it doesn't, if that differs from what the master knows.
+func (a *Agent) sendRefusal() {
+	if !a.link.registered || a.link.refusal == a.unfit {
+		return
+	}
+	a.link.refusal = a.unfit
+	changed := &linkv1.RefusalChanged{Reason: a.unfit.forMaster()}
+	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_RefusalChanged{RefusalChanged: changed}})
+}
+
+// forMaster returns the reason in UTF-8, which messages need and paths needn't be.
+func (r Refusal) forMaster() string { return strings.ToValidUTF8(r.Reason, "?") }
+
+// refusedStatus returns the status of a task that fails because of the agent.
+func refusedStatus(why string) *mesos.TaskStatus { return launchFailed(containerizer.Refuses + why) }
