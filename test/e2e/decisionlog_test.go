@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -19,7 +20,7 @@ func TestUnwritableDecisionLog(t *testing.T) {
 	t.Parallel()
 	c := cluster.New(t, cluster.Site{Authorizer: `user = "dynamic"`})
 	folder := filepath.Join(c.Dir, "decisions")
-	if err := os.Mkdir(folder, 0o755); err != nil {
+	if err := errors.Join(os.Mkdir(folder, 0o755), os.Chmod(c.Dir, 0o755), os.Chmod(filepath.Dir(c.Dir), 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	config := replaced(t, c.Master.Args[1], "policies =", fmt.Sprintf("decision_log { file = %q }\npolicies =", folder+"/log"))
@@ -31,6 +32,7 @@ func TestUnwritableDecisionLog(t *testing.T) {
 	}
 	c.Master.Args[1] = config
 	c.Master.Start()
+	defer c.Master.End(syscall.SIGTERM)
 	list := func() string {
 		c.Mezzo("log-level", "normal") // a decision
 		return c.Mezzo("plugin", "list").Stdout
