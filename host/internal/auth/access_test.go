@@ -248,7 +248,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 		EffectiveCapabilities: &mesos.CapabilityInfo{Capabilities: []mesos.CapabilityInfo_Capability{mesos.CapabilityInfo_KILL}},
 		Seccomp:               &mesos.SeccompInfo{Unconfined: proto.Bool(true)},
 		IpcMode:               mesos.LinuxInfo_SHARE_PARENT.Enum(), SharePidNamespace: proto.Bool(true),
-	}}
+	}, RlimitInfo: &mesos.RLimitInfo{Rlimits: []*mesos.RLimitInfo_RLimit{{Type: mesos.RLimitInfo_RLimit_RLMT_MEMLOCK.Enum()}}}}
 	persistent := &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{}}
 	system, err := resource.ParseAttributes("os:linux;os_version:debian-12")
 	if err != nil {
