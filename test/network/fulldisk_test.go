@@ -74,7 +74,7 @@ func (c *crew) fill(setting, folder string) {
 	a.Kill()
 	c.cluster.Restart(a)
 	cluster.Eventually(c.T, "the master knows why the agent refuses tasks", func() error {
-		r := cluster.Ask(c.T, http.MethodGet, c.cluster.Master.Address, "/slaves?refusing=true", "", nil)
+		r := cluster.Ask(c.T, http.MethodGet, c.cluster.Address, "/slaves?refusing=true", "", nil)
 		if !strings.Contains(r.Body, setting+" "+folder+" has less than") {
 			return fmt.Errorf("%d: %s", r.Status, r.Body)
 		}
