@@ -49,7 +49,7 @@ func (t *Team) listAgents(ctx context.Context, pools ...core.Pool) (agents []*co
 		a, total := describeAgent(m.GetAgentInfo(), address), usable(m.GetTotalResources())
 		free := total.Minus(usable(m.GetAllocatedResources()).Unallocate())
 		a.Total, a.Free, a.Pools = core.NewRoom(t.inPool(total, core.Pool{})), core.NewRoom(t.inPool(free, core.Pool{})), t.stock(total, free, pools)
-		a.Closed, a.Draining = !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
+		a.Closed, a.Draining = a.Closed || !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
 		a.Port, a.Deactivated = portOf(m.GetAgentInfo()), m.GetDeactivated()
 		a.HasPort53 = hasPort53(m.GetTotalResources())
 		agents = append(agents, &a)
@@ -82,7 +82,7 @@ func describeAgent(info *mesos.AgentInfo, address string) core.Agent {
 	if d := info.GetDomain().GetFaultDomain(); d != nil {
 		a.Attributes["region"], a.Attributes["zone"] = d.GetRegion().GetName(), d.GetZone().GetName()
 	}
-	a.Attributes["hostname"] = a.Host
+	checkNames(&a)
 	return a
 }
 

@@ -44,7 +44,7 @@ func TestWaitingLaunchesAreLimited(t *testing.T) {
 		submit(t, s, job.MaxCount, strings.Repeat("x", size))
 		for n := range 20 {
 			s.handlers().Event(&calls.Event{Offers: &calls.Event_Offers{Offers: []*mesos.Offer{{
-				Id: &mesos.OfferID{Value: new(strconv.Itoa(n))}, AgentId: &mesos.AgentID{Value: new("agent")},
+				Id: &mesos.OfferID{Value: new(strconv.Itoa(n))}, Hostname: new("node"), AgentId: &mesos.AgentID{Value: new("agent")},
 				Resources: []*mesos.Resource{framework.Scalar("cpus", 100), framework.Scalar("mem", 100_000)},
 			}}}})
 			synctest.Wait()
@@ -75,7 +75,7 @@ func TestReplacedOffersDoNotPileUp(t *testing.T) {
 		id := func(n int) *mesos.OfferID { return &mesos.OfferID{Value: new(strconv.Itoa(n))} }
 		for n := range fullBacklog + 100 {
 			s.handlers().Event(&calls.Event{Rescind: &calls.Event_Rescind{OfferId: id(n - 1)}})
-			s.handlers().Event(&calls.Event{Offers: &calls.Event_Offers{Offers: []*mesos.Offer{{Id: id(n), AgentId: &mesos.AgentID{Value: new("agent")}}}}})
+			s.handlers().Event(&calls.Event{Offers: &calls.Event_Offers{Offers: []*mesos.Offer{{Id: id(n), Hostname: new("node"), AgentId: &mesos.AgentID{Value: new("agent")}}}}})
 			synctest.Wait()
 		}
 		if waiting, _ := s.framework.Unsent(); waiting != fullBacklog || len(s.unwanted)+len(s.offers) != 1 {

@@ -1,0 +1,43 @@
+package scheduler
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+)
+
+const (
+	// noHost stands for an agent without a valid name or address. It never resolves (RFC 6761).
+	noHost = "invalid"
+	// maxAttribute limits an attribute's value, in bytes. Jobs' regular expressions run over it.
+	maxAttribute = 4 << 10
+)
+
+var hostName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,253}$`)
+
+// checkNames replaces or drops what an agent says about itself in an invalid form. Its host name and address go into the templates,
+// variables and endpoints of tasks on other agents, where a newline or a quote could be code. Each stands in for the other, and
+// an agent without either gets no tasks.
+func checkNames(a *core.Agent) {
+	host, address := validHost(a.Host), validHost(a.Address)
+	a.Closed = a.Closed || host == "" && address == ""
+	a.Host, a.Address = cmp.Or(host, address, noHost), cmp.Or(address, host, noHost)
+	maps.DeleteFunc(a.Attributes, func(_, value string) bool {
+		return len(value) > maxAttribute || strings.ContainsFunc(value, unicode.IsControl)
+	})
+	a.Attributes["hostname"] = a.Host
+}
+
+// validHost returns a host name or an IP address as it is, and "" for any other text.
+func validHost(text string) string {
+	ip, err := netip.ParseAddr(text)
+	if hostName.MatchString(text) || err == nil && (ip.Zone() == "" || hostName.MatchString(ip.Zone())) { // a zone can be any text
+		return text
+	}
+	return ""
+}
