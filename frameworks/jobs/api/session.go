@@ -25,6 +25,8 @@ const (
 	sessionScheme = "Mezzo-Session "
 	// signInTime is how long the master may take, including its calls to an identity provider.
 	signInTime = 30 * time.Second
+	// maxSignInBody limits the master's response, in bytes. It can list all of a caller's groups.
+	maxSignInBody = 1 << 20
 )
 
 var cookies = []string{origin.SessionCookie, origin.AttemptCookie, origin.ErrorCookie}
@@ -105,6 +107,11 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
 		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
 	}
 	defer answer.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(answer.Body, maxSignInBody))
+	if err != nil {
+		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
+	}
+	stranger.Done() // a write waits until the client has sent its body, and reads
 	for _, c := range answer.Cookies() {
 		if c.Name, c.Secure = rename[c.Name], origin.Secure(r); c.Name != "" {
 			http.SetCookie(w, c)
@@ -113,7 +120,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
 	copyFields(w.Header(), answer.Header, "Content-Type", "Cache-Control", "Location", "Retry-After", "Www-Authenticate")
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(signInTime))
 	w.WriteHeader(answer.StatusCode)
-	_, _ = io.Copy(w, answer.Body) // the status is out
+	_, _ = w.Write(body) // the status is out
 	return nil
 }
 
