@@ -54,6 +54,10 @@ func (p *problems) duration(name string, d *Duration, fallback Duration) {
 		`%s must be a duration of up to a year, such as "30s", not %.40q`, name, *d)
 }
 
+func (p *problems) variable(name string) {
+	p.require(name != "" && !strings.ContainsAny(name, "=\x00"), "%.40q can't be the name of a variable", name)
+}
+
 // choice makes the first of the values the default.
 func (p *problems) choice(name string, v *string, values ...string) {
 	*v = cmp.Or(*v, values[0])
@@ -151,11 +155,14 @@ func (t *Task) normalize(p *problems) {
 	p.duration("kill_timeout", &t.KillTimeout, "10s")
 	p.between("the number of env_aliases", len(t.EnvAliases), 0, 2*maxBlocks+2*len(t.Ports))
 	for _, name := range slices.AppendSeq(slices.Collect(maps.Keys(t.Env)), maps.Keys(t.EnvAliases)) {
-		p.require(name != "" && !strings.ContainsAny(name, "=\x00"), "%.40q can't be the name of a variable", name)
+		p.variable(name)
 	}
 	t.normalizePorts(p)
 	t.checkMounts(p)
 	for _, s := range t.Secrets {
+		if s.Env != "" {
+			p.variable(s.Env)
+		}
 		p.require(countTrue(s.Env != "", s.File != "", s.Pull) == 1, "secret %.40q needs one of env, file and pull", s.Name)
 		p.require(!s.Pull || t.Image != "" && !t.Privileged && len(t.DockerParameters) == 0, "secret.pull needs an image, without privileged and docker_parameters")
 	}

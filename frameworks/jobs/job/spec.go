@@ -233,6 +233,9 @@ type File struct {
 	// Signal is "SIGHUP", which is the default, "SIGUSR1", "SIGUSR2" or "SIGWINCH". The command gets it, or if that doesn't handle it, its
 	// nearest descendants that do.
 	Signal string `json:"signal,omitempty" hcl:"signal,optional"`
+
+	// Base64 replaces Content for a file that isn't UTF-8 text.
+	Base64 string `json:"content_base64,omitempty"`
 }
 
 // Secret puts one of the team's secrets into a variable or a file, or uses it to pull the image.

@@ -2,6 +2,7 @@ package job
 
 import (
 	"cmp"
+	"encoding/base64"
 	"regexp"
 	"slices"
 	"strconv"
@@ -106,6 +107,15 @@ func (m Mode) check(p *problems, path string) {
 		`file %.40q: mode must be an octal number from "0001" to "0777", not %.40q`, path, m)
 }
 
+// Bytes returns a valid file's content, whether it's text or not.
+func (f File) Bytes() []byte {
+	if f.Base64 == "" {
+		return []byte(f.Content)
+	}
+	data, _ := base64.StdEncoding.DecodeString(f.Base64)
+	return data
+}
+
 // AllFiles returns the files of both Files and FileBlocks.
 func (t *Task) AllFiles() []File {
 	all := slices.Clone(t.FileBlocks)
@@ -127,6 +137,9 @@ func (t *Task) checkMounts(p *problems) {
 	files := t.AllFiles()
 	for n, f := range files {
 		p.require(n == 0 || files[n-1].Path != f.Path, "file %.40q appears twice", f.Path)
+		_, err := base64.StdEncoding.DecodeString(f.Base64)
+		p.require(err == nil, "file %.40q: content_base64: %v", f.Path, err)
+		p.require(f.Base64 == "" || f.Content == "" && !f.Template, "file %.40q: with content_base64, it can't have content or be a template", f.Path)
 		f.Mode.check(p, f.Path)
 	}
 }

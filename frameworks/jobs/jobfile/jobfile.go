@@ -34,6 +34,8 @@ type File struct {
 	dir string
 	// included has the paths of the files that the function has read, by their content.
 	included map[string]string
+	// standIns has the content of those that HCL would change, by the text that stands for them.
+	standIns map[string]string
 }
 
 // Variable is a setting of a file. It has what installers ask; package hclfile finds the value.
@@ -56,7 +58,7 @@ func Open(path string) (*File, error) {
 	defer r.Close()
 	f, err := Read(path, r)
 	if err == nil {
-		f.dir, f.included = filepath.Dir(path), map[string]string{}
+		f.dir, f.included, f.standIns = filepath.Dir(path), map[string]string{}, map[string]string{}
 	}
 	return f, err
 }
@@ -116,6 +118,9 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 		if t := &s.Task; s.Type != job.Batch && t.Ready == nil && len(t.Health) == 0 && len(t.Ports) > 0 && t.Ports[0].Protocol != "udp" {
 			t.Ready = &job.Check{}
 		}
+		if err := f.restore(s); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.name, err)
+		}
 		if err := s.Normalize(); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -124,21 +129,6 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 		}
 	}
 	return content.Jobs, nil
-}
-
-func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
-	if f.dir == "" {
-		return cty.NilVal, errors.New("packages can't read your files")
-	}
-	r, err := os.OpenInRoot(f.dir, args[0].AsString())
-	if err != nil {
-		return cty.NilVal, err
-	}
-	defer r.Close()
-	data, err := ReadAtMost(r, job.MaxSize)
-	text := cty.StringVal(string(data))
-	f.included[text.AsString()] = args[0].AsString()
-	return text, err
 }
 
 // explain returns the first few problems, one in each line.

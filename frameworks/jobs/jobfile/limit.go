@@ -2,6 +2,7 @@ package jobfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,11 +22,12 @@ const (
 	maxOperators  = 200
 	maxReferences = 500
 	maxDigits     = 20
+	maxPieces     = 10_000 // see joining
 )
 
 func parse(name string, source []byte) (hcl.Body, error) {
 	tokens, _ := hclsyntax.LexConfig(source, name, hcl.InitialPos) // the parser reports the same
-	if err := checkTokens(tokens); err != nil {
+	if err := cmp.Or(checkTokens(tokens), new(joining).add(tokens)); err != nil {
 		return nil, err
 	}
 	body, problems := hclfile.Parse(name, source)
@@ -112,6 +114,31 @@ func checkTokens(tokens hclsyntax.Tokens) error {
 		}
 		if depth > maxDepth || operators > maxOperators {
 			return fmt.Errorf("%s: a job file or a template can have %d levels and %d operators", t.Range, maxDepth, maxOperators)
+		}
+	}
+	return nil
+}
+
+// joining counts the parser's work on texts. It cuts a text into pieces at each line's end, $ and %, and takes quadratic time to join them
+// again. All texts together may take as long as one with maxPieces.
+type joining struct{ work int }
+
+func (j *joining) add(tokens hclsyntax.Tokens) error {
+	pieces := []int{0} // of each open text
+	for _, t := range tokens {
+		last := len(pieces) - 1
+		switch t.Type {
+		case hclsyntax.TokenOQuote, hclsyntax.TokenOHeredoc:
+			pieces = append(pieces, 0)
+		case hclsyntax.TokenCQuote, hclsyntax.TokenCHeredoc:
+			pieces = pieces[:max(1, last)]
+		case hclsyntax.TokenStringLit, hclsyntax.TokenQuotedLit:
+			j.work += pieces[last]
+			pieces[last]++
+		}
+		if j.work > maxPieces*maxPieces/2 {
+			return fmt.Errorf(`%s: a text can have about %d pieces, and each line, $ and %% begins one; `+
+				`put long texts into a file that isn't a template, with file("NAME")`, t.Range, maxPieces)
 		}
 	}
 	return nil

@@ -97,8 +97,15 @@ func (t *Template) noteCall(n hclsyntax.Node) error {
 
 // CheckTemplates parses a job's templates. sources has the names of the files that some of them came from, by their content.
 func CheckTemplates(s *job.Spec, sources map[string]string) error {
+	var work joining // ParseTemplate doesn't limit it, because stored jobs must keep running
 	for _, f := range s.Task.Templates() {
-		if _, err := ParseTemplate(cmp.Or(sources[f.Content], f.Path), f.Content); err != nil {
+		name := fmt.Sprintf("%.200s", cmp.Or(sources[f.Content], f.Path))
+		tokens, _ := hclsyntax.LexTemplate([]byte(f.Content), name, hcl.InitialPos) // the parser reports the same
+		err := work.add(tokens)
+		if err == nil {
+			_, err = ParseTemplate(name, f.Content)
+		}
+		if err != nil {
 			return fmt.Errorf("%w %q: template %.1000s", job.ErrInvalid, s.Name, err.Error())
 		}
 	}

@@ -98,7 +98,7 @@ func (t task) volumes() (all []*mesos.Volume) {
 	}
 	// Secrets are the API's only way to send the content of a file.
 	for _, f := range t.AllFiles() {
-		all = append(all, file(f.Path, secretValue([]byte(f.Content))))
+		all = append(all, file(f.Path, secretValue(f.Bytes())))
 	}
 	return all
 }
