@@ -14,6 +14,7 @@ import (
 	"math"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,9 @@ const (
 	Variable = "MEZZO_DNS"
 	// Port is the scheduler's default port.
 	Port = 5055
-	// MaxDatagram is the size of the largest answer, in bytes.
+	// SmallDatagram is the size of an answer that needs no fragments, in bytes. Resolvers get longer ones over TCP, from the same port.
+	SmallDatagram = 1232
+	// MaxDatagram is the size of the largest answer over UDP, for resolvers that can't use TCP.
 	MaxDatagram = 8192
 	// MaxServers is how many servers a Ticket has at most.
 	MaxServers = 7
@@ -70,6 +73,16 @@ func Parse(text string) (t Ticket, ok bool) {
 // Sign marks a message to be signed with a key when it's sent. Clocks can be 18 hours apart.
 func Sign(m *dns.Msg, keyName string) {
 	m.SetTsig(dns.Fqdn(keyName), dns.HmacSHA256, math.MaxUint16, time.Now().Unix())
+}
+
+// Signature returns a message's signature, or nil unless it has exactly one, at its end. Package dns verifies the first of several, but
+// IsTsig returns the last, which can name any key.
+func Signature(m *dns.Msg) *dns.TSIG {
+	first := slices.IndexFunc(m.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeTSIG })
+	if first != len(m.Extra)-1 {
+		return nil
+	}
+	return m.IsTsig()
 }
 
 // Keys returns the key with a name, or "". It implements dns.TsigProvider.

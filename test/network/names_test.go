@@ -4,6 +4,7 @@ package network
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -31,6 +32,14 @@ service() {
 }
 process() { pgrep -fx "busybox nc -l -p 0 -e $1"; }
 inside() { await "process $1 >/dev/null"; nsenter -t "$(process $1)" --mount --net --root "${@:2}"; }
+# forge NAME TICKET FLAGS... runs a task with a made-up ticket, which a job can't have.
+forge() { mezzo run --quiet --env "MEZZO_DNS=$2" "${@:3}" -- busybox nc -l -p 0 -e $1 &>>log-forged & await "process $1 >/dev/null"; }
+# long TASK FLAGS... runs a job whose SRV records don't fit into a packet, and asks for them while large datagrams get lost.
+long() {
+	service many 'port "http" {}' | sed 's/^ task {/count = 40\n&/; s/mem = 64/mem = 16/; s/-p 0/-lk -p $PORT/' | mezzo job run "${@:2}" -
+	iptables -A OUTPUT -p udp --sport 5055 -m length --length 1400:65535 -j DROP
+	await "inside $1 dig +short +noedns _http._tcp.many.default.mezzo SRV | grep -c ip- | grep -qx 40"
+}
 # address TASK NAME asks glibc, or musl in a task with an image.
 address() {
 	if [[ $1 = *musl ]]; then inside $1 /mnt/mesos/sandbox/lookup $2; else inside $1 getent hosts $2 | cut -d ' ' -f 1; fi
@@ -153,6 +162,8 @@ func TestNamesBesideADNSServer(t *testing.T) {
 		{ service host; service bridge 'networks = ["bridge"]'; } | mezzo job run -
 		expect bridge host.default.mezzo 10.44.0.1
 		inside host cmp /etc/resolv.conf /run/tmp/usual
+		forge forged 'default.mezzo GUESS 127.0.0.1:5055'
+		inside forged cmp /etc/resolv.conf /run/tmp/usual
 		service holder $'port "dns" {\n static = 53\n }' | mezzo job run --detach -
 		await 'process holder >/dev/null'
 		service later | mezzo job run - # its offer lacks the port
@@ -161,6 +172,34 @@ func TestNamesBesideADNSServer(t *testing.T) {
 		await 'address later printer | grep -q 198.51.100.4'
 		kill $server $jobs
 		stop`)
+}
+
+// nscd would ask the machine's servers. The scheduler's API and its names have the same address here, and share a TCP port.
+func TestNamesWithNscdAndLongAnswers(t *testing.T) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	runLocal(t, nil, fmt.Sprintf("nscd=%q", filepath.Join(cache, "mezzo-test", "nscd", "usr", "sbin", "nscd"))+namesPrelude+`
+		printf 'enable-cache %s yes\npersistent %s no\n' hosts hosts passwd passwd >/etc/nscd.conf
+		mkdir /run/nscd
+		start_nscd() { $nscd --foreground & cache=$!; await '$nscd --statistics &>/dev/null'; }
+		start_nscd
+		mezzo local 2>>log & pid=$!
+		mezzo wait --process $pid
+		mezzo job scheduler --data /var/lib/jobs 2>>log-jobs & jobs=$!
+		await 'mezzo job status &>/dev/null'
+		service host | mezzo job run -
+		expect host host.default.mezzo 127.0.0.1
+		kill $cache
+		wait $cache || true
+		start_nscd
+		expect host host.default.mezzo 127.0.0.1
+		expect host printer 198.51.100.3
+		inside host id -un nobody
+		long host
+		kill $cache $jobs
+		stop`, `^nobody$`)
 }
 
 // With the shipped configuration of the scheduler, tasks on another machine resolve names, even from a network that has no route.
@@ -211,7 +250,8 @@ func TestNamesAcrossMachines(t *testing.T) {
 		await 'mezzo job status &>/dev/null'
 		closed='networks = ["closed"]'
 		{ service host; service closed "$closed"; } | mezzo job run --team default -
-		{ service secret "$closed"; service exposed; service forged "$closed"$'\n env = { MEZZO_DNS = "hidden.mezzo GUESS 10.9.0.1:5055" }'; } | mezzo job run --team hidden -
+		{ service secret "$closed"; service exposed 'env = { MEZZO_DNS = "hidden.mezzo GUESS 10.9.0.1:5055" }'; service plain; } | mezzo job run --team hidden -
+		forge forged 'hidden.mezzo GUESS 10.9.0.1:5055' --network closed
 
 		expect host host 10.9.0.2
 		expect host closed.default.mezzo '10.8.0.*'
@@ -221,15 +261,16 @@ func TestNamesAcrossMachines(t *testing.T) {
 		expect secret secret.hidden.mezzo '10.8.0.*'
 		expect secret secret '10.8.0.*'
 		expect secret host.default.mezzo 10.9.0.2
-		for task in host closed forged exposed; do expect $task secret.hidden.mezzo ''; done
-		inside exposed cmp /etc/resolv.conf /run/tmp/usual
+		for task in host closed forged exposed plain; do expect $task secret.hidden.mezzo ''; done
+		for task in exposed plain; do inside $task cmp /etc/resolv.conf /run/tmp/usual; done
 
 		echo the agent sends nothing to other addresses that a task names
 		iptables -A INPUT -p udp -d 192.0.2.53 --dport 5055
 		iptables -A INPUT -p udp --dport 5054
-		service sly "$closed"$'\n env = { MEZZO_DNS = "hidden.mezzo GUESS 192.0.2.53:5055 10.9.0.1:5054" }' | mezzo job run --team hidden -
+		forge sly 'hidden.mezzo GUESS 192.0.2.53:5055 10.9.0.1:5054' --network closed
 		expect sly secret.hidden.mezzo ''
 		inside sly grep -c '^nameserver 127' /etc/resolv.conf
-		echo "packets: $(iptables-save -c | grep -c '^\[0:0\] -A INPUT') rules have none"`,
+		echo "packets: $(iptables-save -c | grep -c '^\[0:0\] -A INPUT') rules have none"
+		long closed --team default`,
 		`packets: 2 rules have none`)
 }

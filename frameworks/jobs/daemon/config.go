@@ -55,8 +55,8 @@ type Config struct {
 	// DNSListen is the host:port of a DNS server for only dns_domain. Have your resolvers forward to it, and let only them reach it: a
 	// flood over UDP can drop their queries. Queries can have up to 512 bytes.
 	DNSListen string `hcl:"dns_listen,optional"`
-	// TaskDNSListen is the UDP host:port at which agents ask for names on behalf of tasks, or "off". By default, it's `listen`. It answers only
-	// queries with a team's signature. All schedulers must use the same port.
+	// TaskDNSListen is the host:port at which agents ask for names on behalf of tasks, over UDP and TCP, or "off". By default, it's `listen`.
+	// It can share its port with the API, and answers only queries with a team's signature. All schedulers must use the same port.
 	TaskDNSListen string `hcl:"task_dns_listen,optional"`
 	// DNSDomain is the domain of the jobs' names.
 	DNSDomain string `hcl:"dns_domain,optional"`

@@ -53,7 +53,7 @@ func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
 	}
 	group, running := errgroup.WithContext(ctx)
 	// Listen first: a second scheduler that was started by mistake must end before it subscribes.
-	if err := errors.Join(c.serveAPI(running, group, server, log), c.serveDNS(running, group, server, log), c.serveTaskDNS(running, group, server, log)); err != nil {
+	if err := errors.Join(c.serveAPI(running, group, server, log), c.serveDNS(running, group, server, log)); err != nil {
 		group.Go(func() error { return err })
 	} else {
 		log.Info("job scheduler started", "api", options.API, "dns", c.DNSListen)
@@ -169,6 +169,9 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		context.AfterFunc(ctx, func() { port.Close() })
 		return nil
 	})
+	if l, err = c.serveTaskDNS(ctx, group, s, l, log); err != nil {
+		return err
+	}
 	if c.CertFile != "" {
 		secure, err := listener.FollowTLS(log, func() (*listener.TLS, error) {
 			certificate, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 
 	"golang.org/x/sync/errgroup"
 
@@ -25,17 +26,17 @@ func (c *Config) publicDNS(s *api.Server) *discovery.DNS {
 	return public
 }
 
-// serveTaskDNS lets the teams' tasks resolve names. Call it before the teams lead.
-func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {
+// serveTaskDNS lets the teams' tasks resolve names. Call it before the teams lead. It returns the API's listener, which it may share.
+func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, s *api.Server, l net.Listener, log *slog.Logger) (net.Listener, error) {
 	if c.TaskDNSListen == "off" {
-		return nil
+		return l, nil
 	}
 	packets, err := net.ListenPacket("udp", cmp.Or(c.TaskDNSListen, c.Listen))
 	if err != nil && c.TaskDNSListen == "" { // a configuration that doesn't ask for the port must not need it
 		log.Warn("tasks can't resolve the names of jobs; set task_dns_listen", "error", err)
-		return nil
+		return l, nil
 	} else if err != nil {
-		return fmt.Errorf("open task_dns_listen: %w", err)
+		return nil, fmt.Errorf("open task_dns_listen: %w", err)
 	}
 	context.AfterFunc(ctx, func() { packets.Close() })
 	var teams []*discovery.Directory
@@ -53,7 +54,46 @@ func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, s *api
 		t.Names = scheduler.Names{Servers: server.Servers, Public: c.Teams[n].DNS}
 	}
 	group.Go(server.Serve)
-	return nil
+	shared, own := streamAddresses(addrPort(packets.LocalAddr()), addrPort(l.Addr()))
+	for _, address := range own {
+		streams, err := listen(ctx, address.String(), log)
+		if err != nil {
+			log.Warn("tasks may get only a part of long DNS answers", "error", err)
+			continue
+		}
+		group.Go(func() error { return server.ServeStreams(streams) })
+	}
+	if shared {
+		return server.Share(l), nil
+	}
+	return l, nil
+}
+
+// streamAddresses returns where resolvers connect over TCP, which is where they send datagrams. shared is set if the API has the port
+// on some of these addresses, and own has the others.
+func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPort) {
+	switch {
+	case names.Port() != api.Port():
+		return false, []netip.AddrPort{names}
+	case names == api || api.Addr().IsUnspecified():
+		return true, nil
+	case !names.Addr().IsUnspecified():
+		return false, []netip.AddrPort{names}
+	}
+	// The API has one address, so nobody can listen on all at once.
+	all, _ := net.InterfaceAddrs() // without them, resolvers use only UDP
+	for _, a := range all {
+		prefix, _ := netip.ParsePrefix(a.String())
+		if address := prefix.Addr(); address.IsGlobalUnicast() && address != api.Addr() {
+			own = append(own, netip.AddrPortFrom(address, names.Port()))
+		}
+	}
+	return true, own
+}
+
+func addrPort(socket net.Addr) netip.AddrPort {
+	a, _ := netip.ParseAddrPort(socket.String()) // it's TCP or UDP
+	return a
 }
 
 func hostOf(address string) string {

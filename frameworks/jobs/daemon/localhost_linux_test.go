@@ -24,7 +24,7 @@ func TestOthersCantListenOnTheOtherLocalhost(t *testing.T) {
 	var group errgroup.Group
 	ctx, stop := context.WithCancel(t.Context())
 	defer func() { stop(); _ = group.Wait() }()
-	c := &Config{Listen: "127.0.57.1:" + port} // at 127.0.0.1, another test could have taken the port by now
+	c := &Config{TaskDNSListen: "off", Listen: "127.0.57.1:" + port} // at 127.0.0.1, another test could have taken the port by now
 	if err := c.serveAPI(ctx, &group, oneTeam(t, fakeMaster(t), http.NotFoundHandler()), slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}

@@ -78,21 +78,32 @@ func (d *DNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 
 // reply returns the answer to a query, cut to the size that the client can take.
 func (d *DNS) reply(query *dns.Msg, tcp bool) *dns.Msg {
-	m, size := new(dns.Msg).SetRcode(query, dns.RcodeRefused), dns.MinMsgSize
+	m := d.untruncated(query)
+	m.Truncate(replySize(query, tcp))
+	return m
+}
+
+func replySize(query *dns.Msg, tcp bool) int {
+	if tcp {
+		return dns.MaxMsgSize
+	}
+	if options := query.IsEdns0(); options != nil {
+		return min(int(options.UDPSize()), maxDatagram)
+	}
+	return dns.MinMsgSize
+}
+
+func (d *DNS) untruncated(query *dns.Msg) *dns.Msg {
+	m := new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	if len(m.Question) == 1 && query.Opcode == dns.OpcodeQuery && dns.IsSubDomain(d.Domain, m.Question[0].Name) {
 		m.Authoritative = true
 		if m.Rcode = d.answer(m, m.Question[0]); len(m.Answer) == 0 {
 			m.Ns = []dns.RR{&dns.SOA{Hdr: header(d.Domain, dns.TypeSOA), Ns: d.Domain, Mbox: "hostmaster." + d.Domain, Minttl: ttl}}
 		}
 	}
-	if options := query.IsEdns0(); options != nil {
-		size = min(int(options.UDPSize()), maxDatagram)
+	if query.IsEdns0() != nil {
 		m.SetEdns0(maxDatagram, false)
 	}
-	if tcp {
-		size = dns.MaxMsgSize
-	}
-	m.Truncate(size)
 	return m
 }
 

@@ -13,9 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/taskdns"
 )
 
-// signatureSize is at least what a signature adds to an answer, in bytes.
-const signatureSize = 400
-
 // TaskDNS is the DNS server for the resolvers of tasks; see package taskdns. It answers only queries that a team has signed.
 type TaskDNS struct {
 	packets net.PacketConn
@@ -66,16 +63,20 @@ func (d *TaskDNS) key(name string) string {
 
 // ServeDNS implements dns.Handler.
 func (d *TaskDNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
-	signature := query.IsTsig()
-	if signature == nil || w.TsigStatus() != nil {
-		_ = w.WriteMsg(new(dns.Msg).SetRcode(query, dns.RcodeRefused))
-		return
+	_ = w.WriteMsg(d.reply(query, w.TsigStatus() == nil, false))
+}
+
+// reply returns the answer to a query, marked to be signed. valid says whether the query's first signature is, if it has one.
+func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
+	signature := taskdns.Signature(query)
+	if signature == nil || !valid {
+		return new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	}
-	m := d.teams[strings.ToLower(signature.Hdr.Name)].reply(query, false)
-	m.Truncate(taskdns.MaxDatagram - signatureSize)
+	m := d.teams[strings.ToLower(signature.Hdr.Name)].untruncated(query)
+	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // ours is as long
 	m.Compress = true
 	taskdns.Sign(m, signature.Hdr.Name)
-	_ = w.WriteMsg(m)
+	return m
 }
 
 // Servers returns the addresses at which an agent reaches the schedulers, this one's first.

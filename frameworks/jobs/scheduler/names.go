@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -31,17 +32,15 @@ func (t *Team) makeDNSKey(commit store.Commit) {
 // withNames lets a task of a launch resolve the names of jobs, unless it sets the variable for that itself.
 func (t *Team) withNames(l core.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	task, env := &l.Version.Spec.Task, info.GetCommand().GetEnvironment()
+	if dropTickets(info) {
+		return info
+	}
 	// On the agent's network, a resolver would keep other tasks from listening on port 53 of all addresses.
 	if t.Names.Servers == nil || len(task.Networks) == 0 && (!t.Names.Public || l.HasPort53) {
 		return info
 	}
 	for n, p := range task.Ports {
 		if p.To == 53 || p.To == 0 && l.Instance.Ports[n].Number == 53 { // the resolver would take its port
-			return info
-		}
-	}
-	for _, v := range env.GetVariables() {
-		if v.GetName() == taskdns.Variable {
 			return info
 		}
 	}
@@ -54,6 +53,24 @@ func (t *Team) withNames(l core.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 		})
 	}
 	return info
+}
+
+// dropTickets removes what a job has set the ticket's variable to, and reports whether it has. The agent can't tell that from a ticket.
+func dropTickets(info *mesos.TaskInfo) (found bool) {
+	isTicket := func(assignment string) bool {
+		name, _, _ := strings.Cut(assignment, "=")
+		found = found || name == taskdns.Variable
+		return name == taskdns.Variable
+	}
+	if env := info.GetCommand().GetEnvironment(); env != nil {
+		env.Variables = slices.DeleteFunc(env.Variables, func(v *mesos.Environment_Variable) bool { return isTicket(v.GetName()) })
+	}
+	if docker := info.GetContainer().GetDocker(); docker != nil {
+		docker.Parameters = slices.DeleteFunc(docker.Parameters, func(p *mesos.Parameter) bool {
+			return (p.GetKey() == "env" || p.GetKey() == "e") && isTicket(p.GetValue())
+		})
+	}
+	return found
 }
 
 // NameProblem says why the instances of a job can't find each other, if it's a gang that needs names for that.

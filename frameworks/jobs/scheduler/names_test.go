@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // onLoopback is a scheduler that only the agent on its own machine reaches.
@@ -49,6 +50,25 @@ func TestWhichGangsLackNames(t *testing.T) {
 		got := (&Team{Names: c.names}).NameProblem(&c.spec, []*job.Instance{{Address: "127.0.0.1"}, {Address: c.agent}})
 		if strings.Contains(got, "task_dns_listen") != c.want {
 			t.Errorf("case %d: got %q", n, got)
+		}
+	}
+}
+
+// The agent would take them for the scheduler's. Stored jobs can still have a secret whose variable has "=" in its name.
+func TestJobsSendNoTicketsOfTheirOwn(t *testing.T) {
+	t.Parallel()
+	const ticket = "team.mezzo KEY 127.0.0.1:5055"
+	for name, own := range map[string]job.Task{
+		"env":              {Env: map[string]string{"MEZZO_DNS": ticket}},
+		"alias":            {EnvAliases: map[string]string{"MEZZO_DNS": "HOST"}},
+		"secret":           {Secrets: []job.Secret{{Name: "s", Env: "MEZZO_DNS"}}},
+		"secret with =":    {Secrets: []job.Secret{{Name: "s", Env: "MEZZO_DNS=x"}}},
+		"docker parameter": {Image: "box", DockerParameters: []string{"env=MEZZO_DNS=" + ticket, "e=MEZZO_DNS=" + ticket}},
+	} {
+		l := core.Launch{Version: &job.Version{Spec: job.Spec{Task: own}}, Instance: job.Instance{Address: "127.0.0.1"}}
+		info := (&Team{Names: Names{Servers: onLoopback.Servers}}).withNames(l, describe(l, resource.Resources{}, "", ""))
+		if strings.Contains(info.String(), "MEZZO_DNS") {
+			t.Errorf("%s: the task is %v", name, info)
 		}
 	}
 }

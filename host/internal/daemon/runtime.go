@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/internal/winenv"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // usesLinux reports whether an agent with this setting for its launcher runs Linux containers.
@@ -74,8 +75,17 @@ func (a *agentDaemon) builtInPlugins() []plugin.Spec {
 		s.Env = winenv.Names()
 	} else {
 		values["masters"] = strings.Join(a.masters(), ",")
+		if offersPort53(a.conf) {
+			values["port_53"] = "offered"
+		}
 	}
 	return []plugin.Spec{s}
+}
+
+func offersPort53(conf *config.Agent) bool {
+	offered, _ := resource.Parse(conf.Resources, conf.DefaultRole) // the inventory reports the error
+	dns := resource.Ranges{{Begin: 53, End: 53}}
+	return !offered.Filter(func(r resource.Resource) bool { return r.Name == "ports" && r.Ranges.Contains(dns) }).IsEmpty()
 }
 
 func isBuiltIn(p *plugin.Plugin) bool { return p.Spec().BuiltIn }

@@ -28,6 +28,7 @@ type Config struct {
 	InitPath   string `config:"init_path" doc:"The path of mezzo-init. By default, it's next to the plugin."`
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files and control sockets. By default, that's the plugin's data folder."`
 	Masters    string `config:"masters" doc:"The agent's masters, separated by commas. Tasks can ask job schedulers on their machines for names, even from a network without a route there."`
+	Port53     string `config:"port_53" doc:"The value offered means that the agent offers port 53 to tasks. Those on its network then get no resolver for the names of jobs."`
 }
 
 // Abilities are those of an Isolator.
@@ -68,7 +69,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	s.runtime, err = initclient.New(initclient.Config{
 		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
 	})
-	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Masters: strings.Split(c.Masters, ","), Log: host.Logger}
+	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Masters: strings.Split(c.Masters, ","), OffersPort53: c.Port53 == "offered", Log: host.Logger}
 	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names}, initclient.Final(err)
 }
 

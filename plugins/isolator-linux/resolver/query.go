@@ -3,6 +3,7 @@
 package resolver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -25,6 +26,8 @@ const (
 	serverPatience, schedulerPatience = time.Second, 250 * time.Millisecond
 	// shortPatience is how long a short name that nobody else knows waits for the schedulers.
 	shortPatience = time.Second
+	// longPatience is how long a truncated reply waits for the whole one.
+	longPatience = time.Second
 )
 
 // ServeDNS implements dns.Handler.
@@ -124,7 +127,7 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	for _, server := range c.usualConfig().Servers {
 		if address, err := netip.ParseAddr(server); err == nil {
 			all = append(all, func(ctx context.Context) *dns.Msg {
-				m, err := c.exchange(ctx, &dns.Client{Net: protocol}, c.network, netip.AddrPortFrom(address, 53), query.Copy())
+				m, err := c.exchange(ctx, c.network, protocol, netip.AddrPortFrom(address, 53), query.Copy(), nil)
 				if errors.Is(err, syscall.ENETUNREACH) {
 					unrouted.Add(1)
 				}
@@ -141,26 +144,51 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 
 // schedulers returns the attempts to ask the schedulers for a name.
 func (c *container) schedulers(name string, query *dns.Msg) (all []attempt) {
-	key := taskdns.Keys(func(string) string { return c.Ticket.Key })
+	question := dns.Question{Name: name, Qtype: query.Question[0].Qtype}
 	for _, server := range c.Ticket.Servers {
 		all = append(all, func(ctx context.Context) *dns.Msg {
-			from, signed := c.network, new(dns.Msg).SetQuestion(name, query.Question[0].Qtype).SetEdns0(taskdns.MaxDatagram, false)
-			if taskdns.Sign(signed, c.Ticket.Domain); slices.Contains(c.Trusted, server) {
-				from = nil
+			if m := c.askScheduler(ctx, server, question); m != nil {
+				return c.forTask(m, query)
 			}
-			m, _ := c.exchange(ctx, &dns.Client{Net: "udp", TsigProvider: key}, from, server, signed)
-			if m == nil || m.IsTsig() == nil { // the client checks a signature only if there is one
-				return nil
-			}
-			return c.forTask(m, query)
+			return nil
 		})
 	}
 	return all
 }
 
+// askScheduler returns a scheduler's reply, or nil. A long one comes over TCP, because some networks drop the fragments of datagrams.
+// A large datagram is the last resort: a firewall may block TCP, and the schedulers of 0.1.0 don't serve it.
+func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, q dns.Question) *dns.Msg {
+	over := func(protocol string, size uint16) attempt {
+		return func(ctx context.Context) *dns.Msg { return c.askSigned(ctx, protocol, size, server, q) }
+	}
+	m := over("udp", taskdns.SmallDatagram)(ctx)
+	if m == nil || whole(m) {
+		return m
+	}
+	ctx, cancel := context.WithTimeout(ctx, longPatience)
+	defer cancel()
+	return cmp.Or(first(ctx, schedulerPatience, whole, []attempt{over("tcp", dns.MaxMsgSize), over("udp", taskdns.MaxDatagram)}), m)
+}
+
+// askSigned returns a scheduler's reply if it has the team's signature, or else nil.
+func (c *container) askSigned(ctx context.Context, protocol string, size uint16, server netip.AddrPort, q dns.Question) *dns.Msg {
+	from := c.network
+	if slices.Contains(c.Trusted, server) {
+		from = nil
+	}
+	query := new(dns.Msg).SetQuestion(q.Name, q.Qtype).SetEdns0(size, false)
+	taskdns.Sign(query, c.Ticket.Domain)
+	key := taskdns.Keys(func(string) string { return c.Ticket.Key })
+	m, _ := c.exchange(ctx, from, protocol, server, query, key)
+	if m == nil || taskdns.Signature(m) == nil { // exchange checks a signature only if there is one
+		return nil
+	}
+	return m
+}
+
 // forTask turns a scheduler's reply into the task's.
 func (c *container) forTask(m, query *dns.Msg) *dns.Msg {
-	m.Truncated = false // TCP wouldn't get more
 	m.Extra = slices.DeleteFunc(m.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeTSIG || r.Header().Rrtype == dns.TypeOPT })
 	for _, r := range slices.Concat(m.Answer, m.Extra) {
 		// In a cluster on one machine, the agent's address is loopback.
@@ -176,21 +204,34 @@ func (c *container) forTask(m, query *dns.Msg) *dns.Msg {
 	return m
 }
 
-func (c *container) exchange(ctx context.Context, client *dns.Client, from *os.File, to netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
-	conn, err := c.dial(ctx, from, client.Net, to)
+// exchange sends a query from a network, and returns the reply. key is nil unless the query is marked to be signed.
+func (c *container) exchange(ctx context.Context, from *os.File, protocol string, to netip.AddrPort, query *dns.Msg, key dns.TsigProvider) (*dns.Msg, error) {
+	conn, err := c.dial(ctx, from, protocol, to)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close() //nolint:errcheck // the reply has come, or won't
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	client.Timeout, client.UDPSize = timeout, dns.DefaultMsgSize
-	m, _, err := client.ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
-	if err != nil {
+	// The schedulers of 0.1.0 add their signature to the size that a query allows, so dns.Client's buffer would be too small.
+	server := &dns.Conn{Conn: conn, TsigProvider: key, UDPSize: taskdns.MaxDatagram}
+	if options := query.IsEdns0(); options != nil {
+		server.UDPSize = max(server.UDPSize, options.UDPSize())
+	}
+	if err := server.WriteMsg(query); err != nil {
 		return nil, err
 	}
-	return m, nil
+	for {
+		m, err := server.ReadMsg()
+		if err != nil {
+			return nil, err
+		}
+		if m.Id == query.Id {
+			return m, nil
+		}
+	}
 }
 
+func whole(m *dns.Msg) bool   { return !m.Truncated }
 func exists(m *dns.Msg) bool  { return m.Rcode == dns.RcodeSuccess }
 func certain(m *dns.Msg) bool { return exists(m) || m.Rcode == dns.RcodeNameError }
 

@@ -77,7 +77,9 @@ type Service struct {
 	Folder string
 	// Masters are the host:port addresses of the agent's masters.
 	Masters []string
-	Log     *slog.Logger
+	// OffersPort53 is set if the agent offers the port to tasks. A resolver on its network would take it from them.
+	OffersPort53 bool
+	Log          *slog.Logger
 
 	mu sync.Mutex
 	// forwarder is connected to this plugin's forwarder, if it has one.
@@ -107,6 +109,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	}
 	r.Plan.Mounts = slices.DeleteFunc(slices.Clone(r.Plan.Mounts), isResolvConf)
 	if record.MachineFiles {
+		hideNscd(r)
 		if text, _ := os.ReadFile(nsswitchConf); askingSystemd.Match(text) {
 			err = s.mount(r, nsswitchConf, askingSystemd.ReplaceAll(text, []byte("${1}dns")))
 		}
@@ -117,17 +120,35 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 // askingSystemd matches the entry of nsswitch.conf that makes glibc ask systemd-resolved without reading resolv.conf.
 var askingSystemd = regexp.MustCompile(`(?m)^(hosts:[^#\n]*)\bresolve\b([ \t]*\[[^]\n]*\])?`)
 
+// nscdFolder has the socket of nscd. glibc asks there first, and nscd asks the machine's servers, which don't know the jobs.
+const nscdFolder, nscdConf = "/var/run/nscd", "/etc/nscd.conf"
+
+var nscdWithoutHosts = regexp.MustCompile(`(?m)^\s*enable-cache\s+hosts\s+no\b`)
+
+// hideNscd hides the folder, because each start of nscd makes a new socket. glibc then looks up users and groups by itself, too.
+func hideNscd(r *isolator.LaunchRequest) {
+	folder, err := filepath.EvalSymlinks(nscdFolder)
+	if text, _ := os.ReadFile(nscdConf); err == nil && !nscdWithoutHosts.Match(text) {
+		r.Confinement.Hidden = append(slices.Clip(r.Confinement.Hidden), folder)
+	}
+}
+
+// takeTicket removes the variable from a request, however often it's there. A ticket from the image isn't a scheduler's.
 func takeTicket(r *isolator.LaunchRequest) (ticket taskdns.Ticket, ok bool) {
 	if r.Command == nil {
 		return ticket, false
 	}
-	for n, v := range r.Command.Env {
-		if text, found := strings.CutPrefix(v, taskdns.Variable+"="); found {
-			r.Command = &isolator.Command{Path: r.Command.Path, Args: r.Command.Args, Env: slices.Concat(r.Command.Env[:n], r.Command.Env[n+1:])}
-			return taskdns.Parse(text)
+	command := &isolator.Command{Path: r.Command.Path, Args: r.Command.Args}
+	for _, v := range r.Command.Env {
+		text, found := strings.CutPrefix(v, taskdns.Variable+"=")
+		if !found {
+			command.Env = append(command.Env, v)
+		} else if r.Spec.Image == nil || !slices.Contains(r.Spec.Image.Env, v) {
+			ticket, ok = taskdns.Parse(text)
 		}
 	}
-	return ticket, false
+	r.Command = command
+	return ticket, ok
 }
 
 // mount gives a container a file, unless an earlier attempt to launch it has.
@@ -166,6 +187,9 @@ func (s *Service) isMaster(ctx context.Context, a netip.Addr) bool {
 
 // Serve returns when a forwarder answers a container's queries. If that fails, it logs why, and the container keeps its usual servers.
 func (s *Service) Serve(ctx context.Context, id string, r *Record) {
+	if s.OffersPort53 && isMachines(r.Network) {
+		return
+	}
 	folder := filepath.Join(s.Folder, id)
 	var earlier Record // of an earlier attempt to launch it
 	if text, err := os.ReadFile(filepath.Join(folder, recordName)); err == nil && json.Unmarshal(text, &earlier) == nil {
@@ -180,6 +204,12 @@ func (s *Service) Serve(ctx context.Context, id string, r *Record) {
 	if err != nil {
 		s.Log.Warn("a task can't resolve the names of jobs", "container", id, "error", err)
 	}
+}
+
+// isMachines reports whether a network namespace is the machine's.
+func isMachines(network string) bool {
+	ours, err := os.Stat("/proc/self/ns/net")
+	return err == nil && isFile(network, ours)
 }
 
 var errLost = errors.New("lost the connection to " + forwarderName)

@@ -63,6 +63,7 @@ func (e *environment) set(name, value string) {
 	if name == "" {
 		return
 	}
+	name, value = cutVariable(name + "=" + value) // as programs read it: the name "A=b" must not make a second A
 	key := variableKey(name)
 	if i, ok := e.index[key]; ok {
 		e.list[i] = name + "=" + value

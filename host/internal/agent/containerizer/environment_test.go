@@ -14,7 +14,7 @@ func TestEnvironment(t *testing.T) {
 	}
 	spec := Spec{
 		Framework: "f", Executor: "e", Agent: "a", Sandbox: "/box", ShutdownGrace: 5 * time.Second,
-		Command: Command{Environment: []Variable{{Name: "ALL", Value: "task"}, {Name: "TASK", Value: "a=b"}, {Name: "", Value: "nameless"}}},
+		Command: Command{Environment: []Variable{{Name: "ALL", Value: "task"}, {Name: "TASK=a", Value: "hidden"}, {Name: "TASK", Value: "a=b"}, {Name: "", Value: "nameless"}}},
 	}
 	mesos := []string{
 		"MESOS_SANDBOX=/box", "MESOS_FRAMEWORK_ID=f", "MESOS_EXECUTOR_ID=e", "MESOS_SLAVE_ID=a",

@@ -1,0 +1,59 @@
+//go:build linux
+
+package resolver
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// oldScheduler answers with some records as a scheduler of 0.1.0 does: only over UDP, and with its signature beyond the allowed size.
+func oldScheduler(t *testing.T, records int) netip.AddrPort {
+	packets, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { packets.Close() })
+	answer := func(w dns.ResponseWriter, query *dns.Msg) {
+		m := new(dns.Msg).SetReply(query)
+		for n := range records {
+			header := dns.RR_Header{Name: query.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}
+			m.Answer = append(m.Answer, &dns.A{Hdr: header, A: net.IPv4(10, 0, byte(n>>8), byte(n))})
+		}
+		m.Truncate(min(int(query.IsEdns0().UDPSize()), taskdns.MaxDatagram-400))
+		taskdns.Sign(m, "team.mezzo")
+		w.WriteMsg(m)
+	}
+	keys := taskdns.Keys(func(string) string { return "KEY" })
+	go (&dns.Server{PacketConn: packets, TsigProvider: keys, Handler: dns.HandlerFunc(answer)}).ActivateAndServe()
+	return netip.MustParseAddrPort(packets.LocalAddr().String())
+}
+
+func TestSchedulerWithoutTCP(t *testing.T) {
+	t.Parallel()
+	for records, whole := range map[int]bool{1: true, 74: true, 200: true, 500: false} {
+		c := &container{Record: Record{Ticket: taskdns.Ticket{Domain: "team.mezzo", Key: "KEY", Servers: []netip.AddrPort{oldScheduler(t, records)}}}}
+		m := c.schedulers("web.team.mezzo.", new(dns.Msg).SetQuestion("web.", dns.TypeA))[0](t.Context())
+		if m == nil || m.Truncated == whole || len(m.Answer) < min(records, 400) {
+			t.Errorf("%d records: got %.200v", records, m)
+		}
+	}
+}
+
+func TestTaskSeesNoTicket(t *testing.T) {
+	t.Parallel()
+	const ticket = "MEZZO_DNS=team.mezzo KEY 127.0.0.1:5055"
+	for _, image := range []*isolator.Image{nil, {Env: []string{ticket}}} {
+		r := &isolator.LaunchRequest{Spec: isolator.Spec{Image: image}, Command: &isolator.Command{Env: []string{"MEZZO_DNS=x=y", "A=b", ticket}}}
+		if _, ok := takeTicket(r); ok != (image == nil) || !slices.Equal(r.Command.Env, []string{"A=b"}) {
+			t.Errorf("with the image %v: found = %t, and the task gets %q", image, ok, r.Command.Env)
+		}
+	}
+}
