@@ -36,7 +36,7 @@ inside() { await "process $1 >/dev/null"; nsenter -t "$(process $1)" --mount --n
 forge() { mezzo run --quiet --env "MEZZO_DNS=$2" "${@:3}" -- busybox nc -l -p 0 -e $1 &>>log-forged & await "process $1 >/dev/null"; }
 # long TASK FLAGS... runs a job whose SRV records don't fit into a packet, and asks for them while large datagrams get lost.
 long() {
-	service many 'port "http" {}' | sed 's/^ task {/count = 40\n&/; s/mem = 64/mem = 16/; s/-p 0/-lk -p $PORT/' | mezzo job run "${@:2}" -
+	service many 'port "http" {}' | sed 's/^ task {/count = 40\n&/; s/mem = 64/mem = 16/; s/nc -l -p 0 -e many/httpd -f -p $PORT/' | mezzo job run "${@:2}" -
 	iptables -A OUTPUT -p udp --sport 5055 -m length --length 1400:65535 -j DROP
 	await "inside $1 dig +short +noedns _http._tcp.many.default.mezzo SRV | grep -c ip- | grep -qx 40"
 }
