@@ -187,7 +187,6 @@ func TestNamesWithNscdAndLongAnswers(t *testing.T) {
 		start_nscd
 		mezzo local 2>>log & pid=$!
 		mezzo wait --process $pid
-		mezzo job scheduler --data /var/lib/jobs 2>>log-jobs & jobs=$!
 		await 'mezzo job status &>/dev/null'
 		service host | mezzo job run -
 		expect host host.default.mezzo 127.0.0.1
@@ -198,7 +197,7 @@ func TestNamesWithNscdAndLongAnswers(t *testing.T) {
 		expect host printer 198.51.100.3
 		inside host id -un nobody
 		long host
-		kill $cache $jobs
+		kill $cache
 		stop`, `^nobody$`)
 }
 
