@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/internal/docker/ulimit"
 	"github.com/mezzo-cluster/mezzo/internal/kernel"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -128,32 +129,14 @@ func (t *translation) ulimit(value string) error {
 	return nil
 }
 
-// Ulimit parses NAME=SOFT[:HARD], where -1 means no limit.
+// Ulimit returns the result of ulimit.Parse in Mesos's form.
 func Ulimit(value string) (*mesos.RLimitInfo_RLimit, error) {
-	name, values, _ := strings.Cut(value, "=")
-	kind, ok := mesos.RLimitInfo_RLimit_Type_value["RLMT_"+strings.ToUpper(name)]
-	soft, hard, both := strings.Cut(values, ":")
-	if !both {
-		hard = soft
+	l, err := ulimit.Parse(value)
+	if err != nil {
+		return nil, err
 	}
-	if !ok || kind == 0 {
-		return nil, fmt.Errorf("unknown limit %.80q", name)
-	}
-	l := &mesos.RLimitInfo_RLimit{Type: mesos.RLimitInfo_RLimit_Type(kind).Enum()}
-	for text, field := range map[*string]**uint64{&soft: &l.Soft, &hard: &l.Hard} {
-		n, err := strconv.ParseUint(*text, 10, 64)
-		if *text == "-1" {
-			n, err = math.MaxUint64, nil
-		}
-		if err != nil {
-			return nil, errors.New("want NAME=SOFT:HARD")
-		}
-		*field = &n
-	}
-	if l.GetSoft() > l.GetHard() {
-		return nil, errors.New("the soft limit is above the hard limit")
-	}
-	return l, nil
+	kind := mesos.RLimitInfo_RLimit_Type(mesos.RLimitInfo_RLimit_Type_value["RLMT_"+l.Name])
+	return &mesos.RLimitInfo_RLimit{Type: &kind, Soft: &l.Soft, Hard: &l.Hard}, nil
 }
 
 // every stands for all capabilities.

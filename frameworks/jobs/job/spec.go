@@ -135,6 +135,9 @@ type Task struct {
 	// ShareIPC puts the task into its agent's IPC namespace. Otherwise, ShmSize is the size of /dev/shm, in MB.
 	ShareIPC bool   `json:"share_ipc,omitempty"`
 	ShmSize  uint32 `json:"shm_size,omitempty"`
+	// Ulimits are limits of the task's processes, as NAME=SOFT:HARD or NAME=BOTH, such as ["nofile=65536", "memlock=-1"]. Sizes are in
+	// bytes, and -1 means no limit. By default, the task has the agent's.
+	Ulimits []string `json:"ulimits,omitempty" hcl:"ulimits,optional"`
 	// DockerParameters are options of `docker run`, such as ["shm-size=1g"]. They need an image.
 	DockerParameters []string `json:"docker_parameters,omitempty" hcl:"docker_parameters,optional"`
 	// Networks are the networks to join. Ports are forwarded to the first. By default, the task uses the agent's. See docs/networks.md.

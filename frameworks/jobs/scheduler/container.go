@@ -7,11 +7,13 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/docker"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 func (t task) container() *mesos.ContainerInfo {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: t.volumes(), NetworkInfos: t.networks(), LinuxInfo: t.linux()}
+	c.RlimitInfo = t.rlimits()
 	if t.TTY {
 		c.TtyInfo = &mesos.TTYInfo{}
 	}
@@ -28,7 +30,7 @@ func (t task) container() *mesos.ContainerInfo {
 			}
 		}
 		c.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: image, Cached: new(!t.ForcePull)}}
-	case len(c.Volumes)+len(c.NetworkInfos) == 0 && c.LinuxInfo == nil && !t.TTY:
+	case len(c.Volumes)+len(c.NetworkInfos) == 0 && c.LinuxInfo == nil && c.RlimitInfo == nil && !t.TTY:
 		return nil
 	}
 	return c
@@ -50,6 +52,18 @@ func (t task) linux() *mesos.LinuxInfo {
 		l.IpcMode, l.ShmSize = mesos.LinuxInfo_PRIVATE.Enum(), &t.ShmSize
 	}
 	return l
+}
+
+func (t task) rlimits() *mesos.RLimitInfo {
+	if len(t.Ulimits) == 0 {
+		return nil
+	}
+	info := &mesos.RLimitInfo{}
+	for _, text := range t.Ulimits {
+		l, _ := docker.Ulimit(text) // Normalize has checked it
+		info.Rlimits = append(info.Rlimits, l)
+	}
+	return info
 }
 
 func (t task) limits() map[string]*mesos.Value_Scalar {
