@@ -216,7 +216,7 @@ func (c *Core) placerFor(s *job.Spec, sites []*site, peers, present []*job.Insta
 	return p
 }
 
-const closed = "disconnected, deactivated or leaving"
+const closed = "disconnected, deactivated, leaving or refusing tasks"
 
 // reject notes why an agent is no candidate, in words for several agents and for one.
 func (p *placer) reject(a *Agent, many, one string) {

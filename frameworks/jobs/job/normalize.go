@@ -198,7 +198,7 @@ func (t *Task) normalizeChecks(p *problems) {
 		h.Failures = cmp.Or(h.Failures, 3)
 		p.between("health.failures", h.Failures, 1, 1<<31-1)
 		p.require(i == 0 || h.Command == "", "only the first health check can be a command")
-		p.require(i == 0 || h.Command != "" || !h.OnlyOnAgent(), "only the first health check can have a number or ipv6")
+		p.require(i == 0 || h.Command != "" || !h.OnlyOnAgent(), "only the first health check can have loopback, a number or ipv6")
 		p.require(len(h.Statuses) == 0, "only a ready check has statuses")
 	}
 	p.require(t.Ready == nil || t.Watch == nil, "the task can have ready or watch, not both")
@@ -215,6 +215,7 @@ func (c *Check) normalize(p *problems, t *Task, block string) {
 	p.duration(block+".interval", &c.Interval, "2s")
 	p.duration(block+".timeout", &c.Timeout, "5s")
 	p.require(c.Command == "" || c.Port+c.Path == "", "a %s check has either a command, or a port and a path", block)
+	p.require(!c.Loopback || c.Command == "" && !c.AtAddress, "a %s check with loopback can't have a command or at_address", block)
 	p.between(block+".number", c.Number, 0, 65535)
 	p.require(c.Command != "" || c.Number != 0 || t.PortIndex(c.Port) >= 0, "the %s check needs a block like: port %.40q {}", block, cmp.Or(c.Port, "http"))
 	p.require(c.Path == "" || c.Path[0] == '/', "%s.path must begin with /", block)

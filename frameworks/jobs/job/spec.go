@@ -276,16 +276,19 @@ type Check struct {
 	Failures int `json:"failures,omitempty" hcl:"failures,optional"`
 	// Statuses are those that pass a ready check. By default, they're 200 to 399.
 	Statuses []int `json:"statuses,omitempty" hcl:"statuses,optional"`
+	// Loopback sends the check to 127.0.0.1 in the task's network. By default, it goes to the address that clients get: the container's
+	// in its first network, or else the agent's.
+	Loopback bool `json:"loopback,omitempty" hcl:"loopback,optional"`
 
 	// The rest is only for checks that the agent runs. Number replaces Port with any port in the task's network.
 	Number int `json:"number,omitempty"`
-	// AtAddress sends the check to the task's address instead of its loopback address. IPv6 sends a health check to ::1.
+	// AtAddress sends the check to the container's address or the agent's host name, as Marathon does. IPv6 sends a health check to ::1.
 	AtAddress bool `json:"at_address,omitempty"`
 	IPv6      bool `json:"ipv6,omitempty"`
 }
 
 // OnlyOnAgent reports whether the scheduler can't run the check. It connects to nothing but the ports that an instance was given.
-func (c *Check) OnlyOnAgent() bool { return c.Command != "" || c.Number != 0 || c.IPv6 }
+func (c *Check) OnlyOnAgent() bool { return c.Command != "" || c.Number != 0 || c.IPv6 || c.Loopback }
 
 // Constraint is a rule about an attribute of agents, or their "hostname", "region" or "zone". It has one condition.
 type Constraint struct {

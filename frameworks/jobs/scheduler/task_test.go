@@ -70,7 +70,7 @@ func TestWhereChecksGo(t *testing.T) {
 	}{
 		{job.Task{Ready: &job.Check{}, Health: []job.Check{{}}}, true, "advertised advertised"},
 		{job.Task{Ready: &job.Check{}, Health: []job.Check{{}}, Networks: []string{"bridge"}}, true, "task task"},
-		{job.Task{Ready: &job.Check{Command: "true"}, Health: []job.Check{{Command: "true"}}}, true, " "},
+		{job.Task{Ready: &job.Check{Loopback: true}, Health: []job.Check{{Command: "true"}}}, true, " "},
 		{job.Task{Ready: &job.Check{}, Health: []job.Check{{}}}, false, " "},
 		{job.Task{Ready: &job.Check{AtAddress: true}, Health: []job.Check{{}}}, false, "task "},
 	} {
