@@ -7,6 +7,7 @@ func TestInstancesFollowTheirAgentsAddress(t *testing.T) {
 	agent := &w.machines[0]
 	agent.Address = "10.0.0.1"
 	w.web(1, "v1", "")
+	w.pass(5)
 	stored := func() []any {
 		w.SetAgents(w.list())
 		w.FollowAddresses()
