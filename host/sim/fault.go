@@ -36,6 +36,20 @@ var allFaults = []fault{
 	{"agent's disk slow to sync", (*world).slowDisk},
 	{"agent's resources fail for a while", (*world).loseResources},
 	{"agent's machine rebooted", func(w *world) bool { return w.onMachine((*machine).reboot) }},
+	{"agent's machine rebooted with a new address", func(w *world) bool {
+		return w.onMachine(func(m *machine) {
+			m.reboot()
+			m.renumber()
+		})
+	}},
+	{"agent killed, and back with a new address", func(w *world) bool {
+		return w.onMachine(func(m *machine) {
+			if m.process != nil {
+				m.process.lose(w.between(time.Second, 20*time.Second))
+			}
+			m.renumber()
+		})
+	}},
 	{"agent's machine reimaged", func(w *world) bool { return w.onMachine((*machine).reimage) }},
 	{"agent's clock steps", func(w *world) bool { return w.onMachine(func(m *machine) { m.skew += w.clockStep() }) }},
 	{"masters' clock steps", func(w *world) bool { w.skew += w.clockStep(); return true }},

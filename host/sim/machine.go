@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
@@ -110,6 +111,11 @@ func (m *machine) reboot() {
 	m.w.ledger.rebooted(m)
 	m.disk.crash()
 	m.epoch = 0 // the record of the latest one may be lost
+}
+
+// renumber gives the machine's next agent an address in another subnet.
+func (m *machine) renumber() {
+	m.address = fmt.Sprintf("10.0.%d%s", m.w.rng.IntN(250), m.address[strings.LastIndex(m.address, "."):])
 }
 
 // reimage gives the machine a new disk.

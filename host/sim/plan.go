@@ -69,5 +69,6 @@ func newPlan(r *rand.Rand) plan {
 		StepBudget: []int{1000, 1000, 110, 130}[r.IntN(4)],
 	}
 	p.executors, p.agent.RegistrationTimeout = share(0, 0, 0.3, 0.9), pick(2*time.Second, 10*time.Second)
+	p.master.PingsWhileDisconnected = r.IntN(2) == 0
 	return p
 }

@@ -28,7 +28,10 @@ func TestMasterFallsSilent(t *testing.T) {
 	a.Kill()
 	mustSay(t, cluster.Command(t, "mezzo", "agent", replaced(t, a.Config, "work_dir", "hostname = \"other\"\nwork_dir")), 1, "hostname")
 	moved := fmt.Sprintf("advertise = \"127.0.0.9:%d\"\nwork_dir", portOf(a.Address))
-	mustSay(t, cluster.Command(t, "mezzo", "agent", replaced(t, a.Config, "work_dir", moved)), 1, "hostname or address has changed")
+	a.Args = []string{"agent", replaced(t, a.Config, "work_dir", moved)}
+	c.Restart(a)
+	mustSay(t, c.Mezzo("agents"), 0, "127.0.0.9")
+	allSame(t, stay)
 }
 
 // The master remembers only so many unreachable tasks and agents.

@@ -98,7 +98,7 @@ func TestLocal(t *testing.T) {
 		plugin "isolator" "b" {}
 		plugin "isolator" "a" { timeout = "2m" }
 	`)
-	if s.Master.AgentReregisterTimeout != 10*time.Minute || s.Master.MaxAgentPingTimeouts != 5 {
+	if s.Master.AgentReregisterTimeout != 10*time.Minute || !s.Master.ExplicitReregisterTimeout || s.Master.MaxAgentPingTimeouts != 5 {
 		t.Errorf("master %+v", s.Master)
 	}
 	if got := s.Master.AgentListen + strings.Join(s.Agent.Masters, ""); got != "" {

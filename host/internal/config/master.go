@@ -101,6 +101,7 @@ func decodeMaster(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]
 	if diags.HasErrors() {
 		return m, diags
 	}
+	_, m.ExplicitReregisterTimeout = content.Attributes["agent_reregister_timeout"]
 	if m.RequireAgentDomain && m.Region == "" {
 		diags = append(diags, mistake(block.DefRange, "Missing fault domain", "With require_agent_domain, the master needs a region and a zone, too."))
 	}

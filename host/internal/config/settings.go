@@ -128,8 +128,12 @@ type Master struct {
 	AgentPingTimeout time.Duration
 	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
 	MaxAgentPingTimeouts int
-	// AgentReregisterTimeout is how long an agent may stay disconnected before it's unreachable.
+	// AgentReregisterTimeout is how long a new leader waits for agents, and how long agents may stay away if over half of them, and at
+	// least three, are missing. Other disconnected agents are unreachable once they have missed their pings. If you set it, even to its
+	// default, it applies to every disconnected agent instead.
 	AgentReregisterTimeout time.Duration
+	// ExplicitReregisterTimeout reports whether the configuration sets AgentReregisterTimeout.
+	ExplicitReregisterTimeout bool
 	// OfferTimeout is how long a framework may keep an offer without answering it. After that, other frameworks get offers first. "0s"
 	// means forever, as in Mesos.
 	OfferTimeout time.Duration
@@ -169,7 +173,8 @@ type Agent struct {
 	// Listen is the host:port of the HTTP API.
 	Listen string
 	// Advertise is the host:port that clients should connect to. By default, it's `listen`. It's required if that is on all addresses,
-	// as in 0.0.0.0:5051.
+	// as in 0.0.0.0:5051. If it's a loopback address and the master's isn't, the agent advertises the address from which it reaches the
+	// master, so that other machines can reach its tasks.
 	Advertise string
 	// Masters are the host:port addresses of the masters' HTTP APIs. By default, the agent uses the master in the same configuration.
 	Masters []string

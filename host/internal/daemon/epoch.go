@@ -56,7 +56,8 @@ func (m *masterDaemon) newEpoch(from raftstore.Epoch) (*epoch, error) {
 	machine := master.New(master.Config{
 		ID: e.id, Epoch: from.Number, Info: e.info, Started: m.started, Secret: secret,
 		PingInterval: c.AgentPingTimeout, MaxMissedPings: c.MaxAgentPingTimeouts, ReregisterTimeout: c.AgentReregisterTimeout,
-		MaxAgentBytes: max(c.MaxAgentsPerCertificate, leastAgents) * agentShare, MaxPrincipalBytes: int(c.MaxPrincipalMemory),
+		PingsWhileDisconnected: !c.ExplicitReregisterTimeout,
+		MaxAgentBytes:          max(c.MaxAgentsPerCertificate, leastAgents) * agentShare, MaxPrincipalBytes: int(c.MaxPrincipalMemory),
 		MinReturningPercent: 100 - c.RecoveryAgentRemovalLimit, RemovalInterval: c.AgentRemovalRateLimit.Interval(),
 		DrainGrace: c.DrainMaxGracePeriod, DrainAcknowledgementTimeout: c.DrainAcknowledgementTimeout, RequireDomain: c.RequireAgentDomain,
 		RegistryInterval: c.RegistryGCInterval, RegistryMaxAge: c.RegistryMaxAgentAge, RegistryMaxCount: c.RegistryMaxAgentCount,
@@ -138,7 +139,7 @@ func (e *epoch) start() {
 		return
 	}
 	e.daemon.link.Lead(e.number, &linkv1.Welcome{
-		MasterId: e.id, Version: version.Mezzo(), MasterInfo: info,
+		MasterId: e.id, Version: version.Mezzo(), MasterInfo: info, Capabilities: []string{linkv1.NewAddresses},
 		AnonymousClients: e.daemon.conf.Authentication == nil, NoRoot: !e.daemon.conf.RootSubmissions,
 	}, linkHandler{e})
 	if len(e.daemon.hooks) > 0 {

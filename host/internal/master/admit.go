@@ -108,11 +108,12 @@ func (m *Master) connectAgent(a *Agent, id ConnID, again bool) {
 	m.cancelUnreachable(a.ID)
 	c := m.conns[id]
 	if c == nil {
-		m.setTimer(TimerReregister, a.ID, m.cfg.ReregisterTimeout)
+		m.awaitAgent(a.ID)
 		return
 	}
 	c.agent = a.ID
 	m.cancelTimer(TimerReregister, a.ID)
+	delete(m.missingSince, a.ID)
 	a.Connected, a.Conn = true, id
 	m.pings[a.ID] = &pings{}
 	m.welcomeBack(a, again)

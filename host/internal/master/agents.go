@@ -100,15 +100,28 @@ func (ev AgentGone) handle(m *Master) {
 	m.disconnect(a)
 }
 
+// hangUp closes an agent's connection, and disconnects the agent.
+func (m *Master) hangUp(a *Agent) {
+	old := a.Conn
+	m.disconnect(m.editAgent(a.ID))
+	m.emit(CloseAgent{Conn: old})
+	if c := m.conns[old]; c != nil {
+		c.agent = ""
+	}
+}
+
 // disconnect handles the end of an agent's connection. The agent gets no more offers, and tasks without
 // checkpointing are lost. The other tasks keep running, and the agent has some time to reregister.
 func (m *Master) disconnect(a *Agent) {
 	m.info("agent disconnected", slog.String("agent", a.ID))
 	a.Connected, a.Active, a.ready, a.Conn = false, false, false, ""
+	m.awaitAgent(a.ID)
+	if c := m.conns[m.pings[a.ID].successor]; c != nil && c.agent == "" && c.held == 0 {
+		m.emit(CloseAgent{Conn: c.id}) // the agent then registers at once, instead of after its backoff
+	}
 	delete(m.pings, a.ID)
 	m.cancelTimer(TimerPing, a.ID)
 	m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region)})
-	m.setTimer(TimerReregister, a.ID, m.cfg.ReregisterTimeout)
 	m.returnOffers(m.offersOn, a.ID, true)
 	m.tasksOn.each(a.ID, m.loseUncheckpointed)
 }
@@ -245,6 +258,7 @@ func (m *Master) forgetAgent(a *Agent) {
 		m.cancelTimer(TimerReregister, id)
 		m.cancelTimer(TimerDrain, id)
 		delete(m.pings, id)
+		delete(m.missingSince, id)
 		m.cancelUnreachable(id)
 		if a.Connected {
 			m.emit(CloseAgent{Conn: a.Conn})

@@ -2,6 +2,7 @@ package master
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
@@ -12,11 +13,19 @@ type pings struct {
 	// latest is the number of the latest ping, and missed the number of pings since the latest answer.
 	latest uint64
 	missed int
+	// successor is a connection from another address that was refused because this one was still open. It may have ended.
+	successor ConnID
 }
+
+// leastOutage is the smallest number of missing agents that suggests a fault of the network instead of the machines.
+const leastOutage = 3
 
 // ping sends a ping and counts it as missed until the answer comes.
 func (m *Master) ping(a *Agent) {
 	p := m.pings[a.ID]
+	if p.missed == 1 {
+		m.missingSince[a.ID] = m.timerClock(TimerReregister)
+	}
 	p.latest++
 	p.missed++
 	m.tell(a, &linkv1.ToAgent{Body: &linkv1.ToAgent_Ping{Ping: &linkv1.Ping{Number: p.latest}}})
@@ -26,6 +35,7 @@ func (m *Master) ping(a *Agent) {
 func (m *Master) pong(a *Agent, msg *linkv1.Pong) {
 	if p := m.pings[a.ID]; p.latest == msg.GetNumber() {
 		p.missed = 0
+		delete(m.missingSince, a.ID)
 		m.cancelUnreachable(a.ID)
 	}
 }
@@ -49,6 +59,8 @@ func (m *Master) giveUp(id string) {
 	case a == nil || !a.Connected:
 	case m.pings[id].missed < m.cfg.MaxMissedPings:
 		m.ping(a)
+	case m.isOutage():
+		m.hangUp(a) // it gets as much time as the disconnected ones
 	default:
 		m.info("agent missed too many pings", slog.String("agent", id))
 		m.scheduleUnreachable(id)
@@ -58,13 +70,49 @@ func (m *Master) giveUp(id string) {
 	}
 }
 
-// reregisterTimer marks a disconnected agent unreachable if its time to reregister is over.
+// awaitAgent gives an agent whose connection has ended some time to reregister.
+func (m *Master) awaitAgent(id string) {
+	wait := m.cfg.ReregisterTimeout
+	if m.cfg.PingsWhileDisconnected {
+		wait = min(wait, m.pingTimeLeft(id))
+	}
+	m.missingSince[id] = m.timerClock(TimerReregister)
+	m.setTimer(TimerReregister, id, wait)
+}
+
+// pingTimeLeft returns how long an agent that has just disconnected may stay silent. In all, it has MaxMissedPings intervals from the last
+// ping that it answered, or from now if it has answered all. Counting pings instead of time excuses it for a pause of the master.
+func (m *Master) pingTimeLeft(id string) time.Duration {
+	p := m.pings[id]
+	if p == nil || p.missed == 0 {
+		return time.Duration(m.cfg.MaxMissedPings) * m.cfg.PingInterval
+	}
+	untilNext := max(0, m.timers[TimerID{TimerPing, id}]-m.now.Mono)
+	return max(0, untilNext+time.Duration(m.cfg.MaxMissedPings-p.missed-1)*m.cfg.PingInterval)
+}
+
+// isOutage reports whether so many agents are missing that they get the whole ReregisterTimeout. Their tasks are probably fine, and
+// the other agents wouldn't have room for the replacements.
+func (m *Master) isOutage() bool {
+	return m.cfg.PingsWhileDisconnected && len(m.missingSince) >= leastOutage && 2*len(m.missingSince) > m.agents.len()
+}
+
+// reregisterTimer marks a disconnected agent unreachable if its time to reregister is over. Time that was added because of an outage
+// isn't taken back, because agents don't all return at once.
 func (m *Master) reregisterTimer(id string) {
 	m.inTurn(id, func() {
-		if m.isDue(TimerID{TimerReregister, id}) {
-			m.info("agent did not reregister in time", slog.String("agent", id))
-			m.scheduleUnreachable(id)
+		if !m.isDue(TimerID{TimerReregister, id}) {
+			return
 		}
+		left := m.missingSince[id] + m.cfg.ReregisterTimeout - m.timerClock(TimerReregister)
+		if left > 0 && m.isOutage() {
+			m.warn("most agents are missing; waiting longer for this one", slog.String("agent", id),
+				slog.Int("missing", len(m.missingSince)), slog.Duration("wait", left))
+			m.setTimer(TimerReregister, id, left)
+			return
+		}
+		m.info("agent did not reregister in time", slog.String("agent", id))
+		m.scheduleUnreachable(id)
 	})
 }
 

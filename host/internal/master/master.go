@@ -66,7 +66,9 @@ type Master struct {
 	excess  map[string]int
 	pings   map[string]*pings // by connected agent
 	overdue overdueAgents
-	commits map[uint64]commit
+	// missingSince has the agents that are disconnected or have missed a ping, and since when, by the timerClock of TimerReregister.
+	missingSince map[string]time.Duration
+	commits      map[uint64]commit
 	// turns has the agents whose entry in the registry is being changed.
 	turns map[string]*turns
 	// orphans maps agents to their tasks that belong to no known framework.
@@ -108,7 +110,7 @@ func New(cfg Config, reg *registry.State, t loop.Time) *Master {
 		},
 		accounts: map[holder]*account{}, conns: map[ConnID]*conn{}, incoming: map[string]int{}, pings: map[string]*pings{},
 		commits: map[uint64]commit{}, turns: map[string]*turns{}, orphans: map[string]*orphans{}, listedOrphans: newTree[tree[*Orphan]](),
-		waiting: map[string]int{}, excess: map[string]int{},
+		waiting: map[string]int{}, excess: map[string]int{}, missingSince: map[string]time.Duration{},
 		timers: map[TimerID]time.Duration{}, backlogs: map[subject]*loop.Backlog[Event]{},
 	}
 	m.tables.init(m)

@@ -233,7 +233,7 @@ func (m *Master) reregister(id string, r *registration) {
 	if old := m.recoveredAgents.get(id); old != nil {
 		switch {
 		case old.Hostname != r.info.GetHostname():
-			m.refuseAgent(r.conn, "the agent's hostname has changed", true)
+			m.refuseAgent(r.conn, hostnameChanged(old.Hostname, r), true)
 		case bytes.Equal(old.Encoded, r.encoded) && m.certificateOf(id) == r.principal:
 			m.admit(id, r)
 		default:
@@ -251,17 +251,19 @@ func (m *Master) reregisterKnown(a *Agent, r *registration) {
 		m.welcomeBack(a, true)
 		return
 	}
-	if a.Hostname != r.info.GetHostname() || differentHost(a.HTTPAddress, r.http) {
-		m.refuseAgent(r.conn, "the agent's hostname or address has changed", true)
+	if a.Hostname != r.info.GetHostname() {
+		m.refuseAgent(r.conn, hostnameChanged(a.Hostname, r), true)
+		return
+	}
+	if a.Connected && differentHost(a.HTTPAddress, r.http) {
+		// Two machines with copies of one work directory must not take turns. If the agent has moved, its old connection soon ends.
+		m.pings[a.ID].successor = r.conn
+		m.refuseAgent(r.conn, fmt.Sprintf("agent %s is still connected with the address %.300q: "+
+			"if its address has changed, it can register within a minute; if this is another machine, use an empty work_dir", a.ID, a.HTTPAddress), false)
 		return
 	}
 	if a.Connected {
-		old := a.Conn
-		m.disconnect(m.editAgent(a.ID))
-		m.emit(CloseAgent{Conn: old})
-		if c := m.conns[old]; c != nil {
-			c.agent = ""
-		}
+		m.hangUp(a)
 	}
 	m.budget.Then(func() {
 		if bytes.Equal(a.Encoded, r.encoded) && m.certificateOf(a.ID) == r.principal {
@@ -272,6 +274,10 @@ func (m *Master) reregisterKnown(a *Agent, r *registration) {
 			m.readmit(m.editAgent(a.ID), r)
 		})
 	})
+}
+
+func hostnameChanged(old string, r *registration) string {
+	return fmt.Sprintf("the agent's hostname has changed from %.300q to %.300q", old, r.info.GetHostname())
 }
 
 // differentHost reports whether two host:port addresses name different hosts. It returns false if either has no host.

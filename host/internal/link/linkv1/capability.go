@@ -14,5 +14,8 @@ const OmittedDescriptions = "omitted-descriptions"
 // them that the master has read their earlier messages. Without it, they would drop executors' messages instead of slowing them down.
 const Credits = "credits"
 
+// NewAddresses is the capability in Welcome of masters that let an agent return with another address. Others tell it to end its tasks.
+const NewAddresses = "new-addresses"
+
 // ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.
 const ByMaster = "the master"
