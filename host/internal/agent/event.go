@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
@@ -27,6 +28,8 @@ type MasterConnected struct {
 	Epoch uint64
 	// Address is the address that the agent dialed.
 	Address string
+	// Local is the agent's own end of the connection. It's the zero value for a Unix socket.
+	Local netip.Addr
 	// Welcome belongs to the Agent and must not be changed.
 	Welcome *linkv1.Welcome
 }

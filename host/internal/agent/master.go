@@ -28,6 +28,7 @@ const (
 type link struct {
 	conn        ConnID // empty without a connection
 	address     string
+	advertised  string // the agent's own host:port, for the master
 	master      *mesos.MasterInfo
 	registered  bool
 	pingTimeout time.Duration
@@ -103,6 +104,7 @@ func (a *Agent) masterConnected(e MasterConnected) {
 	if a.exit != nil {
 		return
 	}
+	a.chooseAddress(e)
 	a.log(slog.LevelInfo, "connected to master", slog.String("master", e.Address), slog.Uint64("epoch", e.Epoch))
 	a.resetPingTimer()
 	a.register()

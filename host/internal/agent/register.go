@@ -78,7 +78,7 @@ func (a *Agent) newRegistration() *registration {
 	a.link.totals++
 	a.link.refusal = a.unfit
 	first := &linkv1.Register{
-		AgentInfo: a.encodedInfo(), Version: a.cfg.Version, HttpAddress: a.cfg.Address, TaskUser: a.cfg.TaskUser, TotalNumber: a.link.totals,
+		AgentInfo: a.encodedInfo(), Version: a.cfg.Version, HttpAddress: a.link.advertised, TaskUser: a.cfg.TaskUser, TotalNumber: a.link.totals,
 		Refusal: a.unfit.forMaster(),
 	}
 	if !a.reserved.IsEmpty() || !a.revocable.IsEmpty() || len(a.providers.subscribed) > 0 {

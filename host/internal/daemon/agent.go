@@ -73,6 +73,7 @@ type agentDaemon struct {
 	ports      *listener.Ports
 	welcome    atomic.Pointer[linkv1.Welcome] // the last master's
 	advertised string
+	source     atomic.Value // the netip.Addr from which the agent has last connected to a master
 	containers containerizer.Containerizer
 	launched   *adhoc.Table
 	loop       *agentLoop

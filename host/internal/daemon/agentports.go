@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/netip"
 	"runtime"
 	"time"
 
@@ -35,7 +37,38 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 	if err := l.daemon.durable.SaveGuarded(!w.GetAnonymousClients()); err != nil {
 		l.daemon.Log.Warn("cannot remember for the next start whether executors need their tokens", "error", err)
 	}
-	l.daemon.loop.Post(agent.MasterConnected{Conn: agent.ConnID(conn), Epoch: epoch, Address: master, Welcome: w})
+	local, _ := l.daemon.source.Load().(netip.Addr)
+	l.daemon.loop.Post(agent.MasterConnected{Conn: agent.ConnID(conn), Epoch: epoch, Address: master, Local: local, Welcome: w})
+}
+
+// likelyIP returns the address that the agent is going to advertise instead of a loopback address, according to the routes. Checks
+// of recovered tasks need it before a master answers. Connecting a UDP socket sends nothing.
+func (a *agentDaemon) likelyIP(configured string) string {
+	if configured != "localhost" && !net.ParseIP(configured).IsLoopback() {
+		return configured
+	}
+	conn, err := (&net.Dialer{Timeout: time.Second}).Dial("udp", a.masters()[0])
+	if err != nil {
+		return configured
+	}
+	defer conn.Close()
+	if local, ok := conn.LocalAddr().(*net.UDPAddr); ok && !local.IP.IsLoopback() {
+		return local.IP.String()
+	}
+	return configured
+}
+
+// notingSource returns a Dial that also stores the address of the agent's end.
+func (a *agentDaemon) notingSource(dial link.Dial) link.Dial {
+	return func(ctx context.Context, master string) (net.Conn, error) {
+		conn, err := dial(ctx, master)
+		if err != nil {
+			return nil, err
+		}
+		local, _ := conn.LocalAddr().(*net.TCPAddr) // nil for a Unix socket
+		a.source.Store(local.AddrPort().Addr())
+		return conn, nil
+	}
 }
 
 func (l agentLink) Received(conn string, msg *linkv1.ToAgent) {

@@ -214,7 +214,7 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 	}
 	return agent.Config{
 		DefaultContainer: container, Info: info, Resources: total, Capabilities: agentCapabilities, Version: version.Mezzo(), Instance: a.durable.Instance(),
-		Boot: a.boot, Address: a.advertised, IP: ip, WorkDir: a.conf.WorkDir, Random: random, TaskUser: own,
+		Boot: a.boot, Address: a.advertised, IP: a.likelyIP(ip), WorkDir: a.conf.WorkDir, Random: random, TaskUser: own,
 		AuthorizeTasks: a.control.Enabled(), ShutdownGrace: orNone(a.conf.ExecutorShutdownGracePeriod), GCDelay: orNone(a.conf.GCDelay),
 		GCDiskHeadroom: a.conf.GCDiskHeadroom,
 		KillGrace:      a.conf.KillGracePeriod,
@@ -282,7 +282,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	if a.local != "" {
 		dial = func(ctx context.Context, _ string) (net.Conn, error) { return find.Connect(ctx, a.local) }
 	}
-	a.client = link.NewClient(a.masters(), dial, agentLink{a}, a.Log)
+	a.client = link.NewClient(a.masters(), a.notingSource(dial), agentLink{a}, a.Log)
 	a.timers = effect.NewTimers(func(id agent.TimerID) { a.loop.Post(agent.TimerFired{ID: id}) })
 	authorizer := &worker.Authorizer{
 		Ctx: ctx, Control: a.control, Tracer: a.tracer, Timeout: a.conf.LaunchTimeout, Authenticates: a.conf.Authentication != nil, Post: a.Post,
