@@ -1,5 +1,6 @@
 // Command reference rewrites the generated parts of the pages in docs/reference. `make reference` runs it, and its test fails if a
-// page is stale. It also writes the schemas for policies, whose test is with authorizer-opa.
+// page is stale. It also writes the OpenAPI description of the job scheduler, and the schemas for policies, whose test is with
+// authorizer-opa.
 //
 // A part is the text between the lines <!-- generated: NAME --> and <!-- end generated -->. Settings are described by the comments
 // or tags of their fields. Commands and metrics come from the programs in bin/. No shipped program links this one.
@@ -25,6 +26,8 @@ const (
 	binDir       = "bin"
 	pluginsDir   = "plugins"
 	abilityFile  = "sdk/isolator/ability.go"
+	jobsDir      = "frameworks/jobs"
+	jobsAPIDir   = "frameworks/jobs/api"
 	podFileDir   = "cli"
 	meaningsFile = "host/internal/api/metrics/meanings.txt"
 )
@@ -49,7 +52,7 @@ func main() {
 			os.Exit(1)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(pages)) {
+	for _, name := range outputs() {
 		if err := try(func() { check(os.WriteFile(filepath.Join(pagesDir, name), []byte(generate(name)), 0o644)) }); err != nil {
 			fmt.Fprintf(os.Stderr, "generate %s: %v\n", name, err)
 			os.Exit(1)
@@ -57,8 +60,16 @@ func main() {
 	}
 }
 
-// generate returns a page as it should be.
-func generate(name string) string { return pages[name]().fill(read(filepath.Join(pagesDir, name))) }
+// outputs returns the names of the files in pagesDir that are generated, or have generated parts.
+func outputs() []string { return append(slices.Sorted(maps.Keys(pages)), openAPIFile) }
+
+// generate returns one of the outputs as it should be.
+func generate(name string) string {
+	if name == openAPIFile {
+		return openAPI()
+	}
+	return pages[name]().fill(read(filepath.Join(pagesDir, name)))
+}
 
 var marked = regexp.MustCompile(`(?s)<!-- generated: (.+?) -->\n.*?<!-- end generated -->`)
 

@@ -30,8 +30,9 @@ func code(text string) string {
 	return "`" + text + "`"
 }
 
-// special matches what prose doesn't copy: code, a page of the docs, an HCL value, a name with underscores, or a sign of Markdown.
-var special = regexp.MustCompile("`[^`]+`" + `|docs/[\w/-]+\.md|\["[^]]*\]|\{ [^}]* \}|"[^"]*"|\b[a-z][a-z0-9.]*(_[a-z0-9]+)+\b|[*<\[\\$]`)
+// special matches what prose doesn't copy: code, a page of the docs with its anchor, an HCL value, a name with underscores,
+// or a sign of Markdown.
+var special = regexp.MustCompile("`[^`]+`" + `|docs/[\w/-]+\.md(#[\w-]+)?|\["[^]]*\]|\{ [^}]* \}|"[^"]*"|\b[a-z][a-z0-9.]*(_[a-z0-9]+)+\b|[*<\[\\$]`)
 
 // prose turns the plain text of a comment or a help message into one line of Markdown.
 func prose(text string) string {

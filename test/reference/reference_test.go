@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 
 func TestPagesAreCurrent(t *testing.T) {
 	t.Parallel()
-	for name := range pages {
+	for _, name := range outputs() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var fresh string
@@ -69,6 +69,20 @@ func TestGaps(t *testing.T) {
 	} {
 		if err := try(work); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want one with %s", err, want)
+		}
+	}
+}
+
+func TestLinksInProse(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"See docs/gangs.md.":                    "See [gangs.md](../gangs.md).",
+		"See docs/batch-jobs.md#arrays.":        "See [batch-jobs.md#arrays](../batch-jobs.md#arrays).",
+		"(docs/reference/limits.md#the-gate) a": "([limits.md#the-gate](limits.md#the-gate)) a",
+		"`docs/batch-jobs.md#arrays`":           "`docs/batch-jobs.md#arrays`",
+	} {
+		if got := prose(text); got != want {
+			t.Errorf("%s became %s, want %s", text, got, want)
 		}
 	}
 }

@@ -27,13 +27,21 @@ type source map[string][]field
 // readSource reads the structs in a folder and below.
 func readSource(dir string) source {
 	s := source{}
+	for _, file := range parseFiles(dir) {
+		s.add(file)
+	}
+	return s
+}
+
+// parseFiles parses the code in a folder and below, without its tests.
+func parseFiles(dir string) (files []*ast.File) {
 	check(filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
-			s.add(must(parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments|parser.SkipObjectResolution)))
+			files = append(files, must(parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments|parser.SkipObjectResolution)))
 		}
 		return err
 	}))
-	return s
+	return files
 }
 
 // dirOf returns the folder of the package that declares a type.

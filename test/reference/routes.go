@@ -1,0 +1,189 @@
+package main
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// route is a request of the job scheduler's API. Its types are Go types, as PACKAGE.NAME.
+type route struct {
+	// pattern is what the server's code passes to http.ServeMux.
+	pattern, id, summary string
+	audience             audience
+	query                []parameter
+	request, response    string
+}
+
+// audience says who may send a request.
+type audience int
+
+const (
+	teamMembers audience = iota // the request concerns one team
+	signedIn
+	everybody
+)
+
+// parameter is a parameter of a query.
+type parameter struct {
+	name, goType, doc string
+	required          bool
+}
+
+var (
+	teamParameter   = parameter{name: "team", goType: "string", doc: "The team, like the header Mezzo-Team."}
+	expectParameter = parameter{name: "expect", goType: "int", doc: "The version that the job must have now. If it has another, the status is 409."}
+)
+
+// omittedFields are those that the API clears before it answers.
+var omittedFields = []string{"job.Job.Versions", "job.Job.Renderings", "job.Job.Replaced", "job.Version.Secrets"}
+
+// jobRoutes describes the API. checkRoutes compares it with the server's code, and TestOpenAPI in test/jobs with a scheduler's answers.
+var jobRoutes = []route{
+	{pattern: "GET /v1/jobs", id: "listJobs", summary: "List the team's jobs, without their instances", response: "[]api.Status"},
+	{
+		pattern: "POST /v1/jobs", id: "submitJobs", summary: "Run, change or stop jobs, and set secrets. All changes are made, or none",
+		request: "job.Submission", response: "job.Receipt",
+	},
+	{
+		pattern: "POST /v1/plan", id: "planJobs", summary: "Show what submitting jobs would do, without changing anything",
+		request: "job.Submission", response: "[]job.Plan",
+	},
+	{
+		pattern: "GET /v1/jobs/{name...}", id: "getJob", summary: "Get a job's status and instances", response: "api.Status",
+		query: []parameter{{name: "brief", goType: "string", doc: "If it's present, with any value, the answer leaves out the instances and earlier runs."}},
+	},
+	{pattern: "GET /v1/history/{name...}", id: "getHistory", summary: "List a job's versions, and what each has changed", response: "[]api.Revision"},
+	{
+		pattern: "POST /v1/rollback/{name...}", id: "rollBackJob", summary: "Deploy an earlier version of a job", response: "job.Receipt",
+		query: []parameter{
+			{name: "version", goType: "int", doc: "The version to deploy. By default, it's the one that was stable before the current one."},
+			{name: "old_secrets", goType: "bool", doc: "Also restore the values that the job's secrets had in that version."},
+			expectParameter,
+		},
+	},
+	{
+		pattern: "POST /v1/promote/{name...}", id: "promoteJob", summary: "Continue a canary or blue-green update", response: "job.Receipt",
+		query: []parameter{expectParameter},
+	},
+	{
+		pattern: "POST /v1/abandon/{name...}", id: "abandonHost", summary: "Give up a job's local volumes and unreachable instances on a machine",
+		response: "job.Receipt",
+		query:    []parameter{{name: "host", goType: "string", doc: "The agent's hostname.", required: true}},
+	},
+	{
+		pattern: "POST /v1/dispatch/{name...}", id: "dispatchJob", summary: "Start a batch job from a job with parameters",
+		request: "job.Dispatch", response: "job.Dispatched",
+	},
+	{
+		pattern: "GET /v1/endpoints/{name...}", id: "getEndpoints", summary: "List the instances that should get requests", response: "discovery.Service",
+		query: []parameter{
+			{name: "tag", goType: "string", doc: "The tag of an earlier answer. The request waits until the list differs from that answer."},
+			{name: "wait", goType: "job.Duration", doc: "How long to wait for a change. The default is also the longest: 30s."},
+		},
+	},
+	{pattern: "GET /v1/secrets", id: "listSecrets", summary: "List the names of the team's secrets", response: "[]string"},
+	{pattern: "GET /v1/teams", id: "listTeams", summary: "List the teams that you may use", audience: signedIn, response: "api.viewer"},
+	{pattern: "GET /v1/members", id: "listSchedulers", summary: "List the schedulers. Only admins may", audience: signedIn, response: "[]store.Member"},
+	{
+		pattern: "GET /v1/backup", id: "getBackup", summary: "Get a backup, which includes all secrets. Only admins may",
+		audience: signedIn, response: "map[string]any",
+	},
+	{
+		pattern: "GET /health", id: "getHealth", summary: "Check that this scheduler is up to date. The field leader says whether it leads",
+		audience: everybody, response: "map[string]bool",
+	},
+}
+
+// checkRoutes fails unless the routes and their parameters are those that the server's code mentions.
+func checkRoutes(routes []route, server []*ast.File) {
+	var patterns, parameters []string
+	for _, r := range routes {
+		patterns = append(patterns, r.pattern)
+		for _, p := range r.query {
+			parameters = append(parameters, p.name)
+		}
+	}
+	requireSame("route", patterns, patternsIn(server))
+	requireSame("parameter", append(parameters, teamParameter.name), parametersIn(server))
+}
+
+func requireSame(kind string, described, served []string) {
+	for _, name := range served {
+		require(slices.Contains(described, name), "the %s %q isn't described: add it to jobRoutes", kind, name)
+	}
+	for _, name := range described {
+		require(slices.Contains(served, name), "jobRoutes has the %s %q, but the server's code doesn't", kind, name)
+	}
+}
+
+var apiPattern = regexp.MustCompile(`^[A-Z]+ /(v1/\S+|health)$`)
+
+// patternsIn returns the strings in some code that are patterns of the API.
+func patternsIn(files []*ast.File) (patterns []string) {
+	constants := map[string]ast.Expr{}
+	for _, file := range files {
+		for _, decl := range file.Decls {
+			if group, ok := decl.(*ast.GenDecl); ok && group.Tok == token.CONST {
+				addConstants(constants, group)
+			}
+		}
+	}
+	for _, file := range files {
+		ast.Inspect(file, func(node ast.Node) bool {
+			text := stringOf(node, constants)
+			if apiPattern.MatchString(text) {
+				patterns = append(patterns, text)
+			}
+			return text == ""
+		})
+	}
+	return patterns
+}
+
+func addConstants(constants map[string]ast.Expr, group *ast.GenDecl) {
+	for _, spec := range group.Specs {
+		c := spec.(*ast.ValueSpec)
+		for i, value := range c.Values {
+			constants[c.Names[i].Name] = value
+		}
+	}
+}
+
+// stringOf returns the value of a string that is made of literals and constants, or "".
+func stringOf(node ast.Node, constants map[string]ast.Expr) string {
+	switch e := node.(type) {
+	case *ast.BasicLit:
+		if e.Kind == token.STRING {
+			return must(strconv.Unquote(e.Value))
+		}
+	case *ast.Ident:
+		if value, ok := constants[e.Name].(*ast.BasicLit); ok {
+			return stringOf(value, nil)
+		}
+	case *ast.BinaryExpr:
+		left, right := stringOf(e.X, constants), stringOf(e.Y, constants)
+		if e.Op == token.ADD && left != "" && right != "" {
+			return left + right
+		}
+	}
+	return ""
+}
+
+// parametersIn returns the names that some code looks up in queries, as in r.URL.Query().Get("tag") or query.Has("tag").
+func parametersIn(files []*ast.File) (names []string) {
+	lookup := regexp.MustCompile(`query(\(\))?\.(get|has)$`)
+	for _, file := range files {
+		for node := range ast.Preorder(file) {
+			call, ok := node.(*ast.CallExpr)
+			if ok && lookup.MatchString(strings.ToLower(types.ExprString(call.Fun))) {
+				names = append(names, stringOf(call.Args[0], nil))
+			}
+		}
+	}
+	return names
+}
