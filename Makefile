@@ -198,6 +198,10 @@ generate: ## generate Go from the .proto files
 reference: programs ## regenerate docs/reference from the code
 	$(GO) run -trimpath ./test/reference
 
+.PHONY: docs
+docs: ## build the manual as a site with search, into site/ (needs pip and npm)
+	@scripts/site
+
 generate-check: generate ## fail if generated files are outdated
 	git diff --exit-code -- '*.pb.go' '*_gen.go'
 
@@ -208,5 +212,5 @@ bench: build ## run the benchmarks in docs/benchmarks.md
 deps: ## install what the tests need, except Wine, Flink and the machines for deployments
 	@scripts/deps
 
-clean: ## remove bin/ and dist/
-	rm -rf bin dist
+clean: ## remove bin/, dist/ and site/
+	rm -rf bin dist site

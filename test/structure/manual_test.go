@@ -17,6 +17,7 @@ var (
 	inlineCode = regexp.MustCompile("`[^`\n]*`")
 	link       = regexp.MustCompile(`\[([^\]]*)\]\(([^)\s]+)\)`)
 	heading    = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	tableRow   = regexp.MustCompile(`(?m)^\| \*\*.+\*\* \|.*\|$`)
 	notInSlug  = regexp.MustCompile(`[^\pL\pN _-]`)
 	// mention matches a page that a program or a configuration names.
 	mention   = regexp.MustCompile(`\b(docs/[\w/-]+|[A-Z]{6,})\.md(#[\w-]+)?`)
@@ -30,7 +31,7 @@ func repositoryFiles(t *testing.T) (files []string) {
 		switch {
 		case err != nil:
 			return err
-		case e.IsDir() && (slices.Contains([]string{"bin", "data", "dist"}, file) || slices.Contains([]string{".git", "testdata", "node_modules", "__pycache__"}, e.Name())):
+		case e.IsDir() && (slices.Contains([]string{"bin", "data", "dist", "site"}, file) || slices.Contains([]string{".git", "testdata", "node_modules", "__pycache__"}, e.Name())):
 			return fs.SkipDir
 		case e.Type().IsRegular():
 			files = append(files, file)
@@ -109,8 +110,8 @@ func TestMentionedPagesExist(t *testing.T) {
 	}
 }
 
-// The README links to each page, and to what people look for most.
-func TestReadmeLeadsEverywhere(t *testing.T) {
+// The README links to what people look for most.
+func TestReadmeHasShortcuts(t *testing.T) {
 	t.Parallel()
 	first := linksOf(t, "README.md")
 	for _, want := range []string{
@@ -121,11 +122,17 @@ func TestReadmeLeadsEverywhere(t *testing.T) {
 			t.Errorf("the README has no link to %s", want)
 		}
 	}
+}
+
+// The README's table of pages is also the site's navigation; see tools/site/hooks.py. The architecture leads to the design pages.
+func TestNavigationHasEveryPage(t *testing.T) {
+	t.Parallel()
+	table := strings.Join(tableRow.FindAllString(textOf(t, "README.md"), -1), "\n")
 	design := linksOf(t, "docs/architecture.md")
 	for _, page := range pages(t) {
-		linked := slices.Contains(first, page) || path.Dir(page) == "docs/design" && slices.Contains(design, page)
+		linked := strings.Contains(table, "]("+page+")") || path.Dir(page) == "docs/design" && slices.Contains(design, page)
 		if strings.HasPrefix(page, "docs/") && !linked {
-			t.Errorf("the README has no link to %s", page)
+			t.Errorf("%s isn't in the navigation: add it to the table of pages in README.md", page)
 		}
 	}
 }
