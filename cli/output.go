@@ -10,7 +10,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // tableWidth is how wide a table may be, in characters, without -o wide.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 const portMapping = "instead of network/port_mapping, use a CNI network with the plugins portmap and bandwidth"

@@ -2,7 +2,7 @@
 // reports what becomes of each flag. It runs nothing that it reads, and changes none of Mesos's files. It also copies the [State] of a
 // running master.
 //
-// It may import host/client, the SDK and internal/ownfolder, and only the command line imports it.
+// It may import host/client, the SDK and internal/sys/ownfolder, and only the command line imports it.
 package migrate
 
 import (
@@ -18,7 +18,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 // Options say what to migrate.

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/internal/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/runstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
 
 // What the daemons store.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/memory"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -131,7 +131,7 @@ func (s *Store) archives(destination string, i *Image) isolator.Mount {
 }
 
 // overlayOptions returns the mount options for layers (lowest first) and a container's own folder. They may be too long for mount(2); see
-// internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the options. Otherwise, a truncated path could become
+// plugins/internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the options. Otherwise, a truncated path could become
 // a layer.
 //
 // With volatile, Linux ignores fsync. Without it, the unmount waits until all tasks' files have reached the disk. Nothing is lost: fsync only

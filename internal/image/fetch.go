@@ -13,7 +13,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // Command is a run of mezzo-fetch.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/internal/winenv"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winenv"
 )
 
 // setApart keeps mezzo-fetch from getting a console. It adds the variables that every program needs.

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // Image is an image in the store. Name, Digest and Layers must come first, because Store.load reads only those.

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/random"
 
 	"github.com/mezzo-cluster/mezzo/internal/image"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // Nothing watches this process's memory, so the pull itself has to refuse what doesn't fit. Layers don't count.

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/memory"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
 
 // pullKey identifies a pull. Requests with the same pullKey share one.

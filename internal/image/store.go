@@ -20,9 +20,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/mezzo-cluster/mezzo/internal/jsonhead"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonhead"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
 
 // Config configures a store.

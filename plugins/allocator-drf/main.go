@@ -3,7 +3,7 @@
 package main
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )

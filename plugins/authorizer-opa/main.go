@@ -2,7 +2,7 @@
 package main
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/opa"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )

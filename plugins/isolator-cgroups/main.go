@@ -4,7 +4,7 @@
 package main
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cgroups/cgroups"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )

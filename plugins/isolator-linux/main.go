@@ -5,8 +5,8 @@
 package main
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
-	"github.com/mezzo-cluster/mezzo/internal/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/linux"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/resolver"

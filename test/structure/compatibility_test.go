@@ -15,7 +15,7 @@ var folders = map[string][]string{
 	"gpu": {"plugins/isolator-gpu/gpu", "plugins/isolator-gpu/nvidia"}, "drf": {"plugins/allocator-drf/drf"}, "opa": {"plugins/authorizer-opa/opa"},
 	"thirdparty": {"test/thirdparty"}, "windows": {"test/windows/agent"}, "hcs": {"test/windows/hcs"},
 	"csi": {"plugins/volume-csi/csi"}, "oci": {"plugins/isolator-oci/oci"}, "nemesis": {"test/nemesis"}, "vm": {"test/vm"}, "web": {"test/web"},
-	"sim": {"host/sim"}, "migrate": {"cli/migrate"}, "conversion": {"internal/conversion"}, "protofield": {"internal/protofield"},
+	"sim": {"host/sim"}, "migrate": {"cli/migrate"}, "conversion": {"internal/conversion"}, "protofield": {"internal/encoding/protofield"},
 	"inventory": {"host/internal/agent/inventory"}, "hostile": {"test/hostile"}, "driver": {"test/driver"}, "jobs": {"test/jobs"}, "frameworks": {"test/frameworks"},
 }
 

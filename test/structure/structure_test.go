@@ -128,8 +128,8 @@ func TestOnlyPluginHostUsesGoPlugin(t *testing.T) {
 func TestOnlyProtofieldUsesProtowire(t *testing.T) {
 	t.Parallel()
 	for _, p := range list(t, "../..", "./...") {
-		if p.ImportPath != module+"/internal/protofield" && slices.Contains(p.Imports, "google.golang.org/protobuf/encoding/protowire") {
-			t.Errorf("%s imports protowire; use internal/protofield", p.ImportPath)
+		if p.ImportPath != module+"/internal/encoding/protofield" && slices.Contains(p.Imports, "google.golang.org/protobuf/encoding/protowire") {
+			t.Errorf("%s imports protowire; use internal/encoding/protofield", p.ImportPath)
 		}
 	}
 }
@@ -204,7 +204,7 @@ func TestInitIsSmall(t *testing.T) {
 func TestWindowsDaemonsLinkNoContainerRuntime(t *testing.T) {
 	t.Setenv("GOOS", "windows")
 	daemons := list(t, "../..", "./host/cmd/mezzod", "./host/cmd/mezzo-agent")
-	forbid(t, daemons, module+"/internal/winjob", module+"/plugins", "github.com/Microsoft/hcsshim")
+	forbid(t, daemons, module+"/internal/sys/winjob", module+"/plugins", "github.com/Microsoft/hcsshim")
 	for _, p := range daemons {
 		for _, d := range p.Deps {
 			folder, ours := strings.CutPrefix(d, module+"/")
@@ -225,7 +225,7 @@ func TestWindowsDaemonsLinkNoContainerRuntime(t *testing.T) {
 func TestDaemonsLinkNoContainerRuntime(t *testing.T) {
 	t.Parallel()
 	daemons := list(t, "../..", "./host/cmd/mezzod")
-	forbid(t, daemons, module+"/internal/private", module+"/internal/callfilter", "github.com/elastic/go-seccomp-bpf")
+	forbid(t, daemons, module+"/internal/sys/private", module+"/plugins/internal/callfilter", "github.com/elastic/go-seccomp-bpf")
 	calls := regexp.MustCompile(`\b(unix|syscall)\.(Setns|Unshare\(\w+\.CLONE_NEW\w+|Mount|MoveMount|MountSetattr|OpenTree|Fsopen|Fsmount|PivotRoot|Chroot|SYS_SECCOMP|PR_SET_SECCOMP)\b`)
 	for _, p := range daemons {
 		for _, d := range p.Deps {
@@ -249,6 +249,6 @@ func TestDaemonsLinkNoImages(t *testing.T) {
 		t.Setenv("GOOS", system)
 		daemons := list(t, "../..", "./host/cmd/mezzod")
 		daemons[0].Deps = slices.DeleteFunc(daemons[0].Deps, func(d string) bool { return d == module+"/internal/image/endpoint" })
-		forbid(t, daemons, module+"/internal/image", module+"/internal/overlay", "github.com/google/go-containerregistry", "github.com/docker/docker-credential-helpers")
+		forbid(t, daemons, module+"/internal/image", module+"/plugins/internal/overlay", "github.com/google/go-containerregistry", "github.com/docker/docker-credential-helpers")
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/webui"
+	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
-// static has the pages, on top of the files of internal/webui. They poll the API. test/web tests them.
+// static has the pages, on top of the files of internal/server/webui. They poll the API. test/web tests them.
 //
 //go:embed static
 var static embed.FS

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 const (

@@ -21,10 +21,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/listener"
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
-	"github.com/mezzo-cluster/mezzo/internal/ram"
-	"github.com/mezzo-cluster/mezzo/internal/reread"
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/hcl/v2/gohcl"
 	"github.com/hashicorp/hcl/v2/json"
 
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
-	"github.com/mezzo-cluster/mezzo/internal/reread"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 
 // Report describes a configuration for `mezzo config` and `mezzo doctor`, which read it as JSON.

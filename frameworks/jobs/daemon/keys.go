@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 // EncryptionKeys reads encryption_key_file, if it's set, and checks that it fits data_dir.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
 // streamTime is how long a resolver may take to send its query over TCP, and read the answer.

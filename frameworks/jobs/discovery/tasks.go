@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
 // TaskDNS is the DNS server for the resolvers of tasks; see package taskdns. It answers only queries that a team has signed.

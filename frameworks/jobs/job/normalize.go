@@ -14,7 +14,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
-	"github.com/mezzo-cluster/mezzo/internal/regexcost"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/regexcost"
 )
 
 // The limits of a job.

@@ -6,7 +6,7 @@ import (
 	"regexp/syntax"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/regexcost"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/regexcost"
 )
 
 // PatternCost adds up the PatternCost of a job's constraints and affinities.

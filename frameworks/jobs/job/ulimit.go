@@ -1,6 +1,6 @@
 package job
 
-import "github.com/mezzo-cluster/mezzo/internal/docker/ulimit"
+import "github.com/mezzo-cluster/mezzo/internal/container/docker/ulimit"
 
 func (t *Task) checkUlimits(p *problems) {
 	p.require(len(t.Ulimits) == 0 || len(t.Containers) == 0, "a pod can't have ulimits, but each of its containers can")

@@ -15,7 +15,7 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // File is a file whose variables have no values yet.

@@ -12,7 +12,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // With these limits, and without loops and arithmetic, no file takes much time or memory.

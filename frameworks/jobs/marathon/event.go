@@ -13,7 +13,7 @@ import (
 	"weak"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	dockerrun "github.com/mezzo-cluster/mezzo/internal/docker"
+	dockerrun "github.com/mezzo-cluster/mezzo/internal/container/docker"
 )
 
 // translation turns a definition into a job.

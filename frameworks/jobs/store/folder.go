@@ -14,8 +14,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
-	"github.com/mezzo-cluster/mezzo/internal/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 // folder is a scheduler's data.

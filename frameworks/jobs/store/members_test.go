@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
 // relay passes connections on to an address, as anybody can at the port of a scheduler that is down. It returns its own address.

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/listener"
-	"github.com/mezzo-cluster/mezzo/internal/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 // ErrNotLeader means that this scheduler doesn't lead, or no longer does. A change may have been committed anyway.

@@ -4,7 +4,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/internal/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winjob"
 )
 
 // confine puts this process into a job object that limits its memory. Nobody else has the job, so the site's programs end with this process.

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/image/pull"
 	"github.com/mezzo-cluster/mezzo/internal/image/unpack"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // serveImage does one job about an image, and reports to the store. A process that has pulled an image runs until the store ends it.

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/internal/private"
+	"github.com/mezzo-cluster/mezzo/internal/sys/private"
 )
 
 // isolate hides other processes and sandboxes, and makes this process the first to be killed when the machine runs out of memory. If it

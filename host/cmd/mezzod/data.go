@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 // useData puts the data of both daemons into one folder. If dir is empty, it changes nothing.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/docker"
+	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
-	"github.com/mezzo-cluster/mezzo/internal/stdin"
+	"github.com/mezzo-cluster/mezzo/internal/container/stdin"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )

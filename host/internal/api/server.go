@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
-	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
 // answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep one open, and nobody is served

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // maxText is the maximum length of a text in a record, in bytes. Clients can send texts of any length.

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/password"
-	"github.com/mezzo-cluster/mezzo/internal/reread"
+	"github.com/mezzo-cluster/mezzo/internal/server/password"
+	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 
 // Authenticator finds out who sent a request.

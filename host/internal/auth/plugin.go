@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/mezzo-cluster/mezzo/internal/password"
+	"github.com/mezzo-cluster/mezzo/internal/server/password"
 	"github.com/mezzo-cluster/mezzo/sdk/authenticator"
 )
 

@@ -8,5 +8,5 @@
 // The config block of a plugin isn't checked until the plugin has sent its schema. [Plugin.JSON] then checks the block
 // and converts it to the JSON that the plugin receives.
 //
-// The package may import the HCL libraries, internal/hclfile and the SDK's plain types, and nothing else of the host.
+// The package may import the HCL libraries, internal/encoding/hclfile and the SDK's plain types, and nothing else of the host.
 package config

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // Load reads a file, or all *.hcl files in a folder in the order of their names. Later files override earlier ones. Variables get

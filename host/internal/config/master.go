@@ -11,7 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty/gocty"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
-	"github.com/mezzo-cluster/mezzo/internal/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 

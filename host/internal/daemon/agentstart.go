@@ -31,7 +31,7 @@ import (
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	pluginisolator "github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthenticator "github.com/mezzo-cluster/mezzo/host/internal/plugin/authenticator"
-	"github.com/mezzo-cluster/mezzo/internal/reread"
+	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 
 // signInTypes are what the sign-in page offers for each scheme.

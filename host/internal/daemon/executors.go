@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/executorapi"
-	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
 // executorService is the agent's executor API with its Unix sockets.

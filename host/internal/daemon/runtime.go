@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/internal/winenv"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winenv"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // maxRefusalText is how many bytes of an agent's reason the master keeps. A compromised agent could send megabytes.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"google.golang.org/protobuf/proto"
 )

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 // claimRuntimeDir locks the runtime folder for this host, and removes what a killed host has left in it and in the

@@ -1,2 +1,2 @@
-// Package telemetry has a daemon's log and its traces. It imports internal/journal, and OpenTelemetry's API but not its SDK.
+// Package telemetry has a daemon's log and its traces. It imports internal/server/journal, and OpenTelemetry's API but not its SDK.
 package telemetry

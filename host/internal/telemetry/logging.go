@@ -9,7 +9,7 @@ import (
 
 	"gopkg.in/natefinch/lumberjack.v2"
 
-	"github.com/mezzo-cluster/mezzo/internal/journal"
+	"github.com/mezzo-cluster/mezzo/internal/server/journal"
 )
 
 // LogConfig is the log block of a configuration.

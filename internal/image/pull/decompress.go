@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/mezzo-cluster/mezzo/internal/image/unpack"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // open returns the content of a layer. It does what the layer's Uncompressed does, with a faster library.

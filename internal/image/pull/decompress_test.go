@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/internal/image/unpack"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // A registry can't keep a pull busy with bytes that never reach the disk.

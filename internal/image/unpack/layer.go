@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // Layer unpacks a layer's tar archive into an empty folder. Files that the layer deletes become overlayfs's whiteouts. Device

@@ -5,7 +5,7 @@
 // volume has a limit of its own, and other volumes don't count.
 //
 // It measures files one by one, which works on every file system, or with XFS's project quotas. It imports only the SDK,
-// internal/plainfile, internal/turn and golang.org/x/sys/unix.
+// internal/sys/plainfile, internal/turn and golang.org/x/sys/unix.
 package disk
 
 import (

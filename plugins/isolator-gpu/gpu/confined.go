@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // devicesLimited reports whether one of a container's cgroups limits which devices it can use.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // newCgroup makes a cgroup of the test below a hierarchy. It returns false if the machine doesn't have that.

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/image"
-	"github.com/mezzo-cluster/mezzo/internal/initclient"
-	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/resolver"
 	"github.com/mezzo-cluster/mezzo/sdk"

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )

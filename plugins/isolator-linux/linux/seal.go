@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 )
 
 // Store puts a program on a read-only file system. Seals wouldn't keep root in an image from making it unusable with chmod.

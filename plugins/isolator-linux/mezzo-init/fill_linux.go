@@ -3,9 +3,9 @@ package main
 import (
 	"errors"
 
-	"github.com/mezzo-cluster/mezzo/internal/fill"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
 )
 
 // prepareFolders does what Docker does with the folders of an image that become volumes. Nothing but the image may be mounted in r yet.

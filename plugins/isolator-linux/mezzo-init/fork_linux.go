@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/callfilter"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/callfilter"
 )
 
 // fork sets the container up on this thread and forks the guest. That avoids starting another Go program, which is the slowest part of a

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/drain"
+	"github.com/mezzo-cluster/mezzo/internal/container/drain"
 )
 
 // enlarge lets a pipe, and the socket that it leads to, hold more. If that fails, they're only slower.

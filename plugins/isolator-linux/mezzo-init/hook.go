@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // runHooks runs hooks one after the other, each with the container's state on standard input. pid is the container's first process.

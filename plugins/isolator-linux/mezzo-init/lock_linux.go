@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // When a mount namespace ends, the kernel detaches the mounts that aren't locked. Another container could keep a folder open until then, and

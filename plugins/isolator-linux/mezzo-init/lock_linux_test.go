@@ -6,9 +6,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/callfilter"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/callfilter"
 )
 
 // Without user namespaces, a container still gets /proc, and /proc/sys is read-only even without the mount that covers it.

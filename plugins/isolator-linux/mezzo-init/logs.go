@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/drain"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/drain"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // A command never gets the sandbox's stdout and stderr themselves. Opening /dev/stdout would open the file again, which erases it or

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/rotate"
-	"github.com/mezzo-cluster/mezzo/internal/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winjob"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/rotate"
 )
 
 func main() {

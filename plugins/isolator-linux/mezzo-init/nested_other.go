@@ -7,7 +7,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 var errNeedsLinux = errors.New("that needs Linux")

@@ -7,9 +7,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/filelimit"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/filelimit"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // applyRights sets limits, capabilities and user, in an order in which each step is still permitted.

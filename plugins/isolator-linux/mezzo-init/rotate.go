@@ -5,8 +5,8 @@ package main
 import (
 	"runtime"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/rotate"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/rotate"
 )
 
 // rotator writes to a file in the sandbox, and starts a new one when it's full. The sandbox may be -1 if there's no limit.

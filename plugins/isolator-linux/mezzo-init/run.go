@@ -9,7 +9,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // fatal are the signals that would end mezzo-init. Some are sent to all processes of a machine when it's shut down. The command gets

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // makeSecrets makes the volumes that are secrets. Their files are on a ramfs, which the kernel never writes to a swap partition. It's

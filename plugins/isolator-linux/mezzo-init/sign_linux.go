@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // keyVariable is the environment variable that asks for signed connections. mezzo-init removes it, which tells the command that signing

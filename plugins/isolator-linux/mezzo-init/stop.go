@@ -8,8 +8,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/stopping"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
 // grace is the grace period of a container or a guest; see initproto.Stop.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/drain"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/drain"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // streams are a command's standard input and output. Usually the command writes to pipes that lead to the sandbox's files; see logs.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // tailPatience is how long to wait for the end of a probe's output. A process that the probe has left behind can keep its pipe open.

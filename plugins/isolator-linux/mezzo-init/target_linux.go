@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
 )
 
 // root is a descriptor of a folder whose contents can't be trusted. Links in it lead nowhere but into it, as if it were the root of

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
 )
 
 // copyVolumes copies the sources of the plan's volumes. Policies have decided about their paths, and tasks can put links anywhere, so none

@@ -16,7 +16,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // keepMounts runs forever. A container without an image has its files mounted on the machine's own. Programs such as NetworkManager

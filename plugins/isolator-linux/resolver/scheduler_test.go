@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/mezzo-cluster/mezzo/internal/taskdns"
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

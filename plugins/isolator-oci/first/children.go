@@ -13,7 +13,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/stopping"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
 // children starts commands, and reaps them and the container's orphans. It's safe for concurrent use.

@@ -18,9 +18,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
-	"github.com/mezzo-cluster/mezzo/internal/stopping"
-	"github.com/mezzo-cluster/mezzo/internal/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
 // Argument is the only argument of the first process.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/rotate"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/rotate"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

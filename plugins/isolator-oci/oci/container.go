@@ -22,9 +22,9 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/callfilter"
-	"github.com/mezzo-cluster/mezzo/internal/plainfile"
-	"github.com/mezzo-cluster/mezzo/internal/uncounted"
+	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
+	"github.com/mezzo-cluster/mezzo/internal/sys/uncounted"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/callfilter"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"

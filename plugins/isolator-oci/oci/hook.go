@@ -12,7 +12,7 @@ import (
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 
-	"github.com/mezzo-cluster/mezzo/internal/callfilter"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/callfilter"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/first"
 	"github.com/mezzo-cluster/mezzo/sdk/keeper"
 )

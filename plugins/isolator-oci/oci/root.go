@@ -13,9 +13,9 @@ import (
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/overlay"
-	"github.com/mezzo-cluster/mezzo/internal/uncounted"
-	"github.com/mezzo-cluster/mezzo/internal/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/sys/uncounted"
+	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/overlay"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/uncounted"
+	"github.com/mezzo-cluster/mezzo/internal/sys/uncounted"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

@@ -17,11 +17,11 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/netcheck"
 	"github.com/mezzo-cluster/mezzo/internal/image"
-	"github.com/mezzo-cluster/mezzo/internal/initclient"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/netcheck"
-	"github.com/mezzo-cluster/mezzo/internal/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winjob"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"

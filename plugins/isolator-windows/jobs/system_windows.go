@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/internal/winenv"
-	"github.com/mezzo-cluster/mezzo/internal/winjob"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winenv"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winjob"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/windows"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/internal/stdin"
+	"github.com/mezzo-cluster/mezzo/internal/container/stdin"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"

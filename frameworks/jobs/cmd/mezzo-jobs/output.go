@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // printable keeps the texts of tasks and catalogs from controlling the terminal.

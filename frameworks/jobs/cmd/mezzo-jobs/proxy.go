@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/balancer"
-	"github.com/mezzo-cluster/mezzo/internal/journal"
-	"github.com/mezzo-cluster/mezzo/internal/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/journal"
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
 func (a *app) newProxy() *cobra.Command {

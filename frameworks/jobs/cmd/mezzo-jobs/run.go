@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // settings has the values of variables.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
-	"github.com/mezzo-cluster/mezzo/internal/journal"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/server/journal"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 

@@ -23,7 +23,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/configs"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 const header = `# The built-in configuration of "mezzo local", for this machine and user. To change it, run "mezzo local FILE" with a copy.

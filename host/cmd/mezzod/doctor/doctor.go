@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/jobsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 // State says how bad a finding is.

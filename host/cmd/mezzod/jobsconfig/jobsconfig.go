@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // Is reports whether a file is meant for the job scheduler. Only that takes JSON, team blocks, or data_dir outside of a block.

@@ -4,5 +4,5 @@
 // A container is recorded before it's launched, and its end is recorded before the containerizer may forget it. Sessions end with
 // their connections, and so with the agent: they have no records.
 //
-// The package may import the containerizer's contract, internal/trash, internal/display, internal/turn and the SDK.
+// The package may import the containerizer's contract, internal/sys/trash, internal/encoding/display, internal/turn and the SDK.
 package adhoc

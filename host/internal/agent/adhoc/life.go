@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // maxFailure limits the reason why a container never started, in bytes. Nobody is charged for it, and each byte can take six in the record.

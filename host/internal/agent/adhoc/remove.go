@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

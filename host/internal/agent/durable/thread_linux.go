@@ -3,7 +3,7 @@ package durable
 import (
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // copyFilesToIdleThread starts a thread that has its own copies of all open files, and reports whether that worked. The copies are

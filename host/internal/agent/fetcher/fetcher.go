@@ -1,7 +1,7 @@
 // Package fetcher copies a task's URIs into its sandbox, makes them executable or unpacks them. Since whoever launches the task
 // chooses the URIs, the agent doesn't fetch them itself: it sends a Job to the program mezzo-fetch, which is confined much as
 // the task is. Nothing is written outside the sandbox, whatever a URI or an archive contains. Of the host, the package imports
-// only plainfile and internal/memory.
+// only plainfile and internal/sys/memory.
 package fetcher
 
 import (
@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // Config configures a Fetcher. The zero value means the defaults.

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/mezzo-cluster/mezzo/internal/plainfile"
+	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
 )
 
 // openRegular opens a file. It returns an error for folders, devices and pipes.

@@ -1,7 +1,7 @@
 // Package logship sends the output of containers to logger plugins. It reads the files stdout and stderr in the sandboxes, so
 // containers never wait for a logger, and it records how far it has come, so the next agent continues there.
 //
-// It imports the SDK, internal/jsonhead, internal/plainfile and internal/turn.
+// It imports the SDK, internal/encoding/jsonhead, internal/sys/plainfile and internal/turn.
 package logship
 
 import (
@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/mezzo-cluster/mezzo/internal/jsonhead"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonhead"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )

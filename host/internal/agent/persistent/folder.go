@@ -1,7 +1,7 @@
 // Package persistent keeps the folders of persistent volumes on an agent's disks. On Linux, their paths are the same as in Mesos,
 // except on MOUNT disks.
 //
-// It imports internal/trash and the SDK's plain types.
+// It imports internal/sys/trash and the SDK's plain types.
 package persistent
 
 import (
@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 

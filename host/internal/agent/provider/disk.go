@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/persistent"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/resourceprovider"

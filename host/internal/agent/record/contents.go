@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 )
 
 // Contents is everything that an agent has recorded.

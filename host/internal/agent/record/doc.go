@@ -1,5 +1,5 @@
 // Package record defines what an agent records while it works: key-value pairs whose values carry a format version.
-// Package runstore stores them. The package imports only the standard library and internal/protofield.
+// Package runstore stores them. The package imports only the standard library and internal/encoding/protofield.
 package record
 
 // Op changes one key of the run store. Operations on the same key must stay in order.

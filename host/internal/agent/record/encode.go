@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 )
 
 // FormatVersion is the version of the values' format. Every release reads all versions up to its own.

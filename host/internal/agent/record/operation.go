@@ -1,6 +1,6 @@
 package record
 
-import "github.com/mezzo-cluster/mezzo/internal/protofield"
+import "github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 
 // These values are in the durable store, because a reboot must not change what an agent has reserved.
 

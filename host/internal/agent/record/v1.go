@@ -1,6 +1,6 @@
 package record
 
-import "github.com/mezzo-cluster/mezzo/internal/protofield"
+import "github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 
 // taskV1 is the first version of Task. It also described the executor, which had the task's id, and the container.
 type taskV1 struct {

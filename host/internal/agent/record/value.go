@@ -3,7 +3,7 @@ package record
 import (
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 )
 
 // Framework is a framework with tasks on the agent.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
 
 // Sandboxes deletes sandboxes.

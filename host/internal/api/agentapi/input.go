@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/protofield"
-	"github.com/mezzo-cluster/mezzo/internal/stdin"
+	"github.com/mezzo-cluster/mezzo/internal/container/stdin"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )

@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/internal/stdin"
+	"github.com/mezzo-cluster/mezzo/internal/container/stdin"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

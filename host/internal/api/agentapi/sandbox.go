@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/fileapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/plainfile"
+	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 // Error is an HTTP error response: a status and one line of text.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 // lastWords is how long a handler can still write after its request has ended.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 // LargeObject is the size, in bytes, above which a piece of a response must have come from one large object.

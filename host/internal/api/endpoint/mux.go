@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/origin"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 )
 
 // Handler answers a request from the caller who. If it returns an error, the error becomes the response (see Fail), so

@@ -1,7 +1,7 @@
 // Package events answers the operator's SUBSCRIBE: a snapshot, and then an event for each change in a feed. A subscriber keeps
 // up with the feed however slowly its client reads: the events that it may see wait in a stream, on the request's ticket.
 //
-// It imports host/internal/auth, host/internal/api/endpoint, feed and stream, and internal/admit.
+// It imports host/internal/auth, host/internal/api/endpoint, feed and stream, and internal/server/admit.
 package events
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 

@@ -1,7 +1,7 @@
 // Package feed passes the changes of a state machine to subscribers. They share one list of changes, so the memory that
 // it takes doesn't depend on how many there are. The publisher never waits: it drops subscribers who fall behind.
 //
-// Of ours, it imports only internal/admit.
+// Of ours, it imports only internal/server/admit.
 package feed
 
 import (

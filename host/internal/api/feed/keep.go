@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 // keepGrace is how long a reader doesn't pay for what other principals change. Otherwise, they could get it shed.

@@ -1,7 +1,7 @@
 // Package metrics serves a daemon's metrics in two forms: as Mesos's flat snapshot of names and numbers, and for
 // Prometheus.
 //
-// It imports prometheus/client_golang and internal/admit.
+// It imports prometheus/client_golang and internal/server/admit.
 package metrics
 
 import (

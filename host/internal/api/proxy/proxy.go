@@ -4,7 +4,7 @@
 // The agent learns who the client is, but never its credentials. Whatever it asks its own authorizer about the request,
 // it also asks the master's. The master doesn't trust its responses.
 //
-// It imports host/internal/auth, host/internal/api/endpoint, internal/admit and internal/turn.
+// It imports host/internal/auth, host/internal/api/endpoint, internal/server/admit and internal/turn.
 package proxy
 
 import (
@@ -23,7 +23,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 // Path is the route of the proxy.

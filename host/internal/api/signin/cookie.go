@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/origin"
+	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 )
 
 // cookie is a kind of cookie that scripts can't read.

@@ -1,7 +1,7 @@
 // Package stream sends events to clients as RecordIO. A queue separates the sender, which must never block, from a client that may read
 // slowly. The request's ticket holds what the client hasn't read, so the gate's ledger is the queue's only limit.
 //
-// It may import host/internal/api/endpoint, internal/admit and sdk/mesos.
+// It may import host/internal/api/endpoint, internal/server/admit and sdk/mesos.
 package stream
 
 import (
@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 )
 

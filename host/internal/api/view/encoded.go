@@ -3,7 +3,7 @@ package view
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/internal/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )

@@ -1,4 +1,4 @@
-// Package web serves the master's web UI. The client is in static/, on top of the files of internal/webui. A page asks
+// Package web serves the master's web UI. The client is in static/, on top of the files of internal/server/webui. A page asks
 // /ui/live for views, such as one page of a table, and is sent their parts whenever they change. For everything else, it
 // uses the same endpoints as the command line.
 //
@@ -27,8 +27,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web/census"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
-	"github.com/mezzo-cluster/mezzo/internal/webui"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
 //go:embed static

@@ -1,6 +1,6 @@
 // Package bearer authenticates requests with JSON Web Tokens, and gets such tokens from OpenID Connect providers.
 //
-// It may import host/internal/auth and internal/admit, and knows nothing about endpoints or the configuration.
+// It may import host/internal/auth and internal/server/admit, and knows nothing about endpoints or the configuration.
 package bearer
 
 import (

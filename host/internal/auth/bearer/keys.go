@@ -18,7 +18,7 @@ import (
 	exactjson "github.com/go-jose/go-jose/v4/json"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 const (

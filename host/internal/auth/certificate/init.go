@@ -17,7 +17,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/ownfolder"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
 // The files that Init writes. The CA's certificate and key are in the folder itself. Each machine has a folder in it,

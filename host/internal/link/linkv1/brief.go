@@ -3,7 +3,7 @@ package linkv1
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

@@ -3,8 +3,8 @@ package linkv1
 import (
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/display"
-	"github.com/mezzo-cluster/mezzo/internal/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 )
 
 // MaxStatuses is how many bytes of a task's statuses the master keeps. The IDs of the task and the agent don't count.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/reread"
+	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authorizerconv"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
 
 // cache keeps what tasks fetch with cache = true, so that others of the same principal and user don't have to download it again. Only the agent can

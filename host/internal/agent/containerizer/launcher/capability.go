@@ -1,7 +1,7 @@
 package launcher
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

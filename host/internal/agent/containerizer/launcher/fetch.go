@@ -14,8 +14,8 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
-	"github.com/mezzo-cluster/mezzo/internal/trash"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
 
 // fetchEnv is mezzo-fetch's environment.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 

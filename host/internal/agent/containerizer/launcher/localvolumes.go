@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/plainfile"
+	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/drain"
+	"github.com/mezzo-cluster/mezzo/internal/container/drain"
 )
 
 // attachments tracks how clients use a container's streams. It can outlive the container, so it must not refer to it. That would keep the

@@ -11,7 +11,7 @@ import (
 	"weak"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
 // endedSession returns a session that has written "hi" and ended. Pass an error to mark it as one that never started.

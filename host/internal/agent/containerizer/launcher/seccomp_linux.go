@@ -12,8 +12,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/docker"
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/container/docker"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // seccomp returns the profile for the command's system calls as JSON, or nothing if they aren't checked.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/mezzo-cluster/mezzo/internal/drain"
+	"github.com/mezzo-cluster/mezzo/internal/container/drain"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/docker"
+	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
 // fetchNamespaces hide the machine's processes and other sandboxes from mezzo-fetch, which sets them up itself.

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/initclient"
-	"github.com/mezzo-cluster/mezzo/internal/plainfile"
-	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
+	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
 // containerSandbox is where a container with its own root filesystem sees its sandbox by default, as in Mesos.

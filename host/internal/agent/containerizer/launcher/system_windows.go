@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/winenv"
+	"github.com/mezzo-cluster/mezzo/internal/sys/winenv"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 

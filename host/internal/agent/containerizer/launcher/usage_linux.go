@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
-	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
 // ticksPerSecond is the unit of the times in /proc, the same on every machine.

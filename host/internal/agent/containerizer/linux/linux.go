@@ -10,7 +10,7 @@ import (
 	"runtime"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
-	"github.com/mezzo-cluster/mezzo/internal/proc"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
 // New returns a containerizer for a configuration that has its Runtime. It needs root, because of the namespaces.

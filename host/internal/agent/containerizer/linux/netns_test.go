@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/uncounted"
+	"github.com/mezzo-cluster/mezzo/internal/sys/uncounted"
 )
 
 // Only tasks that run as root see the mounts of network namespaces, even if they have an extra group, such as volume_gid.

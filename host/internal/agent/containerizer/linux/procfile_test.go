@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // On some kernels, a task can block reads of its /proc/PID/stat. These tests replace that file, so they notice if the agent reads it.

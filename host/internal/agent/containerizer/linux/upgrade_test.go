@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
-	"github.com/mezzo-cluster/mezzo/internal/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
 // writtenBy changes the versions in an agent's checkpoints and status files by the given number, as if another release had

@@ -13,7 +13,7 @@ import (
 	"github.com/google/btree"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/internal/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 

@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/bolt"
-	"github.com/mezzo-cluster/mezzo/internal/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 // The names of the files in a registry's folder, and of the values next to the log. Raft has chosen the last three.

@@ -1,0 +1,29 @@
+package docker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+)
+
+// DefaultCapabilities are those that root needs to install and start software. They don't reach beyond a container's own files and
+// processes.
+var DefaultCapabilities = []string{
+	"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_NET_BIND_SERVICE", "CAP_SETFCAP", "CAP_SETGID",
+	"CAP_SETPCAP", "CAP_SETUID", "CAP_SYS_CHROOT",
+}
+
+// DroppedLabel is a task's label with capabilities that it doesn't want among those that an agent adds to DefaultCapabilities, such as
+// "CAP_MKNOD CAP_NET_RAW". A bounding set could say that, too, but policies would take it as a request for all the others.
+const DroppedLabel = "dropped_capabilities"
+
+// Capability returns the whole name of a capability such as NET_RAW or CAP_NET_RAW.
+func Capability(name string) (string, error) {
+	full := "CAP_" + strings.TrimPrefix(name, "CAP_")
+	if !slices.Contains(kernel.Capabilities, full) {
+		return "", fmt.Errorf("unknown capability %.80q; an example is \"NET_RAW\"", name)
+	}
+	return full, nil
+}

@@ -1,0 +1,275 @@
+//go:build unix
+
+package initclient
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	goruntime "runtime"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// handleVersion is the version of a Record. Increase it if an older runtime would misread one.
+const handleVersion = 1
+
+// Record is the data of a container's handle. Its members have the names that they had in the checkpoints of agents that started containers
+// themselves, so that such a checkpoint is a valid handle.
+type Record struct {
+	Boot  string `json:"boot"` // Pid and Start are valid only during this boot
+	Pid   int    `json:"pid,omitempty"`
+	Start uint64 `json:"start,omitempty"`
+	// Control says that the first process is a mezzo-init with a control socket. That of older releases has none, and passes
+	// on the signals that it gets itself.
+	Control bool `json:"control,omitempty"`
+	// SharedPID says that the container is in the machine's pid namespace, although others have their own.
+	SharedPID bool `json:"shared_pid,omitempty"`
+	// JoinedNetwork is the path of the network namespace that it has joined. Only one of mezzo-init's threads is in there.
+	JoinedNetwork string `json:"joined_network,omitempty"`
+	// Guest says that the first process is the command itself, and a child of the root container's mezzo-init, the host.
+	Guest     bool     `json:"guest,omitempty"`
+	HostPid   int      `json:"host_pid,omitempty"`
+	HostStart uint64   `json:"host_start,omitempty"`
+	Heritage  Heritage `json:"heritage,omitzero"`
+}
+
+// Heritage is what later processes need to know about a container.
+type Heritage struct {
+	// Sandbox is the sandbox on the machine, and Inside where the container sees it.
+	Sandbox string `json:"sandbox,omitempty"`
+	Inside  string `json:"inside,omitempty"`
+	// Hosts says that its processes are in the pid namespace of a mezzo-init that can start guests.
+	Hosts bool `json:"hosts,omitempty"`
+	// Idle says that it has no command.
+	Idle bool `json:"idle,omitempty"`
+	// Traces says that it could take over processes that enter it, and its mezzo-init.
+	Traces bool `json:"traces,omitempty"`
+}
+
+// Process is a container's first process.
+type Process interface {
+	// Signal sends a signal to the command's process group, and Stop starts the grace period. It's no error if the process has ended.
+	Signal(ctx context.Context, s syscall.Signal) error
+	Stop(ctx context.Context, s initproto.Stopping) error
+	// Kill starts to kill all processes of the container.
+	Kill()
+	// Wait returns when they have ended, or with an error when ctx ends.
+	Wait(ctx context.Context) error
+	// Ended reports whether the process itself has ended.
+	Ended() bool
+	// Close frees what the runtime holds of the process. It doesn't end the process.
+	Close()
+}
+
+// Container is a container, or a session in one. Its exported fields don't change once it's launched.
+type Container struct {
+	Record
+	ID     string
+	Parent *Container // nil for a root
+	Status string     // the path of its status file
+	First  Process    // nil if it ended before this runtime was started
+	// Killed is closed by Kill.
+	Killed chan struct{}
+
+	runtime *Runtime
+	name    string // mezzo-init's argument, by which it can be found without a handle
+	session bool
+	charged bool // it uses its parent's memory
+	killing sync.Once
+	// ended returns a channel that is closed when First.Wait has returned. Nobody waits for the process before the first call.
+	ended func() <-chan struct{}
+	gone  atomic.Bool // First.Wait has succeeded
+
+	mu      sync.Mutex
+	socket  *os.File   // the start socket, until the command is released
+	ready   bool       // mezzo-init has set everything up
+	started bool       // this runtime has released the command
+	kept    []*os.File // see Keep
+	input   *input
+	closed  bool
+}
+
+func (r *Runtime) newContainer(instance, id string) *Container {
+	c := &Container{ID: id, Status: filepath.Join(r.Folder, instance, id), Killed: make(chan struct{}), runtime: r, name: instance + "/" + id}
+	c.Boot = r.boot
+	c.ended = sync.OnceValue(func() <-chan struct{} {
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			c.gone.Store(c.First == nil || c.First.Wait(r.ctx) == nil)
+		}()
+		return done
+	})
+	return c
+}
+
+// restore reads a handle, and finds the first process if that may still run.
+func (c *Container) restore(h isolator.Handle) (err error) {
+	if h.HandleVersion > handleVersion {
+		return fmt.Errorf("a newer release has started it (its handle has version %d)", h.HandleVersion)
+	}
+	r := c.runtime
+	if err := json.Unmarshal(h.Data, &c.Record); err != nil || c.Pid == 0 || c.Boot != r.boot {
+		return err
+	}
+	if c.Guest && r.System == nil {
+		return errors.New("the linux launcher has started it")
+	} else if c.Guest {
+		c.First, err = r.System.FindGuest(c)
+		return err
+	}
+	p, err := proc.Find(c.Pid, c.Start, c.Status)
+	if p != nil {
+		c.First = &initProcess{Process: p, c: c}
+	}
+	return err
+}
+
+// Root returns the container at the top of the tree.
+func (c *Container) Root() *Container {
+	for c.Parent != nil {
+		c = c.Parent
+	}
+	return c
+}
+
+// Own reports whether this runtime has started the container's mezzo-init, which is of the same release then.
+func (c *Container) Own() bool {
+	p, ok := c.First.(*initProcess)
+	return ok && p.Child
+}
+
+// Alive reports whether the first process is known to be running.
+func (c *Container) Alive() bool { return c.First != nil && !c.First.Ended() }
+
+// plain reports whether the container lacks a pid namespace that ends with it.
+func (c *Container) plain() bool { return c.runtime.System == nil || c.SharedPID || c.session }
+
+// ControlFolder returns the folder of all control sockets, which only the runtime's user can enter.
+func (c *Container) ControlFolder() string { return filepath.Dir(c.Status) + ".control" }
+
+// bundle returns the folder of the container's OCI bundle, which it only has for hooks.
+func (c *Container) bundle() string { return filepath.Join(filepath.Dir(c.Status)+".bundle", c.ID) }
+
+// Keep keeps a file open until mezzo-init has set the container up, and returns a path by which it can open the file.
+func (c *Container) Keep(f *os.File) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.kept = append(c.kept, f)
+	return proc.PathOf(f)
+}
+
+// Kill starts to kill all processes of the container.
+func (c *Container) Kill() {
+	c.killing.Do(func() {
+		if close(c.Killed); c.First != nil {
+			c.First.Kill()
+		}
+	})
+}
+
+// await returns when no process of the container is left.
+func (c *Container) await(ctx context.Context) error {
+	select {
+	case <-c.ended():
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if !c.gone.Load() {
+		return sdk.Errorf(sdk.Unavailable, "the runtime is ending")
+	}
+	return nil
+}
+
+// settle reports whether an earlier runtime has released the command. If that isn't certain by the end of ctx, it kills the container.
+func (c *Container) settle(ctx context.Context) bool {
+	if c.released(ctx) || c.First == nil {
+		return c.released(ctx)
+	}
+	// A process records the release before it runs the command, and it takes no further step once it's killed. So the next answer is
+	// final, even if the process gets too little CPU time to end soon.
+	c.Kill()
+	return c.released(ctx)
+}
+
+// released reads the status file. If a runtime dies while it holds mezzo-init, mezzo-init ends within moments, or finds that the command
+// was released just before. If the status file was removed and mezzo-init doesn't end, the command was released.
+func (c *Container) released(ctx context.Context) bool {
+	for {
+		alive := c.Alive()
+		status, exists := ReadStatus(c.Status)
+		if !alive || status.Released || exists && c.Guest { // a task may have stopped a guest
+			return status.Released
+		}
+		select {
+		case <-time.After(time.Millisecond):
+		case <-ctx.Done():
+			if !exists {
+				c.runtime.Log.Warn("the status file is gone, so the container's exit status will be unknown", "container", c.ID, "file", c.Status)
+			}
+			return !exists
+		}
+	}
+}
+
+// exit returns how a container has ended.
+func (c *Container) exit() isolator.ExitStatus {
+	s, _ := ReadStatus(c.Status)
+	// If mezzo-init ended while no runtime was there, another process may have the ID by now. On Linux, the command has died with mezzo-init.
+	// Elsewhere it keeps running, so we take the risk.
+	stale := c.First == nil && (goruntime.GOOS == "linux" || c.Boot != c.runtime.boot)
+	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain() && !stale {
+		killGroup(s.Pid) // mezzo-init was killed before it could do that
+	}
+	select {
+	case <-c.Killed:
+		s.Killed = true
+	default:
+	}
+	switch {
+	case s.Exited:
+		return isolator.ExitOf(s.WaitStatus)
+	case s.Killed, c.Guest && s.Released && !s.Newer: // mezzo-init was killed, so it left no status
+		return isolator.ExitOf(int(syscall.SIGKILL))
+	case s.Newer:
+		c.runtime.Log.Warn("a newer release recorded how the container ended, and this one can't read it", "container", c.ID, "file", c.Status)
+	}
+	return isolator.ExitStatus{}
+}
+
+// close frees what the runtime holds of the container. If its command wasn't released, mezzo-init ends.
+func (c *Container) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	closeFiles(append(c.kept, c.socket)...)
+	if c.input != nil {
+		_ = c.input.Close()
+	}
+	if c.First != nil {
+		c.First.Close()
+	}
+}
+
+// removeFiles removes everything that the runtime folder has about a container. The status file goes last, because it's what the
+// next runtime looks for if this one is killed here.
+func (c *Container) removeFiles() error {
+	if err := os.Remove(filepath.Join(c.ControlFolder(), ShortName(c.ID))); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("remove the control socket: %w", err)
+	}
+	if err := os.RemoveAll(c.bundle()); err != nil {
+		return fmt.Errorf("remove the bundle: %w", err)
+	}
+	return RemoveStatus(c.Status)
+}

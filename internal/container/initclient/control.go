@@ -1,0 +1,131 @@
+//go:build unix
+
+package initclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// Conversation is a connection to a control socket.
+type Conversation struct {
+	*net.UnixConn
+	received []int // descriptors, which are closed with the connection
+}
+
+// Read keeps the first descriptors that come with the bytes.
+func (c *Conversation) Read(b []byte) (int, error) {
+	if len(c.received) > 0 {
+		return c.UnixConn.Read(b)
+	}
+	var ancillary [initproto.FilesLen]byte
+	n, length, _, _, err := c.ReadMsgUnix(b, ancillary[:])
+	if err != nil {
+		return 0, err
+	}
+	c.received = initproto.ParseFiles(ancillary[:length])
+	return n, nil
+}
+
+// Ask sends a request and reads the reply.
+func (c *Conversation) Ask(m initproto.Message) (initproto.Message, error) {
+	if _, err := c.Write(initproto.AppendMessage(nil, m)); err != nil {
+		return initproto.Message{}, err
+	}
+	return ReadReply(c)
+}
+
+// ReadReply reads a message from mezzo-init. Any but Done is also an error.
+func ReadReply(r io.Reader) (initproto.Message, error) {
+	reply, err := initproto.ReadMessage(func(b []byte) error {
+		_, err := io.ReadFull(r, b)
+		return err
+	})
+	switch {
+	case err != nil:
+		err = fmt.Errorf("read mezzo-init's reply: %w", err)
+	case reply.Kind == initproto.Unsupported:
+		err = fmt.Errorf("the container's mezzo-init is older than this release and doesn't know the request (it has version %d)", reply.Version)
+	case reply.Kind != initproto.Done:
+		err = fmt.Errorf("mezzo-init: %s", reply.Body)
+	}
+	return reply, err
+}
+
+// controlPatience is how long mezzo-init may take to answer. It answers at once unless the machine is overloaded or the container's
+// processes are stopped.
+const controlPatience = 10 * time.Second
+
+// listen makes the socket that mezzo-init accepts connections on. It makes the folder of the sockets if that is missing.
+func (c *Container) listen() (socket *os.File, err error) {
+	const backlog = 32
+	listen := func(path string) (err error) {
+		socket, err = proc.Listen(path, backlog)
+		return err
+	}
+	if err = c.withControl(listen); errors.Is(err, os.ErrNotExist) {
+		if err = os.MkdirAll(c.ControlFolder(), 0o700); err == nil {
+			err = c.withControl(listen)
+		}
+	}
+	return socket, err
+}
+
+// withControl calls f with a path that leads to the container's control socket.
+func (c *Container) withControl(f func(path string) error) error {
+	path, done, err := proc.SocketPath(c.ControlFolder(), ShortName(c.ID))
+	if err != nil {
+		return err
+	}
+	defer done()
+	return f(path)
+}
+
+// converseNow calls f with a connection to the container's mezzo-init, which fails once ctx ends.
+func (c *Container) converseNow(ctx context.Context, f func(*Conversation) error) error {
+	conn := &Conversation{}
+	err := c.withControl(func(path string) (err error) {
+		conn.UnixConn, err = net.DialUnix("unix", nil, &net.UnixAddr{Name: path, Net: "unix"})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		_ = conn.Close() // the reply says whether it worked
+		for _, fd := range conn.received {
+			_ = syscall.Close(fd)
+		}
+	}()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+	return f(conn)
+}
+
+// Converse is like converseNow, but waits if too many others want to talk to the same mezzo-init.
+func (c *Container) Converse(ctx context.Context, f func(*Conversation) error) error {
+	for pause := (backoff.Backoff{First: time.Millisecond, Last: time.Second}); ; {
+		if err := c.converseNow(ctx, f); !errors.Is(err, syscall.EAGAIN) || pause.Wait(ctx) != nil {
+			return err
+		}
+	}
+}
+
+// Ask sends a request to the container's mezzo-init, and waits until it has been carried out.
+func (c *Container) Ask(ctx context.Context, m initproto.Message) error {
+	ctx, stop := context.WithTimeout(ctx, controlPatience)
+	defer stop()
+	return c.Converse(ctx, func(conn *Conversation) error {
+		_, err := conn.Ask(m)
+		return err
+	})
+}

@@ -1,0 +1,192 @@
+//go:build unix
+
+package initclient
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Enter runs another command in a container; see isolator.Enterer. A mezzo-init joins the container's namespaces for that, invisible to it, so
+// no process inside has to keep its rights. It kills the command if this process ends.
+func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, started func(pid int)) (_ isolator.ExitStatus, err error) {
+	v := visit{request: request}
+	defer v.closeFiles()
+	for i, path := range []string{request.Stdin, request.Stdout, request.Stderr} {
+		if path == "" {
+			continue
+		}
+		if v.files[i], err = proc.Connect(path); err != nil {
+			return isolator.ExitStatus{}, Final(fmt.Errorf("connect to the command's streams: %w", err))
+		}
+	}
+	var typed *os.File // mezzo-init only reads from the socket if there is no terminal
+	if request.Terminal != nil && v.files[0] != nil {
+		typed, v.files[0] = v.files[0], nil
+		defer closeFiles(typed)
+		defer syscall.Shutdown(int(typed.Fd()), syscall.SHUT_RDWR) //nolint:errcheck // it ends a read that is waiting
+	}
+	status, err := r.visit(ctx, &v, func(session *Container) {
+		if started(session.Pid); typed != nil {
+			go session.typeFrom(ctx, typed)
+		}
+	})
+	return status, Final(err)
+}
+
+// visit is a command to run in a container.
+type visit struct {
+	request isolator.EnterRequest
+	note    *Note       // the container's; nil if it has yet to be recalled
+	files   [3]*os.File // nil for the null device
+	planned func()      // called when the note is no longer needed; may be nil
+}
+
+func (v *visit) closeFiles() { closeFiles(v.files[:]...) }
+
+// visit runs a command until it or ctx ends. That's a session: a container that has nothing of its own but mezzo-init.
+func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Container)) (none isolator.ExitStatus, err error) {
+	s := r.newContainer(v.request.Container.Instance, v.request.ID)
+	if s.Parent, err = r.Find(v.request.Container.ID); err != nil {
+		return none, err
+	}
+	s.session, s.charged = true, true
+	// removeOrphan mustn't find it: its command would survive it, and during a reload we still serve it. It ends with this process anyway.
+	s.name += " session"
+	status, err := MakeStatus(s.Status)
+	if err != nil {
+		return none, err
+	}
+	err = s.spawn([]*os.File{v.files[0], v.files[1], v.files[2], nil, status, nil}, 0, "") // first, so that it starts while we make the plan
+	closeFiles(status)
+	if v.closeFiles(); err != nil {
+		return none, errors.Join(err, s.removeFiles())
+	}
+	r.add(s)
+	defer r.removeSession(s)
+	defer context.AfterFunc(ctx, s.Kill)()
+	plan, err := v.plan(ctx, s)
+	if err == nil {
+		_, _ = s.socket.Write(initproto.AppendPlan(nil, plan)) // if this fails, mezzo-init has ended
+		if v.note, v.request.Command = nil, (isolator.Command{}); v.planned != nil {
+			v.planned()
+		}
+		err = s.release(ctx)
+	}
+	if err != nil {
+		s.Kill()
+		return none, err
+	}
+	started(s)
+	var b [1]byte
+	if _, _ = s.socket.Read(b[:]); b[0] != initproto.ReplyEnded { // which comes a millisecond sooner than its exit
+		if err := s.await(r.ctx); err != nil {
+			return none, err
+		}
+	}
+	return s.exit(), ctx.Err()
+}
+
+// removeSession removes a session's files at once, and the rest when its mezzo-init has ended.
+func (r *Runtime) removeSession(s *Container) {
+	r.mu.Lock()
+	delete(r.containers, s.ID)
+	r.mu.Unlock()
+	if err := s.removeFiles(); err != nil {
+		r.Log.Error("files of a session not removed", "container", s.ID, "error", err)
+	}
+	go func() { <-s.ended(); s.close() }()
+}
+
+// plan returns the plan for the session s.
+func (v *visit) plan(ctx context.Context, s *Container) (p *initproto.Plan, err error) {
+	n, r := v.note, &v.request
+	if n == nil {
+		if n, err = s.Parent.Recall(ctx); err != nil {
+			return nil, err
+		}
+	}
+	env := n.Env.Strings()
+	p = &initproto.Plan{
+		Path: r.Command.Path, Args: r.Command.Args, Dir: n.Dir,
+		SwitchUser: n.SwitchUser, UID: n.UID, GID: n.GID, Groups: n.Groups, Users: n.Users, NoUserNamespaces: n.NoUserNamespaces,
+		Rlimits: n.Rlimits, Capabilities: n.Capabilities, NoNewPrivs: n.NoNewPrivs, Seccomp: string(n.Seccomp), JoinFiles: n.TasksFiles,
+		Nesting: initproto.Nesting{Visit: true, Cgroup: n.Unified}, Streams: streams(r.Stdin != "", r.Terminal),
+	}
+	if as := r.Identity; as != nil {
+		p.SwitchUser, p.UID, p.GID, p.Groups = isOther(as.UID, as.GID, as.GIDs), as.UID, as.GID, as.GIDs
+		p.NoNewPrivs, p.NoUserNamespaces = as.NoNewPrivileges, as.NoUserNamespaces
+		if i := slices.Index(env, "HOME="+as.FormerHome); i >= 0 {
+			env[i] = "HOME=" + as.Home
+		}
+		if as.Capabilities != nil {
+			p.Capabilities, err = capabilities(as.Capabilities, false)
+		}
+	}
+	if p.Env = withVariables(env, r.Command.Env); n.OwnRoot {
+		p.Root = &initproto.Root{}
+	}
+	if system := s.runtime.System; system != nil && err == nil {
+		err = system.Join(s, p)
+	}
+	return p, err
+}
+
+// Recall returns the note of a running container.
+func (c *Container) Recall(ctx context.Context) (n *Note, _ error) {
+	if c.Heritage.Traces {
+		return nil, errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")
+	}
+	keeper, request := c, initproto.Request(initproto.Recall, nil)
+	if c.Guest {
+		keeper, request.Body = c.Root(), []byte(c.ID)
+	}
+	err := keeper.Converse(ctx, func(conn *Conversation) error {
+		if _, err := conn.Ask(request); err != nil {
+			return err
+		}
+		text, err := io.ReadAll(io.LimitReader(conn.UnixConn, 8*maxNoted)) // conn.Read wraps io.EOF
+		if err == nil {
+			n, err = DecodeNote(text)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("enter container %q: %w", c.ID, err)
+	}
+	return n, nil
+}
+
+// Inspect returns the agent's memo about a container; see isolator.Enterer.
+func (r *Runtime) Inspect(ctx context.Context, request isolator.InspectRequest) (isolator.Inspection, error) {
+	found, _, err := r.Describe(ctx, request.Container.ID)
+	return found, err
+}
+
+// Describe is like Inspect, and also reports whether the container has its own root filesystem. An agent that has written the note itself
+// gets that as its memo, without the secrets.
+func (r *Runtime) Describe(ctx context.Context, id string) (found isolator.Inspection, ownRoot bool, err error) {
+	c, err := r.Find(id)
+	if err != nil {
+		return found, false, err
+	}
+	n, err := c.Recall(ctx)
+	if err != nil {
+		return found, false, Final(err)
+	}
+	if found.Memo = n.Memo; n.Memo == nil {
+		n.Env, n.Probes = nil, nil
+		found.Memo, err = json.Marshal(n)
+	}
+	return found, n.OwnRoot, err
+}

@@ -1,0 +1,86 @@
+//go:build unix
+
+package initclient
+
+import (
+	"context"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+)
+
+const (
+	// flushPatience is how long mezzo-init may take to kill a container with a pid namespace, and to write the rest of its output.
+	flushPatience = time.Second
+	// Patience is how long mezzo-init may take to end after it or its command was killed.
+	Patience = 3 * time.Second
+	// KillPatience is how long all processes of a killed container may take to end.
+	KillPatience = 30 * time.Second
+)
+
+// initProcess is a container's own mezzo-init. Signals go through its control socket, except SIGKILL for mezzo-init itself.
+type initProcess struct {
+	*proc.Process
+	c *Container
+}
+
+// Signal asks mezzo-init to forward a signal.
+func (p *initProcess) Signal(ctx context.Context, s syscall.Signal) error {
+	if !p.c.Control {
+		return p.Process.Signal(s)
+	}
+	err := p.c.Ask(ctx, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
+	for begun := time.Now(); err != nil && time.Since(begun) < time.Second; time.Sleep(10 * time.Millisecond) {
+		if p.Ended() { // its socket is closed a little earlier
+			return nil
+		}
+	}
+	return err
+}
+
+// Stop starts the grace period. An older mezzo-init can only send signals.
+func (p *initProcess) Stop(ctx context.Context, s initproto.Stopping) error {
+	if p.c.Ask(ctx, initproto.StopRequest(s)) == nil || s.Told {
+		return nil
+	}
+	return p.Signal(ctx, syscall.Signal(s.Signal))
+}
+
+// Kill kills the container. In a pid namespace, killing mezzo-init ends all processes, but loses the output that it hasn't copied yet, so
+// mezzo-init is asked first. Without one, processes that left the command's process group would survive that, so Kill kills only the
+// command, and mezzo-init then kills the rest.
+func (p *initProcess) Kill() {
+	c, r := p.c, p.c.runtime
+	force := func() { _ = p.Process.Signal(syscall.SIGKILL) } // an error means that it has ended
+	ask := func() error { return c.Ask(r.ctx, initproto.SignalRequest(uint32(syscall.SIGKILL))) }
+	switch s, _ := ReadStatus(c.Status); {
+	case c.session: // its command would survive it, so it has to kill that, which it does when the start socket is closed
+		closeFiles(c.socket)
+		time.AfterFunc(Patience, force)
+		return
+	case c.plain() && s.Pid > 0 && !s.Exited:
+		if !s.Reaped { // otherwise, the ID may be another process's
+			killGroup(s.Pid)
+		}
+		go ask() //nolint:errcheck // it may be waiting for the end of a grace period
+		time.AfterFunc(Patience, force)
+		return
+	case c.Control && s.Released && !s.Exited:
+		go func() {
+			if ask() != nil {
+				force()
+			}
+		}()
+		time.AfterFunc(flushPatience, force)
+	default:
+		force()
+	}
+	if r.System != nil && !c.session {
+		r.System.Sweep(c, p.Process)
+	}
+}
+
+// killGroup kills a command's process group.
+func killGroup(pid int) { _ = syscall.Kill(-pid, syscall.SIGKILL) }

@@ -1,0 +1,313 @@
+//go:build unix
+
+package initclient
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/netcheck"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Config configures a Runtime.
+type Config struct {
+	// Folder is an absolute path, preferably on a tmpfs. The status files are in Folder/INSTANCE.
+	Folder string
+	// InitPath is the path of mezzo-init. The runtime keeps using that program, even after an upgrade has replaced the file.
+	InitPath string
+	// System is nil for plain processes.
+	System System
+	Log    *slog.Logger
+}
+
+// System is what Linux adds to plain processes.
+type System interface {
+	// Store puts a program where no container can change it, and returns a descriptor for that.
+	Store(program []byte) (int, error)
+	// Null opens a null device that no container can change.
+	Null() (int, error)
+	// Complete adds namespaces and mounts to a launch's plan, and decides whether the container is a guest.
+	Complete(l *Launch) error
+	// StartGuest starts the process of a guest. It returns that, and our end of its start socket.
+	StartGuest(ctx context.Context, l *Launch) (Process, *os.File, error)
+	// FindGuest returns the process of a guest that an earlier runtime has started, or nil if it has ended.
+	FindGuest(c *Container) (Process, error)
+	// Join adds the namespaces of a session's parent to the session's plan.
+	Join(session *Container, p *initproto.Plan) error
+	// Charge prepares a container's first process for using its parent's memory.
+	Charge(c *Container) error
+	// Sweep keeps killing the other processes of a killed container until the first one ends.
+	Sweep(c *Container, first *proc.Process)
+	// MoveSocket replaces a new socket by one in a container's network. c is nil if another launcher has started the container.
+	MoveSocket(socket syscall.RawConn, c *Container, at isolator.NetworkProcess) error
+}
+
+// Abilities are those of a Runtime without a System.
+var Abilities = []isolator.Ability{
+	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanNest,
+	isolator.CanGiveGrace, isolator.CanKeepSecrets, isolator.CanRotate, isolator.CanHold,
+}
+
+// Runtime is a launcher. Its methods are safe for concurrent use. Call Recover first.
+type Runtime struct {
+	Config
+	// Program is the copy of mezzo-init that InitPath leads to; nil if there is none.
+	Program *os.File
+
+	boot    string
+	null    *os.File
+	checks  netcheck.Budget
+	blocked turn.Lines      // see Look
+	ctx     context.Context //nolint:containedctx // ended by Close
+	cancel  context.CancelFunc
+
+	mu         sync.Mutex
+	containers map[string]*Container // with sessions
+	held       map[string]*os.File   // the connections for LaunchRequest.Hold, by path
+}
+
+// New returns a runtime.
+func New(c Config) (r *Runtime, err error) {
+	r = &Runtime{Config: c, containers: map[string]*Container{}, held: map[string]*os.File{}}
+	if r.boot, err = proc.BootID(); err != nil {
+		return nil, err
+	}
+	if r.InitPath, r.Program, err = seal(c.InitPath, c.System); err != nil {
+		return nil, fmt.Errorf("load %s: %w", c.InitPath, err)
+	}
+	if c.System != nil {
+		if fd, err := c.System.Null(); err == nil {
+			r.null = os.NewFile(uintptr(fd), os.DevNull)
+		}
+	}
+	if r.null == nil {
+		r.null, err = os.OpenFile(os.DevNull, os.O_RDWR, 0)
+	}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	return r, err
+}
+
+// Close frees what the runtime holds. Containers keep running, unless their commands haven't started.
+func (r *Runtime) Close() error {
+	r.cancel()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.containers {
+		c.close()
+	}
+	closeFiles(slices.Collect(maps.Values(r.held))...)
+	closeFiles(r.Program, r.null)
+	return nil
+}
+
+// closeFiles closes files through which nothing was written. They may be nil.
+func closeFiles(all ...*os.File) {
+	for _, f := range all {
+		_ = f.Close()
+	}
+}
+
+// Recover finds the containers of an earlier runtime by their handles; see isolator.Cleaner.
+func (r *Runtime) Recover(_ context.Context, request isolator.RecoverRequest) ([]isolator.Container, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, known := range request.Containers {
+		if len(known.Handle.Data) == 0 || r.containers[known.ID] != nil {
+			continue
+		}
+		c := r.newContainer(known.Instance, known.ID)
+		if err := c.restore(known.Handle); err != nil {
+			return nil, sdk.Errorf(sdk.FailedPrecondition, "recover container %q: %w", c.ID, err)
+		}
+		r.containers[c.ID] = c
+	}
+	for _, known := range request.Containers {
+		if c := r.containers[known.ID]; c != nil && c.Parent == nil {
+			c.Parent = r.containers[known.Parent]
+		}
+	}
+	return Orphans(filepath.Join(r.Folder, request.Instance), request)
+}
+
+// Find returns a container or a session, or sdk.NotFound.
+func (r *Runtime) Find(id string) (*Container, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.containers[id]; c != nil {
+		return c, nil
+	}
+	return nil, sdk.Errorf(sdk.NotFound, "container %q isn't running", id)
+}
+
+func (r *Runtime) add(c *Container) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.containers[c.ID] = c
+}
+
+// Look calls f, which uses a file system that a container controls. It returns when ctx ends, even if a task keeps a folder locked. Only a few
+// calls with the same key can be waiting, because each takes a thread, and Go ends a program that has too many.
+func (r *Runtime) Look(ctx context.Context, key string, f func() error) error {
+	return r.blocked.Await(ctx, key, looksAtOnce, f)
+}
+
+const looksAtOnce = 4
+
+// Children returns the containers and sessions that are directly in a container.
+func (r *Runtime) Children(c *Container) (all []*Container) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, other := range r.containers {
+		if other.Parent == c {
+			all = append(all, other)
+		}
+	}
+	return all
+}
+
+// HandleOf returns what the next runtime needs to find a container; see isolator.Stater.
+func (r *Runtime) HandleOf(id string) isolator.Handle {
+	c, err := r.Find(id)
+	if err != nil {
+		return isolator.Handle{}
+	}
+	data, _ := json.Marshal(c.Record) // it has only numbers and strings
+	return isolator.Handle{HandleVersion: handleVersion, Data: data}
+}
+
+// settlePatience is how long containers that were being launched may take to notice that their runtime is gone. Those that take longer are
+// killed. It's short and shared by all of them, because everybody waits for the agent, and a task can make its own setup take minutes.
+const settlePatience = 500 * time.Millisecond
+
+// State returns how far containers have come; see isolator.Stater.
+func (r *Runtime) State(ctx context.Context, request isolator.StateRequest) ([]isolator.State, error) {
+	ctx, stop := context.WithTimeout(ctx, settlePatience)
+	defer stop()
+	states := make([]isolator.State, len(request.Containers))
+	for i, known := range request.Containers {
+		c, err := r.Find(known.ID)
+		if err != nil {
+			continue
+		}
+		if states[i].Started = c.settle(ctx); states[i].Started && c.First == nil {
+			states[i].Exit = new(c.exit())
+		} else if s, _ := ReadStatus(c.Status); s.Killed { // an agent that started containers itself has died before it could kill this one
+			c.Kill()
+		}
+	}
+	return states, nil
+}
+
+// Wait returns how a container has ended; see isolator.Launcher.
+func (r *Runtime) Wait(ctx context.Context, request isolator.WaitRequest) (isolator.ExitStatus, error) {
+	c, err := r.Find(request.Container.ID)
+	if err == nil {
+		err = c.await(ctx)
+	}
+	if err != nil {
+		return isolator.ExitStatus{}, err
+	}
+	return c.exit(), nil
+}
+
+// Signal sends a signal, starts a grace period, or kills a container; see isolator.Launcher.
+func (r *Runtime) Signal(ctx context.Context, request isolator.SignalRequest) error {
+	c, err := r.Find(cmp.Or(request.Exec, request.Container.ID))
+	switch signal := syscall.Signal(request.Signal); {
+	case err != nil:
+		return err
+	case c.First == nil:
+		return sdk.Errorf(sdk.NotFound, "container %q has ended", c.ID)
+	case request.Grace:
+		return Final(c.First.Stop(ctx, initproto.Stopping{Signal: uint32(signal), Told: request.Told})) //nolint:gosec // signals are small
+	case signal != syscall.SIGKILL:
+		return Final(c.First.Signal(ctx, signal))
+	}
+	// Wait for the last resort. If this process ends before, the agent repeats the call.
+	c.Kill()
+	ctx, stop := context.WithTimeout(ctx, Patience+flushPatience)
+	defer stop()
+	_ = c.await(ctx)
+	return nil
+}
+
+// Cleanup kills what is left of a container, and removes its files; see isolator.Cleaner.
+func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) error {
+	c, err := r.Find(request.Container.ID)
+	if err != nil {
+		return Final(r.removeOrphan(ctx, request.Container))
+	}
+	return Final(r.remove(ctx, c))
+}
+
+// remove ends a container and forgets it. A mezzo-init that waits for a dead file system may not end before that answers. If it hasn't
+// started its command, it never will, so remove needn't wait for it.
+func (r *Runtime) remove(ctx context.Context, c *Container) error {
+	if c.First != nil && !c.gone.Load() {
+		c.Kill()
+		limit := Patience
+		if s, _ := ReadStatus(c.Status); s.Released {
+			limit = KillPatience
+		}
+		patient, stop := context.WithTimeout(ctx, limit)
+		defer stop()
+		if err := c.await(patient); err != nil && (limit == KillPatience || ctx.Err() != nil) {
+			return errors.New("its first process was killed, but hasn't ended")
+		} else if err != nil {
+			r.Log.Warn("mezzo-init was killed, but hasn't ended; it may be waiting for a file system", "container", c.ID)
+		}
+	}
+	r.mu.Lock()
+	delete(r.containers, c.ID)
+	r.mu.Unlock()
+	if c.First == nil || c.gone.Load() {
+		c.close()
+	} else {
+		go func() { <-c.ended(); c.close() }()
+	}
+	return c.removeFiles()
+}
+
+// removeOrphan ends a container that has no handle, if it has a status file. Of a session, it only removes the files; see visit.
+func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) error {
+	c := r.newContainer(known.Instance, known.ID)
+	if _, exists := ReadStatus(c.Status); !exists {
+		return nil
+	}
+	found, err := proc.FindNamed(InitName, c.name)
+	if err != nil {
+		return fmt.Errorf("look for processes of container %q: %w", c.ID, err)
+	}
+	for _, p := range found {
+		one := r.newContainer(known.Instance, known.ID)
+		one.First = &initProcess{Process: p, c: one}
+		err = errors.Join(err, r.remove(ctx, one))
+	}
+	return cmp.Or(err, c.removeFiles())
+}
+
+// Final gives an error the code that makes the agent report it, unless it has one. It also shortens it, because it can quote the task.
+func Final(err error) error {
+	const longest = 4 << 10
+	if err != nil && sdk.CodeOf(err) == sdk.Unknown {
+		return &sdk.Error{Code: sdk.FailedPrecondition, Err: errors.New(display.Ends(err.Error(), longest))}
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+// Package hclfile has what Mezzo's configurations and job files share: variables, locals, and hints for common mistakes. It
+// imports the HCL libraries and internal/encoding/display.
+package hclfile
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+const (
+	// envPrefix and a variable's name make the environment variable that sets it.
+	envPrefix = "MEZZO_VAR_"
+	// envFiles lists files with values, separated as in PATH.
+	envFiles = "MEZZO_VARS_FILE"
+	// envFlags has the values of --var, encoded like a URL's query.
+	envFlags = "MEZZO_VARS_FLAGS"
+)
+
+// Inputs are the values that a user gives to variables. Values win over Files, and Files over the environment.
+type Inputs struct {
+	// Values come from flags, by name.
+	Values map[string]string
+	// Files have lines of NAME = VALUE. The last one wins.
+	Files []string
+	// Environment lets MEZZO_VAR_NAME set the variable NAME.
+	Environment bool
+}
+
+// Flags is the part of a flag set that AddFlags needs.
+type Flags interface {
+	Func(name, usage string, set func(string) error)
+}
+
+// AddFlags adds --var and --var-file.
+func (in *Inputs) AddFlags(flags Flags) {
+	flags.Func("var", "set a variable, as `NAME=VALUE` (repeatable; env "+envPrefix+"NAME)", in.Set)
+	flags.Func("var-file", "set variables from a `FILE` with lines of NAME = VALUE (repeatable)", func(file string) error {
+		in.Files = append(in.Files, file)
+		return nil
+	})
+}
+
+// Set adds a value that is written as NAME=VALUE.
+func (in *Inputs) Set(text string) error {
+	name, value, ok := strings.Cut(text, "=")
+	if !ok {
+		return errors.New("want NAME=VALUE")
+	}
+	if in.Values == nil {
+		in.Values = map[string]string{}
+	}
+	in.Values[name] = value
+	return nil
+}
+
+// Export puts the inputs into this process's environment, so that each later [OfProcess] returns them, as in a reload.
+func (in *Inputs) Export() error {
+	if len(in.Values)+len(in.Files) == 0 {
+		return nil
+	}
+	values, files := url.Values{}, OfProcess().Files
+	for name, value := range in.Values {
+		values.Set(name, value)
+	}
+	for _, file := range in.Files {
+		if strings.ContainsRune(file, os.PathListSeparator) {
+			return fmt.Errorf("--var-file %s: the path can't contain %q; repeat the flag for several files", file, os.PathListSeparator)
+		}
+		files = append(files, file)
+	}
+	return errors.Join(os.Setenv(envFlags, values.Encode()), os.Setenv(envFiles, strings.Join(files, string(os.PathListSeparator))))
+}
+
+// OfProcess returns the inputs for configurations: those in the environment, and those from [Inputs.Export].
+func OfProcess() Inputs {
+	in := Inputs{Values: map[string]string{}, Files: filepath.SplitList(os.Getenv(envFiles)), Environment: true}
+	values, _ := url.ParseQuery(os.Getenv(envFlags)) // Export wrote it
+	for name := range values {
+		in.Values[name] = values.Get(name)
+	}
+	return in
+}

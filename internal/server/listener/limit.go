@@ -1,0 +1,178 @@
+// Package listener has what all of Mezzo's servers need below their protocols: a cap on connections, in total and for each address, the
+// server's half of a TLS handshake, TLS with a shared key, and a way to keep others off a port.
+// Limits on requests are the business of package admit and of http.Server. The package imports only
+// the standard library, x/sys, internal/sys/ownfolder, internal/server/reread and internal/sys/spawn.
+package listener
+
+import (
+	"container/list"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	// acceptPause is how long a listener waits after an error such as too many open files.
+	acceptPause = 100 * time.Millisecond
+	// warnAgain is how long a repeated warning is held back.
+	warnAgain = 10 * time.Second
+)
+
+// PerAddress returns how many of a listener's connections one address can have. It's nearly all of them, because all clients may be behind
+// one load balancer or NAT.
+func PerAddress(connections int) int { return connections - connections/8 }
+
+// Requests returns how many requests a server should allow at a time (admit.Config.Open). It's less than PerAddress, so a client can still
+// connect from the address of a principal that has all the requests.
+func Requests(connections int) int { return connections * 3 / 4 }
+
+// Limit returns a listener that has at most so many connections, and PerAddress of them from one IP address. At either cap, a new connection
+// replaces the one that has been idle for the longest time (see ConnState). If none is idle, the new one is closed. Accept fails only
+// when the listener is closed.
+func Limit(l net.Listener, connections int, log *slog.Logger) net.Listener {
+	return &limited{Listener: l, most: connections, log: log, byAddress: map[netip.Addr]int{}}
+}
+
+type limited struct {
+	net.Listener
+
+	most   int
+	log    *slog.Logger
+	warned time.Time // only for Accept
+
+	mu        sync.Mutex
+	open      int
+	byAddress map[netip.Addr]int
+	idle      list.List // of *conn, oldest first
+}
+
+// Accept implements net.Listener.
+func (l *limited) Accept() (net.Conn, error) {
+	for {
+		raw, err := l.Listener.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return nil, err
+		}
+		if err != nil {
+			l.warn("cannot accept connections", "error", err)
+			time.Sleep(acceptPause)
+			continue
+		}
+		c := &conn{Conn: raw, of: l}
+		if tcp, ok := raw.RemoteAddr().(*net.TCPAddr); ok {
+			c.from = tcp.AddrPort().Addr().Unmap()
+		}
+		replaced, ok := l.add(c)
+		if replaced != nil {
+			_ = replaced.Conn.Close()
+		}
+		if ok {
+			limitUnsent(raw)
+			return c, nil
+		}
+		l.warn("refused a connection: too many are open", "client", c.from, "limit", l.most, "limit_per_address", PerAddress(l.most))
+		_ = raw.Close()
+	}
+}
+
+// add counts a new connection, and reports whether it fits. The caller must close the idle one that it has replaced, if any.
+func (l *limited) add(c *conn) (replaced *conn, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if crowded := c.from.IsValid() && l.byAddress[c.from] >= PerAddress(l.most); crowded || l.open >= l.most {
+		for e := l.idle.Front(); e != nil && replaced == nil; e = e.Next() {
+			if idle, _ := e.Value.(*conn); !crowded || idle.from == c.from {
+				replaced = idle
+			}
+		}
+		if replaced == nil {
+			return nil, false
+		}
+		l.remove(replaced)
+	}
+	l.open++
+	l.byAddress[c.from]++
+	return replaced, true
+}
+
+// remove stops counting a connection. It is idempotent. The caller holds the lock.
+func (l *limited) remove(c *conn) {
+	if c.removed {
+		return
+	}
+	l.setIdle(c, false)
+	c.removed = true
+	l.open--
+	if l.byAddress[c.from]--; l.byAddress[c.from] == 0 {
+		delete(l.byAddress, c.from)
+	}
+}
+
+// setIdle must be called with the lock.
+func (l *limited) setIdle(c *conn, idle bool) {
+	if c.idle != nil {
+		l.idle.Remove(c.idle)
+		c.idle = nil
+	}
+	if idle && !c.removed {
+		c.idle = l.idle.PushBack(c)
+	}
+}
+
+func (l *limited) warn(msg string, args ...any) {
+	if time.Since(l.warned) > warnAgain {
+		l.warned = time.Now()
+		l.log.Warn(msg, append(args, "address", l.Addr().String())...)
+	}
+}
+
+// ConnState is for http.Server.ConnState. It tells Limit which connections are idle: those that wait for a request's header. Any wrapper
+// around the connections must have a NetConn method, as tls.Conn has.
+func ConnState(c net.Conn, state http.ConnState) {
+	for {
+		switch layer := c.(type) {
+		case *conn:
+			layer.of.mu.Lock()
+			layer.of.setIdle(layer, state == http.StateNew || state == http.StateIdle)
+			layer.of.mu.Unlock()
+			return
+		case interface{ NetConn() net.Conn }:
+			c = layer.NetConn()
+		default:
+			return
+		}
+	}
+}
+
+type conn struct {
+	net.Conn
+
+	of   *limited
+	from netip.Addr // zero on a Unix socket
+	// The listener's lock protects the rest.
+	idle    *list.Element
+	removed bool
+}
+
+// Close implements net.Conn.
+func (c *conn) Close() error {
+	c.of.mu.Lock()
+	c.of.remove(c)
+	c.of.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// NetConn returns the underlying connection.
+func (c *conn) NetConn() net.Conn { return c.Conn }
+
+// CloseWrite lets a proxy pass on the end of one direction, and keep the other one open.
+func (c *conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
