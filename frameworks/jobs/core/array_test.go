@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -19,7 +20,7 @@ func (w *world) array(count, parallel int, task, more string) {
 
 // finish ends all tasks, and lets a second pass. It counts the successes of each index.
 func (w *world) finish(successes map[int]int, fails func(index int) bool) {
-	for _, p := range sorted(w.tasks) {
+	for _, p := range step.Sorted(w.tasks) {
 		if i := p.Instance; !p.killed && fails(i.Index) {
 			w.report(i.ID, mesos.TaskState_TASK_FAILED, nil)
 		} else if !p.killed {
@@ -69,12 +70,12 @@ func TestEachIndexSucceedsOnce(t *testing.T) {
 			"finish":  func(t *rapid.T) { w.finish(successes, func(int) bool { return pick(t, false, false, true) }) },
 			"lose": func(t *rapid.T) {
 				if len(w.tasks) > 0 {
-					w.report(pick(t, sorted(w.tasks)...).Instance.ID, mesos.TaskState_TASK_GONE, nil)
+					w.report(pick(t, step.Sorted(w.tasks)...).Instance.ID, mesos.TaskState_TASK_GONE, nil)
 				}
 			},
 			"kill": func(t *rapid.T) {
 				if len(w.tasks) > 0 {
-					w.done(w.Submit(job.Submission{Kill: []string{pick(t, sorted(w.tasks)...).Instance.ID}}))
+					w.done(w.Submit(job.Submission{Kill: []string{pick(t, step.Sorted(w.tasks)...).Instance.ID}}))
 				}
 			},
 			"": func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1)); w.checkStore() },
@@ -98,9 +99,9 @@ func TestStepsOfAnArrayDontGrow(t *testing.T) {
 		w.always = func() {
 			data, _ := json.Marshal(w.last.Change)
 			size = max(size, len(data))
-			for _, e := range w.jobs {
-				for _, d := range e.demands {
-					w.equal(len(d.indexes) <= 20, "true")
+			for _, e := range w.cache.Jobs {
+				for _, d := range e.Demands {
+					w.equal(len(d.Indexes) <= 20, "true")
 				}
 			}
 		}
@@ -153,7 +154,9 @@ func TestArraysStartOver(t *testing.T) {
 		"another task":  func(w *world) { w.array(10, 2, `env = { A = "b" }`, after) },
 		"another count": func(w *world) { w.array(11, 2, "", after) },
 		"new input":     func(w *world) { w.submit(before, "b"); w.array(10, 2, "", after) },
-		"restart":       func(w *world) { w.done(w.Submit(job.Submission{Jobs: []job.Spec{*w.jobs["a"].spec()}, Restart: true})) },
+		"restart": func(w *world) {
+			w.done(w.Submit(job.Submission{Jobs: []job.Spec{*w.cache.Jobs["a"].Spec()}, Restart: true}))
+		},
 		"purge": func(w *world) {
 			_, _ = w.Submit(job.Submission{Stop: []string{"a"}, Purge: true})
 			w.array(10, 2, "", after)

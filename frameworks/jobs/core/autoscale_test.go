@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/autoscale"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -41,17 +43,17 @@ func (w *scaled) job() *job.Job { return w.state.Job("web") }
 func (w *scaled) rounds(n int, cpus, mem float64) (counts []int) {
 	for range n {
 		w.pass(10)
-		usage, serving := map[Task]Usage{}, float64(count(w.state.Instances("web"), (*job.Instance).Serving))
+		usage, serving := map[step.Task]autoscale.Usage{}, float64(job.Count(w.state.Instances("web"), (*job.Instance).Serving))
 		for _, i := range w.state.Instances("web") {
 			share := 1 / serving
 			if !i.Serving() {
 				share = 100
 			}
 			if w.cpuTime[i.ID] += 10 * cpus * share; w.silent[i.Agent] == "" {
-				usage[Task{i.ID, i.Agent}] = Usage{w.time, new(w.cpuTime[i.ID]), new(mem * share)}
+				usage[step.Task{ID: i.ID, Agent: i.Agent}] = autoscale.Usage{Time: w.time, CPU: new(w.cpuTime[i.ID]), Mem: new(mem * share)}
 			}
 		}
-		w.Measured(usage, w.silent)
+		w.Scalers.Measured(usage, w.silent)
 		w.step()
 		counts = append(counts, w.job().Wanted)
 	}
@@ -59,33 +61,6 @@ func (w *scaled) rounds(n int, cpus, mem float64) (counts []int) {
 }
 
 const byMemory = `autoscale { min = 2; max = 10; mem = 50; down_after = "30s" }`
-
-func TestNeeded(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		used                   []float64
-		instances, count, want int
-	}{
-		"at the target":           {[]float64{40, 60}, 2, 2, 2},
-		"a little above":          {[]float64{54, 54}, 2, 2, 2},
-		"above":                   {[]float64{56, 56}, 2, 2, 3},
-		"far above":               {[]float64{900, 900}, 2, 2, 6},
-		"a little below":          {[]float64{46, 46, 46, 46, 46, 46, 46, 46, 46, 46, 46, 46, 46}, 13, 13, 13},
-		"below":                   {[]float64{20, 20, 20, 20}, 4, 4, 2},
-		"no data":                 {nil, 4, 4, 4},
-		"new ones will help":      {[]float64{100, 100}, 4, 4, 4},
-		"new ones aren't enough":  {[]float64{150, 150}, 4, 4, 6},
-		"silent ones may be busy": {[]float64{1, 1}, 4, 4, 4},
-		"few are silent":          {[]float64{1, 1, 1, 1, 1}, 6, 6, 3},
-		"an update has one more":  {[]float64{50, 50, 50}, 3, 2, 2},
-		"no room, and busy":       {[]float64{100, 100}, 2, 8, 8},
-		"no room, and idle":       {[]float64{10, 10}, 2, 8, 1},
-	} {
-		if got, _ := needed(c.used, c.instances, c.count, 50); got != c.want {
-			t.Errorf("%s: got %d, want %d", name, got, c.want)
-		}
-	}
-}
 
 func TestAutoscaleByCPU(t *testing.T) {
 	t.Parallel()

@@ -1,17 +1,22 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // The limits of a team.
 const (
-	maxJobs    = 2000
-	maxHistory = 32 << 20
+	maxJobs = 2000
 	// leastQuota is the smallest Core.Quota. A team can have instancesPerQuota for each of these in its own.
 	leastQuota, instancesPerQuota = 64 << 20, 50_000
 	// maxChange limits the size of the new versions in one submission. Storing them takes ten times that much memory, and other
@@ -20,28 +25,22 @@ const (
 	// maxStored and maxEntries are for secrets, and also for notes.
 	maxStored  = 4 << 20
 	maxEntries = 2000
-	// maxHomes limits the size of the homes, which purged jobs leave behind.
-	maxHomes = 16 << 20
-)
-
-// Estimated sizes in bytes, summed over all parts of the scheduler.
-const (
 	// jobSize is mostly for ended instances and runs.
 	jobSize = 24 << 10
 	// An instance has two records, one in the core and one in the store, plus a message.
 	recordSize   = 384
-	instanceSize = 2*recordSize + maxMessage
+	instanceSize = 2*recordSize + job.MaxMessage
 	endpointSize = 384
 	portSize     = 128
 	probeSize    = 384
-	volumeSize   = 64 + homeSize
+	volumeSize   = 64 + volume.HomeSize
 )
 
 // checkTargets checks that what a submission refers to is there.
 func (c *Core) checkTargets(s job.Submission) error {
 	for name, want := range s.Expect {
 		have := 0
-		if e := c.jobs[name]; e != nil {
+		if e := c.cache.Jobs[name]; e != nil {
 			have = e.Current().Number
 		}
 		if have != want {
@@ -49,12 +48,12 @@ func (c *Core) checkTargets(s job.Submission) error {
 		}
 	}
 	for _, name := range s.Stop {
-		if _, err := c.job(name); err != nil {
+		if _, err := c.cache.Get(name); err != nil {
 			return err
 		}
 	}
 	for _, id := range s.Kill {
-		if c.instances[id] == nil {
+		if c.cache.Instances[id] == nil {
 			return fmt.Errorf("instance %.200q: %w", id, job.ErrNotFound)
 		}
 	}
@@ -76,14 +75,14 @@ func CheckChange(jobs, size int) error {
 }
 
 // SizeOf returns the least that a version with a normalized spec counts as in CheckChange.
-func SizeOf(s job.Spec) int { return sizeOf([]*job.Version{{Spec: s}}) }
+func SizeOf(s job.Spec) int { return cache.SizeOf([]*job.Version{{Spec: s}}) }
 
 // checkVersions checks new versions against the team's other jobs. Stopping jobs is always possible.
 func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 	if len(versions) == 0 {
 		return nil
 	}
-	specs, size, instances := map[string]*job.Spec{}, sizeOf(versions), 0
+	specs, size, instances := map[string]*job.Spec{}, cache.SizeOf(versions), 0
 	if err := CheckChange(len(versions), size); err != nil {
 		return err
 	}
@@ -93,34 +92,25 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 		if specs[name] != nil || slices.Contains(s.Stop, name) {
 			return fmt.Errorf("%w %q: it appears twice", job.ErrInvalid, name)
 		}
-		if e := c.jobs[name]; e != nil && e.spec().Type != v.Spec.Type {
-			return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, name, e.spec().Type)
-		}
-		if s.Restart && v.Spec.IsParameterized() {
-			return fmt.Errorf("%w %q: it has parameters; run it with `mezzo job dispatch`", job.ErrInvalid, name)
-		}
-		if err := c.checkResident(&v.Spec); err != nil {
+		if err := c.checkSpec(&v.Spec, s.Restart); err != nil {
 			return err
-		}
-		if v.Spec.Type == job.System && !c.listed {
-			return fmt.Errorf("%w: count the instances of system job %q: %s; try again", job.ErrUnavailable, name, unlisted)
 		}
 		specs[name], instances = &v.Spec, instances+max(c.most(&v.Spec), c.earlierCount(name))
 		memory += c.memoryOf(&v.Spec, false)
 	}
-	for name, e := range c.jobs {
-		if size += e.size; specs[name] == nil {
-			if specs[name] = e.spec(); !e.Stopped && !e.spent() {
-				instances += max(c.most(e.spec()), c.earlierCount(name))
+	for name, e := range c.cache.Jobs {
+		if size += e.Size; specs[name] == nil {
+			if specs[name] = e.Spec(); !e.Stopped && !batch.Spent(e) {
+				instances += max(c.most(e.Spec()), c.earlierCount(name))
 			}
-			memory += c.memoryOf(e.spec(), e.Stopped || e.spent()) + e.arraySize()
+			memory += c.memoryOf(e.Spec(), e.Stopped || batch.Spent(e)) + batch.ArraySize(e)
 		}
 	}
 	quota := max(c.Quota, leastQuota)
 	maxInstances := int(instancesPerQuota * quota / leastQuota)
-	if len(specs) > maxJobs || instances > maxInstances || size > maxHistory {
+	if len(specs) > maxJobs || instances > maxInstances || size > cache.MaxHistory {
 		return fmt.Errorf("%w: a team can have %d jobs, %d instances and %d MiB of versions; make room with `mezzo job stop --purge`",
-			job.ErrConflict, maxJobs, maxInstances, maxHistory>>20)
+			job.ErrConflict, maxJobs, maxInstances, cache.MaxHistory>>20)
 	}
 	if int64(size+memory) > quota {
 		return fmt.Errorf("%w: a team can have %d MiB, but this one would have %.1f of versions and %.1f of jobs and instances; "+
@@ -129,13 +119,20 @@ func (c *Core) checkVersions(versions []*job.Version, s job.Submission) error {
 	return checkOrder(versions, specs)
 }
 
-// hasRoomFor reports whether the team can add this version without exceeding its limit.
-func (c *Core) hasRoomFor(v *job.Version) bool {
-	size := sizeOf([]*job.Version{v})
-	for _, e := range c.jobs {
-		size += e.size
+// checkSpec checks that a spec can follow its job's current one.
+func (c *Core) checkSpec(s *job.Spec, restart bool) error {
+	e := c.cache.Jobs[s.Name]
+	switch {
+	case e != nil && e.Spec().Type != s.Type:
+		return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, s.Name, e.Spec().Type)
+	case restart && s.IsParameterized():
+		return fmt.Errorf("%w %q: it has parameters; run it with `mezzo job dispatch`", job.ErrInvalid, s.Name)
+	case s.Type == job.System && !c.Fleet.Listed:
+		return fmt.Errorf("%w: count the instances of system job %q: %s; try again", job.ErrUnavailable, s.Name, fleet.Unlisted)
+	case e != nil:
+		return cmp.Or(c.volumes.CheckResident(s), e.CheckPersistent(s))
 	}
-	return size <= maxHistory
+	return c.volumes.CheckResident(s)
 }
 
 // memoryOf returns how many bytes a job counts as, without its versions. Instances of earlier versions count until they have ended.
@@ -145,8 +142,8 @@ func (c *Core) memoryOf(s *job.Spec, stopped bool) int {
 		n = max(c.most(s), c.earlierCount(s.Name))
 		n += min(n, surgeOf(s))
 	}
-	if e := c.jobs[s.Name]; e != nil && len(e.instances) > 0 {
-		n = max(n, len(e.instances))
+	if e := c.cache.Jobs[s.Name]; e != nil && len(e.Instances) > 0 {
+		n = max(n, len(e.Instances))
 		for _, v := range e.Versions {
 			each = max(each, sizeOfInstance(&v.Spec))
 		}
@@ -167,12 +164,12 @@ func surgeOf(s *job.Spec) int {
 
 func sizeOfInstance(s *job.Spec) int {
 	size := instanceSize + 3*len(s.Name) + containerSize*len(s.Task.Containers)
-	size += rankOf(s.Task.Resident()) * (volumeSize + 3*len(s.Name))
+	size += step.Rank(s.Task.Resident()) * (volumeSize + 3*len(s.Name))
 	for _, p := range s.Task.Ports {
 		size += portSize + 2*len(p.Name)
 	}
 	for _, v := range s.Task.Volumes {
-		size += volumeSize * rankOf(named(v))
+		size += volumeSize * step.Rank(volume.Named(v))
 	}
 	if len(s.Task.Ports) > 0 {
 		size += endpointSize + probeSize*max(1, len(s.Task.Health))
@@ -188,16 +185,16 @@ func (c *Core) most(s *job.Spec) int {
 	if s.Type != job.System {
 		return mostOf(s)
 	}
-	if e := c.jobs[s.Name]; e != nil && !c.listed {
+	if e := c.cache.Jobs[s.Name]; e != nil && !c.Fleet.Listed {
 		return e.Wanted
 	}
-	return len(c.agents)
+	return len(c.Fleet.Agents)
 }
 
 // earlierCount returns how many instances a job can want whatever its latest version says: those of its active run, or of the
 // version that it falls back to.
 func (c *Core) earlierCount(name string) int {
-	e := c.jobs[name]
+	e := c.cache.Jobs[name]
 	if e == nil {
 		return 0
 	}
@@ -258,4 +255,12 @@ func checkStored[T string | []byte](what string, all map[string]T) error {
 		return fmt.Errorf("%w: a team can have %d %s, with %d MiB in total", job.ErrConflict, maxEntries, what, maxStored>>20)
 	}
 	return nil
+}
+
+// mostOf returns the highest count that a spec allows.
+func mostOf(s *job.Spec) int {
+	if s.Autoscale != nil {
+		return s.Autoscale.Max
+	}
+	return *s.Count
 }

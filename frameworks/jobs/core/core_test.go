@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -60,7 +63,7 @@ func deployed(t *testing.T, more string) *world {
 
 func TestBrokenVersionsAreRolledBack(t *testing.T) {
 	w := deployed(t, "")
-	first := fmt.Sprint(sorted(w.tasks)[0].Instance.ID)
+	first := fmt.Sprint(step.Sorted(w.tasks)[0].Instance.ID)
 	for command, reason := range map[string]string{"false": "keep failing", "liar": "keep failing", "sick": "don't pass their checks"} {
 		w.web(3, command, `update { deadline = "30s" }`)
 		broken := w.state.Job("web").Current().Number
@@ -90,7 +93,7 @@ func TestTrials(t *testing.T) {
 			_, err := w.Promote("web")
 			w.contains(err, "no healthy update")
 			w.keep(2, 6)
-			w.report(sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_FAILED, nil)
+			w.report(step.Sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_FAILED, nil)
 			w.pass(60)
 			w.equal(w.serving("web"), want[0])
 			w.done(w.Promote("web"))
@@ -121,7 +124,7 @@ func TestRebalancing(t *testing.T) {
 func TestMaintenance(t *testing.T) {
 	w := deployed(t, "")
 	w.join("b")
-	w.Announce("inverse", "a0", w.time.Add(headStart+time.Minute), time.Time{})
+	w.Fleet.Announce("inverse", "a0", w.time.Add(fleet.HeadStart+time.Minute), time.Time{})
 	w.pass(59)
 	w.equal(w.layout(), "[3 0]")
 	limits, accepted := w.always, ""
@@ -142,7 +145,7 @@ func TestMaintenance(t *testing.T) {
 func TestUnreachableInstances(t *testing.T) {
 	w := deployed(t, `restart { unreachable = "10s" }`)
 	w.keep(2, 4)
-	id := sorted(w.tasks)[0].Instance.ID
+	id := step.Sorted(w.tasks)[0].Instance.ID
 	for _, c := range []struct{ seconds, launches int }{{5, 3}, {15, 4}} {
 		w.report(id, mesos.TaskState_TASK_UNREACHABLE, nil)
 		w.pass(c.seconds)
@@ -157,7 +160,7 @@ func TestLateResultOfReadyCheck(t *testing.T) {
 	w := newWorld(t, "a")
 	w.submit(`job "web" { task { command = "x"; port "http" {} } }`)
 	w.pass(2)
-	id := sorted(w.tasks)[0].Instance.ID
+	id := step.Sorted(w.tasks)[0].Instance.ID
 	w.Probed(id, job.Ready, "", false)
 	for n, want := range []string{"map[x:1]", "map[x:1]", "map[]"} {
 		result := &mesos.CheckStatusInfo{Tcp: &mesos.CheckStatusInfo_Tcp{Succeeded: new(n == 1)}}
@@ -186,10 +189,10 @@ func TestBadSecretIsRolledBack(t *testing.T) {
 	w.pass(10)
 	w.done(set("bad"))
 	w.pass(10)
-	w.equal(string(sorted(w.tasks)[0].Version.Secrets["key"]), "bad")
+	w.equal(string(step.Sorted(w.tasks)[0].Version.Secrets["key"]), "bad")
 	w.done(w.Rollback("web", job.Rollback{}))
 	w.pass(10)
-	w.equal(string(sorted(w.tasks)[0].Version.Secrets["key"]), "good")
+	w.equal(string(step.Sorted(w.tasks)[0].Version.Secrets["key"]), "good")
 	_, err := set("")
 	w.contains(err, "needs the secret")
 }
@@ -202,7 +205,7 @@ func TestPurgedDependency(t *testing.T) {
 		w.done(w.Submit(job.Submission{Secrets: map[string][]byte{"key": []byte(value)}}))
 		w.pass(15)
 	}
-	secret := func() string { return string(sorted(w.tasks)[0].Version.Secrets["key"]) }
+	secret := func() string { return string(step.Sorted(w.tasks)[0].Version.Secrets["key"]) }
 	set("first")
 	w.submit(`job "migrate" { type = "batch"; task { command = "true" } }
 		job "web" { after = ["migrate"]; task { command = "x"; secret "key" { env = "KEY" } } }`)
@@ -280,12 +283,12 @@ func TestRefusals(t *testing.T) {
 func TestStepsAreBounded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, make([]string, 60)...)
-	w.always = func() { w.equal(len(w.last.Change.Instances) <= stepBudget, "true") }
+	w.always = func() { w.equal(len(w.last.Change.Instances) <= step.Limit, "true") }
 	w.submit(`job "web" { count = 2500; task { command = "x" } }`)
 	w.pass(1)
 	w.equal(w.launches, "2500")
 	w.done(w.Submit(job.Submission{Stop: []string{"web"}}))
-	w.equal(count(w.state.Instances("web"), live), "0")
+	w.equal(job.Count(w.state.Instances("web"), job.Live), "0")
 }
 
 func TestLargeTasksAreLaunchedInTurns(t *testing.T) {
@@ -313,7 +316,7 @@ func TestSlowPatternsTakeTurnsAndAreTriedOnce(t *testing.T) {
 	}
 	w.pass(1)
 	w.always = func() {
-		if w.budget < stepBudget*3/4 {
+		if w.Budget < step.Limit*3/4 {
 			slow++
 		}
 	}
@@ -362,7 +365,7 @@ func TestEarlierCountsStayWithinTheLimit(t *testing.T) {
 			w.contains(err, "50000 instances")
 			w.submit("%s", lower)
 			w.pass(20)
-			w.equal(count(w.state.Instances("a"), live), "3")
+			w.equal(job.Count(w.state.Instances("a"), job.Live), "3")
 			_, err = w.Submit(w.parse(spec("b", 1, more)))
 			w.contains(err, "50000 instances")
 			w.done(w.Submit(job.Submission{Stop: []string{"a"}}))
@@ -374,9 +377,9 @@ func TestEarlierCountsStayWithinTheLimit(t *testing.T) {
 func TestMessagesAreCutInBytes(t *testing.T) {
 	w := deployed(t, "")
 	w.keep(0, 6)
-	id, long := sorted(w.tasks)[0].Instance.ID, "x"+strings.Repeat("\U0001F600", 600)
+	id, long := step.Sorted(w.tasks)[0].Instance.ID, "x"+strings.Repeat("\U0001F600", 600)
 	w.Probed(id, job.Healthy, long, false)
-	w.equal(len(w.instances[id].Message), "478")
+	w.equal(len(w.cache.Instances[id].Message), "478")
 	w.Update(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_FAILED.Enum(), Message: &long})
 	w.step()
 	w.equal(w.state.Job("web").LastFailure.Message, long[:237]+" ... "+long[len(long)-236:])
@@ -402,7 +405,7 @@ func TestChangeStoresOnlyNewHistory(t *testing.T) {
 			t.Fatalf("the change has %d KiB", len(data)>>10)
 		}
 		stored, _ := json.Marshal(w.state.Job("cron"))
-		own, _ := json.Marshal(w.jobs["cron"].Job)
+		own, _ := json.Marshal(w.cache.Jobs["cron"].Job)
 		w.equal(string(stored), string(own))
 	}
 	w.pass(5)
@@ -418,14 +421,14 @@ func (w *world) failOften() {
 		ports += fmt.Sprintf(`port "%062d" {}`, n)
 	}
 	w.submit(`job "cron" { type = "batch"; cron { schedule = "@every 1s" } task { command = "x"; %s } }`, ports)
-	for range 3 * keptRuns {
+	for range 3 * batch.KeptRuns {
 		w.pass(1)
 		for id := range w.tasks {
 			w.Update(&mesos.TaskStatus{TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_ERROR.Enum(), Message: new(strings.Repeat("<", 1000))})
 		}
 		clear(w.tasks)
 	}
-	w.equal(len(w.state.Job("cron").Runs), fmt.Sprint(keptRuns))
+	w.equal(len(w.state.Job("cron").Runs), fmt.Sprint(batch.KeptRuns))
 }
 
 func TestReasonsForWaitingAreShort(t *testing.T) {

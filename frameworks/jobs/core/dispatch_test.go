@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -31,7 +32,7 @@ func TestDispatch(t *testing.T) {
 	}
 	w.pass(1)
 	spec := w.state.Job("t/dispatch-y").Current().Spec
-	w.equal([]any{len(w.tasks), spec.Priority, job.Usage(spec.Parameters), job.Usage(w.jobs["t"].spec().Parameters)},
+	w.equal([]any{len(w.tasks), spec.Priority, job.Usage(spec.Parameters), job.Usage(w.cache.Jobs["t"].Spec().Parameters)},
 		`[4 5 [IN="y"] [MODE="fast"] IN=... [MODE="fast"]]`)
 
 	// Neither new input nor a new secret makes a dispatch run again.
@@ -39,7 +40,7 @@ func TestDispatch(t *testing.T) {
 	w.submit(before, "b")
 	w.done(w.Submit(job.Submission{Secrets: map[string][]byte{"key": []byte("2")}}))
 	w.pass(5)
-	w.equal([]any{w.launches, w.jobs["t/dispatch-x"].Current().Number, w.jobs["t/dispatch-x"].LastRun().Phase}, "[6 1 succeeded]")
+	w.equal([]any{w.launches, w.cache.Jobs["t/dispatch-x"].Current().Number, w.cache.Jobs["t/dispatch-x"].LastRun().Phase}, "[6 1 succeeded]")
 	w.checkStore()
 }
 
@@ -60,7 +61,7 @@ func TestBadDispatches(t *testing.T) {
 	}
 	_, err = w.Submit(w.parse(`job "b" { after = ["t"]; task { command = "x" } }`))
 	w.contains(err, "never runs by itself")
-	_, err = w.Submit(job.Submission{Jobs: []job.Spec{*w.jobs["t"].spec()}, Restart: true})
+	_, err = w.Submit(job.Submission{Jobs: []job.Spec{*w.cache.Jobs["t"].Spec()}, Restart: true})
 	w.contains(err, "run it with `mezzo job dispatch`")
 	w.done(w.Submit(job.Submission{Stop: []string{"t"}}))
 	_, err = w.dispatch("t", "y", "1")
@@ -73,7 +74,7 @@ func TestEndedDispatchesAreRemoved(t *testing.T) {
 	w.submit(withParameters+withParameters, "good", "true", `volume "data" { name = "data"; shared = true }`, "", "bad", "false", "", "")
 	_, err := w.dispatch("bad", "x", "1")
 	w.must(err)
-	const dispatches = keptDispatches + 50
+	const dispatches = batch.KeptDispatches + 50
 	for n := range dispatches {
 		_, err := w.dispatch("good", fmt.Sprint(n), "1")
 		if w.must(err); n%10 == 9 {
@@ -83,8 +84,8 @@ func TestEndedDispatchesAreRemoved(t *testing.T) {
 	w.pass(5)
 	w.equal(len(w.state.Jobs()), fmt.Sprint(3+dispatches))
 	w.restart()
-	w.pass(int(resultTime.Seconds()))
-	w.equal([]int{len(w.state.Jobs()), len(w.state.Homes)}, fmt.Sprint([]int{3 + keptDispatches, keptDispatches}))
+	w.pass(int(batch.ResultTime.Seconds()))
+	w.equal([]int{len(w.state.Jobs()), len(w.state.Homes)}, fmt.Sprint([]int{3 + batch.KeptDispatches, batch.KeptDispatches}))
 	w.equal([]bool{w.state.Job("bad/dispatch-x") != nil, w.state.Job("good/dispatch-49") != nil, w.state.Job("good/dispatch-50") != nil}, "[true false true]")
 	w.checkStore()
 }
@@ -96,7 +97,7 @@ func TestParameterizedJobsAndEndedDispatchesCountAsNoInstances(t *testing.T) {
 	for n := range 5 {
 		_, err := w.dispatch("t", fmt.Sprint(n), "1")
 		if w.must(err); n == 3 { // one more would exceed the team's memory
-			w.endRun(w.jobs["t/dispatch-0"], job.Failed, "")
+			w.runs.End(w.cache.Jobs["t/dispatch-0"], job.Failed, "")
 		}
 	}
 }

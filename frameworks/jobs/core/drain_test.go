@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/rollout"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -14,7 +15,7 @@ const drainTimeout = 5 * time.Minute
 func (w *world) drain(agents ...int) {
 	for _, n := range agents {
 		a := &w.machines[n]
-		w.AnnounceDrain("drain-"+a.ID, a.ID, w.time, drainTimeout)
+		w.Rollouts.AnnounceDrain("drain-"+a.ID, a.ID, w.time, drainTimeout)
 		a.Closed, a.Deactivated = true, true
 	}
 }
@@ -24,11 +25,11 @@ func (w *world) drained(agent string, seconds int) string {
 	w.Helper()
 	for range seconds {
 		w.pass(1)
-		if r, found := w.DrainReports()[agent]; found && r.Left == 0 {
+		if r, found := w.Rollouts.DrainReports()[agent]; found && r.Left == 0 {
 			return fmt.Sprint(r.Notes)
 		}
 	}
-	w.Fatalf("the drain isn't done: %+v, %v", w.DrainReports(), w.running())
+	w.Fatalf("the drain isn't done: %+v, %v", w.Rollouts.DrainReports(), w.running())
 	return ""
 }
 
@@ -68,13 +69,13 @@ func TestDrainTakesARequestAndADeactivation(t *testing.T) {
 	w.web(3, "v1", "")
 	w.pass(20)
 	w.machines[0].Closed, w.machines[0].Deactivated = true, true
-	w.AnnounceDrain("same machine", "a1", w.time, time.Second)
-	w.AnnounceDrain("called off", "a2", w.time, time.Second)
+	w.Rollouts.AnnounceDrain("same machine", "a1", w.time, time.Second)
+	w.Rollouts.AnnounceDrain("called off", "a2", w.time, time.Second)
 	w.Retract("called off")
 	w.pass(10)
 	w.machines[2].Closed, w.machines[2].Deactivated = true, true
 	w.pass(30)
-	w.equal([]any{w.layout(), w.launches, len(w.DrainReports())}, "[[1 1 1] 3 0]")
+	w.equal([]any{w.layout(), w.launches, len(w.Rollouts.DrainReports())}, "[[1 1 1] 3 0]")
 }
 
 func TestDrainStopsWhatCannotMove(t *testing.T) {
@@ -145,7 +146,7 @@ func TestDrainWithinQuota(t *testing.T) {
 		least int
 		notes string
 	}{
-		"used up":   {6, 2, "[api stops before it's replaced: " + noQuota + " web stops before it's replaced: " + noQuota + "]"},
+		"used up":   {6, 2, "[api stops before it's replaced: " + rollout.NoQuota + " web stops before it's replaced: " + rollout.NoQuota + "]"},
 		"one spare": {7, 3, "[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -159,16 +160,16 @@ func TestDrainWithinQuota(t *testing.T) {
 			}
 			m.pass(30)
 			m.agents[0].Closed, m.agents[0].Deactivated, m.agents[1].Closed = true, true, false
-			team.AnnounceDrain("drain", "a0", m.now, time.Hour)
+			team.Rollouts.AnnounceDrain("drain", "a0", m.now, time.Hour)
 			for range 300 {
 				m.pass(1)
 				for _, name := range []string{"api", "web"} {
-					if n := count(team.state.Instances(name), (*job.Instance).Serving); n < test.least {
+					if n := job.Count(team.state.Instances(name), (*job.Instance).Serving); n < test.least {
 						t.Fatalf("only %d instances of %s serve", n, name)
 					}
 				}
 			}
-			r := team.DrainReports()["a0"]
+			r := team.Rollouts.DrainReports()["a0"]
 			m.expect(fmt.Sprint(r.Left, len(m.tasks), r.Notes), "0 6 "+test.notes)
 		})
 	}
@@ -178,12 +179,12 @@ func TestDrainGivesUpOnReplacements(t *testing.T) {
 	w := guarded(t)
 	w.web(1, "v1", "")
 	w.pass(20)
-	w.jobs["web"].Current().Spec.Task.Command = "false"
+	w.cache.Jobs["web"].Current().Spec.Task.Command = "false"
 	for _, p := range w.tasks {
 		p.away = true // so that it doesn't fail, too
 	}
 	w.drain(0)
 	w.pass(int(drainTimeout.Seconds()) - 10)
-	w.contains(w.DrainReports()["a0"], "1 [web waits for a replacement: pausing after repeated failures")
+	w.contains(w.Rollouts.DrainReports()["a0"], "1 [web waits for a replacement: pausing after repeated failures")
 	w.contains(w.drained("a0", 20), "no replacement was ready in time")
 }

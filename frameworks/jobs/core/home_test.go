@@ -3,6 +3,7 @@ package core
 import (
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -64,7 +65,7 @@ func TestFailedFirstLaunchLeavesNoHome(t *testing.T) {
 			w.submit("%s", service("db", 1, "v1", localVolume, ""))
 			w.pass(1)
 			w.restart()
-			id := sorted(w.tasks)[0].Instance.ID
+			id := step.Sorted(w.tasks)[0].Instance.ID
 			for _, state := range c.states {
 				w.report(id, state, nil)
 			}
@@ -80,7 +81,7 @@ func TestFailedLaterLaunchKeepsTheHome(t *testing.T) {
 	w := guarded(t)
 	w.db(1, "v1", localVolume, "")
 	for range 2 {
-		w.report(sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_FAILED, nil)
+		w.report(step.Sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_FAILED, nil)
 		w.machines[0].Closed = w.launches > 1
 		w.pass(1)
 	}
@@ -89,7 +90,7 @@ func TestFailedLaterLaunchKeepsTheHome(t *testing.T) {
 }
 
 // Cloned machines can have the same host name and port.
-func TestTwinsAreNotOneMachine(t *testing.T) {
+func TestClonesAreNotOneMachine(t *testing.T) {
 	for name, volume := range map[string]string{"local": localVolume, "cluster": clusterVolume} {
 		t.Run(name, func(t *testing.T) {
 			w := guarded(t)

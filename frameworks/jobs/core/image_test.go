@@ -3,6 +3,7 @@ package core
 import (
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -32,7 +33,7 @@ func TestOldJobsKeepTheirUser(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		w.pass(15)
-		w.equal([]any{w.launches, sorted(w.tasks)[0].Version.UsesImageUser()}, want)
+		w.equal([]any{w.launches, step.Sorted(w.tasks)[0].Version.UsesImageUser()}, want)
 	}
 	w.submit(first)
 	expect("[1 true]")
@@ -61,7 +62,7 @@ func TestInstanceWaitsForTheCheckOfItsImage(t *testing.T) {
 	w := newWorld(t, "a")
 	w.submit(`job "web" { task { image = "x" } }`)
 	w.pass(1)
-	id := sorted(w.tasks)[0].Instance.ID
+	id := step.Sorted(w.tasks)[0].Instance.ID
 	for _, c := range []struct {
 		healthy *bool
 		serving string

@@ -10,6 +10,9 @@ import (
 	"time"
 	"weak"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -39,13 +42,13 @@ func TestSecretCannotMakeHugeChange(t *testing.T) {
 
 func TestOnlyAddressesAreStoredAsAddresses(t *testing.T) {
 	w := deployed(t, "")
-	id, long := sorted(w.tasks)[0].Instance.ID, strings.Repeat("x", 1<<20)
+	id, long := step.Sorted(w.tasks)[0].Instance.ID, strings.Repeat("x", 1<<20)
 	for _, c := range [][2]string{{long, ""}, {"10.0.0.1", "10.0.0.1"}, {"fd00::1", "fd00::1"}, {"fd00::2%" + long, "fd00::1"}} {
 		w.Update(&mesos.TaskStatus{
 			TaskId: &mesos.TaskID{Value: &id}, State: mesos.TaskState_TASK_RUNNING.Enum(),
 			ContainerStatus: &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: &c[0]}}}}},
 		})
-		w.equal(fmt.Sprintf("%.50s", w.instances[id].IP), c[1])
+		w.equal(fmt.Sprintf("%.50s", w.cache.Instances[id].IP), c[1])
 	}
 }
 
@@ -87,7 +90,7 @@ func TestListsAndMapsCountAsTheirMemory(t *testing.T) { //nolint:paralleltest //
 			w.must(json.Unmarshal([]byte(`{"name": "a", `+fields+`}`), &versions[n].Spec))
 			w.must(versions[n].Spec.Normalize())
 		}
-		return (liveHeap() - before) / len(versions), sizeOf(versions) / len(versions)
+		return (liveHeap() - before) / len(versions), cache.SizeOf(versions) / len(versions)
 	}
 	const plain = `"task": {"command": "x"}`
 	measure(plain) // fills the caches of package json
@@ -117,7 +120,7 @@ func TestPurgedJobsAreFreed(t *testing.T) {
 	}
 	w.submit("%s", jobs)
 	w.pass(1)
-	purged := weak.Make(w.jobs["0"])
+	purged := weak.Make(w.cache.Jobs["0"])
 	w.done(w.Submit(job.Submission{Stop: []string{"0"}, Purge: true}))
 	w.Step() // without new offers
 	if runtime.GC(); purged.Value() != nil {
@@ -130,30 +133,11 @@ func TestPurgedJobsAreFreed(t *testing.T) {
 func TestAutomaticRollbackNeedsRoom(t *testing.T) {
 	w := deployed(t, "")
 	w.web(3, "false", "")
-	w.jobs["web"].size = maxHistory
+	w.cache.Jobs["web"].Size = cache.MaxHistory
 	w.pass(40)
 	web := w.state.Job("web")
 	w.equal([]any{web.Current().Number, web.Deployment.Phase, w.serving("web")}, "[2 failed map[v1:3]]")
 	w.contains(web.Deployment.Message, "no room to roll back")
-}
-
-// One request can change thousands of phases. None of them may cost a look at every job.
-func TestOnlyDependentsAreLookedAt(t *testing.T) {
-	t.Parallel()
-	const spec = `job %q { count = 0; after = [%s]; task { command = "x" } }`
-	w := newWorld(t)
-	w.submit(spec+spec+spec+spec+spec, "a", "", "b", "", "stays", `"a", "a"`, "moves", `"a"`, "purged", `"a"`)
-	w.restart()
-	w.submit(spec, "moves", `"b"`)
-	w.done(w.Submit(job.Submission{Stop: []string{"purged"}, Purge: true}))
-	w.jobs["unrelated"] = &entry{} // reading its spec would panic
-	for _, c := range [][2]string{{"a", "stays"}, {"b", "moves"}} {
-		w.queue = nil
-		w.touchDependents(w.jobs[c[0]])
-		w.equal(len(w.queue), "1")
-		w.equal(w.queue[0].Name, c[1])
-	}
-	w.equal(len(w.dependents["a"]), "1")
 }
 
 // With group_by, each job looks at all agents, however few of them are offered.
@@ -164,7 +148,7 @@ func TestOneOfferCanTakeSeveralSteps(t *testing.T) {
 	for n := range 3 {
 		w.submit(`job "%d" { task { command = "x" } %s }`, n, strings.Repeat(`constraint "hostname" { group_by = 1 }`, 32))
 	}
-	w.Offered(Offer{ID: "offer", Agent: *w.list()[0]})
+	w.Queue.Offered(fleet.Offer{ID: "offer", Agent: *w.list()[0]})
 	w.equal(len(w.Step().Answers), "0")
 	w.step()
 	w.equal(w.launches, "3")
@@ -176,11 +160,11 @@ func TestCostlyPlacerIsUsedForManyLaunches(t *testing.T) {
 	w.pass(1)
 	w.submit(`job "a" { count = 50; task { command = "x" } %s }`, strings.Repeat(`constraint "hostname" { group_by = 1 }`, 32))
 	for _, a := range w.list() {
-		w.Offered(Offer{ID: a.ID, Agent: *a})
+		w.Queue.Offered(fleet.Offer{ID: a.ID, Agent: *a})
 	}
 	w.Step()
 	w.Step()
-	w.equal(len(w.jobs["a"].instances), "50")
+	w.equal(len(w.cache.Jobs["a"].Instances), "50")
 }
 
 func TestLongSchedulesTakeTurns(t *testing.T) {
@@ -191,33 +175,7 @@ func TestLongSchedulesTakeTurns(t *testing.T) {
 	}
 	w.Advance(w.time.Add(time.Minute))
 	w.Step()
-	w.equal([]int{w.jobs["0"].LastRun().Number, w.jobs["2"].LastRun().Number}, "[1 0]")
-}
-
-// Every review describes each rule, and uses that text as a key for each agent that breaks it.
-func TestRulesQuoteOnlyTheStartOfAValue(t *testing.T) {
-	t.Parallel()
-	rules := new(patterns).compile([]job.Constraint{{Attribute: "rack", Is: strings.Repeat("x", 60_000)}})
-	if n := len(rules[0].broken); n > maxMessage {
-		t.Errorf("the description has %d bytes", n)
-	}
-}
-
-// A compiled character class keeps all the memory that the parser needed for it, even if it's left with a single range.
-func TestPatternsCountTheirMemory(t *testing.T) { //nolint:paralleltest // it measures the heap
-	for _, text := range []string{
-		"x[" + strings.Repeat(`\pC\PC`, 15) + "]", strings.Repeat(`x[\pC\PC]`, 15), `(?i)x[\pL\PL]`, "(?i)x[" + strings.Repeat(`\0-\777`, 70) + "]", strings.Repeat(`\pL`, 10),
-	} {
-		all, before := new(patterns), liveHeap()
-		for i := range 20 {
-			if all.get(job.Constraint{Like: fmt.Sprint(text, i)}).compiled == nil {
-				t.Fatalf("%.40s isn't valid", text)
-			}
-		}
-		if used := liveHeap() - before; used > all.size {
-			t.Errorf("20 expressions like %.40s take %d bytes, but count as %d", text, used, all.size)
-		}
-	}
+	w.equal([]int{w.cache.Jobs["0"].LastRun().Number, w.cache.Jobs["2"].LastRun().Number}, "[1 0]")
 }
 
 // A team can restart its core by removing its framework, and hold up the list of agents with its own requests to the master.
@@ -229,8 +187,8 @@ func TestSystemJobsCountBeforeAgentsAreListed(t *testing.T) {
 	w.submit(system, "old")
 	w.restart()
 	_, err := w.Submit(w.parse(fmt.Sprintf(system, "new")))
-	w.contains(err, unlisted)
-	w.equal(w.most(w.jobs["old"].spec()), "1")
+	w.contains(err, fleet.Unlisted)
+	w.equal(w.most(w.cache.Jobs["old"].Spec()), "1")
 }
 
 func TestLargeTeamFitsIntoItsQuota(t *testing.T) {

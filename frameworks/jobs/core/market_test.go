@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/gang"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -23,7 +26,7 @@ type market struct {
 
 	random *rand.Rand
 	now    time.Time
-	agents []Agent
+	agents []fleet.Agent
 	teams  []*tenant
 	tasks  map[string]*simTask
 	offers map[string]*simOffer
@@ -49,15 +52,15 @@ type tenant struct {
 }
 
 type filter struct {
-	refused amounts
+	refused fleet.Amounts
 	until   time.Time
 }
 
 type simTask struct {
-	Launch
+	placement.Launch
 
 	team    *tenant
-	need    *need
+	need    *fleet.Need
 	running bool
 	ends    time.Time
 	killed  bool
@@ -66,7 +69,7 @@ type simTask struct {
 type simOffer struct {
 	team  *tenant
 	agent string
-	room  amounts
+	room  fleet.Amounts
 	since time.Time
 }
 
@@ -80,7 +83,7 @@ func newMarket(t testing.TB, seed uint64, agents, teams int) *market {
 	r, _ := resource.Parse("cpus:64;mem:100000;gpus:8;ports:[1000-30000]", "*")
 	for n := range agents {
 		id := fmt.Sprint("a", n)
-		m.agents = append(m.agents, Agent{ID: id, Host: id, Port: 5051, Total: NewRoom(r), Attributes: map[string]string{"rack": strconv.Itoa(n / 4), "hostname": id}})
+		m.agents = append(m.agents, fleet.Agent{ID: id, Host: id, Port: 5051, Total: fleet.NewRoom(r), Attributes: map[string]string{"rack": strconv.Itoa(n / 4), "hostname": id}})
 	}
 	for n := range teams {
 		m.teams = append(m.teams, &tenant{name: fmt.Sprint("t", n), state: job.NewState(), broken: map[string]time.Time{}, started: map[string]time.Time{}})
@@ -121,8 +124,8 @@ func (m *market) kill(t *tenant, id string) {
 	}
 }
 
-// batch returns a job whose instances take some GPUs for some seconds.
-func batch(name string, instances, gpus, seconds int, changes ...func(*job.Spec)) job.Spec {
+// batchJob returns a job whose instances take some GPUs for some seconds.
+func batchJob(name string, instances, gpus, seconds int, changes ...func(*job.Spec)) job.Spec {
 	s := job.Spec{Name: name, Type: job.Batch, Count: &instances, Restart: &job.Restart{}, Task: job.Task{Command: strconv.Itoa(seconds), CPUs: float64(gpus), GPUs: gpus}}
 	for _, change := range changes {
 		change(&s)
@@ -171,7 +174,7 @@ func (m *market) step(t *tenant) {
 		if t.wanting = out.Wanting; !m.carryOut(t, out) {
 			m.seen["crashes"]++
 			m.restart(t)
-		} else if len(t.queue) == 0 && (out.Wake.IsZero() || out.Wake.After(m.now)) {
+		} else if t.cache.Backlog() == 0 && (out.Wake.IsZero() || out.Wake.After(m.now)) {
 			return
 		}
 	}
@@ -207,10 +210,10 @@ func (m *market) carryOut(t *tenant, out Output) bool {
 	return true
 }
 
-func (m *market) launch(t *tenant, o *simOffer, l Launch) {
+func (m *market) launch(t *tenant, o *simOffer, l placement.Launch) {
 	s := &l.Version.Spec
-	n := needOf(&s.Task)
-	if !o.room.covers(n.amounts) || o.agent != l.Instance.Agent {
+	n := fleet.NeedOf(&s.Task)
+	if !o.room.Covers(n.Amounts) || o.agent != l.Instance.Agent {
 		m.Fatalf("%s doesn't fit its offer", l.Instance.ID)
 	}
 	for _, peer := range l.Peers {
@@ -222,7 +225,7 @@ func (m *market) launch(t *tenant, o *simOffer, l Launch) {
 		m.Fatalf("%s has the peers %v", l.Instance.ID, l.Peers)
 	}
 	seconds, _ := strconv.Atoi(s.Task.Command)
-	o.room, m.tasks[l.Instance.ID] = o.room.minus(n.amounts), &simTask{Launch: l, team: t, need: n, ends: m.now.Add(time.Duration(seconds) * time.Second)}
+	o.room, m.tasks[l.Instance.ID] = o.room.Minus(n.Amounts), &simTask{Launch: l, team: t, need: n, ends: m.now.Add(time.Duration(seconds) * time.Second)}
 	if t.started[s.Name].IsZero() {
 		t.started[s.Name] = m.now
 	}
@@ -241,19 +244,19 @@ func (m *market) checkPreemption(t *tenant, ev job.Event) {
 		return
 	}
 	m.seen["preemptions"]++
-	if victim := t.jobs[ev.Job].spec(); !victim.Preemptible || victim.Priority >= t.jobs[by].spec().Priority {
+	if victim := t.cache.Jobs[ev.Job].Spec(); !victim.Preemptible || victim.Priority >= t.cache.Jobs[by].Spec().Priority {
 		m.Fatalf("%s has preempted %s", by, ev.Job)
 	}
 }
 
 // list returns the agents, without what tasks use.
-func (m *market) list() (all []*Agent) {
-	used := map[string]amounts{}
+func (m *market) list() (all []*fleet.Agent) {
+	used := map[string]fleet.Amounts{}
 	for _, p := range m.tasks {
-		used[p.Instance.Agent] = used[p.Instance.Agent].plus(p.need.amounts)
+		used[p.Instance.Agent] = used[p.Instance.Agent].Plus(p.need.Amounts)
 	}
 	for _, a := range m.agents {
-		a.Free = Room{amounts: a.Total.amounts.minus(used[a.ID]), ports: a.Total.ports}
+		a.Free = fleet.Room{Amounts: a.Total.Amounts.Minus(used[a.ID]), Ports: a.Total.Ports}
 		all = append(all, &a)
 	}
 	return all
@@ -265,7 +268,7 @@ func (m *market) unused(t *tenant) map[string]float64 {
 	for name := range left {
 		for _, p := range m.tasks {
 			if p.team == t || t.sibling == p.team {
-				left[name] -= p.need.amounts[slices.Index(amountNames[:], name)].Float()
+				left[name] -= p.need.Amounts[slices.Index(fleet.AmountNames[:], name)].Float()
 			}
 		}
 	}
@@ -273,11 +276,11 @@ func (m *market) unused(t *tenant) map[string]float64 {
 }
 
 // headroom returns what can still be offered to a team.
-func (m *market) headroom(t *tenant) amounts {
-	left := limitOf(m.unused(t))
+func (m *market) headroom(t *tenant) fleet.Amounts {
+	left := fleet.LimitOf(m.unused(t))
 	for _, o := range m.offers {
 		if o.team == t {
-			left = left.minus(o.room)
+			left = left.Minus(o.room)
 		}
 	}
 	return left
@@ -288,19 +291,19 @@ func (m *market) allocate() (offered bool) {
 	for _, a := range m.list() {
 		for _, o := range m.offers {
 			if o.agent == a.ID {
-				a.Free.amounts = a.Free.amounts.minus(o.room)
+				a.Free.Amounts = a.Free.Amounts.Minus(o.room)
 			}
 		}
 		for _, n := range m.random.Perm(len(m.teams)) {
 			t := m.teams[n]
-			room, f := a.Free.amounts.minus(a.Free.amounts.minus(m.headroom(t))), t.filters[a.ID]
-			if !t.wanting || room[0] == 0 || f.until.After(m.now) && f.refused.covers(room) {
+			room, f := a.Free.Amounts.Minus(a.Free.Amounts.Minus(m.headroom(t))), t.filters[a.ID]
+			if !t.wanting || room[0] == 0 || f.until.After(m.now) && f.refused.Covers(room) {
 				continue
 			}
 			m.serial++
 			id := strconv.Itoa(m.serial)
-			m.offers[id], a.Free.amounts, offered = &simOffer{t, a.ID, room, m.now}, room, true
-			if t.Offered(Offer{ID: id, Agent: *a}); m.random.IntN(2) == 0 { // offers don't come all at once
+			m.offers[id], a.Free.Amounts, offered = &simOffer{t, a.ID, room, m.now}, room, true
+			if t.Queue.Offered(fleet.Offer{ID: id, Agent: *a}); m.random.IntN(2) == 0 { // offers don't come all at once
 				m.step(t)
 			}
 			break
@@ -317,15 +320,15 @@ func (m *market) pass(seconds int) {
 		m.now = m.now.Add(time.Second)
 		for _, t := range m.teams {
 			t.Advance(m.now)
-			t.Listing()
+			t.Queue.Listing()
 		}
-		lists := make([][]*Agent, len(m.teams)) // they are out of date when they arrive
+		lists := make([][]*fleet.Agent, len(m.teams)) // they are out of date when they arrive
 		for n := range lists {
 			lists[n] = m.list()
 		}
 		m.runTasks()
 		for n, t := range m.teams {
-			t.SetLimit(t.quota, m.unused(t))
+			t.Queue.SetLimit(t.quota, m.unused(t))
 			t.SetAgents(lists[n])
 			m.step(t)
 		}
@@ -337,7 +340,7 @@ func (m *market) pass(seconds int) {
 }
 
 func (m *market) runTasks() {
-	for _, p := range sorted(m.tasks) {
+	for _, p := range step.Sorted(m.tasks) {
 		switch id, over := p.Instance.ID, !m.now.Before(p.ends); {
 		case p.killed && over:
 			m.report(p.team, id, mesos.TaskState_TASK_KILLED)
@@ -370,9 +373,9 @@ func (m *market) checkGangs() {
 		}
 		t.broken = map[string]time.Time{}
 		for name, n := range running {
-			if e := t.jobs[name]; n+e.LastRun().Succeeded != *e.spec().Count {
-				t.broken[name] = earlier(before[name], m.now)
-				if t.quota == nil || m.now.Sub(t.broken[name]) > patience {
+			if e := t.cache.Jobs[name]; n+e.LastRun().Succeeded != *e.Spec().Count {
+				t.broken[name] = step.Earlier(before[name], m.now)
+				if t.quota == nil || m.now.Sub(t.broken[name]) > step.Patience {
 					m.Fatalf("%s has %d tasks", name, n)
 				}
 			}

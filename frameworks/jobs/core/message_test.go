@@ -3,6 +3,7 @@ package core
 import (
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -12,7 +13,7 @@ func TestNotReadyHasAReason(t *testing.T) {
 	w := newWorld(t, "a")
 	w.submit(`job "web" { task { command = "x"; port "http" {} ready { path = "/"; statuses = [204, 401] } } update { deadline = "20s" } }`)
 	w.pass(2)
-	id := sorted(w.tasks)[0].Instance.ID
+	id := step.Sorted(w.tasks)[0].Instance.ID
 	for _, c := range []struct {
 		code          *uint32
 		message, want string
@@ -46,7 +47,7 @@ func TestInstancesCountTheirPredecessors(t *testing.T) {
 	w.web(2, "one", "")
 	w.pass(10)
 	for _, end := range []mesos.TaskState{mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_KILLING, mesos.TaskState_TASK_GONE} {
-		for _, p := range sorted(w.tasks) {
+		for _, p := range step.Sorted(w.tasks) {
 			if p.Instance.Index == 1 {
 				p.killed = true
 				w.report(p.Instance.ID, end, nil)
@@ -75,7 +76,7 @@ func TestStoredTasksKeepTheirChecksOnLoopback(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		w.pass(60)
-		w.equal([]any{w.launches, sorted(w.tasks)[0].Version.ChecksAtAddress}, want)
+		w.equal([]any{w.launches, step.Sorted(w.tasks)[0].Version.ChecksAtAddress}, want)
 	}
 	w.web(1, "one", "")
 	expect("[1 true]")
@@ -88,7 +89,7 @@ func TestStoredTasksKeepTheirChecksOnLoopback(t *testing.T) {
 	expect("[2 false]")
 	w.web(2, "one", "")
 	w.pass(10)
-	w.equal(sorted(w.tasks)[1].Version.ChecksAtAddress, "false")
+	w.equal(step.Sorted(w.tasks)[1].Version.ChecksAtAddress, "false")
 	w.web(1, "two", "")
 	expect("[4 true]")
 	w.web(1, "one", "")

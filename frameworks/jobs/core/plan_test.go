@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 )
 
 // A plan has its own compiled expressions, on top of the core's.
@@ -20,7 +22,7 @@ func TestPlansKeepFewPatterns(t *testing.T) { //nolint:paralleltest // it measur
 		most = max(most, liveHeap()-before)
 		return nil
 	})
-	if w.must(err); most > maxPlanned {
+	if w.must(err); most > fleet.MaxPlanned {
 		t.Errorf("the plan took %d bytes", most)
 	}
 }

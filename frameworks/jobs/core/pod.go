@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -22,7 +23,7 @@ func stage(i *job.Instance, pod *job.Task) {
 // containerOf returns the instance of a pod that has a task, and the index of the container. It returns nil for any other task.
 func (c *Core) containerOf(task string) (*job.Instance, int) {
 	dot := strings.LastIndexByte(task, '.')
-	if i := c.instances[task[:max(dot, 0)]]; i != nil && c.instances[task] == nil {
+	if i := c.cache.Instances[task[:max(dot, 0)]]; i != nil && c.cache.Instances[task] == nil {
 		if n := slices.IndexFunc(i.Containers, func(s job.ContainerState) bool { return s.Name == task[dot+1:] }); n >= 0 {
 			return i, n
 		}
@@ -34,22 +35,22 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	state, phase := i.Containers[n], phaseOf(s)
 	if !state.Phase.Active() { // the status is repeated, or the master was wrong about the task's end
 		if phase == job.Running {
-			c.out.Kill = append(c.out.Kill, Task{s.GetTaskId().GetValue(), i.Agent})
+			c.Out.Kill = append(c.Out.Kill, step.Task{ID: s.GetTaskId().GetValue(), Agent: i.Agent})
 		}
 		return
 	}
 	if state.TaskState != s.GetState().String() {
-		state.TaskState, state.Phase, state.Since = s.GetState().String(), phase, c.now
+		state.TaskState, state.Phase, state.Since = s.GetState().String(), phase, c.Now
 	}
 	if s.Healthy != nil {
 		state.Healthy = new(s.GetHealthy())
 	}
-	c.edit(i)
+	c.cache.Edit(i)
 	i.Containers = slices.Clone(i.Containers) // the store has the old list
 	i.Containers[n], i.IP = state, cmp.Or(addressOf(s), i.IP)
 	if phase == job.Running && i.Started.IsZero() {
-		i.Started = c.now // it may write to the volumes, even if the others never start
-		c.noteUsed(i)
+		i.Started = c.Now // it may write to the volumes, even if the others never start
+		c.volumes.NoteUsed(i)
 	}
 	c.updatePod(i, state.Name, s)
 }
@@ -61,7 +62,7 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 	leader := slices.MinFunc(i.Containers, func(a, b job.ContainerState) int { return precedence(a) - precedence(b) })
 	whole := &mesos.TaskStatus{
 		TaskId: &mesos.TaskID{Value: &i.ID}, AgentId: s.AgentId, State: mesos.TaskState(mesos.TaskState_value[leader.TaskState]).Enum(),
-		Reason: s.Reason, Message: &i.Message, Healthy: new(isHealthy(i, c.jobs[i.Job].TaskOf(i))),
+		Reason: s.Reason, Message: &i.Message, Healthy: new(isHealthy(i, c.cache.Jobs[i.Job].TaskOf(i))),
 	}
 	if s.GetMessage() != "" && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active() {
 		whole.Message = new(strings.TrimSuffix(container+": "+s.GetMessage(), ": "))
@@ -74,17 +75,17 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 	// The agent kills the rest of a group after a failure, and their statuses can overtake that of the cause.
 	failed, isCause := !phase.Active() && phase != job.Succeeded, s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if failed && !i.Dismissed && (isCause || i.Phase != job.Killing) {
-		i.Message = shorten(whole.GetMessage())
+		i.Message = job.Shorten(whole.GetMessage())
 	}
 	if c.Update(whole); failed && i.Phase.Active() {
-		c.kill(i)
+		c.cache.Kill(i)
 	}
 }
 
 // precedence orders containers by how much they say about their instance.
 func precedence(s job.ContainerState) int {
 	n := 2 * slices.Index([]job.Phase{job.Unreachable, job.Killing, job.Starting, job.Running, job.Failed, job.Lost, job.Succeeded}, s.Phase)
-	return n + rankOf(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // another one's failure is the cause
+	return n + step.Rank(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // another one's failure is the cause
 }
 
 // isHealthy reports whether all of a pod's containers that haven't finished pass their health checks.

@@ -33,14 +33,14 @@ func TestStatusesOfContainers(t *testing.T) {
 		j := &job.Job{Name: "pod", Versions: []*job.Version{{Number: 1, Revision: 1, Spec: spec}}}
 		c := New(job.NewState().Apply(job.Change{Jobs: []*job.Job{j}, Instances: []*job.Instance{staged}}), "seed")
 		c.Advance(time.Unix(1, 0))
-		i := c.instances["i"]
+		i := c.cache.Instances["i"]
 		for status := range strings.FieldsSeq(statuses) {
 			name, state, _ := strings.Cut(status, ":")
 			c.Update(&mesos.TaskStatus{
 				TaskId: &mesos.TaskID{Value: new(i.TaskID(name))}, State: mesos.TaskState(mesos.TaskState_value["TASK_"+state]).Enum(), Message: &state,
 			})
 		}
-		if got := fmt.Sprintf("%s %q %v", i.Phase, i.Message, c.out.Kill); got != want {
+		if got := fmt.Sprintf("%s %q %v", i.Phase, i.Message, c.Out.Kill); got != want {
 			t.Errorf("%s: got %s, want %s", statuses, got, want)
 		}
 		if staged.Containers[0].Phase != job.Starting {

@@ -9,6 +9,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -58,7 +61,7 @@ func TestJobsConverge(t *testing.T) {
 			"burst": func(t *rapid.T) { // several changes in one step, which can push versions and runs out of the history
 				s := w.parse(`job "work" { type = "batch"; count = 3; task { command = "true" } }`)
 				s.Restart, s.Secrets = true, map[string][]byte{"s": []byte(pick(t, "", "a", "b"))}
-				for range pick(t, 2, keptVersions/2) {
+				for range pick(t, 2, cache.KeptVersions/2) {
 					w.Submit(s)
 				}
 			},
@@ -72,7 +75,7 @@ func TestJobsConverge(t *testing.T) {
 			"drain":   func(t *rapid.T) { a := &w.machines[pick(t, 0, 2)]; a.Draining, a.Closed = !a.Closed, !a.Closed },
 			"crash": func(t *rapid.T) {
 				if len(w.tasks) > 0 {
-					w.report(pick(t, sorted(w.tasks)...).Instance.ID, pick(t, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_GONE), nil)
+					w.report(pick(t, step.Sorted(w.tasks)...).Instance.ID, pick(t, mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_GONE), nil)
 				}
 			},
 			"": func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1, 8)); w.checkStore() },
@@ -95,7 +98,7 @@ func TestJobsConverge(t *testing.T) {
 // checkPlaces checks that no agent has more tasks of a job than max_per allows when one starts, and that each index with a local
 // volume runs where it first did.
 func (w *world) checkPlaces(homes map[string]string) {
-	for _, p := range sorted(w.tasks) {
+	for _, p := range step.Sorted(w.tasks) {
 		if key := fmt.Sprint(p.Instance.Job, " ", p.Instance.Index); p.age > 0 && p.Version.Spec.Task.HasVolume(job.Volume.Local) {
 			homes[key] = cmp.Or(homes[key], p.Instance.Host)
 			w.equal(p.Instance.Host, homes[key])
@@ -105,8 +108,8 @@ func (w *world) checkPlaces(homes map[string]string) {
 		for at, l := range a.Launches {
 			i, s, n := l.Instance, l.Version.Spec, 0
 			for _, p := range w.tasks {
-				later := slices.ContainsFunc(a.Launches[at+1:], func(o Launch) bool { return o.Instance.ID == p.Instance.ID })
-				if !later && p.Instance.Job == i.Job && p.Instance.Host == i.Host && w.instances[p.Instance.ID] != nil {
+				later := slices.ContainsFunc(a.Launches[at+1:], func(o placement.Launch) bool { return o.Instance.ID == p.Instance.ID })
+				if !later && p.Instance.Job == i.Job && p.Instance.Host == i.Host && w.cache.Instances[p.Instance.ID] != nil {
 					n++
 				}
 			}
@@ -147,13 +150,13 @@ func TestVolumesAreSafe(t *testing.T) {
 				_, _ = w.Submit(job.Submission{Stop: []string{pick(t, names...)}, Purge: pick(t, false, true)})
 			},
 			"restart":     func(*rapid.T) { w.compact(); w.restart() },
-			"maintenance": func(t *rapid.T) { w.Announce("", pick(t, "a0", "a1"), w.time, w.time.Add(20*time.Second)) },
+			"maintenance": func(t *rapid.T) { w.Fleet.Announce("", pick(t, "a0", "a1"), w.time, w.time.Add(20*time.Second)) },
 			"drain":       func(t *rapid.T) { a := &w.machines[pick(t, 0, 2)]; a.Draining, a.Closed = true, true },
 			"cut off":     func(t *rapid.T) { w.cutOff(pick(t, 0, 1)) },
 			"reconnect":   func(t *rapid.T) { w.reconnect(pick(t, 0, 1, 2)) },
 			"sicken": func(t *rapid.T) {
 				if len(w.tasks) > 0 {
-					w.Probed(pick(t, sorted(w.tasks)...).Instance.ID, job.Healthy, "sick", true)
+					w.Probed(pick(t, step.Sorted(w.tasks)...).Instance.ID, job.Healthy, "sick", true)
 				}
 			},
 			"": func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1, 3, 12)); w.checkStore() },

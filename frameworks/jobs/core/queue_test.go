@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -23,11 +24,11 @@ func (m *market) randomJob(name string, changes ...func(*job.Spec)) job.Spec {
 	}
 	switch r.IntN(6) {
 	case 0:
-		return batch(name, 2+r.IntN(3), 8, seconds, append(changes, ganged, inOneRack)...)
+		return batchJob(name, 2+r.IntN(3), 8, seconds, append(changes, ganged, inOneRack)...)
 	case 1:
-		return batch(name, 2+r.IntN(5), 1<<r.IntN(4), seconds, append(changes, ganged, onePerAgent)...)
+		return batchJob(name, 2+r.IntN(5), 1<<r.IntN(4), seconds, append(changes, ganged, onePerAgent)...)
 	default:
-		return batch(name, 1+r.IntN(3), 1<<r.IntN(3), seconds, changes...)
+		return batchJob(name, 1+r.IntN(3), 1<<r.IntN(3), seconds, changes...)
 	}
 }
 
@@ -67,8 +68,8 @@ func TestSimulatedBackfill(t *testing.T) {
 			m.submit(team, m.randomJob(fmt.Sprint("j", n), timeout(70)))
 		}
 		for team.wanting {
-			if b := team.booking; b != nil && booked[b.head.Name].IsZero() && team.state.Positions()[b.head.Name] == 1 {
-				booked[b.head.Name] = b.start
+			if head, start := team.Queue.Head(); booked[head].IsZero() && team.state.Positions()[head] == 1 {
+				booked[head] = start
 			}
 			m.pass(1)
 		}
@@ -93,7 +94,7 @@ func TestGangsOfSeveralTeamsTakeTurns(t *testing.T) {
 	for seed := range uint64(20) {
 		m := newMarket(t, seed, 8, 4)
 		for _, team := range m.teams {
-			m.submit(team, batch("all-"+team.name, 8, 8, 10, ganged))
+			m.submit(team, batchJob("all-"+team.name, 8, 8, 10, ganged))
 		}
 		m.finish(300)
 	}
@@ -103,13 +104,13 @@ func TestBackfill(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 2, 1)
 	team := m.teams[0]
-	m.submit(team, batch("first", 1, 8, 95, timeout(100)))
+	m.submit(team, batchJob("first", 1, 8, 95, timeout(100)))
 	m.pass(2)
-	m.submit(team, batch("head", 2, 6, 50, ganged))
-	m.submit(team, batch("endless", 1, 4, 500))
-	m.submit(team, batch("long", 1, 4, 200, timeout(300)))
-	m.submit(team, batch("short", 1, 4, 20, timeout(30)))
-	m.submit(team, batch("beside", 1, 2, 500))
+	m.submit(team, batchJob("head", 2, 6, 50, ganged))
+	m.submit(team, batchJob("endless", 1, 4, 500))
+	m.submit(team, batchJob("long", 1, 4, 200, timeout(300)))
+	m.submit(team, batchJob("short", 1, 4, 20, timeout(30)))
+	m.submit(team, batchJob("beside", 1, 2, 500))
 	m.pass(10)
 	m.expect(m.running(), "map[beside:1 first:1 short:1]")
 	m.expect(team.state.Positions(), "map[endless:2 head:1 long:3]")
@@ -125,7 +126,7 @@ func TestPlainJobsPassEachOther(t *testing.T) {
 	t.Parallel()
 	for rank, want := range []string{"map[first:1 small:1]", "map[first:1]"} {
 		m := newMarket(t, 1, 1, 1)
-		for _, s := range []job.Spec{batch("first", 1, 4, 100), batch("large", 1, 8, 100, priority(rank)), batch("small", 1, 4, 100)} {
+		for _, s := range []job.Spec{batchJob("first", 1, 4, 100), batchJob("large", 1, 8, 100, priority(rank)), batchJob("small", 1, 4, 100)} {
 			m.submit(m.teams[0], s)
 			m.pass(7)
 		}
@@ -138,14 +139,14 @@ func TestPreemption(t *testing.T) {
 	m := newMarket(t, 1, 4, 1)
 	team := m.teams[0]
 	for _, s := range []job.Spec{
-		batch("firm", 1, 8, 1000, priority(-5)), batch("low", 2, 8, 1000, ganged, preemptible, priority(-1)), batch("middle", 1, 8, 1000, preemptible),
-		batch("too-large", 4, 8, 10, ganged, priority(1)), batch("peer", 1, 8, 10, priority(-1)),
+		batchJob("firm", 1, 8, 1000, priority(-5)), batchJob("low", 2, 8, 1000, ganged, preemptible, priority(-1)), batchJob("middle", 1, 8, 1000, preemptible),
+		batchJob("too-large", 4, 8, 10, ganged, priority(1)), batchJob("peer", 1, 8, 10, priority(-1)),
 	} {
 		m.submit(team, s)
 		m.pass(5)
 	}
 	m.expect(m.running(), "map[firm:1 low:2 middle:1]") // too-large would gain nothing
-	m.submit(team, batch("urgent", 1, 8, 60, priority(9)))
+	m.submit(team, batchJob("urgent", 1, 8, 60, priority(9)))
 	m.expect(m.running(), "map[firm:1 middle:1]")
 	team.SetAgents(m.list())
 	m.step(team)
@@ -164,11 +165,11 @@ func TestQueueWithinQuota(t *testing.T) {
 	m := newMarket(t, 1, 8, 1)
 	team := m.teams[0]
 	team.quota = map[string]float64{"cpus": 12}
-	m.submit(team, batch("low", 3, 4, 1000, preemptible))
+	m.submit(team, batchJob("low", 3, 4, 1000, preemptible))
 	m.pass(5)
-	m.submit(team, batch("never", 4, 4, 10, ganged, priority(2)))
+	m.submit(team, batchJob("never", 4, 4, 10, ganged, priority(2)))
 	m.expect(team.state.Job("never").Waiting, "the gang can never start: the team's quota allows only 3 of its 4 instances")
-	m.submit(team, batch("high", 2, 4, 100, ganged, onePerAgent, priority(1)))
+	m.submit(team, batchJob("high", 2, 4, 100, ganged, onePerAgent, priority(1)))
 	m.pass(30)
 	m.expect(m.running(), "map[high:2 low:1]")
 	m.expect(m.seen["preemptions"], "2")
@@ -179,10 +180,10 @@ func TestGangWaitsForSharedQuota(t *testing.T) {
 	m := newMarket(t, 1, 8, 2)
 	team := m.teams[0]
 	team.quota, team.sibling = map[string]float64{"gpus": 24}, m.teams[1]
-	m.submit(team.sibling, batch("other", 1, 8, 100))
+	m.submit(team.sibling, batchJob("other", 1, 8, 100))
 	m.pass(3)
-	m.submit(team, batch("train", 3, 8, 10, ganged))
-	m.submit(team, batch("small", 1, 1, 50))
+	m.submit(team, batchJob("train", 3, 8, 10, ganged))
+	m.submit(team, batchJob("small", 1, 1, 50))
 	m.pass(20)
 	m.expect(m.running(), "map[other:1 small:1]")
 	m.expect(team.state.Job("train").Waiting, "all 3 instances must start together, and the team's quota has room for 1")
@@ -192,9 +193,9 @@ func TestGangWaitsForSharedQuota(t *testing.T) {
 func TestDefaultPriorityPreemptsNegative(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 1, 1)
-	m.submit(m.teams[0], batch("filler", 8, 1, 1000, preemptible, priority(-1)))
+	m.submit(m.teams[0], batchJob("filler", 8, 1, 1000, preemptible, priority(-1)))
 	m.pass(5)
-	m.submit(m.teams[0], batch("plain", 1, 8, 1000))
+	m.submit(m.teams[0], batchJob("plain", 1, 8, 1000))
 	m.pass(20)
 	m.expect(m.running(), "map[plain:1]")
 }
@@ -204,11 +205,11 @@ func TestBlockedUpdatePreemptsNothing(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 2, 1)
 	service := func(s *job.Spec) { s.Type = job.Service }
-	m.submit(m.teams[0], batch("web", 2, 1, 1000, priority(1), onePerAgent, service))
+	m.submit(m.teams[0], batchJob("web", 2, 1, 1000, priority(1), onePerAgent, service))
 	m.pass(10)
-	m.submit(m.teams[0], batch("train", 2, 7, 1000, ganged, preemptible))
+	m.submit(m.teams[0], batchJob("train", 2, 7, 1000, ganged, preemptible))
 	m.pass(10)
-	m.submit(m.teams[0], batch("web", 2, 1, 2000, priority(1), onePerAgent, service))
+	m.submit(m.teams[0], batchJob("web", 2, 1, 2000, priority(1), onePerAgent, service))
 	m.pass(20)
 	m.expect(m.running(), "map[train:2 web:2]")
 }
@@ -218,31 +219,31 @@ func TestLongQueueHoldsUpNoOffer(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 400, 1)
 	team := m.teams[0]
-	m.submit(team, batch("running", 399, 8, 1000))
+	m.submit(team, batchJob("running", 399, 8, 1000))
 	m.pass(2)
 	var waiting job.Submission
 	for n := range 100 {
-		s := batch(fmt.Sprint("gang", n), 2, 8, 10, ganged)
+		s := batchJob(fmt.Sprint("gang", n), 2, 8, 10, ganged)
 		m.expect(s.Normalize(), "<nil>")
 		waiting.Jobs = append(waiting.Jobs, s)
 	}
 	_, err := team.Submit(waiting)
 	m.expect(err, "<nil>")
-	m.submit(team, batch("web", 1, 1, 1000, func(s *job.Spec) { s.Type = job.Service }))
+	m.submit(team, batchJob("web", 1, 1, 1000, func(s *job.Spec) { s.Type = job.Service }))
 	team.SetAgents(m.list())
-	free := slices.MaxFunc(m.list(), func(a, b *Agent) int { return int(a.Free.amounts[gpus] - b.Free.amounts[gpus]) })
-	team.Offered(Offer{ID: "offer", Agent: *free})
+	free := slices.MaxFunc(m.list(), func(a, b *fleet.Agent) int { return int(a.Free.Amounts[fleet.GPUs] - b.Free.Amounts[fleet.GPUs]) })
+	team.Queue.Offered(fleet.Offer{ID: "offer", Agent: *free})
 	out := team.Step()
-	m.expect(fmt.Sprint(len(team.queue) > 0, len(out.Answers)), "true 1")
+	m.expect(fmt.Sprint(team.cache.Backlog() > 0, len(out.Answers)), "true 1")
 	m.expect(len(out.Answers[0].Launches), "1")
 }
 
 func TestServicePreempts(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 1, 1)
-	m.submit(m.teams[0], batch("low", 8, 1, 1000, preemptible))
+	m.submit(m.teams[0], batchJob("low", 8, 1, 1000, preemptible))
 	m.pass(5)
-	m.submit(m.teams[0], batch("web", 2, 1, 1000, priority(1), func(s *job.Spec) { s.Type = job.Service }))
+	m.submit(m.teams[0], batchJob("web", 2, 1, 1000, priority(1), func(s *job.Spec) { s.Type = job.Service }))
 	m.pass(20)
 	m.expect(m.running(), "map[low:6 web:2]")
 	m.expect(m.seen["preemptions"], "2")
@@ -252,15 +253,15 @@ func TestGangThatNeverFits(t *testing.T) {
 	t.Parallel()
 	const never = "the gang can never start on these agents: "
 	for want, s := range map[string]job.Spec{
-		"they have room for only 0 of its 2 instances; no agent fits: 8 that will never have 9 gpus":               batch("big", 2, 9, 1, ganged),
-		"they have room for only 8 of its 9 instances; no agent fits: 8 at the limit of 1 per hostname":            batch("big", 9, 1, 1, ganged, onePerAgent),
-		"the active ones that it can use together have room for only 4 of its 5 instances":                         batch("big", 5, 8, 1, ganged, inOneRack),
-		"they have room for only 400 of its 401 instances; no agent fits: 8 with 50 instances, the most of a gang": batch("big", 401, 0, 1, ganged),
+		"they have room for only 0 of its 2 instances; no agent fits: 8 that will never have 9 gpus":               batchJob("big", 2, 9, 1, ganged),
+		"they have room for only 8 of its 9 instances; no agent fits: 8 at the limit of 1 per hostname":            batchJob("big", 9, 1, 1, ganged, onePerAgent),
+		"the active ones that it can use together have room for only 4 of its 5 instances":                         batchJob("big", 5, 8, 1, ganged, inOneRack),
+		"they have room for only 400 of its 401 instances; no agent fits: 8 with 50 instances, the most of a gang": batchJob("big", 401, 0, 1, ganged),
 	} {
 		m := newMarket(t, 1, 8, 1)
 		m.submit(m.teams[0], s)
 		m.expect(m.teams[0].state.Job("big").Waiting, never+want)
-		m.submit(m.teams[0], batch("small", 8, 8, 10))
+		m.submit(m.teams[0], batchJob("small", 8, 8, 10))
 		m.pass(2)
 		m.expect(m.running(), "map[small:8]")
 	}
@@ -270,7 +271,7 @@ func TestGangRestartsTogether(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 2, 1)
 	team := m.teams[0]
-	m.submit(team, batch("train", 3, 2, 1000, ganged, func(s *job.Spec) { s.Restart.Retries = new(1) }))
+	m.submit(team, batchJob("train", 3, 2, 1000, ganged, func(s *job.Spec) { s.Restart.Retries = new(1) }))
 	end := func(states ...mesos.TaskState) {
 		m.pass(30)
 		m.expect(m.running(), "map[train:3]")
@@ -299,7 +300,7 @@ func gpuQueue(t testing.TB) (used float64, longest time.Duration) {
 	team, r, heads := m.teams[0], m.random, map[string]time.Duration{}
 	for n := range 400 {
 		seconds := 60 + r.IntN(540)
-		s := batch(fmt.Sprint("j", n), 1, 1<<r.IntN(3), seconds, timeout(seconds+5+r.IntN(seconds)))
+		s := batchJob(fmt.Sprint("j", n), 1, 1<<r.IntN(3), seconds, timeout(seconds+5+r.IntN(seconds)))
 		if n%8 == 0 {
 			s.Gang, s.Count, s.Task.GPUs = true, new(2<<r.IntN(4)), 8
 		}
@@ -309,10 +310,10 @@ func gpuQueue(t testing.TB) (used float64, longest time.Duration) {
 	for ; team.wanting; seconds++ {
 		m.pass(1)
 		for _, p := range m.tasks {
-			used += p.need.amounts[gpus].Float()
+			used += p.need.Amounts[fleet.GPUs].Float()
 		}
-		if b := team.booking; b != nil {
-			heads[b.head.Name] += time.Second
+		if head, _ := team.Queue.Head(); head != "" {
+			heads[head] += time.Second
 		}
 	}
 	m.finish(600)

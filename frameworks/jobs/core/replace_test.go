@@ -20,7 +20,7 @@ func TestAnchoredInstanceMakesRoom(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := guarded(t)
 			w.db(2, "v1", c.task, c.more)
-			w.always = func() { w.equal(count(w.state.Instances("db"), (*job.Instance).Serving) >= 1, "true") }
+			w.always = func() { w.equal(job.Count(w.state.Instances("db"), (*job.Instance).Serving) >= 1, "true") }
 			plan := w.planOf(service("db", 2, "v2", c.task, c.more))
 			w.db(2, "v2", c.task, c.more)
 			w.equal(w.running(), "[0:v2@a0 1:v2@a1]")
@@ -39,7 +39,7 @@ func TestAnchoredInstanceMakesRoom(t *testing.T) {
 func TestAnchoredInstancesWithRoomForOneMoreKeepServing(t *testing.T) {
 	w, task := guarded(t), sharedLocalVolume+"mem = 30000;"
 	w.onlyOn(0, func() { w.db(2, "v1", task, "") })
-	w.always = func() { w.equal(count(w.state.Instances("db"), (*job.Instance).Serving) >= 2, "true") }
+	w.always = func() { w.equal(job.Count(w.state.Instances("db"), (*job.Instance).Serving) >= 2, "true") }
 	w.db(2, "v2", task, "update { max_surge = 2 }")
 	w.equal(w.running(), "[0:v2@a0 1:v2@a0]")
 }

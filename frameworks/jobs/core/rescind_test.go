@@ -3,6 +3,8 @@ package core
 import (
 	"fmt"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 )
 
 // Otherwise, slow jobs could keep tens of thousands of old offers in memory, with one launch each.
@@ -11,11 +13,11 @@ func TestRescindedOfferIsAnsweredAtOnce(t *testing.T) {
 	w := newWorld(t, make([]string, 100)...)
 	w.submit(`job "a" { count = 5000; task { command = "x" } }`)
 	for _, a := range w.list() {
-		w.Offered(Offer{ID: a.ID, Agent: *a})
+		w.Queue.Offered(fleet.Offer{ID: a.ID, Agent: *a})
 	}
 	w.equal(len(w.Step().Answers), "0")
-	w.Rescinded("a0")
+	w.Queue.Rescinded("a0")
 	answers := w.Step().Answers
-	w.equal(fmt.Sprint(len(answers), len(w.offers)), "1 99")
+	w.equal(fmt.Sprint(len(answers), w.Step().Wake.Equal(w.time)), "1 true")
 	w.equal(len(answers[0].Launches), "10")
 }

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -21,25 +24,25 @@ type disk struct {
 }
 
 // addPools lets jobs reserve an agent's CPUs, and adds its reservations, each of which has one CPU.
-func (w *world) addPools(a *Agent) {
+func (w *world) addPools(a *fleet.Agent) {
 	if w.disks == nil {
 		return
 	}
-	a.Pools = map[Pool]Stock{}
-	whole := Room{amounts: needOf(w.residentTask("")).amounts, volumes: 1}
+	a.Pools = map[fleet.Pool]fleet.Stock{}
+	whole := fleet.Room{Amounts: fleet.NeedOf(w.residentTask("")).Amounts, Volumes: 1}
 	for id, d := range w.disks {
 		if d.agent == a.ID {
-			a.Pools[Pool{Reservation: id}] = Stock{whole, whole}
-			a.Free.amounts[0] -= whole.amounts[0]
+			a.Pools[fleet.Pool{Reservation: id}] = fleet.Stock{Total: whole, Free: whole}
+			a.Free.Amounts[0] -= whole.Amounts[0]
 		}
 	}
 	for _, p := range w.tasks {
 		if p.Instance.Agent == a.ID {
-			a.Pools[Pool{Reservation: p.Instance.Reservation}] = Stock{Total: whole}
+			a.Pools[fleet.Pool{Reservation: p.Instance.Reservation}] = fleet.Stock{Total: whole}
 		}
 	}
-	a.Total.amounts[2], a.Free.amounts[2] = 1000*whole.amounts[2], 1000*whole.amounts[2]
-	a.Pools[Pool{Unreserved: true}] = Stock{a.Total, a.Free}
+	a.Total.Amounts[2], a.Free.Amounts[2] = 1000*whole.Amounts[2], 1000*whole.Amounts[2]
+	a.Pools[fleet.Pool{Unreserved: true}] = fleet.Stock{Total: a.Total, Free: a.Free}
 }
 
 func (w *world) residentTask(command string) *job.Task {
@@ -92,7 +95,7 @@ func TestPersistentVolumesAreSafe(t *testing.T) {
 			"submit": func(t *rapid.T) { w.resident(pick(t, 0, 1, 3, 5), pick(t, "v1", "v2", "liar"), pick(t, 0, 2)) },
 			"purge":  func(*rapid.T) { _, _ = w.Submit(job.Submission{Stop: []string{"db"}, Purge: true}); clear(kept) },
 			"wipe": func(t *rapid.T) {
-				h := w.residenceOf("db", pick(t, 0, 1, 2))
+				h := slices.Concat(w.volumes.Residences("db"), make([]job.Home, 3))[pick(t, 0, 1, 2)]
 				maps.DeleteFunc(kept, func(_ int, id string) bool { return id == h.Reservation })
 				w.done(w.Submit(job.Submission{Wipe: []string{h.Task}}))
 			},
@@ -102,7 +105,7 @@ func TestPersistentVolumesAreSafe(t *testing.T) {
 				w.pass(1)
 				lose = false
 				w.restart()
-				for _, p := range sorted(w.tasks) {
+				for _, p := range step.Sorted(w.tasks) {
 					if p.age < 0 {
 						w.Update(&mesos.TaskStatus{
 							TaskId: &mesos.TaskID{Value: &p.Instance.ID}, State: mesos.TaskState_TASK_UNKNOWN.Enum(), Reason: mesos.TaskStatus_REASON_RECONCILIATION.Enum(),
@@ -111,7 +114,7 @@ func TestPersistentVolumesAreSafe(t *testing.T) {
 					}
 				}
 			},
-			"maintenance": func(t *rapid.T) { w.Announce("", pick(t, "a0", "a1"), w.time, w.time.Add(patience)) },
+			"maintenance": func(t *rapid.T) { w.Fleet.Announce("", pick(t, "a0", "a1"), w.time, w.time.Add(step.Patience)) },
 			"cut off":     func(t *rapid.T) { w.cutOff(pick(t, 0, 1)) },
 			"reconnect":   func(t *rapid.T) { w.reconnect(pick(t, 0, 1)) },
 			"":            func(t *rapid.T) { w.step(); w.pass(pick(t, 0, 1, 3, 12)); w.checkStore() },

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -57,8 +58,8 @@ func TestRetryPrefersAnotherAgent(t *testing.T) {
 			if firstOffer { // the agent with the failure is offered before the others
 				w.before = func() {
 					if f := w.state.Job("work").LastFailure; f != nil {
-						a := w.list()[slices.IndexFunc(w.machines, func(a Agent) bool { return a.ID == f.Agent })]
-						w.Offered(Offer{ID: "early", Agent: *a})
+						a := w.list()[slices.IndexFunc(w.machines, func(a fleet.Agent) bool { return a.ID == f.Agent })]
+						w.Queue.Offered(fleet.Offer{ID: "early", Agent: *a})
 						w.step()
 					}
 				}

@@ -3,6 +3,7 @@ package core
 import (
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -17,7 +18,7 @@ func (w *world) withKey(command, update string) {
 
 // keys lists the command and the secret of each task.
 func (w *world) keys() (all []string) {
-	for _, p := range sorted(w.tasks) {
+	for _, p := range step.Sorted(w.tasks) {
 		all = append(all, p.Version.Spec.Task.Command+":"+string(p.Version.Secrets["key"]))
 	}
 	return all

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/rollout"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -184,7 +185,7 @@ func TestLoopWithASignalIsNone(t *testing.T) {
 	t.Parallel()
 	w, reads := newWorld(t, "a"), map[string]string{"a": "b", "b": "a"}
 	w.templated("a", 1, "v1", "restart")
-	for n := range 2 * maxRounds {
+	for n := range 2 * rollout.MaxRounds {
 		w.templated("b", 1, fmt.Sprint("v", n), "signal")
 		w.follow(40, reads, false)
 		w.equal(w.files("a"), fmt.Sprintf("map[%s:1]", w.state.Instances("b")[0].ID))

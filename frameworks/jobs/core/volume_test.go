@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -36,7 +38,7 @@ func (w *world) checkWriters() {
 			if v.Driver == "" {
 				key += "@" + p.Instance.Host
 			}
-			if givenUp := w.instances[p.Instance.ID] == nil; !v.ReadOnly && (!v.Shared || !givenUp) {
+			if givenUp := w.cache.Instances[p.Instance.ID] == nil; !v.ReadOnly && (!v.Shared || !givenUp) {
 				writers[key] = append(writers[key], v)
 			}
 		}
@@ -87,7 +89,7 @@ func TestUpdatesEndTheWriterFirst(t *testing.T) {
 			w.db(3, "v1", localVolume, update)
 			w.always = func() {
 				w.checkWriters()
-				w.equal(count(w.state.Instances("db"), (*job.Instance).Serving) >= 2, "true")
+				w.equal(job.Count(w.state.Instances("db"), (*job.Instance).Serving) >= 2, "true")
 			}
 			plan := w.planOf(service("db", 3, "v2", localVolume, update))
 			w.contains(plan.Notes, "the old instance stops before the new one starts")
@@ -109,7 +111,7 @@ func TestSharedAndReadOnlyVolumesOverlap(t *testing.T) {
 		t.Run(volume, func(t *testing.T) {
 			w := guarded(t)
 			w.db(2, "v1", volume, "")
-			w.always = func() { w.equal(count(w.state.Instances("db"), (*job.Instance).Serving) >= 2, "true") }
+			w.always = func() { w.equal(job.Count(w.state.Instances("db"), (*job.Instance).Serving) >= 2, "true") }
 			w.equal(w.planOf(service("db", 2, "v2", volume, "")).Notes, "[]")
 			w.db(2, "v2", volume, "")
 			w.equal(w.serving("db"), "map[v2:2]")
@@ -133,7 +135,7 @@ func TestSecondWriterWaits(t *testing.T) {
 func TestInstanceReturnsToItsVolume(t *testing.T) {
 	w := guarded(t)
 	w.onlyOn(2, func() { w.db(1, "v1", localVolume, "rebalance = true") })
-	w.report(sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_FAILED, nil)
+	w.report(step.Sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_FAILED, nil)
 	w.pass(5)
 	w.equal(w.running(), "[0:v1@a2]")
 	for _, name := range []string{"db", "renamed"} {
@@ -156,7 +158,7 @@ func TestInstanceReturnsToItsVolume(t *testing.T) {
 func TestScalingKeepsEachIndexWithItsData(t *testing.T) {
 	w := guarded(t)
 	w.db(3, "v1", localVolume, "")
-	w.Probed(sorted(w.tasks)[0].Instance.ID, job.Healthy, "sick", false)
+	w.Probed(step.Sorted(w.tasks)[0].Instance.ID, job.Healthy, "sick", false)
 	w.db(1, "v1", localVolume, "")
 	w.equal(w.running(), "[0:v1@a0]")
 	w.machines[1].Closed = true
@@ -168,12 +170,12 @@ func TestScalingKeepsEachIndexWithItsData(t *testing.T) {
 func TestMaintenanceAndDrainWaitForTheUser(t *testing.T) {
 	w := guarded(t)
 	w.db(1, "v1", localVolume, "")
-	w.Announce("inverse", "a0", w.time.Add(time.Minute), time.Time{})
+	w.Fleet.Announce("inverse", "a0", w.time.Add(time.Minute), time.Time{})
 	w.pass(30)
 	w.equal([]any{w.running(), w.launches}, "[[0:v1@a0] 1]")
 	w.contains(w.state.Job("db").Waiting, "mezzo job abandon db a0")
 	w.machines[0].Draining, w.machines[0].Closed = true, true
-	w.report(sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_GONE, nil)
+	w.report(step.Sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_GONE, nil)
 	w.pass(30)
 	w.equal(w.running(), "[]")
 	w.contains(w.state.Job("db").Waiting, "mezzo job abandon db a0")
@@ -201,7 +203,7 @@ func TestWriterStaysIfItsReplacementCannotStart(t *testing.T) {
 // cutOff makes an agent unreachable. Its tasks keep running.
 func (w *world) cutOff(agent int) {
 	w.machines[agent].Closed = true
-	for _, p := range sorted(w.tasks) {
+	for _, p := range step.Sorted(w.tasks) {
 		if p.Instance.Agent == w.machines[agent].ID {
 			p.away = true
 			w.report(p.Instance.ID, mesos.TaskState_TASK_UNREACHABLE, nil)
@@ -211,7 +213,7 @@ func (w *world) cutOff(agent int) {
 
 func (w *world) reconnect(agent int) {
 	w.machines[agent].Closed, w.machines[agent].Draining = false, false
-	for _, p := range sorted(w.tasks) {
+	for _, p := range step.Sorted(w.tasks) {
 		if p.away && p.Instance.Agent == w.machines[agent].ID {
 			p.away = false
 			w.report(p.Instance.ID, mesos.TaskState_TASK_RUNNING, nil)
@@ -260,11 +262,11 @@ func TestAgentReturnsWithAnotherID(t *testing.T) {
 func TestTaskFromAfterTheBackupEndsFirst(t *testing.T) {
 	w := guarded(t)
 	w.db(1, "v1", clusterVolume, "")
-	backup, old := w.state, sorted(w.tasks)[0].Instance.ID
+	backup, old := w.state, step.Sorted(w.tasks)[0].Instance.ID
 	w.db(1, "v2", clusterVolume, "")
 	w.state = backup
 	w.restart()
-	stranger := sorted(w.tasks)[0]
+	stranger := step.Sorted(w.tasks)[0]
 	stranger.away = true // it's slow to end
 	w.report(stranger.Instance.ID, mesos.TaskState_TASK_RUNNING, nil)
 	w.report(old, mesos.TaskState_TASK_UNKNOWN, nil)
@@ -299,7 +301,9 @@ func TestRebalancingKeepsMaxPer(t *testing.T) {
 func TestListOfVolumesIsLimited(t *testing.T) {
 	w := guarded(t)
 	w.db(1, "v1", localVolume, "")
-	w.putHomes("purged", "old", slices.Repeat([]job.Home{{Host: "a1"}}, maxHomes/homeSize))
+	w.state = w.state.Apply(job.Change{Homes: map[string][]job.Home{"purged old": slices.Repeat([]job.Home{{Host: "a1"}}, volume.MaxHomes/volume.HomeSize)}})
+	w.restart()
+	w.pass(1)
 	w.db(1, "v2", localVolume, "")
 	other := w.parse(service("db", 1, "v3", `volume "d" { name = "other" }`, ""))
 	_, err := w.Submit(other)
@@ -344,7 +348,7 @@ func TestOldJobsKeepSharing(t *testing.T) {
 	w.always = func() { w.equal(len(w.serving("db")) <= 1, "true") }
 	w.db(3, "v2", clusterVolume, "")
 	w.equal(w.serving("db"), "map[v2:3]")
-	w.always = func() { w.equal(count(w.state.Instances("db"), (*job.Instance).Serving) >= 3, "true") }
+	w.always = func() { w.equal(job.Count(w.state.Instances("db"), (*job.Instance).Serving) >= 3, "true") }
 	w.db(3, "v3", sharedVolume, "")
 	w.equal(w.serving("db"), "map[v3:3]")
 }

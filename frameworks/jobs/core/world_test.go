@@ -3,12 +3,16 @@ package core
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"pgregory.net/rapid"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -23,7 +27,7 @@ type world struct {
 
 	state    *job.State
 	time     time.Time
-	machines []Agent
+	machines []fleet.Agent
 	tasks    map[string]*process
 	// disks has the reservations, by ID. It's nil unless all jobs have persistent volumes.
 	disks map[string]*disk
@@ -41,7 +45,7 @@ type world struct {
 }
 
 type process struct {
-	Launch
+	placement.Launch
 
 	age    int
 	killed bool
@@ -81,7 +85,7 @@ func (w *world) join(rack string) {
 	r, err := resource.Parse("cpus:8;mem:100000;ports:[80-80,1000-1100]", "*")
 	w.must(err)
 	id := fmt.Sprint("a", len(w.machines))
-	w.machines = append(w.machines, Agent{ID: id, Host: id, Port: 5051, Total: NewRoom(r), Attributes: map[string]string{"rack": rack, "hostname": id}})
+	w.machines = append(w.machines, fleet.Agent{ID: id, Host: id, Port: 5051, Total: fleet.NewRoom(r), Attributes: map[string]string{"rack": rack, "hostname": id}})
 }
 
 // restart replaces the core by one that knows only what is stored.
@@ -146,8 +150,8 @@ func (w *world) step() {
 }
 
 // list returns the agents, and checks that nothing is used twice.
-func (w *world) list() (all []*Agent) {
-	byID := map[string]*Agent{}
+func (w *world) list() (all []*fleet.Agent) {
+	byID := map[string]*fleet.Agent{}
 	for _, a := range w.machines {
 		a.Free = a.Total
 		all, byID[a.ID] = append(all, &a), &a
@@ -162,12 +166,12 @@ func (w *world) list() (all []*Agent) {
 			continue
 		}
 		room := &byID[p.Instance.Agent].Free
-		w.equal(room.lacks(needOf(&t)), "")
-		room.take(needOf(&t), "")
+		w.equal(room.Lacks(fleet.NeedOf(&t)), "")
+		room.Take(fleet.NeedOf(&t), "")
 	}
 	for _, a := range all { // as in the master's list, the static port is missing while it's in use
-		if at := slices.Index(a.Free.taken, 80); at >= 0 {
-			a.Free.ports, a.Free.taken = a.Free.ports[1:], slices.Delete(a.Free.taken, at, at+1)
+		if at := slices.Index(a.Free.Taken, 80); at >= 0 {
+			a.Free.Ports, a.Free.Taken = a.Free.Ports[1:], slices.Delete(a.Free.Taken, at, at+1)
 		}
 		w.addPools(a)
 	}
@@ -185,7 +189,7 @@ func (w *world) pass(seconds int) {
 	for range seconds {
 		w.time = w.time.Add(time.Second)
 		w.Advance(w.time)
-		for _, p := range sorted(w.tasks) {
+		for _, p := range step.Sorted(w.tasks) {
 			if p.away {
 				continue
 			}
@@ -216,7 +220,7 @@ func (w *world) pass(seconds int) {
 		if w.last.Wanting {
 			for _, a := range w.list() {
 				if !a.Closed {
-					w.Offered(Offer{ID: a.ID, Agent: *a})
+					w.Queue.Offered(fleet.Offer{ID: a.ID, Agent: *a})
 				}
 			}
 			w.step()
@@ -239,7 +243,7 @@ func (w *world) serving(name string) map[string]int {
 func (w *world) layout() []int {
 	counts := make([]int, len(w.machines))
 	for _, p := range w.tasks {
-		counts[slices.IndexFunc(w.machines, func(a Agent) bool { return a.ID == p.Instance.Agent })]++
+		counts[slices.IndexFunc(w.machines, func(a fleet.Agent) bool { return a.ID == p.Instance.Agent })]++
 	}
 	return counts
 }
@@ -255,7 +259,13 @@ func (w *world) checkCommitted() {
 // checkStore checks that the next leader would have the same jobs, instances and secrets as this core.
 func (w *world) checkStore() {
 	describe := func(c *Core) string {
-		data, err := json.Marshal([]any{c.jobs, c.instances, c.homes, c.homesSize, len(c.writers), fmt.Sprint(c.secrets)})
+		var jobs []job.Job
+		for _, e := range step.Sorted(c.cache.Jobs) {
+			jobs = append(jobs, e.Job)
+		}
+		field := reflect.ValueOf(c.volumes).Elem().FieldByName
+		volumes := fmt.Sprint(field("homes"), field("homesSize"), field("writers").Len())
+		data, err := json.Marshal([]any{jobs, c.cache.Instances, volumes, fmt.Sprint(c.cache.Secrets)})
 		w.must(err)
 		return string(data)
 	}
@@ -274,7 +284,7 @@ func (w *world) compact() {
 // keep checks from now on that web has enough instances that serve, and not too many tasks.
 func (w *world) keep(least, most int) {
 	w.always = func() {
-		if n := count(w.state.Instances("web"), (*job.Instance).Serving); n < least || len(w.tasks) > most {
+		if n := job.Count(w.state.Instances("web"), (*job.Instance).Serving); n < least || len(w.tasks) > most {
 			w.Fatalf("%d of %d tasks serve; want at least %d of at most %d", n, len(w.tasks), least, most)
 		}
 	}

@@ -55,6 +55,9 @@ type Job struct {
 // Current returns the latest version.
 func (j *Job) Current() *Version { return j.Versions[len(j.Versions)-1] }
 
+// Spec returns the spec of the latest version.
+func (j *Job) Spec() *Spec { return &j.Current().Spec }
+
 // Version returns the version with a number, or nil.
 func (j *Job) Version(number int) *Version {
 	for _, v := range j.Versions {
@@ -138,10 +141,11 @@ func (p Phase) Active() bool {
 // Deployment is the change from earlier versions to the current one.
 type Deployment struct {
 	// ID is the same for all jobs of a Submission.
-	ID      string `json:"id"`
+	ID string `json:"id"`
+	// Phase changes only as the table in package rollout allows. It's Paused only with Trial.
 	Phase   Phase  `json:"phase"`
 	Message string `json:"message,omitempty"`
-	// Trial is set until canaries, or the new half of a blue-green update, are promoted.
+	// Trial is set until canaries, or the new half of a blue-green update, are promoted. The job then has a stable version of another revision.
 	Trial       bool `json:"trial,omitempty"`
 	AutoPromote bool `json:"auto_promote,omitempty"`
 	// Rollback is set if the scheduler has started it, after another one failed.
@@ -201,6 +205,7 @@ type Instance struct {
 	// Containers has the tasks of a pod. ID is then that of their executor.
 	Containers []ContainerState `json:"containers,omitempty"`
 
+	// Phase changes only as the table in package cache allows. Draining and Stopped imply Dismissed.
 	Phase Phase `json:"phase"`
 	// TaskState is the latest state that the cluster has reported, such as TASK_RUNNING.
 	TaskState string    `json:"task_state,omitempty"`
@@ -210,7 +215,8 @@ type Instance struct {
 	// Since is when the Phase began.
 	Since time.Time `json:"since"`
 
-	// Unmet has the conditions for getting requests that the instance doesn't meet. Ready is since when it meets all.
+	// Unmet has the conditions for getting requests that the instance doesn't meet. Ready is since when it meets all. It's zero unless
+	// the instance is Running.
 	Unmet Condition `json:"unmet,omitempty"`
 	Ready time.Time `json:"ready,omitzero"`
 	// WasReady is set once a running instance has stopped being ready.
@@ -226,7 +232,8 @@ type Instance struct {
 	Standby bool `json:"standby,omitempty"`
 	// Templated is set if the instance has files that are templates.
 	Templated Templated `json:"templated,omitzero"`
-	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure.
+	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure. It's never unset,
+	// and such an instance is never Starting or Running again.
 	Dismissed bool `json:"dismissed,omitempty"`
 }
 

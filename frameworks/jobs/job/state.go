@@ -17,9 +17,9 @@ type State struct {
 	Notes     map[string]string
 	// Homes has the agent of each index, by the names of a job and a local volume with a space between. It outlives the job, as the data does.
 	Homes map[string][]Home
-	// Twins has the host names, by ID, of the agents that were listed together with another of that name and port, as cloned machines can be.
+	// Clones has the host names, by ID, of the agents that were listed together with another of that name and port, as cloned machines can be.
 	// None of them is the successor of an agent, or has one.
-	Twins map[string]string
+	Clones map[string]string
 	// Choice is what the master's policies have last given the team, where its configuration is silent.
 	Choice Choice
 
@@ -42,7 +42,7 @@ type Change struct {
 	Choice    *Choice `json:"choice,omitempty"`
 	// Empty values delete secrets, notes and homes.
 	Homes   map[string][]Home `json:"homes,omitempty"`
-	Twins   map[string]string `json:"twins,omitempty"`
+	Clones  map[string]string `json:"twins,omitempty"`
 	Secrets map[string][]byte `json:"secrets,omitempty"`
 	Notes   map[string]string `json:"notes,omitempty"`
 	// A job without Versions keeps those that it has.
@@ -76,7 +76,7 @@ func extend[T any](old []T, s Span, more []T) []T {
 
 // IsEmpty reports whether nothing has changed.
 func (c Change) IsEmpty() bool {
-	return c.Framework == nil && c.Choice == nil && len(c.Homes)+len(c.Twins)+len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
+	return c.Framework == nil && c.Choice == nil && len(c.Homes)+len(c.Clones)+len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
 }
 
 // NewState returns a state without jobs.
@@ -131,7 +131,7 @@ func values[T any](tree *iradix.Tree[T]) (all []T) {
 
 // Export returns the change that makes this state out of a new one.
 func (s *State) Export() Change {
-	c := Change{Framework: &s.Framework, Homes: s.Homes, Twins: s.Twins, Secrets: s.Secrets, Notes: s.Notes, Jobs: s.Jobs(), Instances: slices.Concat(values(s.instances)...)}
+	c := Change{Framework: &s.Framework, Homes: s.Homes, Clones: s.Clones, Secrets: s.Secrets, Notes: s.Notes, Jobs: s.Jobs(), Instances: slices.Concat(values(s.instances)...)}
 	if s.Choice != (Choice{}) {
 		c.Choice = &s.Choice
 	}
@@ -166,7 +166,7 @@ func (s *State) Apply(c Change) *State {
 		}
 	}
 	next := &State{
-		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), Merge(s.Twins, c.Twins), s.Choice,
+		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), Merge(s.Clones, c.Clones), s.Choice,
 		jobs.Commit(), instances.Commit(), names.Commit(),
 	}
 	if c.Choice != nil {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 )
 
 const (
@@ -23,7 +23,7 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,253}$`)
 // checkNames replaces or drops what an agent says about itself in an invalid form. Its host name and address go into the templates,
 // variables and endpoints of tasks on other agents, where a newline or a quote could be code. Each stands in for the other, and
 // an agent without either gets no tasks.
-func checkNames(a *core.Agent) {
+func checkNames(a *fleet.Agent) {
 	host, address := validHost(a.Host), validHost(a.Address)
 	a.Closed = a.Closed || host == "" && address == ""
 	a.Host, a.Address = cmp.Or(host, address, noHost), cmp.Or(address, host, noHost)

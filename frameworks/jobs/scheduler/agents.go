@@ -8,7 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -20,10 +21,10 @@ import (
 // the operator API's events would include every task.
 func (s *session) watchAgents(ctx context.Context) error {
 	for failing := false; ; {
-		s.post(s.core.Listing)
+		s.post(s.core.Queue.Listing)
 		agents, err := s.team.listAgents(ctx, s.team.pools(nil)...)
 		if limits, unused, err := s.team.roleLimits(ctx, agents); err == nil {
-			s.post(func() { s.core.SetLimit(limits, unused) })
+			s.post(func() { s.core.Queue.SetLimit(limits, unused) })
 		}
 		if err == nil {
 			s.post(func() {
@@ -40,7 +41,7 @@ func (s *session) watchAgents(ctx context.Context) error {
 	}
 }
 
-func (t *Team) listAgents(ctx context.Context, pools ...core.Pool) (agents []*core.Agent, err error) {
+func (t *Team) listAgents(ctx context.Context, pools ...fleet.Pool) (agents []*fleet.Agent, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	recovered, err := t.Masters.EachAgent(ctx, func(m *master.Response_GetAgents_Agent) {
@@ -48,7 +49,7 @@ func (t *Team) listAgents(ctx context.Context, pools ...core.Pool) (agents []*co
 		address, _, _ := net.SplitHostPort(endpoint)
 		a, total := describeAgent(m.GetAgentInfo(), address), usable(m.GetTotalResources())
 		free := total.Minus(usable(m.GetAllocatedResources()).Unallocate())
-		a.Total, a.Free, a.Pools = core.NewRoom(t.inPool(total, core.Pool{})), core.NewRoom(t.inPool(free, core.Pool{})), t.stock(total, free, pools)
+		a.Total, a.Free, a.Pools = fleet.NewRoom(t.inPool(total, fleet.Pool{})), fleet.NewRoom(t.inPool(free, fleet.Pool{})), t.stock(total, free, pools)
 		a.Closed, a.Draining = a.Closed || !m.GetActive() || m.GetDeactivated(), m.DrainInfo != nil
 		a.Port, a.Deactivated = portOf(m.GetAgentInfo()), m.GetDeactivated()
 		a.HasPort53 = hasPort53(m.GetTotalResources())
@@ -70,8 +71,8 @@ func portOf(info *mesos.AgentInfo) int {
 	return int(cmp.Or(info.GetPort(), mesos.Default_AgentInfo_Port))
 }
 
-func describeAgent(info *mesos.AgentInfo, address string) core.Agent {
-	a := core.Agent{ID: info.GetId().GetValue(), Host: info.GetHostname(), Address: address, Attributes: map[string]string{}}
+func describeAgent(info *mesos.AgentInfo, address string) fleet.Agent {
+	a := fleet.Agent{ID: info.GetId().GetValue(), Host: info.GetHostname(), Address: address, Attributes: map[string]string{}}
 	if address == "" || net.ParseIP(address).IsUnspecified() {
 		a.Address = a.Host
 	}
@@ -87,7 +88,7 @@ func describeAgent(info *mesos.AgentInfo, address string) core.Agent {
 }
 
 // pick returns a launch's part of an offer, with some more disk space. It uses up reservations first.
-func pick(offered resource.Resources, l core.Launch, space float64) resource.Resources {
+func pick(offered resource.Resources, l placement.Launch, space float64) resource.Resources {
 	t, missing := &l.Version.Spec.Task, map[string]resource.Scalar{}
 	for name, amount := range map[string]float64{"cpus": t.CPUs, "mem": t.Mem, "disk": t.Disk + space, "gpus": float64(t.GPUs)} {
 		missing[name], _ = resource.ParseScalar(amount) // the job is valid

@@ -3,7 +3,7 @@ package scheduler
 import (
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 )
 
 const (
@@ -24,7 +24,7 @@ type backlog struct {
 	size  int
 }
 
-func (b *backlog) add(l core.Launch) {
+func (b *backlog) add(l placement.Launch) {
 	size := l.Size + taskSize + portSize*len(l.Instance.Ports)
 	b.tasks, b.size = append(b.tasks, size), b.size+size
 }

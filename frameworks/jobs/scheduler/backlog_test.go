@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -118,8 +120,8 @@ func TestPutOffReviveNeedsNoEvent(t *testing.T) {
 func TestSessionCatchesUpAfterBacklog(t *testing.T) {
 	t.Parallel()
 	s := &session{}
-	s.backlog.add(core.Launch{Size: 100})
-	s.backlog.add(core.Launch{Size: 1})
+	s.backlog.add(placement.Launch{Size: 100})
+	s.backlog.add(placement.Launch{Size: 1})
 	if size := s.backlog.update(fullBacklog, 1); size != taskSize+1 {
 		t.Errorf("the last task has %d bytes", size)
 	}
@@ -128,7 +130,7 @@ func TestSessionCatchesUpAfterBacklog(t *testing.T) {
 		out              core.Output
 		revive, suppress bool
 	}{
-		{fullBacklog, core.Output{Wanting: true, Revive: true}, false, false},
+		{fullBacklog, core.Output{Wanting: true, Effects: step.Effects{Revive: true}}, false, false},
 		{0, core.Output{Wanting: true}, true, false},
 		{0, core.Output{Wanting: true}, false, false},
 		{fullBacklog, core.Output{}, false, false},

@@ -26,17 +26,17 @@ type drainLabel struct {
 func (s *session) announce(o *mesos.InverseOffer) {
 	id, agent, u := o.GetId().GetValue(), o.GetAgentId().GetValue(), o.GetUnavailability()
 	if evacuate.IsWindow(u) {
-		s.core.AnnounceDrain(id, agent, time.Unix(0, u.GetStart().GetNanoseconds()).UTC(), time.Duration(u.GetDuration().GetNanoseconds()))
+		s.core.Rollouts.AnnounceDrain(id, agent, time.Unix(0, u.GetStart().GetNanoseconds()).UTC(), time.Duration(u.GetDuration().GetNanoseconds()))
 		return
 	}
 	start, end := period(u)
-	s.core.Announce(id, agent, start, end)
+	s.core.Fleet.Announce(id, agent, start, end)
 }
 
 // reportDrains tells `mezzo agent drain` how far the team has come, if that has changed.
 func (s *session) reportDrains() {
 	reports := map[string]evacuate.Report{}
-	for agent, r := range s.core.DrainReports() {
+	for agent, r := range s.core.Rollouts.DrainReports() {
 		reports[agent] = evacuate.Report(r)
 	}
 	text, _ := json.Marshal(reports) // its times fit into nanoseconds

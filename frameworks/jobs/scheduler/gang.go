@@ -7,7 +7,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -15,7 +15,7 @@ import (
 const meetingPort = 29500
 
 // withRank adds the variables of an instance of a gang to its launch. Those that the job sets itself win.
-func (t *Team) withRank(l core.Launch) core.Launch {
+func (t *Team) withRank(l placement.Launch) placement.Launch {
 	if len(l.Peers) > 0 {
 		v, env := *l.Version, gangVariables(l, t.Domain)
 		maps.Copy(env, v.Spec.Task.Env)
@@ -25,7 +25,7 @@ func (t *Team) withRank(l core.Launch) core.Launch {
 }
 
 // gangVariables returns what tells an instance its rank and its peers. domain is that of the team's names in DNS.
-func gangVariables(l core.Launch, domain string) map[string]string {
+func gangVariables(l placement.Launch, domain string) map[string]string {
 	t := &l.Version.Spec.Task
 	named, workers := t.PortIndex(job.GangPort), make([]string, len(l.Peers))
 	for n := range l.Peers {

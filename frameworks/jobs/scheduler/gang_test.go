@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -26,7 +26,7 @@ func TestVariablesOfGangs(t *testing.T) {
 		}
 		peers := []job.Instance{{ID: "first", Job: "train", Address: "10.0.0.2"}, {ID: "second", Job: "train", Index: 1, Address: c.address}}
 		team := &Team{Domain: "team.mezzo"}
-		env := team.withRank(core.Launch{Version: v, Instance: peers[1], Peers: peers}).Version.Spec.Task.Env
+		env := team.withRank(placement.Launch{Version: v, Instance: peers[1], Peers: peers}).Version.Spec.Task.Env
 		for variable := range strings.FieldsSeq(c.want) {
 			name, want, _ := strings.Cut(variable, "=")
 			want = strings.Replace(want, "NAME", job.InstanceDNSName(&peers[1]), 1)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
@@ -30,7 +30,7 @@ func (t *Team) makeDNSKey(commit store.Commit) {
 }
 
 // withNames lets a task of a launch resolve the names of jobs, unless it sets the variable for that itself.
-func (t *Team) withNames(l core.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	task, env := &l.Version.Spec.Task, info.GetCommand().GetEnvironment()
 	if dropTickets(info) {
 		return info

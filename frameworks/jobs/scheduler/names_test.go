@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -25,7 +25,7 @@ func TestAgentWithoutNamesIsLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	team := &Team{Names: onLoopback, Log: slog.New(slog.NewTextHandler(&log, nil))}
 	for range 2 {
-		team.withNames(core.Launch{Version: &job.Version{}, Instance: job.Instance{Address: "192.0.2.9"}}, &mesos.TaskInfo{})
+		team.withNames(placement.Launch{Version: &job.Version{}, Instance: job.Instance{Address: "192.0.2.9"}}, &mesos.TaskInfo{})
 	}
 	if strings.Count(log.String(), "task_dns_listen") != 1 {
 		t.Errorf("the log is %q", &log)
@@ -65,7 +65,7 @@ func TestJobsSendNoTicketsOfTheirOwn(t *testing.T) {
 		"secret with =":    {Secrets: []job.Secret{{Name: "s", Env: "MEZZO_DNS=x"}}},
 		"docker parameter": {Image: "box", DockerParameters: []string{"env=MEZZO_DNS=" + ticket, "e=MEZZO_DNS=" + ticket}},
 	} {
-		l := core.Launch{Version: &job.Version{Spec: job.Spec{Task: own}}, Instance: job.Instance{Address: "127.0.0.1"}}
+		l := placement.Launch{Version: &job.Version{Spec: job.Spec{Task: own}}, Instance: job.Instance{Address: "127.0.0.1"}}
 		info := (&Team{Names: Names{Servers: onLoopback.Servers}}).withNames(l, describe(l, resource.Resources{}, "", ""))
 		if strings.Contains(info.String(), "MEZZO_DNS") {
 			t.Errorf("%s: the task is %v", name, info)

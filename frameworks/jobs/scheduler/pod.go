@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -13,7 +13,7 @@ import (
 
 // launchGroup returns the operation that launches an instance of a pod. Its executor has the instance's ID, the networks, and the
 // resources that no container takes.
-func (t *Team) launchGroup(l core.Launch, used resource.Resources) *mesos.Offer_Operation {
+func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.Offer_Operation {
 	pod, group := task{&l.Version.Spec.Task, &l.Instance, l.Version}, &mesos.TaskGroupInfo{}
 	for n := range pod.Containers {
 		c := &pod.Containers[n]
@@ -28,7 +28,7 @@ func (t *Team) launchGroup(l core.Launch, used resource.Resources) *mesos.Offer_
 }
 
 // containerLaunch returns the launch of a container as if it were a job, with its own ports or all of the pod's.
-func containerLaunch(l core.Launch, c *job.Container, ownPorts bool) core.Launch {
+func containerLaunch(l placement.Launch, c *job.Container, ownPorts bool) placement.Launch {
 	v := *l.Version
 	v.Spec.Task = c.Task
 	v.Spec.Task.Ports = l.Version.Spec.Task.Ports
@@ -39,7 +39,7 @@ func containerLaunch(l core.Launch, c *job.Container, ownPorts bool) core.Launch
 	return l
 }
 
-func (t *Team) describeContainer(pod core.Launch, c *job.Container, used resource.Resources) *mesos.TaskInfo {
+func (t *Team) describeContainer(pod placement.Launch, c *job.Container, used resource.Resources) *mesos.TaskInfo {
 	l := containerLaunch(pod, c, false)
 	l.Version.Spec.Task.Args = nil // they would make it a container of type DOCKER, which a group can't have
 	info := describe(l, used, t.User, t.DefaultUser())

@@ -4,7 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -42,7 +43,7 @@ func usable(all []*mesos.Resource) resource.Resources {
 }
 
 // inPool returns the part of usable resources that is in a pool.
-func (t *Team) inPool(r resource.Resources, p core.Pool) resource.Resources {
+func (t *Team) inPool(r resource.Resources, p fleet.Pool) resource.Resources {
 	if p.Reservation != "" {
 		return r.Filter(func(x resource.Resource) bool {
 			return reservationOf(x) == p.Reservation && x.ReservationRole() == p.Role
@@ -56,19 +57,19 @@ func (t *Team) inPool(r resource.Resources, p core.Pool) resource.Resources {
 }
 
 // stock returns the room in some pools, and in all reservations. It returns nil if there are none.
-func (t *Team) stock(total, free resource.Resources, pools []core.Pool) (all map[core.Pool]core.Stock) {
+func (t *Team) stock(total, free resource.Resources, pools []fleet.Pool) (all map[fleet.Pool]fleet.Stock) {
 	pools = slices.Clip(pools)
 	for x := range total.DynamicallyReserved().All() {
 		if id := reservationOf(x); id != "" {
-			pools = append(pools, core.Pool{Role: x.ReservationRole(), Reservation: id})
+			pools = append(pools, fleet.Pool{Role: x.ReservationRole(), Reservation: id})
 		}
 	}
 	if len(pools) > 0 {
-		all = map[core.Pool]core.Stock{}
+		all = map[fleet.Pool]fleet.Stock{}
 	}
 	for _, p := range pools {
 		if _, done := all[p]; !done {
-			all[p] = core.Stock{Total: core.NewRoom(t.inPool(total, p)), Free: core.NewRoom(t.inPool(free, p))}
+			all[p] = fleet.Stock{Total: fleet.NewRoom(t.inPool(total, p)), Free: fleet.NewRoom(t.inPool(free, p))}
 		}
 	}
 	return all
@@ -76,13 +77,13 @@ func (t *Team) stock(total, free resource.Resources, pools []core.Pool) (all map
 
 // take returns a launch's resources, the operations that must come before it, and what is left of the offer. An instance with persistent
 // volumes uses its reservation, which grows or shrinks to what it needs now. Ports aren't reserved.
-func (t *Team) take(offered resource.Resources, l core.Launch) (used resource.Resources, ops []*mesos.Offer_Operation, left resource.Resources) {
+func (t *Team) take(offered resource.Resources, l placement.Launch) (used resource.Resources, ops []*mesos.Offer_Operation, left resource.Resources) {
 	id, pool := l.Instance.Reservation, t.inPool(offered, l.Pool)
 	if id == "" {
 		used = pick(pool, l, 0)
 		return used, nil, offered.Minus(used)
 	}
-	own := t.inPool(offered, core.Pool{Role: l.Version.Spec.ReserveIn, Reservation: id})
+	own := t.inPool(offered, fleet.Pool{Role: l.Version.Spec.ReserveIn, Reservation: id})
 	volumes, spec := own.PersistentVolumes(), &l.Version.Spec
 	own, space := own.Minus(volumes), 0.0
 	if volumes.IsEmpty() {

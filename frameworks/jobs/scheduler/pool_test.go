@@ -3,7 +3,7 @@ package scheduler
 import (
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -19,7 +19,7 @@ func TestReservationOfAnotherRoleIsNotOurs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	team, own := &Team{Role: "eng/web"}, core.Pool{Role: "eng/web", Reservation: "db.1"}
+	team, own := &Team{Role: "eng/web"}, fleet.Pool{Role: "eng/web", Reservation: "db.1"}
 	if got := team.inPool(offered, own); got.Amount("disk") != 10 {
 		t.Errorf("the reservation has %v", got)
 	}

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // roleLimits returns the lowest quota limits of the team's role and its ancestors, and the least that is unused of them. It doesn't ask
 // unless the team uses the queue, or may have to leave one of the agents.
-func (t *Team) roleLimits(ctx context.Context, agents []*core.Agent) (limits, unused map[string]float64, _ error) {
+func (t *Team) roleLimits(ctx context.Context, agents []*fleet.Agent) (limits, unused map[string]float64, _ error) {
 	if !mayMove(t.State(), agents) && !slices.ContainsFunc(t.State().Jobs(), func(j *job.Job) bool {
 		return !j.Stopped && (j.Current().Spec.Queues() || j.Current().Spec.Preemptible)
 	}) {
@@ -55,7 +55,7 @@ func (t *Team) roleLimits(ctx context.Context, agents []*core.Agent) (limits, un
 }
 
 // mayMove reports whether a service has an instance on a deactivated agent, as during a drain.
-func mayMove(state *job.State, agents []*core.Agent) bool {
+func mayMove(state *job.State, agents []*fleet.Agent) bool {
 	leaving := map[string]bool{}
 	for _, a := range agents {
 		if a.Deactivated && !a.Draining {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -34,7 +34,7 @@ func (t *Team) reserveIn() string {
 }
 
 // pools returns the pools besides the team's own that its jobs use, with some more jobs.
-func (t *Team) pools(more []job.Spec) []core.Pool {
+func (t *Team) pools(more []job.Spec) []fleet.Pool {
 	var specs []*job.Spec
 	for _, j := range t.State().Jobs() {
 		specs = append(specs, &j.Current().Spec)
@@ -43,7 +43,7 @@ func (t *Team) pools(more []job.Spec) []core.Pool {
 		s.ReserveIn = t.reserveIn()
 		specs = append(specs, &s)
 	}
-	return core.OtherPools(specs)
+	return fleet.OtherPools(specs)
 }
 
 // otherRoles returns the roles besides its own that the team needs offers for, sorted.

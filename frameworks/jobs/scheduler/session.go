@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/evacuate"
@@ -146,7 +148,7 @@ func (s *session) loop(ctx context.Context) error {
 		s.core.Advance(began.UTC())
 		first()
 		s.takeWaiting()
-		s.core.SetUnsent(s.backlog.update(s.framework.Unsent()))
+		s.core.Queue.SetUnsent(s.backlog.update(s.framework.Unsent()))
 		out, flooded := s.core.Step(), len(s.updates) > 4
 		if err := s.carryOut(ctx, out); err != nil {
 			return err
@@ -226,7 +228,7 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 	return revive, suppress
 }
 
-func (s *session) answer(answers []core.Answer) {
+func (s *session) answer(answers []placement.Answer) {
 	for _, a := range answers {
 		left := s.offers[a.Offer]
 		delete(s.offers, a.Offer)
@@ -320,27 +322,27 @@ func (s *session) handlers() framework.Handlers {
 
 // postOffers queues only what the loop needs. If tasks have split the ports, the messages take five times as much memory.
 func (s *session) postOffers(messages []*mesos.Offer) {
-	offers, resources := make([]core.Offer, len(messages)), make([]resource.Resources, len(messages))
+	offers, resources := make([]fleet.Offer, len(messages)), make([]resource.Resources, len(messages))
 	for n, o := range messages {
 		id, at := o.GetId().GetValue(), o.GetUrl().GetAddress().GetIp()
 		a := describeAgent(&mesos.AgentInfo{Id: o.AgentId, Hostname: o.Hostname, Attributes: o.Attributes, Domain: o.Domain}, at)
 		resources[n] = usable(o.GetResources())
-		a.Free, a.HasPort53 = core.NewRoom(s.team.inPool(resources[n], core.Pool{})), hasPort53(o.GetResources())
+		a.Free, a.HasPort53 = fleet.NewRoom(s.team.inPool(resources[n], fleet.Pool{})), hasPort53(o.GetResources())
 		start, end := period(o.GetUnavailability())
-		offers[n] = core.Offer{ID: id, Agent: a, Start: start, End: end}
+		offers[n] = fleet.Offer{ID: id, Agent: a, Start: start, End: end}
 	}
 	s.post(func() {
 		pools := s.core.WantedPools()
 		for n, o := range offers {
 			s.offers[o.ID], o.Agent.Pools = resources[n], s.team.stock(resources[n], resources[n], pools)
-			s.core.Offered(o)
+			s.core.Queue.Offered(o)
 		}
 	})
 }
 
 // forget drops an offer that is no longer valid.
 func (s *session) forget(offer string) {
-	if answered := s.core.Rescinded(offer); !answered {
+	if answered := s.core.Queue.Rescinded(offer); !answered {
 		delete(s.offers, offer)
 	}
 	delete(s.unwanted, offer)

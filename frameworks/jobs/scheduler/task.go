@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -24,7 +24,7 @@ type task struct {
 
 // describe returns the task for a launch. teamUser is the user that the team's configuration names, if any. It comes before the image's
 // user, and fallback comes after.
-func describe(l core.Launch, used resource.Resources, teamUser, fallback string) *mesos.TaskInfo {
+func describe(l placement.Launch, used resource.Resources, teamUser, fallback string) *mesos.TaskInfo {
 	t, i := task{&l.Version.Spec.Task, &l.Instance, l.Version}, &l.Instance
 	info := &mesos.TaskInfo{
 		Name: new(job.DNSName(i.Job)), TaskId: &mesos.TaskID{Value: &i.ID}, AgentId: &mesos.AgentID{Value: &i.Agent},

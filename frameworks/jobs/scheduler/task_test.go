@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -22,7 +22,7 @@ func launchOf(t *testing.T, fields string, imageDefaults bool, teamUser string) 
 		t.Fatal(err)
 	}
 	v.Spec.DropDefaults(imageDefaults)
-	l := core.Launch{Version: v, Instance: job.Instance{Ports: make([]job.BoundPort, len(v.Spec.Task.Ports))}}
+	l := placement.Launch{Version: v, Instance: job.Instance{Ports: make([]job.BoundPort, len(v.Spec.Task.Ports))}}
 	return describe(l, resource.Resources{}, teamUser, defaultUser)
 }
 

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/autoscale"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -39,7 +40,7 @@ func (s *session) watchUsage(ctx context.Context) error {
 		state := s.team.State()
 		if agents, needed := agentsToMeasure(state); needed {
 			usage, failures := s.team.measure(ctx, state.Framework, agents)
-			s.post(func() { s.core.Measured(usage, failures) })
+			s.post(func() { s.core.Scalers.Measured(usage, failures) })
 		}
 	}
 }
@@ -48,7 +49,7 @@ func (s *session) watchUsage(ctx context.Context) error {
 func agentsToMeasure(state *job.State) (agents map[string]bool, needed bool) {
 	agents = map[string]bool{}
 	for _, j := range state.Jobs() {
-		if !core.Autoscales(j) {
+		if !autoscale.Applies(j) {
 			continue
 		}
 		needed = true
@@ -62,8 +63,8 @@ func agentsToMeasure(state *job.State) (agents map[string]bool, needed bool) {
 }
 
 // measure returns the usage, and the errors by agent.
-func (t *Team) measure(ctx context.Context, framework string, agents map[string]bool) (usage map[core.Task]core.Usage, failures map[string]string) {
-	usage, failures = map[core.Task]core.Usage{}, map[string]string{}
+func (t *Team) measure(ctx context.Context, framework string, agents map[string]bool) (usage map[step.Task]autoscale.Usage, failures map[string]string) {
+	usage, failures = map[step.Task]autoscale.Usage{}, map[string]string{}
 	var mu sync.Mutex
 	var asking errgroup.Group
 	asking.SetLimit(usageCalls)
@@ -83,7 +84,7 @@ func (t *Team) measure(ctx context.Context, framework string, agents map[string]
 }
 
 // usageOn asks an agent through the master, so the scheduler needs no route to it, and the agent never sees the team's secret.
-func (t *Team) usageOn(ctx context.Context, framework, agentID string) (map[core.Task]core.Usage, error) {
+func (t *Team) usageOn(ctx context.Context, framework, agentID string) (map[step.Task]autoscale.Usage, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageInterval)
 	defer cancel()
 	request, err := leader.Post("/agents/"+url.PathEscape(agentID)+"/api/v1", &agent.Call{Type: agent.Call_GET_CONTAINERS.Enum()})
@@ -103,17 +104,17 @@ func (t *Team) usageOn(ctx context.Context, framework, agentID string) (map[core
 	if err := proto.Unmarshal(data, &answer); err != nil {
 		return nil, fmt.Errorf("decode its containers: %w", err)
 	}
-	usage := map[core.Task]core.Usage{}
+	usage := map[step.Task]autoscale.Usage{}
 	for _, c := range answer.GetGetContainers().GetContainers() {
 		if c.GetFrameworkId().GetValue() == framework { // an instance's executor has its ID
-			usage[core.Task{ID: c.GetExecutorId().GetValue(), Agent: agentID}] = usageOf(c.GetResourceStatistics())
+			usage[step.Task{ID: c.GetExecutorId().GetValue(), Agent: agentID}] = usageOf(c.GetResourceStatistics())
 		}
 	}
 	return usage, nil
 }
 
-func usageOf(s *mesos.ResourceStatistics) core.Usage {
-	u := core.Usage{Time: time.UnixMicro(int64(s.GetTimestamp() * 1e6))}
+func usageOf(s *mesos.ResourceStatistics) autoscale.Usage {
+	u := autoscale.Usage{Time: time.UnixMicro(int64(s.GetTimestamp() * 1e6))}
 	if s == nil {
 		return u
 	}

@@ -1,0 +1,254 @@
+// Package autoscale sets the count of a service from its use of CPUs and memory.
+package autoscale
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Scalers sets the counts of the jobs that autoscale.
+type Scalers struct {
+	*step.State
+
+	cache *cache.Cache
+
+	byJob map[string]*scaler
+}
+
+// New returns the scalers of the jobs in a cache.
+func New(s *step.State, c *cache.Cache) *Scalers {
+	return &Scalers{State: s, cache: c, byJob: map[string]*scaler{}}
+}
+
+// Autoscaling follows Kubernetes' Horizontal Pod Autoscaler. Each round of measurements results in a count that would bring the average
+// use to its target. A higher count applies at once. A lower one applies only if no round of the last down_after has asked for more.
+const (
+	// tolerance is how far the use can be from its target without a change.
+	tolerance = 0.1
+	// One round can double the count, or add leastStep instances if that is more.
+	leastStep = 4
+)
+
+// Usage is a measurement of an instance. CPU and Mem are nil if its agent doesn't measure them.
+type Usage struct {
+	// Time is from the agent's clock.
+	Time time.Time
+	// CPU is in seconds since the instance started, and Mem in MB.
+	CPU, Mem *float64
+}
+
+// scaler is what autoscaling remembers between rounds. It isn't stored, so a new leader waits a whole down_after.
+type scaler struct {
+	// previous has the last round's measurements, by instance.
+	previous map[string]Usage
+	// asked has the counts of recent rounds, except those that a later round has reached. So the first is the highest.
+	asked []askedCount
+}
+
+type askedCount struct {
+	count int
+	at    time.Time
+}
+
+func (ss *Scalers) scalerOf(e *cache.Entry) *scaler {
+	if ss.byJob[e.Name] == nil {
+		ss.byJob[e.Name] = &scaler{}
+	}
+	return ss.byJob[e.Name]
+}
+
+// SetCount sets a job's count, as if a round had asked for it.
+func (ss *Scalers) SetCount(e *cache.Entry, n int) {
+	ss.scalerOf(e).asked = []askedCount{{n, ss.Now}}
+	ss.rescale(e, ss.cache.CountOf(e.Spec()), n, "on request")
+}
+
+// highest notes a round's count, and returns the highest one within a window.
+func (s *scaler) highest(count int, now time.Time, window time.Duration) int {
+	s.asked = slices.DeleteFunc(s.asked, func(a askedCount) bool { return a.count <= count || now.Sub(a.at) >= window })
+	s.asked = append(s.asked, askedCount{count, now})
+	return s.asked[0].count
+}
+
+// ruling returns the spec that sets the number of instances that serve. Until an update gets past its trial, that is the stable one.
+func ruling(j *job.Job) *job.Spec {
+	d, stable := j.Deployment, j.Version(j.Stable)
+	if stable != nil && (d.Trial || d.Phase == job.Pending || d.Phase == job.Failed && stable.Revision != j.Current().Revision) {
+		return &stable.Spec
+	}
+	return &j.Current().Spec
+}
+
+// Applies reports whether Measured needs the usage of a job's instances.
+func Applies(j *job.Job) bool { return !j.Stopped && ruling(j).Autoscale != nil }
+
+// KeepCount stores the count of a job that autoscales. An update's limits don't change it before the update has succeeded.
+func (ss *Scalers) KeepCount(e *cache.Entry) {
+	switch s, deployed := e.Spec(), e.Stable == e.Current().Number; {
+	case e.Stopped, s.Autoscale == nil && deployed:
+		e.Scaling = job.Scaling{}
+		delete(ss.byJob, e.Name)
+	case s.Autoscale != nil && (deployed || e.Scaling.Count == 0):
+		e.Scaling.Count = ss.cache.CountOf(s)
+	}
+}
+
+// Measured takes a round of measurements, and scales the jobs. failures says why agents haven't answered.
+func (ss *Scalers) Measured(usage map[step.Task]Usage, failures map[string]string) {
+	for _, e := range ss.cache.Find(func(e *cache.Entry) bool { return Applies(&e.Job) }) {
+		ss.cache.Modify(e)
+		ss.autoscale(e, usage, failures)
+	}
+}
+
+// load is what a job's instances use, in percent of what they have asked for.
+type load struct {
+	cpu, mem []float64
+	// instances includes those without data.
+	instances int
+}
+
+// warm reports whether an instance's use tells about the job's load. It doesn't before the instance has got requests, or just after its start.
+func (ss *Scalers) warm(e *cache.Entry, i *job.Instance) bool {
+	settled := i.WasReady || !i.Ready.IsZero() && ss.Now.Sub(i.Ready) >= e.Spec().Update.HealthyFor.Value()
+	return i.Phase == job.Running && !i.Standby && settled && ss.Now.Sub(i.Started) >= ruling(&e.Job).Autoscale.WarmUpTime()
+}
+
+// loadOf counts an instance that is no longer ready only if its use is above the target: then it may be too busy to pass its checks. An idle
+// one gets no requests, which doesn't show that the job needs fewer instances.
+func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
+	targets, previous := ruling(&e.Job).Autoscale, ss.scalerOf(e).previous
+	ss.scalerOf(e).previous = map[string]Usage{}
+	for _, i := range e.Instances {
+		if !job.Live(i) {
+			continue
+		}
+		l.instances++
+		u, found := usage[step.Task{ID: i.ID, Agent: i.Agent}]
+		if !found || !ss.warm(e, i) {
+			continue
+		}
+		add := func(used *[]float64, percent, target float64) {
+			if i.Serving() || percent > target {
+				*used = append(*used, percent)
+			}
+		}
+		task, before := e.TaskOf(i), previous[i.ID]
+		if ss.scalerOf(e).previous[i.ID] = u; u.Mem != nil {
+			add(&l.mem, 100**u.Mem/task.Mem, targets.Mem)
+		}
+		if u.CPU != nil && before.CPU != nil && *u.CPU >= *before.CPU && u.Time.After(before.Time) {
+			add(&l.cpu, 100*(*u.CPU-*before.CPU)/u.Time.Sub(before.Time).Seconds()/task.CPUs, targets.CPU)
+		}
+	}
+	return l
+}
+
+// needed returns the count that would bring the average use to a target, and that average. Without data, it keeps the count.
+func needed(used []float64, instances, count int, target float64) (int, *int) {
+	if len(used) == 0 {
+		return count, nil
+	}
+	sum := 0.0
+	for _, percent := range used {
+		sum += percent
+	}
+	average, now := sum/float64(len(used)), float64(count)
+	// Instances without data count as idle for growing, and as busy for shrinking. The extra ones of an update don't add to the result.
+	least := average * float64(min(len(used), count)) / target
+	most := (sum + float64(instances-len(used))*max(100, target)) / target
+	switch {
+	case least > now*(1+tolerance):
+		count = int(math.Ceil(min(least, max(2*now, now+leastStep))))
+	case most < now*(1-tolerance) && average < target*(1-tolerance):
+		count = int(math.Ceil(most))
+	}
+	return count, new(int(math.Round(min(average, math.MaxInt32))))
+}
+
+func (ss *Scalers) autoscale(e *cache.Entry, usage map[step.Task]Usage, failures map[string]string) {
+	a, s, l := ruling(&e.Job).Autoscale, &e.Scaling, ss.loadOf(e, usage)
+	count, want, why, missing := ss.cache.CountOf(ruling(&e.Job)), -1, "", false
+	weigh := func(name string, used []float64, target float64) *int {
+		if target == 0 {
+			return nil
+		}
+		n, average := needed(used, l.instances, count, target)
+		if missing = missing || average == nil; n > want && average != nil {
+			why = fmt.Sprintf("%s was at %d%%, and the target is %g%%", name, *average, target)
+		}
+		want = max(want, n)
+		return average
+	}
+	s.CPU, s.Mem = weigh("cpu", l.cpu, a.CPU), weigh("mem", l.mem, a.Mem)
+	if len(ss.scalerOf(e).asked) == 0 {
+		ss.scalerOf(e).asked = []askedCount{{count, ss.Now}}
+	}
+	next := min(ss.scalerOf(e).highest(a.Limit(want), ss.Now, a.DownAfter.Value()), max(count, a.Limit(want)))
+	switch s.Note = ""; {
+	case missing:
+		s.Note = "data is missing: " + whyNoData(e, usage, failures)
+	case want > a.Max && next == count:
+		s.Note = "the job is at its maximum"
+	case a.Limit(want) >= count: // nothing holds it back
+	case e.Deployment.Phase.Active():
+		next, s.Note = count, "it scales down after the deployment"
+	case next == count:
+		s.Note = fmt.Sprintf("it scales down if the use stays low for %s", a.DownAfter)
+	}
+	if next = a.Limit(next); next != count {
+		s.Note = ""
+		ss.rescale(e, count, next, why)
+	}
+}
+
+func whyNoData(e *cache.Entry, usage map[step.Task]Usage, failures map[string]string) string {
+	why := "no instance is ready"
+	for _, i := range e.Instances {
+		switch u := usage[step.Task{ID: i.ID, Agent: i.Agent}]; {
+		case !i.Serving():
+		case failures[i.Agent] != "":
+			return fmt.Sprintf("ask agent %s: %.300s", i.Host, failures[i.Agent])
+		case u.CPU == nil || u.Mem == nil:
+			return fmt.Sprintf("agent %s reports no use for %s; if that lasts, check its log, and that policies allow view_container", i.Host, i.ID)
+		default:
+			why = "the instances are still warming up"
+		}
+	}
+	return why
+}
+
+func (ss *Scalers) rescale(e *cache.Entry, from, to int, why string) {
+	e.Scaling.Count, e.Scaling.Decided, e.Scaling.Decision = to, ss.Now, fmt.Sprintf("from %d to %d: %s", from, to, why)
+	ss.cache.Touch(e)
+}
+
+// CheckScale checks Submission.Scale.
+func (ss *Scalers) CheckScale(s job.Submission) error {
+	for name, n := range s.Scale {
+		e, err := ss.cache.Get(name)
+		switch {
+		case err != nil:
+			return err
+		case len(s.Jobs)+len(s.Stop)+len(s.Secrets) > 0:
+			return fmt.Errorf("%w: a request with scale can't also change jobs or secrets", job.ErrInvalid)
+		case e.Stopped:
+			return fmt.Errorf("%w: job %q is stopped; start it with `mezzo job restart %[2]s`", job.ErrConflict, name)
+		case e.Spec().Autoscale == nil:
+			return fmt.Errorf("%w: job %q doesn't autoscale; change its count", job.ErrConflict, name)
+		case e.Spec().Autoscale.Limit(n) != n:
+			return fmt.Errorf("%w: job %q autoscales between %d and %d instances; for %d, change min or max in its file",
+				job.ErrConflict, name, e.Spec().Autoscale.Min, e.Spec().Autoscale.Max, n)
+		case ruling(&e.Job).Autoscale == nil || ruling(&e.Job).Autoscale.Limit(n) != n:
+			return fmt.Errorf("%w: version %d of job %q sets the count until its update is done, and doesn't allow %d instances; "+
+				"promote the update or roll it back first", job.ErrConflict, e.Stable, name, n)
+		}
+	}
+	return nil
+}

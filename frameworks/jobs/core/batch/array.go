@@ -1,0 +1,141 @@
+package batch
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// maxPaused is how many indexes of an array can pause before a retry while new ones still start. With more, something is wrong with
+	// all of them.
+	maxPaused = 100
+	// retrySize is about how many bytes a job.Retry takes, in the core and in the store.
+	retrySize = 80
+)
+
+// beginArray prepares a run that stops pending. It keeps what it has taken over, unless the jobs before it have run again since then.
+func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
+	stale := slices.ContainsFunc(e.Spec().After, func(name string) bool { return rs.cache.Jobs[name].LastRun().Ended.After(run.Array.Since) })
+	if count := *e.Spec().Count; stale || run.Array.Count != count {
+		run.Array, run.Succeeded = job.Array{Count: count, Since: rs.Now}, 0
+	}
+}
+
+// reviewArray reviews an active run with these instances.
+func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
+	run := e.LastRun()
+	a, v := &run.Array, e.Version(run.Version)
+	left := a.Count - run.Succeeded - len(a.Failed)
+	limit := e.Spec().Restart.FailureLimit()
+	switch e.Wanted = min(left, v.Spec.MaxParallel); {
+	case left == 0 && len(a.Failed) == 0:
+		rs.End(e, job.Succeeded, "")
+	case left == 0:
+		rs.End(e, job.Failed, fmt.Sprintf("%d of %d indexes failed: %s", len(a.Failed), a.Count, listFailed(a)))
+	case len(a.Failed) <= limit:
+		rs.queue.Request(e, &placement.Demand{Version: v, Indexes: rs.nextInArray(e, e.Wanted-len(own)), Peers: own})
+	case len(own) > 0: // their work counts if the run is taken over
+		e.Waiting = fmt.Sprintf("no more start, because restart.max_failed is %d", limit)
+	default:
+		rs.End(e, job.Failed, fmt.Sprintf("%d indexes failed, and restart.max_failed is %d: %s", len(a.Failed), limit, listFailed(a)))
+	}
+}
+
+// nextInArray returns up to free indexes to launch. Retries come before new ones.
+func (rs *Runs) nextInArray(e *cache.Entry, free int) (indexes []int) {
+	a, paused := &e.LastRun().Array, 0
+	for _, r := range a.Again {
+		if !rs.cache.Due(e, r.NotBefore) {
+			paused++
+		} else if len(indexes) < free {
+			indexes = append(indexes, r.Index)
+		}
+	}
+	for index := a.Next; len(indexes) < free && index < a.Count && paused < maxPaused; index++ {
+		indexes = append(indexes, index)
+	}
+	if len(indexes) == 0 && free > 0 {
+		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
+	}
+	return indexes
+}
+
+func listFailed(a *job.Array) string {
+	const most = 100
+	text := a.ListFailed()
+	if len(text) > most {
+		return text[:most] + "..."
+	}
+	return text
+}
+
+// ArraySize returns about how many bytes the progress of an array takes, which stays when its run has ended.
+func ArraySize(e *cache.Entry) int {
+	a := &e.LastRun().Array
+	return retrySize * (len(a.Again) + len(a.Failed))
+}
+
+// countInArray notes how an instance of an array has ended. A failure delays only its own index.
+func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
+	run, limits := e.LastRun(), e.Spec().Restart
+	a, again := &run.Array, job.Retry{Index: i.Index, Failures: i.Failures}
+	switch {
+	case i.Phase == job.Succeeded:
+		run.Succeeded++
+		e.ForgetFailures() // lost instances pause the whole job, and short ones never run long enough to prove it
+	case i.Phase != job.Failed:
+		a.Again = append(a.Again, again)
+	case i.Failures < limits.RetryLimit():
+		again.Failures, again.NotBefore = i.Failures+1, rs.Now.Add(cache.DelayAfter(i.Failures+1, limits))
+		a.Again = append(a.Again, again)
+	default:
+		at, _ := slices.BinarySearch(a.Failed, i.Index)
+		a.Failed = slices.Insert(a.Failed, at, i.Index)
+	}
+}
+
+// interruptArray notes the indexes that are cut off because the active run ends. A later run can take them over.
+func interruptArray(e *cache.Entry) {
+	a := &e.LastRun().Array
+	for _, i := range e.Instances {
+		if i.Phase.Active() && e.InArray(i) {
+			a.Again = append(a.Again, job.Retry{Index: i.Index})
+		}
+	}
+}
+
+// Resumes reports whether a new version goes on with an array that hasn't succeeded. It must have the same work to do, but can have
+// other resources, secrets, constraints and limits: those are how users get the rest to succeed.
+func Resumes(e *cache.Entry, v *job.Version) bool {
+	run, next := e.LastRun(), &v.Spec
+	if e.Purge || run.Phase == job.Succeeded || run.Array.Count == 0 || run.Array.Count != *next.Count || !next.IsArray() || next.Cron != nil {
+		return false
+	}
+	before := e.Version(run.Version).Spec
+	t := &before.Task
+	t.CPUs, t.Mem, t.Disk, t.GPUs = next.Task.CPUs, next.Task.Mem, next.Task.Disk, next.Task.GPUs
+	return reflect.DeepEqual(*t, next.Task) && reflect.DeepEqual(before.Parameters, next.Parameters)
+}
+
+// Resume lets the current version go on with the latest run. If that has ended, a new one takes over the indexes that haven't succeeded.
+func (rs *Runs) Resume(e *cache.Entry) {
+	before := *e.LastRun()
+	if before.Phase.Active() {
+		e.LastRun().Version = e.Current().Number
+		return
+	}
+	rs.Start(e)
+	run, a := e.LastRun(), before.Array
+	run.Succeeded, run.Array = before.Succeeded, job.Array{Count: a.Count, Next: a.Next, Since: a.Since}
+	for _, r := range a.Again {
+		run.Array.Again = append(run.Array.Again, job.Retry{Index: r.Index})
+	}
+	for _, index := range a.Failed { // last, because they may well fail again
+		run.Array.Again = append(run.Array.Again, job.Retry{Index: index})
+	}
+}

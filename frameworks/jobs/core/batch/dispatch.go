@@ -1,0 +1,46 @@
+package batch
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// KeptDispatches is how many dispatches that have succeeded a team keeps, and also how many that have failed or were stopped.
+	KeptDispatches = 100
+	// ResultTime is how long an ended dispatch stays in any case, for those who wait for its result.
+	ResultTime = 30 * time.Second
+)
+
+// Spent reports whether a job is a dispatch that has ended. It runs again only on request.
+func Spent(e *cache.Entry) bool { return e.Spec().DispatchOf != "" && !e.LastRun().Phase.Active() }
+
+// ExpireDispatches purges the oldest ended dispatches if this job is one too many. It must come before the rest of the job's review.
+func (rs *Runs) ExpireDispatches(e *cache.Entry) {
+	if !Spent(e) || e.Purge || !rs.cache.Due(e, e.LastRun().Ended.Add(ResultTime)) {
+		return
+	}
+	var alike []*cache.Entry
+	succeeded := e.LastRun().Phase == job.Succeeded
+	for _, o := range rs.cache.Jobs {
+		if Spent(o) && !o.Purge && (o.LastRun().Phase == job.Succeeded) == succeeded && rs.Now.Sub(o.LastRun().Ended) >= ResultTime && !rs.cache.HasDependents(o) {
+			alike = append(alike, o)
+		}
+	}
+	if rs.Look(len(rs.cache.Jobs)); len(alike) <= KeptDispatches {
+		return
+	}
+	slices.SortFunc(alike, func(a, b *cache.Entry) int {
+		return cmp.Or(b.LastRun().Ended.Compare(a.LastRun().Ended), cmp.Compare(a.Name, b.Name))
+	})
+	for _, o := range alike[KeptDispatches:] {
+		rs.volumes.DropSpareHomes(o.Spec())
+		if o.Stopped, o.Purge = true, true; o != e {
+			rs.cache.Touch(o)
+		}
+	}
+}

@@ -1,0 +1,150 @@
+// Package batch decides when a batch job runs, which of its indexes are missing, and when its run has succeeded or failed.
+package batch
+
+import (
+	"fmt"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// KeptRuns is how many runs of a job are stored.
+const KeptRuns = 20
+
+// Runs decides when batch jobs run, and which of their indexes.
+type Runs struct {
+	*step.State
+
+	volumes *volume.Volumes
+	cache   *cache.Cache
+	queue   *queue.Queue
+}
+
+// New returns the runs of the jobs in a cache.
+func New(s *step.State, vs *volume.Volumes, c *cache.Cache, q *queue.Queue) *Runs {
+	return &Runs{State: s, volumes: vs, cache: c, queue: q}
+}
+
+// Review compares a batch job with its run. It starts and ends runs, and requests the missing instances.
+func (rs *Runs) Review(e *cache.Entry) {
+	rs.trigger(e)
+	run := e.LastRun()
+	own, others := job.Split(e.Instances, func(i *job.Instance) bool { return i.Run == run.Number && run.Phase == job.Running })
+	for _, i := range others {
+		rs.cache.Dismiss(i, "its run has ended")
+	}
+	if run.Phase == job.Pending && len(others) == 0 {
+		if e.Waiting = rs.cache.Blocker(e); e.Waiting == "" {
+			rs.beginRun(e, run)
+		}
+	}
+	if e.Wanted = 0; run.Phase != job.Running {
+		return
+	}
+	if run.Array.Count > 0 {
+		rs.reviewArray(e, own)
+		return
+	}
+	if e.Wanted = len(run.Attempts) - run.Succeeded; e.Wanted == 0 {
+		rs.End(e, job.Succeeded, "")
+		return
+	}
+	if v := e.Version(run.Version); v.Spec.Gang {
+		rs.reviewGang(e, v, own)
+	} else {
+		rs.queue.Request(e, &placement.Demand{Version: v, Indexes: job.FreeIndexes(own, 0, e.Wanted-len(own), run.Attempts), Peers: own})
+	}
+}
+
+// beginRun lets a pending run launch instances.
+func (rs *Runs) beginRun(e *cache.Entry, run *job.Run) {
+	run.Phase, run.Started, run.Version = job.Running, rs.Now, e.Current().Number
+	if e.ForgetFailures(); e.Spec().IsArray() {
+		rs.beginArray(e, run)
+	} else {
+		run.Attempts, run.Array, run.Succeeded = make([]byte, *e.Spec().Count), job.Array{}, 0
+	}
+}
+
+// trigger starts a run if the schedule says so, or if the batch jobs that come before have all run again. Times that were missed
+// result in one run.
+func (rs *Runs) trigger(e *cache.Entry) {
+	cron, busy := e.Spec().Cron, e.LastRun().Phase.Active()
+	if cron == nil {
+		if !busy && len(e.Spec().Parameters) == 0 && rs.hasNewInput(e) {
+			rs.Start(e)
+		}
+		return
+	}
+	if !rs.cache.Due(e, e.NextRun) || busy && cron.Overlap == "wait" && !e.NextRun.IsZero() {
+		return
+	}
+	if !e.NextRun.IsZero() && (!busy || cron.Overlap == "replace") {
+		rs.Start(e)
+	}
+	e.NextRun, _ = cron.Next(rs.Now) // the schedule is valid
+	rs.Look(len(cron.Schedule))      // it can have 64 KiB, and Next parses it again
+	e.Wake = step.Earlier(e.Wake, e.NextRun)
+}
+
+func (rs *Runs) hasNewInput(e *cache.Entry) (found bool) {
+	for _, name := range e.Spec().After {
+		if before := rs.cache.Jobs[name]; before != nil && before.Spec().Type == job.Batch {
+			if run := before.LastRun(); run.Phase != job.Succeeded || !run.Ended.After(e.LastRun().Started) {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
+}
+
+// Start replaces the latest run. A parameterized job gets no new one.
+func (rs *Runs) Start(e *cache.Entry) {
+	rs.End(e, job.Stopped, "replaced by the next run")
+	if e.LastRun().Array = (job.Array{}); e.Spec().IsParameterized() {
+		return
+	}
+	e.Runs = step.Last(append(e.Runs, job.Run{Number: e.LastRun().Number + 1, Version: e.Current().Number, Phase: job.Pending, Started: rs.Now}), KeptRuns)
+}
+
+// End ends the active run, if there is one.
+func (rs *Runs) End(e *cache.Entry, phase job.Phase, message string) {
+	if run := e.LastRun(); run.Phase.Active() {
+		interruptArray(e)
+		run.Phase, run.Message, run.Ended, run.Attempts, e.Demands = phase, message, rs.Now, nil, nil
+		rs.cache.TouchDependents(e) // first, so that they see this run before the next one starts
+		rs.cache.Touch(e)
+	}
+}
+
+// CountEnd notes how an instance has ended, if it belongs to an active run.
+func (rs *Runs) CountEnd(e *cache.Entry, i *job.Instance) {
+	switch run := e.LastRun(); {
+	case e.InArray(i):
+		rs.countInArray(e, i)
+	case run.Phase != job.Running || run.Number != i.Run:
+	case e.Version(run.Version).Spec.Gang:
+		rs.countMember(e, i)
+	default:
+		rs.countAttempt(e, i)
+	}
+}
+
+// countAttempt notes how an instance of the active run has ended. Losing its machine doesn't use up a retry.
+func (rs *Runs) countAttempt(e *cache.Entry, i *job.Instance) {
+	switch run := e.LastRun(); i.Phase {
+	case job.Succeeded:
+		run.Attempts[i.Index] = job.Done
+		run.Succeeded++
+	case job.Failed:
+		run.Attempts[i.Index]++
+		if n := int(run.Attempts[i.Index]); n > e.Spec().Restart.RetryLimit() {
+			rs.End(e, job.Failed, fmt.Sprintf("attempt %d of instance %d failed: %s", n, i.Index, i.Message))
+		}
+	}
+}

@@ -1,0 +1,152 @@
+// Package cache has a team's jobs and instances in memory. It moves instances through their phases, and works out what to store. It doesn't decide
+// which instances a job should have.
+package cache
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Cache has a team's jobs and instances, and knows which of them have to be reviewed or stored.
+type Cache struct {
+	*step.State
+
+	fleet   *fleet.Fleet
+	volumes *volume.Volumes
+
+	Jobs map[string]*Entry
+	// Instances has exactly those that haven't ended, by ID.
+	Instances map[string]*job.Instance
+	Secrets   map[string][]byte
+	Notes     map[string]string
+	// OnEnd is called when an instance has ended.
+	OnEnd func(*Entry, *job.Instance)
+
+	// dependents has the jobs that come after a job, by that job's name.
+	dependents map[string][]*Entry
+	// pending has the jobs to review, each of them once.
+	pending []*Entry
+	// changed and edited have what this step has to store.
+	changed map[string]*Entry
+	edited  map[string]job.Event
+}
+
+// New returns a cache without jobs. The caller must set OnEnd.
+func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes) *Cache {
+	return &Cache{
+		State: s, fleet: fl, volumes: vs,
+		Jobs: map[string]*Entry{}, Instances: map[string]*job.Instance{},
+		dependents: map[string][]*Entry{}, changed: map[string]*Entry{}, edited: map[string]job.Event{},
+	}
+}
+
+// Load adds a stored job.
+func (c *Cache) Load(j *job.Job, instances []*job.Instance) *Entry {
+	e := &Entry{Job: clone(*j), stored: *j, Size: SizeOf(j.Versions)}
+	for _, i := range instances {
+		c.Instances[i.ID] = new(*i)
+		e.Instances = append(e.Instances, c.Instances[i.ID])
+		c.volumes.AddWriter(c.Instances[i.ID], j.VersionOf(i))
+	}
+	c.Jobs[j.Name] = e
+	c.link(e)
+	c.Touch(e)
+	return e
+}
+
+// Remove forgets a job that has no instances.
+func (c *Cache) Remove(e *Entry) {
+	c.unlink(e)
+	c.volumes.ForgetStrangers(e.Name)
+	delete(c.Jobs, e.Name)
+	delete(c.changed, e.Name)
+	c.Out.Change.Removed = append(c.Out.Change.Removed, e.Name)
+}
+
+// Modify makes the next step store a job, without a review.
+func (c *Cache) Modify(e *Entry) { c.changed[e.Name] = e }
+
+// Backlog returns how many jobs wait for a review.
+func (c *Cache) Backlog() int { return len(c.pending) }
+
+// Next returns the job that has waited longest for a review. It drops what the last review has found.
+func (c *Cache) Next() *Entry {
+	e := c.pending[0]
+	c.pending, e.InReview = step.WithoutFirst(c.pending), false
+	c.Modify(e)
+	e.Instances = slices.DeleteFunc(e.Instances, func(i *job.Instance) bool { return !i.Phase.Active() })
+	e.Wake, e.Demands, e.Waiting, e.Queued, e.Stalled = time.Time{}, nil, "", false, false
+	return e
+}
+
+// Touch makes the next step store a job, and queues it for review.
+func (c *Cache) Touch(e *Entry) {
+	c.Modify(e)
+	if !e.InReview {
+		e.InReview, c.pending = true, append(c.pending, e)
+	}
+}
+
+// TouchAll touches the jobs that match.
+func (c *Cache) TouchAll(match func(*Entry) bool) {
+	for _, e := range c.Find(match) {
+		c.Touch(e)
+	}
+}
+
+// Find returns matching jobs, the one with the oldest version first.
+func (c *Cache) Find(match func(*Entry) bool) (found []*Entry) {
+	for _, e := range c.Jobs {
+		if match(e) {
+			found = append(found, e)
+		}
+	}
+	slices.SortFunc(found, byAge)
+	return found
+}
+
+func byAge(a, b *Entry) int {
+	return cmp.Or(a.Current().Time.Compare(b.Current().Time), cmp.Compare(a.Name, b.Name))
+}
+
+// Due reports whether a time has come. If not, the job is reviewed again then.
+func (c *Cache) Due(e *Entry, t time.Time) bool {
+	if t.After(c.Now) {
+		e.Wake = step.Earlier(e.Wake, t)
+	}
+	return !t.After(c.Now)
+}
+
+// Spend takes one change from the budget. If there is none left, the job continues in the next step.
+func (c *Cache) Spend(e *Entry) bool {
+	if c.Budget--; c.Budget < 0 {
+		c.Touch(e)
+	}
+	return c.Budget >= 0
+}
+
+// Get returns the job with a name, or an error for the user.
+func (c *Cache) Get(name string) (*Entry, error) {
+	if e := c.Jobs[name]; e != nil {
+		return e, nil
+	}
+	return nil, fmt.Errorf("job %.130q: %w", name, job.ErrNotFound)
+}
+
+// CountOf returns how many instances a job should have with a spec.
+func (c *Cache) CountOf(s *job.Spec) int {
+	if s.Autoscale == nil {
+		return *s.Count
+	}
+	if e := c.Jobs[s.Name]; e != nil { // a job that has just got the block continues with the instances that it has
+		return s.Autoscale.Limit(cmp.Or(e.Scaling.Count, e.Wanted, *s.Count))
+	}
+	return *s.Count
+}

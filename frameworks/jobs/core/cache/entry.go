@@ -1,0 +1,140 @@
+package cache
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// WaitingForOld is why a gang waits that has room.
+const WaitingForOld = "waiting for its old instances to end"
+
+// Entry is a job with its instances. Only the job is stored.
+type Entry struct {
+	job.Job
+
+	// Instances can have ended ones until the job's next review.
+	Instances []*job.Instance
+	// Demands has the missing instances. Each review makes them anew.
+	Demands []*placement.Demand
+	// Wake is when the job has to be reviewed again, or zero.
+	Wake time.Time
+	// Size is that of the versions, in bytes.
+	Size int
+	// InReview is set while the job waits for a review.
+	InReview bool
+	// Revived is set if all offers were asked for since the demands last changed.
+	Revived bool
+	// Stalled is set if the job waits for a change of the agents, even without demands.
+	Stalled bool
+	// Move is the instance that rebalancing replaces, if any.
+	Move Move
+	// Blocked is since when the instances with old files can't get replacements, or zero.
+	Blocked time.Time
+
+	stored job.Job
+}
+
+// Move is an instance that should be replaced by one on another agent. If that takes too long, it stays.
+type Move struct {
+	Instance, Agent string
+	Until           time.Time
+}
+
+// Wanting reports whether the job needs offers.
+func (e *Entry) Wanting() bool {
+	return slices.ContainsFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })
+}
+
+// Stall says why a job waits for a change of the agents, unless it has a better reason.
+func (e *Entry) Stall(why string) {
+	if e.Stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Waiting == WaitingForOld {
+		e.Waiting = why
+	}
+}
+
+// Anchored reports whether an instance would be replaced on its own agent, so that moving it is no use.
+func (e *Entry) Anchored(i *job.Instance) bool {
+	return i.Reservation != "" || e.Spec().Type != job.System && e.TaskOf(i).HasVolume(job.Volume.Local)
+}
+
+// InArray reports whether an instance belongs to the active run of an array.
+func (e *Entry) InArray(i *job.Instance) bool {
+	run := e.LastRun()
+	return run.Phase == job.Running && run.Number == i.Run && run.Array.Count > 0
+}
+
+// CanGoBack reports whether there is a stable version with other instances than the current one.
+func (e *Entry) CanGoBack() bool {
+	stable := e.Version(e.Stable)
+	return stable != nil && stable.Revision != e.Current().Revision
+}
+
+// ForgetFailures ends the pause after failures.
+func (e *Entry) ForgetFailures() { e.Failures, e.NotBefore = 0, time.Time{} }
+
+// Unrendered returns why a version's instances can't be launched yet, if they can't.
+func (e *Entry) Unrendered(v *job.Version) string {
+	r := e.Rendering(v.Revision)
+	if r == nil && len(v.Spec.Task.Templates()) > 0 {
+		return "its templates are being filled in"
+	}
+	for _, f := range cmp.Or(r, &job.Rendering{}).Files {
+		if f.Since == 0 {
+			return "it waits until its template works: " + f.Problem
+		}
+	}
+	return ""
+}
+
+// SetRendering replaces the files of a revision.
+func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
+	if old := e.Rendering(r.Revision); !reflect.DeepEqual(old, r) {
+		e.Renderings = append(slices.DeleteFunc(slices.Clone(e.Renderings), func(o *job.Rendering) bool { return o == old }), r)
+		c.Out.Added += r.Size()
+		c.Touch(e)
+	}
+}
+
+// passOnReplaced keeps the Replaced of a service's instance for its successor, if its next phase means that it has failed or is lost.
+// The successor can start before the instance has ended.
+func (e *Entry) passOnReplaced(i *job.Instance, next job.Phase) {
+	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable
+	if !job.Live(i) || goesOn || i.Dismissed || e.Spec().Type == job.Batch {
+		return
+	}
+	if e.Replaced == nil {
+		e.Replaced = map[job.Slot]int{}
+	}
+	e.Replaced[i.Slot()] = i.Replaced + 1
+}
+
+// TakeReplaced returns the Replaced of a new instance.
+func (e *Entry) TakeReplaced(i *job.Instance) int {
+	switch run := e.LastRun(); {
+	case e.InArray(i):
+		return i.Failures
+	case e.VersionOf(i).Spec.Gang:
+		return run.Failures
+	case i.Index < len(run.Attempts):
+		return int(run.Attempts[i.Index])
+	}
+	n := e.Replaced[i.Slot()]
+	if delete(e.Replaced, i.Slot()); len(e.Replaced) == 0 {
+		e.Replaced = nil // as in the store
+	}
+	return n
+}
+
+// ForgetReplaced drops the counts that no instance of a new deployment will take.
+func (e *Entry) ForgetReplaced() {
+	maps.DeleteFunc(e.Replaced, func(s job.Slot, _ int) bool { return e.Stopped || !s.Of(e.Current().Revision) })
+	if len(e.Replaced) == 0 {
+		e.Replaced = nil
+	}
+}

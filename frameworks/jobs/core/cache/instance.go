@@ -1,0 +1,187 @@
+package cache
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// Proven is how long an instance must run for earlier failures to be forgotten.
+	Proven    = time.Minute
+	keptEnded = 10
+)
+
+// instanceTransitions has the phases that an instance can enter from each phase. It's Starting at its launch. The phases that aren't keys
+// are ends.
+var instanceTransitions = map[job.Phase][]job.Phase{
+	job.Starting:    {job.Running, job.Unreachable, job.Killing, job.Succeeded, job.Failed, job.Stopped, job.Lost},
+	job.Running:     {job.Draining, job.Unreachable, job.Killing, job.Succeeded, job.Failed, job.Stopped, job.Lost},
+	job.Unreachable: {job.Starting, job.Running, job.Killing, job.Succeeded, job.Failed, job.Stopped, job.Lost},
+	job.Draining:    {job.Killing, job.Stopped},
+	job.Killing:     {job.Succeeded, job.Failed, job.Stopped, job.Lost},
+}
+
+// Add notes a new instance.
+func (c *Cache) Add(e *Entry, i *job.Instance) {
+	c.Instances[i.ID], c.edited[i.ID] = i, job.Event{Time: c.Now, Job: e.Name, Instance: i}
+	e.Instances, e.Revived = append(e.Instances, i), false
+	c.Touch(e)
+}
+
+// Edit must be called before an instance is modified.
+func (c *Cache) Edit(i *job.Instance) {
+	if _, noted := c.edited[i.ID]; !noted {
+		c.edited[i.ID] = job.Event{Time: c.Now, Job: i.Job, Instance: i, Before: new(*i)}
+	}
+	c.Touch(c.Jobs[i.Job])
+}
+
+// Enter moves an instance to a phase. It does nothing unless instanceTransitions allows that.
+func (c *Cache) Enter(i *job.Instance, phase job.Phase) {
+	if !slices.Contains(instanceTransitions[i.Phase], phase) {
+		return
+	}
+	c.Edit(i)
+	c.Jobs[i.Job].passOnReplaced(i, phase)
+	i.Phase, i.Since = phase, c.Now
+	c.noteReady(i)
+}
+
+// Meet notes whether an instance meets a condition for getting requests.
+func (c *Cache) Meet(i *job.Instance, condition job.Condition, met bool) {
+	c.Edit(i)
+	if i.Unmet |= condition; met {
+		i.Unmet &^= condition
+	}
+	c.noteReady(i)
+}
+
+func (c *Cache) noteReady(i *job.Instance) {
+	if i.Phase != job.Running || i.Unmet != 0 {
+		i.Ready, i.WasReady = time.Time{}, i.WasReady || !i.Ready.IsZero() && i.Phase == job.Running
+	} else if i.Ready.IsZero() {
+		i.Ready = c.Now
+	}
+}
+
+// Dismiss ends an instance that is no longer needed. One that may have requests gets time to finish them.
+func (c *Cache) Dismiss(i *job.Instance, why string) {
+	if job.Live(i) && c.Spend(c.Jobs[i.Job]) {
+		c.DismissNow(i, why)
+	}
+}
+
+// DismissNow is like Dismiss, whatever is left of the budget. The instance must be live.
+func (c *Cache) DismissNow(i *job.Instance, why string) {
+	c.Edit(i)
+	i.Dismissed, i.Message = true, why
+	switch {
+	case i.Phase == job.Unreachable && !c.volumes.MayWrite(i, c.Jobs[i.Job].VersionOf(i)):
+		c.End(i, job.Lost)
+	case i.Serving() && len(i.Ports) > 0 && !c.Jobs[i.Job].VersionOf(i).Spec.Gang:
+		c.Enter(i, job.Draining)
+	default:
+		c.Kill(i)
+	}
+}
+
+// Kill has the cluster end an instance. Unless it was dismissed, that counts as a failure.
+func (c *Cache) Kill(i *job.Instance) {
+	c.Enter(i, job.Killing)
+	for _, id := range i.TaskIDs() {
+		c.Out.Kill = append(c.Out.Kill, step.Task{ID: id, Agent: i.Agent})
+	}
+}
+
+// End removes an instance.
+func (c *Cache) End(i *job.Instance, phase job.Phase) {
+	e := c.Jobs[i.Job]
+	if i.Dismissed {
+		phase = job.Stopped
+	} else if phase == job.Succeeded && e.Spec().Type != job.Batch {
+		phase = job.Failed
+	}
+	c.Enter(i, phase)
+	delete(c.Instances, i.ID)
+	c.volumes.RemoveWriter(i, e.TaskOf(i))
+	// Keep the job small: users only see the first port.
+	kept := new(*i)
+	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])
+	e.Ended, e.Revived = step.Last(append(e.Ended, kept), keptEnded), false
+	if phase == job.Failed || phase == job.Lost {
+		e.LastFailure, e.Move = kept, Move{} // its replacement can go anywhere
+		refused := c.fleet.HasRefused(i.Agent)
+		if (i.Revision == e.Current().Revision || e.Deployment.Phase != job.Running) && (phase == job.Lost && !refused || phase == job.Failed && !e.InArray(i)) {
+			c.backOff(e, i)
+		}
+	}
+	if phase == job.Failed && i.Revision == e.Current().Revision && e.Deployment.Phase.Active() {
+		e.Deployment.Failures++
+	}
+	c.OnEnd(e, i)
+}
+
+// backOff delays launches if replacements fail, too. Instances that were launched together count once.
+func (c *Cache) backOff(e *Entry, i *job.Instance) {
+	if i.Launched.Before(e.NotBefore) {
+		return
+	}
+	if !i.Started.IsZero() && c.Now.Sub(i.Started) >= Proven {
+		e.Failures = 0
+	}
+	e.Failures++
+	e.NotBefore = c.Now.Add(DelayAfter(e.Failures, e.Spec().Restart))
+}
+
+// DelayAfter returns the pause after some failures in a row. The first is repaired at once.
+func DelayAfter(failures int, r *job.Restart) time.Duration {
+	if failures < 2 || r.Delay.Value() == 0 {
+		return 0
+	}
+	return time.Duration(min(float64(r.Delay.Value())*math.Pow(r.Factor, float64(failures-2)), float64(r.MaxDelay.Value())))
+}
+
+// WatchInstances acts on instances whose time is up.
+func (c *Cache) WatchInstances(e *Entry) {
+	s := e.Spec()
+	drain, timeout := s.Update.Drain.Value(), s.Restart.Timeout.Value()
+	for _, i := range e.Instances {
+		switch c.watchAnchored(e, i); {
+		case i.Phase == job.Draining && c.Due(e, i.Since.Add(drain)) && c.Spend(e):
+			c.Kill(i)
+		case i.Phase.Active() && job.OutOfTouch(i):
+			c.watchUnreachable(e, i)
+		case i.Phase == job.Running && timeout > 0 && c.Due(e, i.Started.Add(timeout)) && c.Spend(e):
+			c.Kill(i)
+			i.Message = "it took longer than the timeout of " + timeout.String()
+		}
+	}
+}
+
+// watchUnreachable gives up on an unreachable instance when its time is up. If it comes back, it's a stranger and gets killed.
+func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
+	switch {
+	case !c.volumes.MayWrite(i, e.VersionOf(i)):
+		if (!job.Live(i) || c.Due(e, i.Since.Add(e.Spec().Restart.Unreachable.Value()))) && c.Spend(e) {
+			c.End(i, job.Lost)
+		}
+	case e.Spec().Type == job.System && !e.Stopped: // it holds up no other agent
+		e.Stalled = true
+	default:
+		e.Stall(volume.WaitingFor(i))
+	}
+}
+
+// watchAnchored says why an instance doesn't leave an agent.
+func (c *Cache) watchAnchored(e *Entry, i *job.Instance) {
+	if job.Live(i) && c.fleet.Leaving(i.Agent) && i.Reservation == "" && e.Anchored(i) {
+		e.Stall(fmt.Sprintf("%s stays on %.200s, which is leaving, because its local volume is there; to give up that data and move, run: mezzo job abandon %s %.200[2]s",
+			i.ID, i.Host, i.Job))
+	}
+}

@@ -1,0 +1,128 @@
+package cache
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// KeptVersions is how many versions of a job are stored, besides those that are in use.
+const KeptVersions = 20
+
+const MaxHistory = 32 << 20
+
+// AddVersion makes a version the current one of a job, which can be new.
+func (c *Cache) AddVersion(e *Entry, v *job.Version) {
+	if len(e.Versions) > 0 {
+		c.unlink(e)
+	}
+	e.remember(v)
+	c.link(e)
+	c.Out.Added += SizeOf([]*job.Version{v})
+	c.Jobs[e.Name] = e
+}
+
+// remember adds a version to the history, and drops old ones that nothing needs.
+func (e *Entry) remember(v *job.Version) {
+	needed := map[int]bool{}
+	for _, i := range e.Instances {
+		needed[i.Revision] = true
+	}
+	kept := []*job.Version{v}
+	for _, o := range slices.Backward(e.Versions) {
+		if len(kept) < KeptVersions || needed[o.Revision] || o.Number == e.Stable || o.Number == e.LastRun().Version {
+			kept, needed[o.Revision] = append(kept, o), false
+		}
+	}
+	slices.Reverse(kept)
+	e.Versions, e.Size = kept, SizeOf(kept)
+}
+
+// RevisionOf returns the revision whose instances a version can keep, or 0.
+func (e *Entry) RevisionOf(v *job.Version) int {
+	for _, o := range slices.Backward(e.Versions) {
+		if reflect.DeepEqual(o.Spec.Task, v.Spec.Task) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
+			o.ImageDefaults == v.ImageDefaults && o.ChecksAtAddress == v.ChecksAtAddress && slices.Equal(o.Spec.OnlyRoles(), v.Spec.OnlyRoles()) {
+			return o.Revision
+		}
+	}
+	return 0
+}
+
+// HasRoomFor reports whether the team can add this version without exceeding its limit.
+func (c *Cache) HasRoomFor(v *job.Version) bool {
+	size := SizeOf([]*job.Version{v})
+	for _, e := range c.Jobs {
+		size += e.Size
+	}
+	return size <= MaxHistory
+}
+
+// WithoutPurged returns a stored spec without its dependencies that no longer exist. They must not block a rollback or a new secret.
+func (c *Cache) WithoutPurged(s job.Spec) job.Spec {
+	var left []string
+	for _, name := range s.After {
+		if c.Jobs[name] != nil {
+			left = append(left, name)
+		}
+	}
+	s.After = left
+	return s
+}
+
+// SecretsOf returns the values of the secrets that a spec uses.
+func SecretsOf(spec *job.Spec, all map[string][]byte) (used map[string][]byte, err error) {
+	size := 0
+	for _, s := range spec.Task.AllSecrets() {
+		if s.Plugin {
+			continue
+		}
+		if all[s.Name] == nil {
+			return nil, fmt.Errorf("%w %q: it needs the secret %q; see `mezzo job secret --help`", job.ErrInvalid, spec.Name, s.Name)
+		}
+		used, size = step.Union(used, map[string][]byte{s.Name: all[s.Name]}), size+len(all[s.Name])
+	}
+	if size > job.MaxSize {
+		return nil, fmt.Errorf("%w %q: its secrets have more than %d KiB", job.ErrInvalid, spec.Name, job.MaxSize>>10)
+	}
+	return used, nil
+}
+
+// SizeOf stops counting beyond what a team can have. One secret can be in thousands of new versions.
+func SizeOf(versions []*job.Version) (size int) {
+	for n := 0; n < len(versions) && size <= MaxHistory; n++ {
+		data, _ := json.Marshal(versions[n]) // valid jobs can be encoded
+		size += len(data) + overheadOf(reflect.ValueOf(&versions[n].Spec)) + step.ItemSize*len(versions[n].Secrets)
+	}
+	return size
+}
+
+// overheadOf estimates the memory of all lists and maps in a value, without their text. It uses reflection so that no field is left out.
+func overheadOf(v reflect.Value) (size int) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		size = overheadOf(v.Elem())
+	case reflect.Struct:
+		for n := range v.NumField() {
+			size += overheadOf(v.Field(n))
+		}
+	case reflect.Slice:
+		each := max(step.ItemSize, 2*int(v.Type().Elem().Size())) // a decoded list can be half empty
+		for n := range v.Len() {
+			size += each + overheadOf(v.Index(n))
+		}
+	case reflect.Map:
+		if v.Len() > 0 {
+			size = step.MapSize
+		}
+		for items := v.MapRange(); items.Next(); {
+			size += step.ItemSize + overheadOf(items.Value())
+		}
+	default:
+	}
+	return size
+}

@@ -1,0 +1,93 @@
+package fleet
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// HeadStart is how long before an agent's maintenance its instances move away.
+const HeadStart = time.Hour
+
+// notice announces that an agent will be unavailable.
+type notice struct {
+	// offer is the inverse offer to accept when the agent is empty.
+	offer      string
+	start, end time.Time
+	near       bool
+}
+
+// Announce notes an inverse offer. The end can be zero.
+func (fl *Fleet) Announce(offer, agent string, start, end time.Time) {
+	fl.notices[agent] = &notice{offer, start, end, fl.notices[agent] != nil && fl.notices[agent].near}
+}
+
+// Retract ends the maintenance of an inverse offer.
+func (fl *Fleet) Retract(offer string) {
+	for _, n := range fl.notices {
+		if n.offer == offer {
+			n.end = fl.Now
+		}
+	}
+}
+
+// WatchNotices starts to empty agents, and reports when that is done. It returns whether any agent has begun or stopped leaving.
+func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool) {
+	if len(fl.notices) == 0 {
+		return false
+	}
+	used := map[string]bool{}
+	for _, i := range instances {
+		used[i.Agent] = true
+	}
+	for agent, n := range fl.notices {
+		near, over := !fl.Now.Before(n.start.Add(-HeadStart)), !n.end.IsZero() && !fl.Now.Before(n.end)
+		changed, n.near = changed || over || near != n.near, near
+		switch {
+		case over:
+			delete(fl.notices, agent)
+			continue
+		case !near:
+			fl.WakeAt(n.start.Add(-HeadStart))
+		case n.offer != "" && !used[agent]:
+			// Nothing says when an accepted offer no longer holds. Offers of the agent renew the notice while it does.
+			fl.Out.Vacated, n.offer, n.end = append(fl.Out.Vacated, n.offer), "", step.Earlier(n.end, fl.Now.Add(step.Patience))
+		}
+		fl.WakeAt(n.end)
+	}
+	slices.Sort(fl.Out.Vacated)
+	return changed
+}
+
+// refusalTime is how long an agent gets nothing after a refusal. The master stops offering it, unless one of the two is older than 0.2.0.
+const refusalTime = 30 * time.Second
+
+// refusal is why an agent has refused a launch, and until when it gets no other.
+type refusal struct {
+	reason string
+	until  time.Time
+}
+
+// Refuse notes that an agent has refused a launch.
+func (fl *Fleet) Refuse(agent, reason string) {
+	if a := fl.Agents[agent]; a != nil {
+		a.Refusal = job.Shorten(reason)
+		fl.refusals[agent] = refusal{a.Refusal, fl.Now.Add(refusalTime)}
+	}
+}
+
+// HasRefused reports whether an agent has refused a launch recently.
+func (fl *Fleet) HasRefused(agent string) bool { return fl.refusals[agent].reason != "" }
+
+// applyRefusals marks the agents of a new list that have refused a launch recently.
+func (fl *Fleet) applyRefusals() {
+	for id, r := range fl.refusals {
+		if a := fl.Agents[id]; a != nil && fl.Now.Before(r.until) {
+			a.Refusal = r.reason
+		} else {
+			delete(fl.refusals, id)
+		}
+	}
+}

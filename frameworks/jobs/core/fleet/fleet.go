@@ -1,0 +1,139 @@
+// Package fleet knows the agents: their room, which constraints they match, and whether they are leaving or refuse tasks. It knows nothing of
+// jobs' progress.
+package fleet
+
+import (
+	"maps"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+)
+
+// Unlisted is why jobs wait until the first list of agents has come.
+const Unlisted = "the master hasn't listed its agents yet"
+
+// Agent is a machine of the cluster.
+type Agent struct {
+	ID, Host, Address string
+	// Port is the one in the master's list of agents. It's 0 for an agent that is known only from an offer.
+	Port int
+	// Attributes include "hostname", and may include "region" and "zone".
+	Attributes  map[string]string
+	Total, Free Room
+	// Pools has the other pools that jobs use, and the reservations with persistent volumes.
+	Pools map[Pool]Stock
+	// Closed agents take no tasks. From Draining ones, instances also move away.
+	Closed, Draining bool
+	// Deactivated agents were closed by an operator.
+	Deactivated bool
+	// Refusal says why the agent refuses new tasks, if it does.
+	Refusal string
+	// HasPort53 is set if the port of DNS is among its resources, for any role.
+	HasPort53 bool
+
+	clone string // see machine
+}
+
+// Offer is an offer of the agent's Free resources.
+type Offer struct {
+	ID    string
+	Agent Agent
+	// The agent is unavailable from Start until End. Either can be zero.
+	Start, End time.Time
+}
+
+// Fleet is the cluster's agents, as far as the team knows them.
+type Fleet struct {
+	*step.State
+
+	// Agents has the latest list, and the agents of later offers, by ID. It's complete only if Listed is set.
+	Agents map[string]*Agent
+	Listed bool
+	// Connected is since when there is a master. It's zero without one.
+	Connected time.Time
+
+	region string // of the masters
+	// machines has the listed agents; see indexMachines.
+	machines map[Machine]*Agent
+	// clones is job.State.Clones.
+	clones map[string]string
+	// draining is true if any agent may be draining.
+	draining bool
+	// refusals has the agents that have refused a launch recently, and notices announced maintenance, by agent.
+	refusals map[string]refusal
+	notices  map[string]*notice
+	patterns patterns
+}
+
+// New returns a fleet without agents. clones is job.State.Clones.
+func New(s *step.State, clones map[string]string) *Fleet {
+	return &Fleet{State: s, Agents: map[string]*Agent{}, clones: clones, refusals: map[string]refusal{}, notices: map[string]*notice{}}
+}
+
+// SetList replaces the list of agents. It returns whether any has begun or stopped draining.
+func (fl *Fleet) SetList(agents []*Agent) (drain bool) {
+	known := fl.Agents
+	fl.Agents, fl.Listed, fl.draining = make(map[string]*Agent, len(agents)), true, false
+	for _, a := range agents {
+		fl.Agents[a.ID], fl.draining = a, fl.draining || a.Draining
+		drain = drain || a.Draining != (known[a.ID] != nil && known[a.ID].Draining)
+	}
+	fl.applyRefusals()
+	fl.noteClones(agents)
+	fl.indexMachines(agents)
+	return drain
+}
+
+// Connect notes a new connection to a master in a region.
+func (fl *Fleet) Connect(region string) {
+	fl.Connected, fl.region = fl.Now, region
+	for _, n := range fl.notices {
+		n.offer, n.end = "", step.Earlier(n.end, fl.Now.Add(step.Patience)) // unless the master repeats it
+	}
+}
+
+// NoteOffer takes what an offer says about its agent, and returns that agent.
+func (fl *Fleet) NoteOffer(o Offer) *Agent {
+	a := o.Agent
+	a.Total, a.Pools = a.Free, nil
+	if known := fl.Agents[a.ID]; known != nil {
+		a.Total, a.Free, a.Pools, a.Port, a.clone = known.Total, known.Free, known.Pools, known.Port, known.clone
+		a.HasPort53 = a.HasPort53 || known.HasPort53
+	}
+	a.Refusal = fl.refusals[a.ID].reason
+	fl.Agents[a.ID], fl.draining = &a, fl.draining || a.Draining
+	if n := fl.notices[a.ID]; !o.Start.IsZero() && (n == nil || n.offer == "") {
+		fl.Announce("", a.ID, o.Start, step.Earlier(o.End, fl.Now.Add(step.Patience)))
+	} else if n != nil && n.offer == "" {
+		n.end = fl.Now
+	}
+	return &a
+}
+
+// Snapshot returns a function that makes another fleet list these agents. It can be called from another goroutine.
+func (fl *Fleet) Snapshot() func(*Fleet) {
+	agents, region := maps.Clone(fl.Agents), fl.region
+	for id, a := range agents {
+		agents[id] = new(*a)
+		agents[id].Draining = fl.Leaving(id)
+	}
+	return func(other *Fleet) {
+		other.Agents, other.region, other.Listed, other.draining = agents, region, true, true
+		other.indexMachines(step.Sorted(agents))
+	}
+}
+
+// Leaving reports whether instances should move away from an agent.
+func (fl *Fleet) Leaving(agent string) bool {
+	if !fl.draining && len(fl.notices) == 0 { // each review asks this for every instance
+		return false
+	}
+	a, n := fl.Agents[agent], fl.notices[agent]
+	return a != nil && a.Draining || n != nil && n.near
+}
+
+// Usable reports whether an agent takes new instances.
+func (fl *Fleet) Usable(agent string) bool {
+	a := fl.Agents[agent]
+	return a != nil && !a.Closed && a.Refusal == "" && !fl.Leaving(agent)
+}

@@ -1,0 +1,44 @@
+package fleet
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Every review describes each rule, and uses that text as a key for each agent that breaks it.
+func TestRulesQuoteOnlyTheStartOfAValue(t *testing.T) {
+	t.Parallel()
+	rules := new(patterns).compile([]job.Constraint{{Attribute: "rack", Is: strings.Repeat("x", 60_000)}})
+	if n := len(rules[0].broken); n > job.MaxMessage {
+		t.Errorf("the description has %d bytes", n)
+	}
+}
+
+// A compiled character class keeps all the memory that the parser needed for it, even if it's left with a single range.
+func TestPatternsCountTheirMemory(t *testing.T) { //nolint:paralleltest // it measures the heap
+	for _, text := range []string{
+		"x[" + strings.Repeat(`\pC\PC`, 15) + "]", strings.Repeat(`x[\pC\PC]`, 15), `(?i)x[\pL\PL]`, "(?i)x[" + strings.Repeat(`\0-\777`, 70) + "]", strings.Repeat(`\pL`, 10),
+	} {
+		all, before := new(patterns), heapInUse()
+		for i := range 20 {
+			if all.get(job.Constraint{Like: fmt.Sprint(text, i)}).compiled == nil {
+				t.Fatalf("%.40s isn't valid", text)
+			}
+		}
+		if used := heapInUse() - before; used > all.size {
+			t.Errorf("20 expressions like %.40s take %d bytes, but count as %d", text, used, all.size)
+		}
+	}
+}
+
+func heapInUse() int {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&m)
+	return int(m.HeapAlloc) //nolint:gosec // it fits
+}

@@ -1,0 +1,166 @@
+package fleet
+
+import (
+	"hash/crc32"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Amounts has a number for each of amountNames.
+type Amounts [len(AmountNames)]resource.Scalar
+
+// AmountNames has the resources that jobs can use.
+var AmountNames = [...]string{"cpus", "mem", "disk", "gpus", "ports"}
+
+// GPUs is its place in amountNames.
+const GPUs = 3
+
+// Plus returns the sum.
+func (a Amounts) Plus(b Amounts) Amounts {
+	for n := range a {
+		a[n] += b[n]
+	}
+	return a
+}
+
+// Minus stops at 0.
+func (a Amounts) Minus(b Amounts) Amounts {
+	for n := range a {
+		a[n] = max(0, a[n]-b[n])
+	}
+	return a
+}
+
+// Covers reports whether there is at least as much of everything.
+func (a Amounts) Covers(b Amounts) bool { return b.Minus(a) == Amounts{} }
+
+// Unlimited returns more than any quota.
+func Unlimited() (all Amounts) {
+	for n := range all {
+		all[n] = math.MaxInt64 / 2
+	}
+	return all
+}
+
+// LimitOf converts a quota. What it doesn't name is unlimited.
+func LimitOf(limits map[string]float64) Amounts {
+	all := Unlimited()
+	for n, name := range AmountNames {
+		if limit, found := limits[name]; found {
+			all[n], _ = resource.ParseScalar(max(0, limit)) // the master has checked it
+		}
+	}
+	return all
+}
+
+// Room is resources that the team can use.
+type Room struct {
+	Amounts Amounts
+	Ports   portSet
+	Taken   []int // of the ports
+	Volumes int   // persistent ones
+}
+
+// NewRoom returns the room in some resources.
+func NewRoom(r resource.Resources) (room Room) {
+	for n, name := range AmountNames {
+		room.Amounts[n] = r.Amount(name)
+	}
+	for x := range r.Flatten().All() {
+		if x.Name == "ports" {
+			room.Ports = newPortSet(x.Ranges)
+		}
+	}
+	room.Volumes = r.PersistentVolumes().Len()
+	room.Amounts[len(AmountNames)-1], _ = resource.Whole(room.Ports.count()) // ports can always be counted
+	return room
+}
+
+// Need is what a task takes of a Room.
+type Need struct {
+	Amounts Amounts
+	Ports   []job.Port
+}
+
+// NeedOf returns what a valid task needs.
+func NeedOf(t *job.Task) *Need {
+	n, static, ports := &Need{Ports: t.Ports}, map[int]bool{}, 0
+	for _, p := range t.Ports {
+		if p.Static == 0 || !static[p.Static] { // TCP and UDP can share a number
+			static[p.Static], ports = true, ports+1
+		}
+	}
+	for i, amount := range []float64{t.CPUs, t.Mem, t.Disk + t.PersistentSize(), float64(t.GPUs), float64(ports)} {
+		n.Amounts[i], _ = resource.ParseScalar(amount) // the task is valid
+	}
+	return n
+}
+
+// Beyond returns what is needed besides a reservation.
+func (n *Need) Beyond(reserved *Room) *Need {
+	rest := *n
+	for i, amount := range reserved.Amounts {
+		rest.Amounts[i] -= min(amount, rest.Amounts[i])
+	}
+	return &rest
+}
+
+// Lacks returns what is missing for a task, such as "4 cpus", or nothing.
+func (r *Room) Lacks(n *Need) string {
+	for i, amount := range n.Amounts {
+		if r.Amounts[i] < amount {
+			return amount.String() + " " + AmountNames[i]
+		}
+	}
+	for _, p := range n.Ports {
+		if p.Static != 0 && (slices.Contains(r.Taken, p.Static) || !r.Ports.has(p.Static)) {
+			return "port " + strconv.Itoa(p.Static)
+		}
+	}
+	return ""
+}
+
+// Take removes what a task needs, and returns its ports. They depend on the ID, so that a port that has just become free,
+// and may still get requests, is unlikely to be next.
+func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
+	for i, amount := range n.Amounts {
+		r.Amounts[i] -= amount
+	}
+	for _, p := range n.Ports {
+		if p.Static != 0 {
+			r.Taken = append(r.Taken, p.Static)
+		}
+	}
+	at := uint64(crc32.ChecksumIEEE([]byte(id)))
+	for _, p := range n.Ports {
+		if p.Static == 0 {
+			for slices.Contains(r.Taken, r.Ports.at(at)) {
+				at++
+			}
+			p.Static = r.Ports.at(at)
+			r.Taken = append(r.Taken, p.Static)
+		}
+		ports = append(ports, job.BoundPort{Name: p.Name, Number: p.Static, Protocol: p.Protocol})
+	}
+	return ports
+}
+
+// PutBack adds what an instance has taken.
+func (r *Room) PutBack(i *job.Instance, n *Need) {
+	ports := r.Ports.ranges()
+	for _, p := range i.PortNumbers() {
+		ports = append(ports, resource.Range{Begin: uint64(p), End: uint64(p)})
+	}
+	ports, err := resource.NewRanges(ports...)
+	if err != nil {
+		return // the list of agents is older than the instance
+	}
+	r.Ports = newPortSet(ports)
+	for at, amount := range n.Amounts {
+		r.Amounts[at] += amount
+	}
+}

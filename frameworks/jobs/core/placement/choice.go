@@ -1,0 +1,201 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// cost orders candidates by affinity, then by spread, and then by the instances on the agent.
+func (p *Placer) cost(at *Candidate) int64 {
+	cost := -int64(at.affinity) << 44
+	switch {
+	case p.gang:
+	case p.tight:
+		cost += int64(at.Room.Amounts[fleet.GPUs].Float())
+	default:
+		cost += int64(*at.own)
+	}
+	for n, t := range p.tallies {
+		if t.MaxPer == 0 && !t.Same {
+			cost += int64(*at.counts[n]) << 20
+		}
+	}
+	return cost
+}
+
+func (p *Placer) prefers(a, b *Candidate) bool {
+	order := cmp.Or(cmp.Compare(a.Suspicion, b.Suspicion), cmp.Compare(p.cost(a), p.cost(b)))
+	return order < 0 || order == 0 && !p.gang && a.Room.Amounts[0] > b.Room.Amounts[0]
+}
+
+// objector returns a tally that doesn't admit another instance at a candidate, or nil.
+func (p *Placer) objector(at *Candidate) *tally {
+	for n, t := range p.tallies {
+		if !t.admits(*at.counts[n]) {
+			return t
+		}
+	}
+	return nil
+}
+
+// best returns where the next instance should go, or nil. Among equals, that is the one with the most CPUs left.
+func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
+
+// bestOf is like best. If the job has claims, it takes only candidates that are allowed.
+func (p *Placer) bestOf(among []*Candidate, allowed func(*Candidate) bool) (best *Candidate) {
+	if !p.allowance.Admits("", p.need) {
+		return nil
+	}
+	for _, at := range among {
+		if at.full || p.system && *at.own > 0 || p.objector(at) != nil || len(p.claims) > 0 && !allowed(at) {
+			continue
+		}
+		if best == nil || p.prefers(at, best) {
+			best = at
+		}
+	}
+	return best
+}
+
+// BestFor returns where the instance with an index should go, or nil.
+func (p *Placer) BestFor(index int) *Candidate {
+	if at, why := p.atHome(index); at != nil || why != "" {
+		if at == nil || slices.ContainsFunc(p.claims, func(cl *volume.Claim) bool { return cl.Blocker(at.Agent.Machine()) != nil }) {
+			return nil
+		}
+		return at
+	}
+	homed := slices.ContainsFunc(p.claims, func(cl *volume.Claim) bool { return cl.Homed(index) })
+	if p.exhausted && !homed {
+		return nil
+	}
+	among := p.candidates
+	if _, pins := p.PinsOf(index); pins != nil {
+		among = nil
+		for _, m := range pins {
+			among = append(among, p.byMachine[m]...)
+		}
+	}
+	best := p.bestOf(among, func(at *Candidate) bool {
+		m := at.Agent.Machine()
+		return !slices.ContainsFunc(p.claims, func(cl *volume.Claim) bool { return cl.Blocker(m) != nil || !cl.Allows(index, m) })
+	})
+	p.exhausted = p.exhausted || best == nil && !homed
+	return best
+}
+
+// PinsOf returns the first claim that limits where an index can go, and its machines.
+func (p *Placer) PinsOf(index int) (*volume.Claim, []fleet.Machine) {
+	for _, cl := range p.claims {
+		if pins := cl.Pins(index); pins != nil {
+			return cl, pins
+		}
+	}
+	return nil, nil
+}
+
+// FitsInPlaceOf reports whether an instance can be replaced. That of a system job is on the same agent, which no other needs.
+func (p *Placer) FitsInPlaceOf(i *job.Instance) bool { return p.system || p.BestFor(i.Index) != nil }
+
+// BestMove returns the agent of the worst placed peer, and a better one for it. Both are empty if there is none. With overlap, the instance
+// stays until its replacement serves. The placer can't be used afterward.
+func (p *Placer) BestMove(overlap bool) (from, to string) {
+	used := slices.DeleteFunc(slices.Clone(p.candidates), func(at *Candidate) bool { return *at.own == 0 })
+	if len(used) == 0 {
+		return "", ""
+	}
+	worst := slices.MaxFunc(used, func(a, b *Candidate) int { return cmp.Compare(p.cost(a), p.cost(b)) })
+	p.count(worst, -1)
+	for n, t := range p.tallies {
+		if t.MaxPer > 0 && overlap {
+			*worst.counts[n]++
+		}
+	}
+	if best := p.best(); best != nil && p.cost(best) < p.cost(worst) {
+		return worst.Agent.ID, best.Agent.ID
+	}
+	return "", ""
+}
+
+// obstacle says why a candidate can't take an instance.
+func (p *Placer) obstacle(at *Candidate, objects func(*volume.Claim) bool) string {
+	switch never, t, n := at.total.Lacks(p.need), p.objector(at), slices.IndexFunc(p.claims, objects); {
+	case p.system && *at.own > 0:
+		return "with an instance already"
+	case never != "" && at.Pool.Reserved:
+		return fmt.Sprintf("without %s reserved for the role %.60s", never, at.Pool.Role)
+	case never != "":
+		return "that will never have " + never
+	case t != nil:
+		return t.refusal()
+	case n < 0 && at.Room.Lacks(p.need) == "" && p.gang:
+		return fmt.Sprintf("with %d instances, the most of a gang", p.perOffer())
+	case n < 0:
+		return "without " + at.Room.Lacks(p.need) + " free"
+	case len(p.claims[n].Found) == 0 && p.claims[n].Blocker(at.Agent.Machine()) != nil:
+		return fmt.Sprintf("where another instance writes to the volume %.60q (set shared = true if several may)", p.claims[n].Name)
+	default:
+		return fmt.Sprintf("without this instance's data of the volume %.60q", p.claims[n].Name)
+	}
+}
+
+// Explain says why best has returned nil.
+func (p *Placer) Explain() string {
+	if !p.listed {
+		return fleet.Unlisted
+	}
+	for _, at := range p.candidates {
+		m := at.Agent.Machine()
+		p.excluded[p.obstacle(at, func(cl *volume.Claim) bool { return cl.Blocker(m) != nil || !cl.Allows(-1, m) })]++
+	}
+	if len(p.excluded) == 0 {
+		return "the cluster has no agents"
+	}
+	var parts []string
+	for why, n := range p.excluded {
+		parts = append(parts, fmt.Sprintf("%d %.200s", n, why))
+	}
+	slices.Sort(parts)
+	return job.Beginning("no agent fits: "+strings.Join(parts, ", "), 2*job.MaxMessage)
+}
+
+// ExplainFor says why bestFor has returned nil.
+func (p *Placer) ExplainFor(index int) string {
+	if !p.listed {
+		return fleet.Unlisted
+	}
+	if _, why := p.atHome(index); why != "" {
+		return why
+	}
+	pinned, pins := p.PinsOf(index)
+	m := cmp.Or(pins...)
+	for _, cl := range p.claims {
+		if i := cl.Blocker(m); i != nil && cl.Allows(index, m) || cl.Blocker(fleet.Machine{}) != nil {
+			return cl.InUse(i)
+		}
+	}
+	if pinned == nil {
+		return p.Explain()
+	}
+	owner, why := pinned.Owner(index, m), cmp.Or(p.rejected[m], "that is away")
+	for _, at := range p.byMachine[m] {
+		why = cmp.Or(p.obstacle(at, func(cl *volume.Claim) bool { return !cl.Allows(index, m) }), why)
+	}
+	return fmt.Sprintf("instance %d needs its local volume %.100q on %.200s, an agent %.200s; to give up that data and start elsewhere, run: mezzo job abandon %s %.200s",
+		index, pinned.Name, m.Host, why, owner, m.Host)
+}
+
+// ExplainOnce is like explainFor, but answers only the first time.
+func (p *Placer) ExplainOnce(index int) string {
+	if p.explained {
+		return ""
+	}
+	p.explained = true
+	return p.ExplainFor(index)
+}

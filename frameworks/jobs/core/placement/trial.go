@@ -1,0 +1,168 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/gang"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Allowance limits what a job may take of the room that it finds. A nil one allows everything.
+type Allowance struct {
+	Total fleet.Amounts
+	// byAgent has only the agents with a limit.
+	byAgent map[string]fleet.Amounts
+}
+
+// Clone returns a copy that changes separately.
+func (a *Allowance) Clone() *Allowance {
+	if a == nil {
+		return nil
+	}
+	return &Allowance{a.Total, maps.Clone(a.byAgent)}
+}
+
+// Admits reports whether there is enough left for a task on an agent. Without an agent, only the total counts.
+func (a *Allowance) Admits(agent string, n *fleet.Need) bool {
+	if a == nil {
+		return true
+	}
+	left, limited := a.byAgent[agent]
+	return a.Total.Covers(n.Amounts) && (!limited || left.Covers(n.Amounts))
+}
+
+// Take removes what a task needs.
+func (a *Allowance) Take(agent string, n *fleet.Need) {
+	if a == nil {
+		return
+	}
+	a.Total = a.Total.Minus(n.Amounts)
+	if left, limited := a.byAgent[agent]; limited {
+		a.byAgent[agent] = left.Minus(n.Amounts)
+	}
+}
+
+// Fit is a placement that was tried on copies of some sites.
+type Fit struct {
+	// Sites are the originals of the group that was used.
+	Sites []*Site
+	// Missing has the indexes that didn't fit, and placer can say why.
+	Missing []int
+	placer  *Placer
+}
+
+// Try places some indexes of a demand, as if the job's old instances had ended, except for d.present.
+func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowance) (best Fit) {
+	s, groups := &d.Version.Spec, [][]*Site{sites}
+	if s.Gang {
+		groups = ps.ForSpec(s, sites, nil).arrange(len(indexes), sites, allowed)
+		if others := d.Ranked(sites, 0); len(others) < len(sites) {
+			groups = append(ps.ForSpec(s, others, nil).arrange(len(indexes), others, allowed), groups...)
+		}
+	}
+	for n, group := range groups {
+		copies := make([]*Site, len(group))
+		for at, original := range group {
+			copies[at] = original.Fork()
+			copies[at].Room.Taken = slices.Clip(original.Room.Taken)
+		}
+		p := ps.Alone(d.Version, copies, d.Peers, d.Present).Within(allowed.Clone())
+		f := Fit{group, p.Fill(s, indexes), p}
+		ps.Budget -= (len(indexes) - len(f.Missing)) * len(group) / (step.LooksPerChange * step.LooksPerChange)
+		if n == 0 || len(f.Missing) < len(best.Missing) {
+			best = f
+		}
+		if len(best.Missing) == 0 {
+			break
+		}
+	}
+	return best
+}
+
+// Fill takes the room for some indexes, and returns those that don't fit.
+func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
+	for _, index := range indexes {
+		at := p.BestFor(index)
+		if at == nil {
+			left = append(left, index)
+			continue
+		}
+		i := &job.Instance{ID: fmt.Sprint("instance ", index), Job: s.Name, Index: index, Phase: job.Starting}
+		at.Room.Take(at.Need, i.ID)
+		p.Occupy(at, i)
+	}
+	return left
+}
+
+// Spare returns what others could take beside a placement.
+func (f Fit) Spare() *Allowance {
+	left := &Allowance{f.placer.allowance.Total, map[string]fleet.Amounts{}}
+	for _, at := range f.placer.candidates {
+		if at.chosen {
+			left.byAgent[at.Agent.ID] = at.Room.Amounts
+		}
+	}
+	return left
+}
+
+// LacksQuota reports whether the allowance has no room for another instance.
+func (f Fit) LacksQuota() bool { return !f.placer.allowance.Total.Covers(f.placer.need.Amounts) }
+
+// Explain says why the first missing index doesn't fit.
+func (f Fit) Explain() string { return f.placer.ExplainFor(f.Missing[0]) }
+
+// arrange returns the groups of sites in which to try a gang, each in the order in which to fill it.
+func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]*Site) {
+	var places []gang.Place[*Site]
+	for _, at := range p.candidates {
+		place := gang.Place[*Site]{Agent: at.Site, Room: p.capacity(at, allowed)}
+		for _, t := range p.tallies {
+			if t.Same {
+				place.Group += at.Agent.Attributes[t.Attribute] + "\x00"
+			}
+		}
+		places = append(places, place)
+	}
+	for _, group := range gang.Arrange(places, size) {
+		sites := make([]*Site, len(group))
+		for n, place := range group {
+			sites[n] = place.Agent
+		}
+		groups = append(groups, sites)
+	}
+	if len(groups) == 0 { // a placer can say what is wrong with them
+		return [][]*Site{all}
+	}
+	return groups
+}
+
+// perOffer returns how many instances of a gang can go into one offer, and so onto one agent.
+func (p *Placer) perOffer() int { return min(maxLaunches, maxLaunchedPorts/max(1, len(p.need.Ports))) }
+
+// capacity returns how many instances fit on a candidate, whatever the others get.
+func (p *Placer) capacity(at *Candidate, allowed *Allowance) int {
+	most, room := p.perOffer(), at.Room.Amounts
+	if allowed != nil {
+		if left, limited := allowed.byAgent[at.Agent.ID]; limited {
+			room = room.Minus(room.Minus(left))
+		}
+	}
+	for n, amount := range p.need.Amounts {
+		if amount > 0 {
+			most = min(most, int(room[n]/amount))
+		}
+	}
+	for _, t := range p.tallies {
+		if t.MaxPer > 0 {
+			most = min(most, t.MaxPer)
+		}
+	}
+	if slices.ContainsFunc(p.need.Ports, func(port job.Port) bool { return port.Static != 0 }) {
+		most = min(most, step.Rank(!at.full))
+	}
+	return most
+}

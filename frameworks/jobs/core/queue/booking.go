@@ -1,0 +1,219 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// startTime is how long an instance is expected to take from its launch until its timeout begins.
+	startTime = 10 * time.Second
+	// maxBooked is how many instances of a job that is no gang are booked at a time.
+	maxBooked = 1000
+	// maxTried is how many jobs are tried as the head, and how many gangs for passing it.
+	maxTried = 100
+)
+
+// booking is the room that is kept for the head of the queue.
+type booking struct {
+	head *cache.Entry
+	// start is the latest time at which the room will be free. It's zero if that depends on an instance without a timeout.
+	start time.Time
+	// spare is what will be left beside the head then.
+	spare *placement.Allowance
+	// soon is set if the head waits only for instances that are ending.
+	soon bool
+}
+
+// allowanceOf returns what a job may take without delaying the head.
+func (q *Queue) allowanceOf(e *cache.Entry, s *job.Spec) *placement.Allowance {
+	b := q.booking
+	switch {
+	case s.Type != job.Batch:
+		return nil
+	case q.Delivering(): // it would use up the quota
+		return &placement.Allowance{}
+	case !q.behind(e):
+		return nil
+	case s.Restart.Timeout.Value() > 0 && !latestEnd(s, q.Now.Add(startTime)).After(b.start):
+		return nil
+	}
+	return b.spare
+}
+
+// behind reports whether a job must not delay the head.
+func (q *Queue) behind(e *cache.Entry) bool {
+	return q.booking != nil && e.Spec().Type == job.Batch && job.InOrder(&e.Job, &q.booking.head.Job) > 0
+}
+
+// NoteLaunch notes that the room has changed. The head, a job before it or a service may have taken what was booked.
+func (q *Queue) NoteLaunch(e *cache.Entry) {
+	if q.presentSites = nil; q.booking != nil && !q.behind(e) {
+		q.validity = overtaken
+	}
+}
+
+func latestEnd(s *job.Spec, start time.Time) time.Time {
+	return start.Add(s.Restart.Timeout.Value() + s.Task.KillTimeout.Value())
+}
+
+func (q *Queue) waitingInOrder() []*cache.Entry {
+	waiting := q.cache.Find((*cache.Entry).Wanting)
+	slices.SortFunc(waiting, func(a, b *cache.Entry) int { return job.InOrder(&a.Job, &b.Job) })
+	return waiting
+}
+
+// planQueue books room for the head, preempts for it, and chooses the gang that may hold offers.
+func (q *Queue) planQueue() {
+	before, was := q.booking, q.validity
+	q.validity, q.planned, q.booking, q.admission.next = fresh, q.Now, nil, nil
+	q.ranked = len(q.cache.Find(func(e *cache.Entry) bool { return e.Spec().Priority < 0 && (len(e.Instances) > 0 || e.Wanting()) })) > 0
+	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool {
+		s := e.Spec()
+		return !s.Queues() && (!q.ranked || !s.CanQueue()) || e.Demands[0].Prospect == placement.Hopeless || s.Gang && e.Stalled
+	})
+	for _, e := range waiting[:min(len(waiting), maxTried)] {
+		if q.booking = q.book(e); q.booking != nil {
+			break
+		}
+	}
+	switch b := q.booking; {
+	case b == nil && before == nil:
+	case b == nil || before == nil || b.head != before.head:
+		q.Out.Revive = true // what was kept for the old head has been declined
+		q.cache.TouchAll((*cache.Entry).Wanting)
+	case was != overtaken && before.start.After(q.Now): // or else a series of slow starts could put it off forever
+		b.start = step.Earlier(b.start, before.start)
+	}
+	waiting = slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return e.Demands[0].Prospect != placement.LacksOffers })
+	for _, e := range waiting[:min(len(waiting), maxTried)] {
+		sites, _ := q.Present()
+		if d := e.Demands[0]; len(q.placers.Try(d, d.Indexes, sites, q.allowanceOf(e, &d.Version.Spec)).Missing) == 0 {
+			q.admission.next = e
+			break
+		}
+	}
+}
+
+// unit is instances that end together: a gang, or a single one.
+type unit struct {
+	occupants []occupant
+	// ends is the latest time at which they are gone, or zero if there is none.
+	ends time.Time
+	// ending units need nothing more to end, and victims can be preempted.
+	ending, victim bool
+}
+
+// units returns the instances that will end, in the order in which a job can expect their room, and those that won't.
+func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
+	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
+		s, gangAt := e.Spec(), -1
+		for _, o := range Occupants(e) {
+			u := unit{[]occupant{o}, q.Now, !job.Live(o.Instance), s.Preemptible && s.Priority < head.Spec().Priority}
+			switch {
+			case u.ending:
+				u.ends, u.victim = o.Since.Add(o.spec.Task.KillTimeout.Value()), false
+			case s.Type != job.Batch:
+				staying = append(staying, o)
+				continue
+			case u.victim:
+			case s.Restart.Timeout.Value() == 0:
+				u.ends = time.Time{}
+			default:
+				u.ends = latestEnd(s, cmp.Or(o.Started, q.Now.Add(startTime)))
+			}
+			switch {
+			case !u.victim || !s.Gang:
+				units = append(units, u)
+			case gangAt < 0:
+				gangAt, units = len(units), append(units, u)
+			default:
+				units[gangAt].occupants = append(units[gangAt].occupants, o)
+			}
+		}
+	}
+	slices.SortStableFunc(units, q.bySoonest)
+	return units, staying
+}
+
+// bySoonest orders units. Of the victims, those with the lowest priority come first, and then those that would lose the least work.
+func (q *Queue) bySoonest(a, b unit) int {
+	first, second := a.occupants[0], b.occupants[0]
+	if a.victim && b.victim {
+		return cmp.Or(q.cache.Jobs[first.Job].Spec().Priority-q.cache.Jobs[second.Job].Spec().Priority, second.Launched.Compare(first.Launched))
+	}
+	return cmp.Or(step.Rank(b.ending)-step.Rank(a.ending), step.Rank(b.victim)-step.Rank(a.victim), step.Rank(a.ends.IsZero())-step.Rank(b.ends.IsZero()),
+		a.ends.Compare(b.ends), first.Launched.Compare(second.Launched))
+}
+
+// book finds the earliest room for a job, and preempts if that is all it takes. It returns nil if the end of the team's batch instances
+// wouldn't be enough.
+func (q *Queue) book(e *cache.Entry) *booking {
+	if !q.fleet.Listed {
+		return &booking{head: e, spare: &placement.Allowance{}}
+	}
+	d := e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
+	units, staying := q.units(e)
+	indexes := d.Indexes
+	after := func(gone int) placement.Fit {
+		left := slices.Clip(staying)
+		for _, u := range units[gone:] {
+			left = append(left, u.occupants...)
+		}
+		sites, quota := q.project(left)
+		return q.placers.Try(d, indexes, sites, quota)
+	}
+	soon := sort.Search(len(units), func(n int) bool { return !units[n].ending && !units[n].victim })
+	if !d.Version.Spec.Gang { // it takes what it can get soon, or else one instance
+		indexes = indexes[:min(len(indexes), maxBooked)]
+		d.Present, _ = job.Split(e.Instances, job.Live)
+		missing := after(soon).Missing
+		if indexes = slices.DeleteFunc(slices.Clone(indexes), func(n int) bool { return slices.Contains(missing, n) }); len(indexes) == 0 {
+			indexes = d.Indexes[:1]
+		}
+	}
+	gone := sort.Search(len(units)+1, func(n int) bool { return len(after(n).Missing) == 0 })
+	if gone > len(units) {
+		return nil
+	}
+	b := &booking{e, q.Now, after(gone).Spare(), gone > 0 && gone <= soon}
+	for _, u := range slices.Backward(units[:gone]) {
+		if u.victim && gone <= soon && !b.leaves(u) {
+			for _, o := range u.occupants {
+				q.cache.DismissNow(o.Instance, "preempted by "+e.Name)
+			}
+		}
+		if u.ends.IsZero() || !b.start.IsZero() && u.ends.After(b.start) {
+			b.start = u.ends
+		}
+	}
+	return b
+}
+
+// leaves reports whether a unit can stay beside the head. If so, it takes its room.
+func (b *booking) leaves(u unit) bool {
+	left := b.spare.Clone()
+	for _, o := range u.occupants {
+		if !left.Admits(o.Agent, o.need) || slices.ContainsFunc(o.need.Ports, func(p job.Port) bool { return p.Static != 0 }) {
+			return false
+		}
+		left.Take(o.Agent, o.need)
+	}
+	b.spare = left
+	return true
+}
+
+// Head returns the job for which room is kept, or "", and the latest time at which that room will be free, if that is known.
+func (q *Queue) Head() (name string, start time.Time) {
+	if q.booking == nil {
+		return "", time.Time{}
+	}
+	return q.booking.head.Name, q.booking.start
+}

@@ -1,0 +1,273 @@
+package queue
+
+import (
+	"fmt"
+	"hash/crc32"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/gang"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// judgeGang says why a gang waits, and notes whether it's worth holding offers, or booking room.
+func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
+	if !q.fleet.Listed {
+		return fleet.Unlisted
+	}
+	size := len(d.Indexes)
+	sites, quota := q.Present()
+	now := q.placers.Try(d, d.Indexes, sites, quota)
+	if len(now.Missing) > 0 {
+		if why := q.NeverFits(d); why != "" {
+			d.Prospect = placement.Hopeless
+			return why
+		}
+	}
+	allowed := q.allowanceOf(e, &d.Version.Spec)
+	switch room := size - len(now.Missing); {
+	case len(e.Instances) > 0:
+		return cache.WaitingForOld
+	case room < size && now.LacksQuota():
+		return fmt.Sprintf("all %d instances must start together, and the team's quota has room for %d", size, room)
+	case room < size:
+		return fmt.Sprintf("all %d instances must start together, and there is room for %d", size, room)
+	case q.booking != nil && allowed != nil && len(q.placers.Try(d, d.Indexes, sites, allowed).Missing) > 0:
+		return q.keptFor()
+	}
+	d.Prospect = placement.LacksOffers
+	if len(d.Ranked(now.Sites, 0)) == len(now.Sites) && q.awaitsOthers(e, d) {
+		d.Tolerated = 0
+	}
+	return job.WaitingForOffers
+}
+
+// NeverFits says why a gang wouldn't even fit an idle cluster, if so.
+func (q *Queue) NeverFits(d *placement.Demand) string {
+	sites, size := q.placers.Vacancies(), len(d.Indexes)
+	for _, s := range sites {
+		s.Room = s.Agent.Total
+	}
+	f := q.placers.Try(d, d.Indexes, sites, &placement.Allowance{Total: q.limit})
+	switch room := size - len(f.Missing); {
+	case room == size:
+		return ""
+	case f.LacksQuota():
+		return fmt.Sprintf("the gang can never start: the team's quota allows only %d of its %d instances", room, size)
+	case len(f.Sites) < len(sites) && room > 0:
+		return fmt.Sprintf("the gang can never start on these agents: the active ones that it can use together have room for only %d of its %d instances", room, size)
+	default:
+		return fmt.Sprintf("the gang can never start on these agents: they have room for only %d of its %d instances; %s", room, size, f.Explain())
+	}
+}
+
+// placeGang launches a whole gang, or else holds the offers that it can use, if it's its turn.
+func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
+	if len(d.Indexes) == 0 || d.Prospect == placement.Hopeless || len(e.Instances) > 0 {
+		return
+	}
+	g, s := &q.admission, &d.Version.Spec
+	switch launched := q.launchGang(e, d, d.Acceptable(q.offers)); {
+	case e != g.next:
+	case launched:
+		g.admit(idle)
+	case g.state == holding:
+		useful := q.placers.ForSpec(s, q.offers, nil).Within(q.allowanceOf(e, s)).Unused()
+		q.offers = slices.DeleteFunc(q.offers, func(at *placement.Site) bool {
+			if useful[at] {
+				g.offers = append(g.offers, at)
+			}
+			return useful[at]
+		})
+	}
+}
+
+// launchGang adds all instances to the launches of some sites, or none.
+func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placement.Site) bool {
+	allowed := q.allowanceOf(e, &d.Version.Spec)
+	f := q.placers.Try(d, d.Indexes, sites, allowed)
+	if len(f.Missing) > 0 || q.unsent+q.launched >= maxLaunched {
+		return false
+	}
+	p, peers := q.placers.ForDemand(d, f.Sites, e.Instances).Within(allowed), make([]job.Instance, len(d.Indexes))
+	size := cache.SizeOf([]*job.Version{d.Version}) + e.Rendering(d.Version.Revision).Size() + len(peers)*(len(e.Name)+step.ItemSize)
+	for len(d.Indexes) > 0 {
+		at := p.BestFor(d.Indexes[0]) // as in the trial
+		i := q.launch(e, d, at, size)
+		p.Occupy(at, i)
+		peers[i.Index], at.Launches[len(at.Launches)-1].Peers = *i, peers
+	}
+	q.launched, q.Budget = q.launched+size*len(peers), q.Budget-len(peers)
+	return true
+}
+
+// maxExpired is how often the pause after a failed delivery doubles.
+const maxExpired = 5
+
+// gangState is how far the admission of the next gang has come. A team admits one gang at a time.
+type gangState int
+
+const (
+	// idle means that no gang has room and lacks only offers.
+	idle gangState = iota
+	// holding means that the gang keeps the offers that it can use, until they are enough.
+	holding
+	// pausing means that the gang has given its offers back, so that other frameworks get their turn.
+	pausing
+	// delivering means that the gang is placed, and some of its launches wait for the offers of their agents.
+	delivering
+)
+
+// gangTransitions has the states that can follow each state.
+var gangTransitions = map[gangState][]gangState{
+	idle:       {holding, pausing},
+	holding:    {idle, pausing, delivering},
+	pausing:    {idle, holding},
+	delivering: {idle},
+}
+
+// admission collects the offers that a gang needs. None of it is stored: a new leader ends a gang that has only partly started.
+type admission struct {
+	state gangState
+	// next is the first gang that has room, or nil. The queue can choose another one in any state.
+	next *cache.Entry
+	// hold times the holding and the pauses.
+	hold gang.Hold
+	// offers are those that are held. Outside of holding, they return to the queue at its next pass.
+	offers []*placement.Site
+	// launches has the launches that wait, by agent. It has some exactly while delivering, and they are given up at the deadline.
+	launches map[string][]placement.Launch
+	deadline time.Time
+	// expired counts the deliveries in a row that were given up.
+	expired int
+}
+
+func (g *admission) enter(state gangState) {
+	if state != g.state && !slices.Contains(gangTransitions[g.state], state) {
+		panic(fmt.Sprintf("a gang can't go from state %d to %d", g.state, state))
+	}
+	g.state = state
+}
+
+// admit notes that the next gang has got its instances. No gang does while another one is delivered.
+func (g *admission) admit(state gangState) {
+	g.next, g.hold = nil, gang.Hold{}
+	g.enter(state)
+}
+
+// Delivering reports whether launches wait for the offers of their agents.
+func (q *Queue) Delivering() bool { return q.admission.state == delivering }
+
+// watchHold starts and ends the holding of offers. It returns whether the jobs should choose from the held ones again.
+func (q *Queue) watchHold() (again bool) {
+	g := &q.admission
+	q.watchDelivery()
+	chance := func() float64 { return float64(crc32.ChecksumIEEE([]byte(q.Seed+q.Now.String()))) / math.MaxUint32 }
+	switch {
+	case g.state == delivering:
+		g.hold.Stop()
+	case g.next == nil || !g.next.Wanting():
+		g.enter(idle)
+		g.hold.Stop()
+	case !g.hold.Keeps(q.Now, chance()):
+		g.enter(pausing)
+		q.WakeAt(g.hold.Until)
+	default:
+		q.Out.Revive = q.Out.Revive || g.state != holding
+		g.enter(holding)
+		q.WakeAt(g.hold.Until)
+		q.placeAhead()
+	}
+	return g.state != holding
+}
+
+// placeAhead launches the next gang on agents that haven't all been offered, if holding doesn't help. Offers count toward a quota, and one
+// large agent's can use up all of it, so a team with a quota may never hold enough at once. Each instance is then sent with the next offer
+// of its agent.
+func (q *Queue) placeAhead() {
+	g := &q.admission
+	if q.limit == fleet.Unlimited() || len(g.offers) == 0 {
+		return
+	}
+	if due := g.hold.Began.Add(gang.Period / 2); q.Now.Before(due) {
+		q.WakeAt(due)
+		return
+	}
+	sites := q.placers.Vacancies()
+	if len(g.next.Instances) > 0 || !q.launchGang(g.next, g.next.Demands[0], sites) {
+		return
+	}
+	g.admit(delivering)
+	g.launches, g.deadline, q.Out.Revive = map[string][]placement.Launch{}, q.Now.Add(step.Patience), true
+	for _, s := range sites {
+		if len(s.Launches) > 0 {
+			g.launches[s.Agent.ID] = s.Launches
+		}
+	}
+	q.WakeAt(g.deadline)
+}
+
+// deliver puts the launches that wait into the offers of their agents.
+func (q *Queue) deliver() {
+	g := &q.admission
+	if g.state != delivering {
+		return
+	}
+	for _, s := range q.offers {
+		if g.launches[s.Agent.ID] = slices.DeleteFunc(g.launches[s.Agent.ID], s.Adopt); len(g.launches[s.Agent.ID]) == 0 {
+			delete(g.launches, s.Agent.ID)
+		}
+	}
+	if len(g.launches) == 0 {
+		g.enter(idle)
+		g.expired = 0
+	}
+}
+
+// watchDelivery gives up launches whose offers don't come, or whose gang is ending. The gang then returns to the queue.
+func (q *Queue) watchDelivery() {
+	g := &q.admission
+	if g.state != delivering {
+		return
+	}
+	launches := slices.Concat(step.Sorted(g.launches)...)
+	if i := q.cache.Instances[launches[0].Instance.ID]; i != nil && job.Live(i) && q.Now.Before(g.deadline) {
+		q.WakeAt(g.deadline)
+		return
+	}
+	for _, l := range launches {
+		if i := q.cache.Instances[l.Instance.ID]; i != nil {
+			q.cache.Edit(i)
+			i.Dismissed, i.Message = true, "its agent wasn't offered in time"
+			q.volumes.Unsettle(i, q.cache.Jobs[i.Job].TaskOf(i))
+			q.cache.End(i, job.Stopped)
+		}
+	}
+	g.enter(idle)
+	g.launches, g.hold, g.expired = nil, gang.Hold{Until: q.Now.Add(step.Patience << g.expired)}, min(g.expired+1, maxExpired)
+}
+
+// takeHeld returns the held offers to the others. An agent that has another offer by now is given back, so that the master joins them.
+func (q *Queue) takeHeld() {
+	again := map[string]bool{}
+	if len(q.admission.offers) > 0 {
+		known := map[string]bool{}
+		for _, s := range q.admission.offers {
+			known[s.Agent.ID] = true
+		}
+		for _, s := range q.offers {
+			again[s.Agent.ID] = again[s.Agent.ID] || known[s.Agent.ID] && s.Room.Amounts != fleet.Amounts{} // not for another role
+		}
+	}
+	q.offers, q.admission.offers = slices.DeleteFunc(append(q.admission.offers, q.offers...), func(s *placement.Site) bool {
+		if s.Again = again[s.Agent.ID]; s.Again {
+			q.answer(s)
+		}
+		return s.Again
+	}), nil
+}

@@ -1,0 +1,126 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// maxLaunched limits the size of the tasks that the master doesn't have yet: those for the offers at hand, and earlier ones that wait to be
+// sent. Each has a copy of its job.
+const maxLaunched = 16 << 20
+
+// minLaunches is how many instances place may launch without any budget. In a large cluster, the placer alone can use that up in each step.
+const minLaunches = 100
+
+// Offered notes an offer. It's never kept for later.
+func (q *Queue) Offered(o fleet.Offer) {
+	q.offers = append(q.offers, &placement.Site{Answer: placement.Answer{Offer: o.ID}, Agent: q.fleet.NoteOffer(o), Room: o.Agent.Free, Stock: o.Agent.Pools})
+}
+
+// SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
+func (q *Queue) SetUnsent(size int) { q.unsent = size }
+
+// Rescinded forgets an offer. If it has launches already, the next step answers it, and the master will report them as dropped.
+// It returns whether there will be such an answer.
+func (q *Queue) Rescinded(offer string) (answered bool) {
+	q.admission.offers = slices.DeleteFunc(q.admission.offers, func(s *placement.Site) bool { return s.Offer == offer })
+	if n := slices.IndexFunc(q.offers, func(s *placement.Site) bool { return s.Offer == offer }); n >= 0 {
+		if s := q.offers[n]; len(s.Launches) > 0 {
+			q.answer(s)
+		}
+		q.offers = slices.Delete(q.offers, n, n+1)
+	}
+	return slices.ContainsFunc(q.answers, func(a placement.Answer) bool { return a.Offer == offer })
+}
+
+// Schedule lets the jobs choose from the offers, and returns the answers. done is false if that takes another step.
+func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
+	q.useOffers()
+	answers, q.answers, q.presentSites = q.answers, nil, nil
+	return answers, len(q.offers) == 0
+}
+
+// useOffers lets each job choose from the offers, and then answers them. That can take several steps. An offer can be accepted
+// only once, so answering in between would cost a round trip for each step.
+func (q *Queue) useOffers() {
+	// In a large cluster, reviewing the queue takes many steps. Launches must go on meanwhile.
+	replanned := q.validity != fresh && (q.cache.Backlog() == 0 || q.Now.Sub(q.planned) >= time.Second)
+	if replanned {
+		q.planQueue()
+	}
+	if replanned || q.validity != fresh {
+		q.Budget = max(q.Budget, step.Limit/4)
+	}
+	if released := q.watchHold(); len(q.turns) == 0 && (len(q.offers) > 0 || len(q.admission.offers) > 0 && (replanned || released)) {
+		q.takeHeld()
+		q.deliver()
+		q.turns = q.waitingInOrder()
+	}
+	for ; len(q.turns) > 0; q.turns = step.WithoutFirst(q.turns) {
+		e := q.turns[0]
+		if q.validity == overtaken && q.behind(e) {
+			q.planQueue()
+		}
+		for _, d := range e.Demands {
+			if d.Version.Spec.Gang && q.Budget > 0 {
+				q.placeGang(e, d)
+			} else if !q.place(e, d) {
+				return
+			}
+		}
+	}
+	for _, s := range q.offers {
+		q.answer(s)
+	}
+	q.offers, q.launched = nil, 0
+}
+
+func (q *Queue) answer(s *placement.Site) {
+	// What was killed in the meantime ends when the master says that it doesn't know the task.
+	s.Launches = slices.DeleteFunc(s.Launches, func(l placement.Launch) bool { i := q.cache.Instances[l.Instance.ID]; return i == nil || !job.Live(i) })
+	s.Release = q.volumes.ReleasableIn(s.Stock)
+	q.answers = append(q.answers, s.Answer)
+}
+
+// place launches what fits. It returns false if the budget ends first.
+func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
+	if q.Budget <= 0 {
+		return false
+	}
+	sites := d.Acceptable(q.offers)
+	if q.cache.Instances[e.Move.Instance] != nil && q.Now.Before(e.Move.Until) && len(d.Indexes) == 1 {
+		sites = slices.DeleteFunc(slices.Clone(sites), func(s *placement.Site) bool { return s.Agent.ID != e.Move.Agent })
+	}
+	p := q.placers.ForDemand(d, sites, e.Instances).Within(q.allowanceOf(e, &d.Version.Spec))
+	var stuck []int
+	defer func() { d.Indexes = append(d.Indexes, stuck...) }()
+	for size, n := 0, 0; len(d.Indexes) > 0; {
+		at := p.BestFor(d.Indexes[0])
+		if at == nil && p.Uniform() {
+			break
+		} else if at == nil { // another index may have another home
+			stuck, d.Indexes = append(stuck, d.Indexes[0]), d.Indexes[1:]
+			continue
+		}
+		if q.unsent+q.launched >= maxLaunched {
+			e.Revived = false // it needs the offers again that are declined now
+			q.cache.Touch(e)
+			break
+		}
+		if size == 0 {
+			size = cache.SizeOf([]*job.Version{d.Version}) + e.Rendering(d.Version.Revision).Size()
+		}
+		p.Occupy(at, q.launch(e, d, at, size))
+		q.launched, n = q.launched+size, n+1
+		if q.Budget--; q.Budget <= 0 && n >= minLaunches {
+			return false
+		}
+	}
+	return true
+}

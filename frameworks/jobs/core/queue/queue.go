@@ -1,0 +1,147 @@
+// Package queue decides which job gets an offer: in order of priority, with room booked for the first, with preemption, and for a gang all at once.
+package queue
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Launcher makes an instance for the first index of a demand, and adds it to the launches of a candidate. size is for Launch.Size.
+type Launcher func(e *cache.Entry, d *placement.Demand, at *placement.Candidate, size int) *job.Instance
+
+// Queue gives offers to a team's jobs. None of it is stored.
+type Queue struct {
+	*step.State
+
+	fleet   *fleet.Fleet
+	volumes *volume.Volumes
+	placers *placement.Placers
+	cache   *cache.Cache
+
+	launch Launcher
+
+	offers  []*placement.Site
+	answers []placement.Answer
+	// turns has the jobs that have yet to choose from the offers.
+	turns []*cache.Entry
+	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
+	launched, unsent int
+
+	// limit is the team's quota, others what other frameworks use of each agent, and freed what the team no longer does; see findOthers.
+	limit         fleet.Amounts
+	others, freed map[string]fleet.Amounts
+	// unused is what was left of the limit at the last list, and share what other frameworks leave of it.
+	unused, share fleet.Amounts
+	// presentSites and presentQuota are the result of Present, until a launch or the end of the step.
+	presentSites []*placement.Site
+	presentQuota *placement.Allowance
+
+	// booking is nil if the queue has no head. It was made at planned.
+	booking  *booking
+	validity validity
+	planned  time.Time
+	// ranked is set while a job has a negative priority, so that the default one means something, too.
+	ranked bool
+
+	admission admission
+}
+
+// New returns a queue without offers or a quota.
+func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, launch Launcher) *Queue {
+	return &Queue{
+		State: s, fleet: fl, volumes: vs, placers: ps, cache: c,
+		launch: launch,
+		limit:  fleet.Unlimited(), unused: fleet.Unlimited(), share: fleet.Unlimited(), others: map[string]fleet.Amounts{}, freed: map[string]fleet.Amounts{},
+	}
+}
+
+// validity says how far the booking can be trusted. It only gets worse until the queue is planned again.
+type validity int
+
+const (
+	fresh validity = iota
+	// doubtful means that a job has changed, so that there may be another head.
+	doubtful
+	// overtaken means that another job may have taken the booked room, so a job behind the head can't rely on it.
+	overtaken
+)
+
+// NoteReview must be called before a job is reviewed.
+func (q *Queue) NoteReview(e *cache.Entry) {
+	if q.ranked || e.Spec().Queues() || q.booking != nil && q.booking.head == e {
+		q.validity = max(q.validity, doubtful)
+	}
+}
+
+// Request notes missing instances, and why they are missing.
+func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
+	d.Suspects, d.Tolerated = suspects(e, d.Version, q.Now), math.MaxInt
+	switch {
+	case len(d.Indexes) == 0:
+	case e.Unrendered(d.Version) != "":
+		e.Waiting = e.Unrendered(d.Version)
+	case !q.cache.Due(e, e.NotBefore):
+		e.Waiting = "pausing after repeated failures: " + e.LastFailure.Message
+	case d.Version.Spec.Gang:
+		e.Demands, e.Waiting = append(e.Demands, d), q.judgeGang(e, d)
+		e.Queued = d.Prospect != placement.Hopeless
+	case len(d.Suspects) == 0 && q.flowing(e, &d.Version.Spec):
+		e.Demands, e.Queued = append(e.Demands, d), true
+	default:
+		e.Demands, e.Queued = append(e.Demands, d), e.Spec().Type == job.Batch || e.Spec().Queues()
+		p, different := q.placers.ForDemand(d, q.placers.Vacancies(), e.Instances), d.Indexes
+		if p.Uniform() {
+			different = different[:1] // without volumes, all fit in the same places
+		}
+		if slices.ContainsFunc(different, func(index int) bool { return p.BestFor(index) != nil }) {
+			e.Waiting = job.WaitingForOffers
+			q.awaitBetter(e, d, p.BestFor(d.Indexes[0]))
+			q.explainQueue(e, d, p)
+		} else if !e.Stalled || e.Waiting == "" {
+			e.Waiting = p.ExplainFor(d.Indexes[0])
+		}
+	}
+}
+
+// flowTime is how long an array counts as flowing after an instance has changed.
+const flowTime = 3 * time.Second
+
+// flowing reports whether a job is an array whose instances come and go. It then doesn't say why the others wait, because finding out
+// takes a look at all agents, in every step.
+func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
+	return s.IsArray() && q.allowanceOf(e, s) == nil && slices.ContainsFunc(slices.Concat(step.Last(e.Ended, 1), step.Last(e.Instances, 1)),
+		func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
+}
+
+// explainQueue says if a job has room, but must leave it to the head.
+func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
+	allowed := q.allowanceOf(e, &d.Version.Spec)
+	if q.booking != nil && allowed != nil && p.Within(allowed).BestFor(d.Indexes[0]) == nil {
+		e.Waiting = q.keptFor()
+	}
+}
+
+// ExplainPreemption says if the head only waits for other jobs' instances to end.
+func (q *Queue) ExplainPreemption(e *cache.Entry) {
+	if b := q.booking; b != nil && b.head == e && b.soon && e.Queued && len(e.Instances) == 0 && e.Waiting != job.WaitingForOffers {
+		e.Waiting = "waiting for preempted or stopped instances to end"
+	}
+}
+
+func (q *Queue) keptFor() string {
+	why := "the free room is kept for " + q.booking.head.Name + ", which is ahead"
+	if q.booking.start.IsZero() {
+		why += ", and waits for a job without restart.timeout"
+	} else if q.booking.start.After(q.Now) {
+		why += "; a job can pass it if its restart.timeout is short enough"
+	}
+	return why
+}

@@ -1,0 +1,111 @@
+package queue
+
+import (
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// SetLimit notes the quota of the team's role, and how much of it is unused, by the names of resources. It takes effect with the next list of
+// agents.
+func (q *Queue) SetLimit(limits, unused map[string]float64) {
+	q.limit, q.unused = fleet.LimitOf(limits), fleet.LimitOf(unused)
+}
+
+// occupant is an instance, and what it takes of its agent.
+type occupant struct {
+	*job.Instance
+
+	spec *job.Spec
+	need *fleet.Need
+}
+
+// occupantsOf returns a job's instances. It leaves out those that may use other pools, so they count like other teams' tasks.
+func occupantsOf(e *cache.Entry, instances []*job.Instance) (all []occupant) {
+	var previous occupant
+	for _, i := range instances {
+		o := occupant{i, previous.spec, previous.need}
+		if previous.Instance == nil || previous.Revision != i.Revision {
+			o.spec = &e.VersionOf(i).Spec
+			o.need = fleet.NeedOf(&o.spec.Task)
+		}
+		if previous = o; len(o.spec.Roles) == 0 && i.Reservation == "" {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// Occupants returns a job's instances that count toward the team's quota.
+func Occupants(e *cache.Entry) []occupant {
+	active, _ := job.Split(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() })
+	return occupantsOf(e, active)
+}
+
+// Listing notes that a list of agents is about to be requested.
+func (q *Queue) Listing() { clear(q.freed) }
+
+// NoteFreed remembers an instance that has ended, because the next list of agents may still count it.
+func (q *Queue) NoteFreed(e *cache.Entry, i *job.Instance) {
+	for _, o := range occupantsOf(e, []*job.Instance{i}) {
+		q.freed[i.Agent] = q.freed[i.Agent].Plus(o.need.Amounts)
+	}
+}
+
+// FindOthers works out how much of each listed agent, and of the quota, other frameworks use. The core knows its own instances better than the list does,
+// which is seconds old by the time of the next.
+func (q *Queue) FindOthers() {
+	for _, e := range q.cache.Jobs {
+		for _, o := range Occupants(e) {
+			q.freed[o.Agent] = q.freed[o.Agent].Plus(o.need.Amounts)
+		}
+	}
+	left := q.unused
+	for _, own := range q.freed {
+		left = left.Plus(own)
+	}
+	q.share = q.limit.Minus(q.limit.Minus(left))
+	clear(q.others)
+	for id, a := range q.fleet.Agents {
+		q.others[id] = a.Total.Amounts.Minus(a.Free.Amounts).Minus(q.freed[id])
+	}
+	clear(q.freed)
+}
+
+// project returns the room on each agent, and what is left of the quota, if the team had only some of its instances.
+func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allowance) {
+	sites, byID, quota := q.placers.Vacancies(), make(map[string]*placement.Site, len(q.fleet.Agents)), &placement.Allowance{Total: q.share}
+	for _, s := range sites {
+		s.Room, byID[s.Agent.ID] = fleet.Room{Amounts: s.Agent.Total.Amounts.Minus(q.others[s.Agent.ID]), Ports: s.Agent.Total.Ports}, s
+	}
+	for _, o := range staying {
+		s := byID[o.Agent]
+		if quota.Take(o.Agent, o.need); s == nil {
+			continue
+		}
+		s.Room.Amounts = s.Room.Amounts.Minus(o.need.Amounts)
+		for _, p := range o.need.Ports {
+			if p.Static != 0 {
+				s.Room.Taken = append(s.Room.Taken, p.Static)
+			}
+		}
+	}
+	q.Look(len(staying))
+	return sites, quota
+}
+
+// Present is like project, with all instances. Callers share it during a step, and must not modify it.
+func (q *Queue) Present() ([]*placement.Site, *placement.Allowance) {
+	if q.presentSites == nil {
+		q.presentSites, q.presentQuota = q.project(q.allOccupants())
+	}
+	return q.presentSites, q.presentQuota
+}
+
+func (q *Queue) allOccupants() (all []occupant) {
+	for _, e := range q.cache.Jobs {
+		all = append(all, Occupants(e)...)
+	}
+	return all
+}

@@ -1,0 +1,130 @@
+package rollout
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// goal is what some instances should become.
+type goal struct {
+	version *job.Version
+	count   int
+	// mixed leaves instances of other versions alone.
+	mixed bool
+	// first is the lowest index.
+	first int
+}
+
+// converge moves a group of instances toward a goal, as far as the update's limits allow. It returns how many of those that stay
+// have proven healthy.
+func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (healthy int) {
+	u := e.Spec().Update
+	healthyFor := u.HealthyFor.Value()
+	alive, ending := job.Split(group, job.Live)
+	old, staying := job.Split(ro.dismissSurplus(e, g, slices.Clone(alive)), func(i *job.Instance) bool { return ro.outdated(e, i, g) != "" })
+	if g.version.Spec.Type == job.System {
+		old, staying = ro.dismissStrays(g, old), ro.dismissStrays(g, staying)
+	} else if len(staying) > g.count {
+		ro.sortByWorth(staying, e.Spec())
+		for _, i := range staying[g.count:] {
+			ro.cache.Dismiss(i, "the job has enough instances")
+		}
+		staying = staying[:g.count]
+	}
+	healthy = job.Count(staying, func(i *job.Instance) bool { return !i.Ready.IsZero() && ro.cache.Due(e, i.Ready.Add(healthyFor)) })
+
+	ro.sortByWorth(old, e.Spec())
+	needed := enough(e, g.count) - ro.maxUnavailable(e, g, old) - healthy
+	if volume.Stateful(g.version) {
+		ro.makeWay(e, g, old, staying, needed)
+	} else {
+		for n, i := range old {
+			if n >= needed || !i.Serving() {
+				ro.cache.Dismiss(i, ro.outdated(e, i, g))
+			}
+		}
+	}
+
+	missing := g.count - len(staying)
+	if g.version.Spec.Type == job.System {
+		staying, _ = job.Split(group, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
+		missing = g.count - len(staying)
+	} else {
+		// What others are killing is replaced at once, unless the job must never have too many instances.
+		present := len(alive) + job.Count(ending, func(i *job.Instance) bool { return i.Dismissed || *u.MaxSurge == 0 })
+		missing = min(missing, g.count+*u.MaxSurge-present)
+	}
+	indexes := job.FreeIndexes(staying, g.first, missing, nil)
+	if volume.Stateful(g.version) {
+		indexes = g.nextIndexes(group, staying, missing)
+	}
+	ro.queue.Request(e, &placement.Demand{Version: g.version, Indexes: indexes, Peers: staying})
+	return healthy
+}
+
+// outdated returns why an instance has to be replaced, if it has to.
+func (ro *Rollouts) outdated(e *cache.Entry, i *job.Instance, g goal) string {
+	switch {
+	case i.Revision != g.version.Revision && !g.mixed:
+		return "replaced by another version"
+	case ro.movesOff(e, i):
+		return whyMoved(e, i)
+	case ro.fleet.Leaving(i.Agent) && !e.Anchored(i):
+		return "its agent is leaving"
+	case i.ID == e.Move.Instance && !ro.cache.Due(e, e.Move.Until):
+		return "moved to balance the job"
+	case inRound(e, i):
+		return "its files have changed"
+	}
+	return ""
+}
+
+// dismissStrays dismisses the instances of a system job on agents where it doesn't belong, and returns the others.
+func (ro *Rollouts) dismissStrays(g goal, all []*job.Instance) []*job.Instance {
+	rules := ro.fleet.RulesOf(&g.version.Spec)
+	return slices.DeleteFunc(all, func(i *job.Instance) bool {
+		a := ro.fleet.Agents[i.Agent]
+		stray := ro.fleet.Leaving(i.Agent) || a != nil && fleet.Mismatch(rules, a) != ""
+		if stray {
+			ro.cache.Dismiss(i, "its agent is leaving, or no longer matches")
+		}
+		return stray
+	})
+}
+
+// sortByWorth puts the instances first that should be kept longest. One that has only just become ready may be about to crash.
+func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec) {
+	healthyFor, order := s.Update.HealthyFor.Value(), map[string]int{job.Youngest: 1, job.Oldest: -1}[s.KillFirst]
+	rank := func(i *job.Instance) int {
+		switch {
+		case !i.Serving():
+			return 2
+		case ro.Now.Sub(i.Ready) < healthyFor:
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(all, func(a, b *job.Instance) int {
+		return cmp.Or(rank(a)-rank(b), order*a.Launched.Compare(b.Launched), a.Index-b.Index)
+	})
+}
+
+// rebalance moves the worst placed instance of a healthy service. Each move lowers the total cost, so they come to an end.
+func (ro *Rollouts) rebalance(e *cache.Entry) {
+	if !e.Spec().Rebalance || len(e.Instances) != e.Wanted || e.Spec().Task.HasVolume(job.Volume.Local) {
+		return
+	}
+	p := ro.placers.ForSpec(e.Spec(), ro.placers.Vacancies(), e.Instances)
+	if from, to := p.BestMove(e.Spec().Update.MaxUnavailable == 0); to != "" {
+		there, _ := job.Split(e.Instances, func(i *job.Instance) bool { return i.Agent == from })
+		e.Move = cache.Move{Instance: there[len(there)-1].ID, Agent: to, Until: ro.Now.Add(max(e.Spec().Update.Deadline.Value(), step.Patience))}
+		ro.cache.Touch(e)
+	}
+}

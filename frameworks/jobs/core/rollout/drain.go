@@ -1,0 +1,263 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// drainLinger is how long a drain outlasts its inverse offer. The master rescinds one before it repeats it.
+	drainLinger = 5 * time.Second
+	// roomPatience is how long an instance on a drained agent waits for room elsewhere. The list of agents may be out of date.
+	roomPatience = 3 * time.Second
+	// maxDrainNotes limits the notes of all reports together.
+	maxDrainNotes = 50
+
+	// These begin the messages of the instances that a drain ends.
+	drained    = "its agent is being drained"
+	stopsFirst = drained + ", and it stops first: "
+	NoQuota    = "the team's quota has no room for another instance"
+)
+
+// drain is an operator's request to leave an agent before it kills its tasks. Unlike before maintenance, instances that can't move stop,
+// so that they leave discovery first. Batch jobs run for as long as they can.
+type drain struct {
+	// offer belongs to the connection that began at connected.
+	offer     string
+	connected time.Time
+	// start identifies the request, and began is when it came. end is zero while the offer holds.
+	start, began, deadline, end time.Time
+	// active is set while the agent is deactivated. Other agents of its machine get the same request.
+	active bool
+	// moving is set while instances that can move are there. The others stay until then, because those may need them.
+	moving bool
+	// stuck has since when jobs have no room elsewhere, and stopped why they had to stop an instance before it was replaced.
+	stuck   map[string]time.Time
+	stopped map[string]string
+}
+
+// DrainReport says how many instances have yet to leave an agent, and what keeps them or made them stop.
+type DrainReport struct {
+	Start time.Time
+	Left  int
+	Notes []string
+}
+
+// AnnounceDrain notes an inverse offer that comes before a drain. Instances that haven't moved after the timeout stop.
+func (ro *Rollouts) AnnounceDrain(offer, agent string, start time.Time, timeout time.Duration) {
+	d := ro.drains[agent]
+	if d == nil || !d.start.Equal(start) {
+		d = &drain{start: start, began: ro.Now, deadline: ro.Now.Add(timeout), stuck: map[string]time.Time{}, stopped: map[string]string{}}
+		ro.drains = step.Union(ro.drains, map[string]*drain{agent: d})
+	}
+	d.offer, d.connected, d.end = offer, ro.fleet.Connected, time.Time{}
+}
+
+// RetractDrain lets a drain end unless the master repeats it.
+func (ro *Rollouts) RetractDrain(offer string) {
+	for _, d := range ro.drains {
+		if d.offer == offer {
+			d.end = ro.Now.Add(drainLinger)
+		}
+	}
+}
+
+// WatchDrains begins and ends drains, and has the jobs reviewed that this concerns.
+func (ro *Rollouts) WatchDrains() {
+	if len(ro.drains) == 0 {
+		return
+	}
+	moving, changed := map[string]bool{}, map[string]bool{}
+	for _, i := range ro.cache.Instances {
+		if ro.drains[i.Agent] != nil && ro.awaited(i) && movable(ro.cache.Jobs[i.Job], i) {
+			moving[i.Agent] = true
+		}
+	}
+	for id, d := range ro.drains {
+		if ro.fleet.Connected.After(d.connected) {
+			d.end = step.Earlier(d.end, ro.fleet.Connected.Add(step.Patience)) // unless the master repeats it
+		}
+		a := cmp.Or(ro.fleet.Agents[id], &fleet.Agent{})
+		over := !d.end.IsZero() && (a.Draining || !ro.Now.Before(d.end))
+		active := !over && (a.Deactivated || d.active && a.Closed) // a new master doesn't say it until the agent is back
+		changed[id] = active != d.active || active && moving[id] != d.moving
+		if d.active, d.moving = active, moving[id]; over {
+			delete(ro.drains, id)
+		} else {
+			ro.WakeAt(d.end)
+		}
+	}
+	ro.cache.TouchAll(func(e *cache.Entry) bool {
+		return slices.ContainsFunc(e.Instances, func(i *job.Instance) bool { return changed[i.Agent] })
+	})
+}
+
+// drainOf returns the active drain of an instance's agent, or nil.
+func (ro *Rollouts) drainOf(i *job.Instance) *drain {
+	if d := ro.drains[i.Agent]; d != nil && d.active {
+		return d
+	}
+	return nil
+}
+
+// awaited reports whether a drain waits for an instance. It doesn't for one that is being killed, so that it can shorten the grace period.
+// A system job without ports has no discovery to leave, and other teams' services may still need it.
+func (ro *Rollouts) awaited(i *job.Instance) bool {
+	kind := ro.cache.Jobs[i.Job].Spec().Type
+	return (kind == job.Service || kind == job.System && len(i.Ports) > 0) && (job.Live(i) || i.Phase == job.Draining) && !job.OutOfTouch(i)
+}
+
+func movable(e *cache.Entry, i *job.Instance) bool {
+	return e.Spec().Type == job.Service && !e.Anchored(i)
+}
+
+// movesOff reports whether a drain has an instance replaced as in an update.
+func (ro *Rollouts) movesOff(e *cache.Entry, i *job.Instance) bool {
+	return ro.drainOf(i) != nil && movable(e, i)
+}
+
+// whyMoved returns the message of an instance that movesOff.
+func whyMoved(e *cache.Entry, i *job.Instance) string {
+	if v := volume.Clash(e.VersionOf(i), e.VersionOf(i)); v != nil {
+		return fmt.Sprintf("%sonly one instance may write to the volume %.60q", stopsFirst, v.Name)
+	} else if *e.Spec().Update.MaxSurge == 0 {
+		return stopsFirst + "max_surge is 0"
+	}
+	return drained
+}
+
+// maxUnavailable returns how many instances of a job may be missing. In a drain, replacements start first if the job lets them.
+func (ro *Rollouts) maxUnavailable(e *cache.Entry, g goal, old []*job.Instance) int {
+	u := e.Spec().Update
+	if len(ro.drains) > 0 && *u.MaxSurge > 0 && !volume.Stateful(g.version) && slices.ContainsFunc(old, func(i *job.Instance) bool { return ro.movesOff(e, i) }) {
+		return 0
+	}
+	return u.MaxUnavailable
+}
+
+// reviewDrained stops the instances on drained agents that can't wait for a replacement. It comes after the job's demands are known.
+func (ro *Rollouts) reviewDrained(e *cache.Entry) {
+	if len(ro.drains) == 0 {
+		return
+	}
+	var waiting []*job.Instance
+	for _, i := range e.Instances {
+		switch d := ro.drainOf(i); {
+		case d == nil || !job.Live(i) || !ro.awaited(i):
+		case movable(e, i) && ro.cache.Due(e, d.deadline):
+			ro.cache.Dismiss(i, job.Shorten(stopsFirst+"no replacement was ready in time; "+cmp.Or(e.Waiting, whyUnhealthy(e))))
+		case movable(e, i):
+			waiting = append(waiting, i)
+		case d.moving && !ro.cache.Due(e, d.deadline):
+		case e.Spec().Type == job.System:
+			ro.cache.Dismiss(i, drained)
+		default:
+			ro.cache.Dismiss(i, stopsFirst+"its volume is on this agent, so it waits for the agent's return")
+		}
+	}
+	if len(waiting) > 0 {
+		ro.stopIfStuck(e, waiting)
+	}
+	for _, i := range e.Instances {
+		if why, found := strings.CutPrefix(i.Message, stopsFirst); found && i.Dismissed && ro.drainOf(i) != nil {
+			ro.drainOf(i).stopped[e.Name] = why
+		}
+	}
+}
+
+// stopIfStuck stops instances whose replacements can't start. If it's enough that they get out of the way, they stop one at a time.
+func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
+	d := ro.drainOf(waiting[0])
+	why, stuck := ro.stuck(e, func(i *job.Instance) bool { return ro.drainOf(i) == nil && !i.Launched.Before(d.began) })
+	if !stuck {
+		delete(d.stuck, e.Name)
+		return
+	}
+	if d.stuck[e.Name] = step.Earlier(d.stuck[e.Name], ro.Now); !ro.cache.Due(e, d.stuck[e.Name].Add(roomPatience)) {
+		return
+	}
+	staying, _ := job.Split(e.Instances, func(i *job.Instance) bool { return job.Live(i) && ro.drainOf(i) == nil })
+	if ro.placerWithout(e, e.VersionOf(waiting[0]), staying).BestFor(waiting[0].Index) != nil {
+		waiting = waiting[:1]
+	}
+	for _, i := range waiting {
+		ro.cache.Dismiss(i, job.Shorten(stopsFirst+why))
+	}
+}
+
+// stuck reports whether a job lacks room or quota, and nothing is under way that could change that, such as a replacement that isn't
+// healthy yet.
+func (ro *Rollouts) stuck(e *cache.Entry, replacement func(*job.Instance) bool) (why string, _ bool) {
+	if !e.Wanting() && !e.Stalled || !ro.fleet.Listed || ro.fleet.Connected.IsZero() {
+		return "", false
+	}
+	underWay := func(i *job.Instance) bool {
+		healthy := !i.Ready.IsZero() && ro.cache.Due(e, i.Ready.Add(e.Spec().Update.HealthyFor.Value()))
+		return i.Phase.Active() && !job.OutOfTouch(i) && (!job.Live(i) || !healthy && replacement(i))
+	}
+	if slices.ContainsFunc(e.Instances, underWay) {
+		return "", false
+	}
+	why = e.Waiting
+	for _, w := range e.Demands {
+		p := ro.placers.ForDemand(w, ro.placers.Vacancies(), e.Instances)
+		if !slices.ContainsFunc(w.Indexes, func(index int) bool { return p.BestFor(index) != nil }) {
+			continue
+		}
+		if _, quota := ro.queue.Present(); len(w.Version.Spec.Roles) > 0 || quota.Admits("", fleet.NeedOf(&w.Version.Spec.Task)) || ro.surging() {
+			return "", false
+		}
+		why = NoQuota
+	}
+	return why, true
+}
+
+// surging reports whether a job has extra instances while it moves. It will give back their part of the quota.
+func (ro *Rollouts) surging() bool {
+	return len(ro.cache.Find(func(e *cache.Entry) bool {
+		return slices.ContainsFunc(e.Instances, func(i *job.Instance) bool { return ro.movesOff(e, i) }) && len(queue.Occupants(e)) > e.Wanted
+	})) > 0
+}
+
+// DrainReports returns a report for each agent that is being drained. Call it after Step.
+func (ro *Rollouts) DrainReports() map[string]DrainReport {
+	if len(ro.drains) == 0 {
+		return nil
+	}
+	left, notes := map[string]int{}, map[string]map[string]string{}
+	for id, d := range ro.drains {
+		if d.active {
+			notes[id] = map[string]string{}
+		}
+	}
+	for _, i := range ro.cache.Instances {
+		if e := ro.cache.Jobs[i.Job]; notes[i.Agent] != nil && ro.awaited(i) {
+			if left[i.Agent]++; job.Live(i) && movable(e, i) && e.NotBefore.After(ro.Now) {
+				notes[i.Agent][i.Job] = "waits for a replacement: " + e.Waiting
+			}
+		}
+	}
+	reports, room := map[string]DrainReport{}, maxDrainNotes
+	for _, id := range slices.Sorted(maps.Keys(notes)) {
+		for name, why := range ro.drains[id].stopped {
+			notes[id][name] = "stops before it's replaced: " + why
+		}
+		r := DrainReport{Start: ro.drains[id].start, Left: left[id]}
+		for _, name := range slices.Sorted(maps.Keys(notes[id]))[:min(room, len(notes[id]))] {
+			r.Notes = append(r.Notes, name+" "+notes[id][name])
+		}
+		reports[id], room = r, room-len(r.Notes)
+	}
+	return reports
+}

@@ -1,0 +1,213 @@
+// Package rollout moves services and system jobs to their current version within the limits of their updates. It also replaces instances whose
+// agent is drained or whose files have changed.
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Rollouts decides which instances of services and system jobs start and stop.
+type Rollouts struct {
+	*step.State
+
+	fleet   *fleet.Fleet
+	volumes *volume.Volumes
+	placers *placement.Placers
+	cache   *cache.Cache
+	queue   *queue.Queue
+
+	// drains has the announced drains, by agent.
+	drains map[string]*drain
+}
+
+// New returns the rollouts of the jobs in a cache.
+func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, q *queue.Queue) *Rollouts {
+	return &Rollouts{State: s, fleet: fl, volumes: vs, placers: ps, cache: c, queue: q}
+}
+
+// rolloutTransitions has the phases that a deployment can enter from each phase. A new one has the empty phase, which that of a batch job keeps
+// until the job is stopped.
+var rolloutTransitions = map[job.Phase][]job.Phase{
+	"":          {job.Pending, job.Running, job.Succeeded},
+	job.Pending: {job.Running, job.Stopped},
+	job.Running: {job.Paused, job.Succeeded, job.Failed, job.Stopped},
+	job.Paused:  {job.Running, job.Stopped},
+	job.Failed:  {job.Succeeded}, // without a version to go back to, it keeps trying
+}
+
+// SetPhase moves a deployment on. It does nothing unless rolloutTransitions allows that.
+func (ro *Rollouts) SetPhase(e *cache.Entry, phase job.Phase, message string) {
+	d := &e.Deployment
+	if !slices.Contains(rolloutTransitions[d.Phase], phase) {
+		return
+	}
+	d.Phase, d.Message, d.Progress = phase, message, ro.Now
+	ro.Out.Events = append(ro.Out.Events, job.Event{Time: ro.Now, Job: e.Name, Deployment: *d})
+	ro.cache.TouchDependents(e)
+}
+
+// Begin replaces a job's deployment.
+func (ro *Rollouts) Begin(e *cache.Entry, d job.Deployment, phase job.Phase) {
+	if e.Deployment.Phase.Active() {
+		ro.SetPhase(e, job.Stopped, "replaced by another deployment")
+	}
+	e.Deployment, e.Demands, e.Revived, e.Move = d, nil, false, cache.Move{}
+	e.ForgetFailures()
+	e.ForgetReplaced()
+	ro.SetPhase(e, phase, "")
+	ro.cache.Touch(e)
+}
+
+// Deploy makes a version the current one.
+func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
+	v.Number, v.Time, v.Previous = 1, ro.Now, e.Stable
+	promoted := false
+	if len(e.Versions) > 0 {
+		v.Number, promoted = e.Current().Number+1, v.Revision == e.Current().Revision && !e.Deployment.Trial
+		if !reflect.DeepEqual(v.Spec.Cron, e.Spec().Cron) {
+			e.NextRun = time.Time{}
+		}
+	}
+	v.Revision = cmp.Or(v.Revision, v.Number)
+	ro.cache.AddVersion(e, v)
+	e.Stopped, e.Purge = false, false
+	if v.Spec.Type == job.Batch {
+		ro.Begin(e, job.Deployment{}, "")
+		return
+	}
+	serving := job.Count(e.Instances, (*job.Instance).Serving)
+	trial := v.Spec.Update.Strategy != job.Rolling && serving > 0 && e.CanGoBack() && !promoted
+	ro.Begin(e, job.Deployment{ID: id, Before: serving, Trial: trial, AutoPromote: v.Spec.Update.AutoPromote}, job.Pending)
+}
+
+// ScaleStable applies a new count to the instances that serve while an update waits. It adds a copy of the stable version with that count,
+// so that a rollback keeps it, too.
+func (ro *Rollouts) ScaleStable(e *cache.Entry, next *job.Version) {
+	waits := e.Deployment.Phase.Active() && (e.Deployment.Trial || e.Deployment.Phase == job.Pending)
+	if !waits || e.Stopped || !e.CanGoBack() || next.Revision != e.Current().Revision || next.Spec.Autoscale != nil || *next.Spec.Count == *e.Spec().Count {
+		return
+	}
+	v := *e.Version(e.Stable)
+	v.Spec.Count, v.Spec.Autoscale = next.Spec.Count, nil
+	v.Author, v.Reason = next.Author, fmt.Sprintf("version %d, scaled while the update waits", v.Number)
+	v.Number, v.Time, v.Previous = e.Current().Number+1, ro.Now, cmp.Or(v.Previous, e.Stable)
+	e.Stable = v.Number
+	ro.cache.AddVersion(e, &v)
+}
+
+// Review reviews a service or a system job.
+func (ro *Rollouts) Review(e *cache.Entry) {
+	d, current, stable := &e.Deployment, e.Current(), e.Version(e.Stable)
+	if e.Spec().Type == job.System && !ro.fleet.Listed {
+		e.Waiting = fleet.Unlisted
+		return
+	}
+	e.Wanted = ro.Wanted(e.Spec())
+	if d.Phase == job.Pending {
+		if e.Waiting = ro.cache.Blocker(e); e.Waiting == "" {
+			ro.SetPhase(e, job.Running, "")
+		}
+	}
+	if e.Spec().Type == job.System && e.Wanted == 0 && e.Waiting == "" {
+		e.Waiting = ro.placers.ForSpec(e.Spec(), ro.placers.Vacancies(), nil).Explain()
+	}
+	switch {
+	case d.Phase == job.Pending && (stable == nil || d.Before == 0):
+	case d.Phase == job.Pending, d.Phase == job.Failed && !d.Trial && e.CanGoBack():
+		ro.converge(e, e.Instances, goal{stable, ro.Wanted(&stable.Spec), true, 0})
+	case d.Trial:
+		ro.reviewTrial(e)
+	default:
+		ro.activate(e)
+		healthy := ro.converge(e, e.Instances, goal{current, e.Wanted, false, 0})
+		left := job.Count(e.Instances, func(i *job.Instance) bool {
+			return (i.Revision != current.Revision || i.Dismissed) && (job.Live(i) || !job.OutOfTouch(i))
+		})
+		if healthy >= enough(e, e.Wanted) && left == 0 {
+			e.Stable = current.Number
+			ro.SetPhase(e, job.Succeeded, "")
+			ro.rebalance(e)
+		}
+		ro.judge(e, healthy, e.Wanted)
+	}
+}
+
+// ReviewReplacements deals with the instances that have to go because of their files or a drain. It comes after the job's demands are known.
+func (ro *Rollouts) ReviewReplacements(e *cache.Entry) {
+	ro.reviewTemplates(e)
+	ro.stopStale(e)
+	ro.reviewDrained(e)
+}
+
+// Wanted returns how many instances a job should have.
+func (ro *Rollouts) Wanted(s *job.Spec) int {
+	if s.Type != job.System {
+		return ro.cache.CountOf(s)
+	}
+	return ro.placers.ForSpec(s, ro.placers.Vacancies(), nil).Matching()
+}
+
+// enough returns how many instances make a job complete. An agent that never had room for a system job doesn't block its updates.
+func enough(e *cache.Entry, wanted int) int {
+	if e.Spec().Type == job.System && e.Deployment.Before > 0 {
+		return min(wanted, e.Deployment.Before)
+	}
+	return wanted
+}
+
+// judge fails a deployment whose instances fail or don't become healthy, and rolls it back.
+func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
+	d, u := &e.Deployment, e.Spec().Update
+	if healthy > d.Healthy {
+		d.Healthy, d.Progress = healthy, ro.Now
+	}
+	var why string
+	switch {
+	case d.Phase != job.Running:
+		return
+	case *u.MaxFailures > 0 && d.Failures >= *u.MaxFailures:
+		why = "new instances keep failing: " + e.LastFailure.Message
+	case healthy < wanted && ro.overdue(e, u.Deadline.Value()):
+		why = fmt.Sprintf("no progress for %s: %s", u.Deadline, cmp.Or(e.Waiting, whyUnhealthy(e)))
+	default:
+		return
+	}
+	back := *u.AutoRollback && e.CanGoBack()
+	if back && !ro.cache.HasRoomFor(e.Version(e.Stable)) { // a rollback adds a copy of that version
+		back, why = false, fmt.Sprintf("%s; there is no room to roll back, because a team can have %d MiB of versions", why, cache.MaxHistory>>20)
+	}
+	ro.SetPhase(e, job.Failed, why)
+	ro.cache.Touch(e)
+	if back {
+		ro.rollBackFailed(e, why)
+	}
+}
+
+func (ro *Rollouts) overdue(e *cache.Entry, deadline time.Duration) bool {
+	return deadline > 0 && !ro.fleet.Connected.IsZero() && ro.cache.Due(e, ro.fleet.Connected.Add(deadline)) && ro.cache.Due(e, e.Deployment.Progress.Add(deadline))
+}
+
+// whyUnhealthy says why the instances of the current version aren't healthy. Those that were killed for it have no successors with a result yet.
+func whyUnhealthy(e *cache.Entry) string {
+	const general = "new instances don't pass their checks"
+	why := job.WhyNotReady(e.Instances, e.Current().Revision)
+	if f := e.LastFailure; why == "" && f != nil && f.Version == e.Current().Number {
+		why = f.Message
+	}
+	if why == "" {
+		return general
+	}
+	return general + ": " + why
+}

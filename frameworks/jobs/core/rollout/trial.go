@@ -1,0 +1,97 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// TrialSize returns how many new instances start before an update is promoted.
+func (ro *Rollouts) TrialSize(s *job.Spec) int {
+	if s.Update.Strategy == job.Canary {
+		return min(s.Update.Canaries, ro.cache.CountOf(s))
+	}
+	return ro.cache.CountOf(s)
+}
+
+// InPlace reports whether the instances on trial replace old ones, because they need their volumes.
+func (ro *Rollouts) InPlace(e *cache.Entry) bool {
+	stable := e.Version(e.Stable)
+	return volume.Clash(stable, e.Current()) != nil && ro.HeldFromTrial(stable, e.Current()) == nil
+}
+
+// HeldFromTrial returns a volume that the instances on trial wouldn't get by replacing old ones, because other old ones write to it, too.
+// stable can be nil.
+func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
+	size := ro.TrialSize(&next.Spec)
+	if stable == nil || size == 0 || size >= ro.cache.CountOf(&stable.Spec) {
+		return nil
+	}
+	return volume.ClashAmong(stable, next, func(v job.Volume) bool {
+		homes, tried := ro.volumes.HomesOf(v.Name, next.Spec.Name), map[fleet.Machine]bool{}
+		for index, h := range homes[:min(len(homes), ro.cache.CountOf(&stable.Spec))] {
+			if index < size {
+				tried[ro.fleet.Locate(h)] = h != job.Home{}
+			} else if tried[ro.fleet.Locate(h)] {
+				return true
+			}
+		}
+		return !v.Local()
+	})
+}
+
+// reviewTrial runs the new version beside the complete old one, or else in place of its first instances.
+func (ro *Rollouts) reviewTrial(e *cache.Entry) {
+	current, stable, size := e.Current(), e.Version(e.Stable), ro.TrialSize(e.Spec())
+	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0
+	if ro.InPlace(e) {
+		isTried, replaced = func(i *job.Instance) bool { return i.Index < size }, size
+	}
+	tried, rest := job.Split(e.Instances, isTried)
+	ro.converge(e, rest, goal{stable, max(0, ro.cache.CountOf(&stable.Spec)-replaced), false, replaced})
+	healthy := ro.converge(e, tried, goal{current, size, false, 0})
+	if volume.Clash(stable, current) == nil {
+		ro.watchCrowded(e, rest, tried, size)
+	}
+	switch {
+	case e.Deployment.Phase == job.Failed:
+	case healthy < size:
+		ro.SetPhase(e, job.Running, "")
+	case e.Deployment.AutoPromote:
+		ro.Promote(e)
+	default:
+		ro.SetPhase(e, job.Paused, "")
+	}
+	ro.judge(e, healthy, size)
+}
+
+// Promote ends the trial of an update.
+func (ro *Rollouts) Promote(e *cache.Entry) {
+	e.Deployment.Trial = false
+	ro.SetPhase(e, job.Running, "")
+	ro.cache.Touch(e)
+}
+
+// activate ends the trial of the current version's instances.
+func (ro *Rollouts) activate(e *cache.Entry) {
+	for _, i := range e.Instances {
+		if i.Trial && i.Revision == e.Current().Revision && ro.cache.Spend(e) {
+			ro.cache.Edit(i)
+			i.Trial, i.Standby = false, false
+		}
+	}
+}
+
+// watchCrowded says if an instance on trial has no room beside the old one with its index.
+func (ro *Rollouts) watchCrowded(e *cache.Entry, old, tried []*job.Instance, size int) {
+	started := job.IndexesOf(tried)
+	old, _ = job.Split(old, func(i *job.Instance) bool { return i.Index < size && !started[i.Index] })
+	crowds := ro.Crowding(e, e.Current(), old, tried)
+	if n := slices.IndexFunc(old, crowds); n >= 0 {
+		e.Waiting = fmt.Sprintf("there is no room for an instance on trial beside %s on %.200s, which has its local volume; use a rolling update", old[n].ID, old[n].Host)
+	}
+}

@@ -1,0 +1,249 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// Update notes the status of a task. Tasks that aren't instances are killed.
+func (c *Core) Update(s *mesos.TaskStatus) {
+	if reason := refusalIn(s); reason != "" {
+		c.Fleet.Refuse(s.GetAgentId().GetValue(), reason)
+	}
+	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
+		c.updateContainer(pod, n, s)
+		return
+	}
+	i, phase := c.cache.Instances[s.GetTaskId().GetValue()], phaseOf(s)
+	if i == nil {
+		c.noteStranger(s.GetTaskId().GetValue(), phase.Active() && phase != job.Unreachable)
+		if phase == job.Starting || phase == job.Running {
+			c.Out.Kill = append(c.Out.Kill, step.Task{ID: s.GetTaskId().GetValue(), Agent: s.GetAgentId().GetValue()})
+		}
+		return
+	}
+	if phase == job.Starting && !job.OutOfTouch(i) {
+		return // not worth storing
+	}
+	c.cache.Edit(i)
+	if phase == job.Running && i.Started.IsZero() {
+		i.Started = c.Now // even if it's being killed
+		c.volumes.NoteUsed(i)
+	} else if neverRan(i, s) {
+		c.volumes.Unsettle(i, c.cache.Jobs[i.Job].TaskOf(i))
+	}
+	i.TaskState = s.GetState().String()
+	if !i.Dismissed && i.Phase != job.Killing && (s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION || !phase.Active()) {
+		i.Message = messageOf(c.cache.Jobs[i.Job].TaskOf(i), s)
+	}
+	switch {
+	case !phase.Active():
+		i.Message = cmp.Or(i.Message, job.Shorten(s.GetMessage()), i.TaskState)
+		c.cache.End(i, phase)
+	case phase == job.Unreachable && !job.Live(i) && !c.volumes.MayWrite(i, c.cache.Jobs[i.Job].VersionOf(i)):
+		c.cache.End(i, job.Lost)
+	case job.Live(i):
+		c.cache.Enter(i, phase)
+		c.observe(i, s)
+		explainChecks(i, s.GetCheckStatus())
+	}
+}
+
+// neverRan reports whether a status ends an instance that surely hasn't run. One that was out of touch may have.
+func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
+	return i.Started.IsZero() && !job.OutOfTouch(i) && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION && slices.Contains([]mesos.TaskState{
+		mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_DROPPED,
+	}, s.GetState())
+}
+
+// Trim removes what Update doesn't read from a status. An executor can put megabytes into each of these fields.
+func Trim(s *mesos.TaskStatus) {
+	ip, id, imageCheck := addressOf(s), containerID(s), hasImageCheck(s)
+	s.Data, s.Labels, s.Limitation, s.ContainerStatus, s.Message = nil, nil, nil, nil, new(job.Shorten(s.GetMessage()))
+	if ip != "" {
+		s.ContainerStatus = &mesos.ContainerStatus{NetworkInfos: []*mesos.NetworkInfo{{IpAddresses: []*mesos.NetworkInfo_IPAddress{{IpAddress: &ip}}}}}
+	}
+	if id != nil {
+		s.ContainerStatus = &mesos.ContainerStatus{ContainerId: id, NetworkInfos: s.ContainerStatus.GetNetworkInfos()}
+	}
+	if imageCheck {
+		s.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: new(job.ImageHealthLabel), Value: new("true")}}}
+	}
+}
+
+func hasImageCheck(s *mesos.TaskStatus) bool {
+	return slices.ContainsFunc(s.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == job.ImageHealthLabel && l.GetValue() == "true" })
+}
+
+func phaseOf(s *mesos.TaskStatus) job.Phase {
+	switch s.GetState() {
+	case mesos.TaskState_TASK_STAGING, mesos.TaskState_TASK_STARTING:
+		return job.Starting
+	case mesos.TaskState_TASK_RUNNING:
+		return job.Running
+	case mesos.TaskState_TASK_KILLING:
+		return job.Killing
+	case mesos.TaskState_TASK_UNREACHABLE:
+		return job.Unreachable
+	case mesos.TaskState_TASK_FINISHED:
+		return job.Succeeded
+	case mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR, mesos.TaskState_TASK_KILLED:
+		if s.GetReason() != mesos.TaskStatus_REASON_AGENT_DRAINING && refusalIn(s) == "" {
+			return job.Failed
+		}
+	}
+	return job.Lost
+}
+
+// likeAddress matches text that looks like an IP address. An executor could otherwise make us store any text, of any length.
+var likeAddress = regexp.MustCompile(`^([0-9.]{7,15}|[[:xdigit:]]{0,4}:[[:xdigit:]:.]{1,40})$`)
+
+// addressOf returns the task's first IP address, or "".
+func addressOf(s *mesos.TaskStatus) string {
+	if networks := s.GetContainerStatus().GetNetworkInfos(); len(networks) > 0 && len(networks[0].GetIpAddresses()) > 0 {
+		if ip := networks[0].GetIpAddresses()[0].GetIpAddress(); likeAddress.MatchString(ip) {
+			return ip
+		}
+	}
+	return ""
+}
+
+// observe reads the address and the results of checks. What a status leaves out stays as it was.
+func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
+	i.IP = cmp.Or(addressOf(s), i.IP)
+	noteContainer(i, s)
+	if !i.ImageCheck && hasImageCheck(s) {
+		i.ImageCheck = true
+		c.cache.Meet(i, job.Healthy, s.GetHealthy())
+	}
+	if s.Healthy != nil {
+		c.cache.Meet(i, job.Healthy, s.GetHealthy())
+	}
+	if check := c.cache.Jobs[i.Job].TaskOf(i).Ready; check != nil && s.CheckStatus != nil {
+		passed := passes(check, s.GetCheckStatus())
+		c.cache.Meet(i, job.Ready, passed || i.Hurried)
+		i.Hurried = i.Hurried && !passed
+	} else if s.CheckStatus != nil {
+		i.Watched = resultOf(s.GetCheckStatus())
+	}
+}
+
+// resultOf returns an Instance.Watched.
+func resultOf(s *mesos.CheckStatusInfo) *int {
+	switch {
+	case s.Command != nil && s.Command.ExitCode != nil:
+		return new(int(s.Command.GetExitCode()))
+	case s.Http != nil && s.Http.StatusCode != nil:
+		return new(int(s.Http.GetStatusCode()))
+	case s.Tcp != nil && s.Tcp.Succeeded != nil:
+		return new(step.Rank(s.Tcp.GetSucceeded()))
+	}
+	return nil
+}
+
+func passes(check *job.Check, result *mesos.CheckStatusInfo) bool {
+	switch code := int(result.GetHttp().GetStatusCode()); {
+	case result.Command != nil:
+		return result.Command.ExitCode != nil && result.Command.GetExitCode() == 0
+	case result.Tcp != nil:
+		return result.Tcp.GetSucceeded()
+	case len(check.Statuses) > 0:
+		return slices.Contains(check.Statuses, code)
+	default:
+		return code >= 200 && code < 400
+	}
+}
+
+// Probed notes the result of a check that the scheduler has made. A fatal problem ends the instance.
+func (c *Core) Probed(id string, condition job.Condition, problem string, fatal bool) {
+	i := c.cache.Instances[id]
+	if i == nil || i.Phase != job.Running {
+		return
+	}
+	c.cache.Edit(i)
+	i.Hurried = i.Hurried || condition&i.Unmet == job.Ready
+	c.cache.Meet(i, condition, problem == "")
+	if fatal || i.Unmet&(job.Ready|job.Healthy)&^condition == 0 { // the agent gives its reason only once
+		i.Message = job.Shorten(problem)
+	}
+	if fatal {
+		c.cache.Kill(i)
+	}
+}
+
+// How the agent's messages about checks begin, and how ours about the ready check does.
+const (
+	checkFailed  = "Check failed: "
+	healthFailed = "Health check failed: "
+	readyFailed  = "Ready check failed: "
+)
+
+// messageOf returns the message of a task's status.
+func messageOf(t *job.Task, s *mesos.TaskStatus) string {
+	message := job.Shorten(s.GetMessage())
+	if cause, found := strings.CutSuffix(message, job.RaiseMem); found && t.Limits["mem"] > 0 {
+		return cause + "raise the task's limit for mem"
+	}
+	return message
+}
+
+// explainChecks makes a running instance's message say why the agent's checks fail, and only that. The agent doesn't know which statuses
+// pass the ready check, and one of an earlier release gives no reason for it.
+func explainChecks(i *job.Instance, result *mesos.CheckStatusInfo) {
+	why, aboutCheck := strings.CutPrefix(i.Message, checkFailed)
+	switch {
+	case i.Phase != job.Running:
+	case i.Unmet&job.Ready != 0 && (aboutCheck || i.Message == ""):
+		if why = cmp.Or(why, describeResult(result)); why != "" {
+			i.Message = job.Shorten(readyFailed + why)
+		}
+	case aboutCheck, i.Unmet&job.Healthy == 0 && strings.HasPrefix(i.Message, healthFailed):
+		i.Message = ""
+	}
+}
+
+// describeResult describes the result of a check that has failed. It returns "" if there is none yet.
+func describeResult(s *mesos.CheckStatusInfo) string {
+	if s == nil {
+		return ""
+	}
+	switch result := resultOf(s); {
+	case result == nil:
+		return ""
+	case s.Command != nil:
+		return fmt.Sprint("command exited with status ", *result)
+	case s.Http != nil:
+		return fmt.Sprint("HTTP status ", *result)
+	}
+	return "the port doesn't accept connections"
+}
+
+// refusalMark comes before the reason in the status of a task that its agent can't take, as with a full disk.
+const refusalMark = "the agent refuses new tasks: "
+
+// refusalIn returns why the agent has refused a task, or "" if the status says something else.
+func refusalIn(s *mesos.TaskStatus) string {
+	if s.GetSource() != mesos.TaskStatus_SOURCE_AGENT || s.GetState() != mesos.TaskState_TASK_FAILED {
+		return ""
+	}
+	_, reason, _ := strings.Cut(s.GetMessage(), refusalMark)
+	return reason
+}
+
+// noteStranger keeps track of a task that is no instance, but was one of a job with volumes, as after restoring a backup.
+func (c *Core) noteStranger(id string, running bool) {
+	e := c.cache.Jobs[strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")]
+	if e == nil || !e.Spec().Task.HasVolume(job.Volume.Exclusive) {
+		return
+	}
+	c.volumes.SetStranger(e.Name, id, running)
+	e.Revived = false
+	c.cache.Touch(e)
+}

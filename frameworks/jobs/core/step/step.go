@@ -1,0 +1,63 @@
+// Package step has what all parts of the core share while it makes a step: the time, a budget that keeps the step short, and the effects.
+package step
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// ItemSize is about how many bytes an item of a list or a map takes in memory, even if it has only three in JSON.
+	ItemSize = 64
+	// MapSize is for the map itself. Even the smallest has room for eight items.
+	MapSize = 256
+	// Limit is how many instances a step launches or ends.
+	Limit = 1000
+	// LooksPerChange is how many agents or instances can be looked at in the time that it takes to change one.
+	LooksPerChange = 100
+	// Patience is how long to wait for the master to repeat something.
+	Patience = 30 * time.Second
+)
+
+// State is the step that is being made.
+type State struct {
+	Now time.Time
+	// Budget is how many more changes the step may make. It can become negative.
+	Budget int
+	Out    Effects
+	// Seed makes IDs unique, so it must differ for every leader.
+	Seed   string
+	serial int64
+}
+
+// Effects is what a step has decided, besides the answers to offers.
+type Effects struct {
+	Change job.Change
+	// Added is about how many bytes of memory Change takes.
+	Added  int
+	Events []job.Event
+	Kill   []Task
+	// Vacated has inverse offers to accept.
+	Vacated []string
+	// Revive is set if even declined offers may be useful now.
+	Revive bool
+	// Wake is when to make the next step if nothing happens before. It can be zero, for never.
+	Wake time.Time
+}
+
+// Task identifies a task.
+type Task struct{ ID, Agent string }
+
+// Look takes a look at n agents or instances from the budget.
+func (s *State) Look(n int) { s.Budget -= n / LooksPerChange }
+
+// WakeAt asks for a step at a time, unless that is zero.
+func (s *State) WakeAt(t time.Time) { s.Out.Wake = Earlier(s.Out.Wake, t) }
+
+// NewID returns an ID that no leader has used.
+func (s *State) NewID() string {
+	s.serial++
+	return s.Seed + "-" + strconv.FormatInt(s.serial, 10)
+}

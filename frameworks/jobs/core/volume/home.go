@@ -1,0 +1,203 @@
+// Package volume decides where volumes let an instance run. It keeps each index with its data, and a volume from getting a second writer.
+package volume
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Volumes knows where a team's data is, and who writes to it.
+type Volumes struct {
+	*step.State
+
+	fleet *fleet.Fleet
+
+	// homes has job.State.Homes by volume and job, and homesSize about how many bytes they take.
+	homes     map[string]map[string][]job.Home
+	homesSize int
+	writers   map[volumeID]map[*job.Instance]writer
+	// strangers has, by job, tasks that aren't instances, may write to its volumes, and are being killed.
+	strangers map[string][]string
+	// releasable says which released reservations are free to be destroyed, and missing since when others haven't been listed.
+	releasable map[fleet.Pool]bool
+	missing    map[string]time.Time
+}
+
+// New continues from job.State.Homes.
+func New(s *step.State, fl *fleet.Fleet, homes map[string][]job.Home) *Volumes {
+	vs := &Volumes{
+		State: s, fleet: fl,
+		homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{}, strangers: map[string][]string{},
+	}
+	vs.loadHomes(homes)
+	return vs
+}
+
+// Named reports whether a volume is a driver's, and not a path of the machine.
+func Named(v job.Volume) bool { return v.Name != "" }
+
+// Stateful reports whether a version's volumes decide where or when its instances can start. Each then replaces the one with its index.
+func Stateful(v *job.Version) bool {
+	return v.Spec.Task.Resident() || v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Local() || o.Exclusive() })
+}
+
+// Bind notes the volumes of a new instance, which has the agent with a port. If it has persistent volumes, it returns to a reservation, or makes
+// one if that is empty.
+func (vs *Volumes) Bind(j *job.Job, i *job.Instance, v *job.Version, port int, reservation string) {
+	if v.Spec.Task.HasVolume(Named) {
+		i.AgentPort = port
+		vs.AddWriter(i, v)
+		vs.Settle(j, i, v, true)
+	}
+	if v.Spec.Task.Resident() {
+		i.AgentPort, j.Settled = port, true
+		vs.reside(i, &v.Spec, reservation)
+	}
+}
+
+// HomeSize is about how many bytes a job.Home takes.
+const HomeSize = 128
+
+// MaxHomes limits the size of the homes, which purged jobs leave behind.
+const MaxHomes = 16 << 20
+
+// homeKey is the key of job.State.Homes. The name of a job has no spaces.
+func homeKey(name, volume string) string { return name + " " + volume }
+
+func (vs *Volumes) loadHomes(stored map[string][]job.Home) {
+	for key, homes := range stored {
+		name, volume, _ := strings.Cut(key, " ")
+		vs.putHomes(name, volume, homes)
+	}
+}
+
+func (vs *Volumes) putHomes(name, volume string, homes []job.Home) {
+	size := func(list []job.Home) int {
+		return min(len(list), 1)*(step.MapSize+len(name)+len(volume)) + len(list)*HomeSize
+	}
+	vs.homesSize += size(homes) - size(vs.homes[volume][name])
+	vs.homes[volume] = step.Union(vs.homes[volume], map[string][]job.Home{name: homes})
+	if len(homes) == 0 {
+		if delete(vs.homes[volume], name); len(vs.homes[volume]) == 0 {
+			delete(vs.homes, volume)
+		}
+	}
+}
+
+// setHome changes and stores the home of one index. The zero Home removes it.
+func (vs *Volumes) setHome(name, volume string, index int, h job.Home) {
+	key, homes := homeKey(name, volume), vs.homes[volume][name]
+	if index < len(homes) && homes[index] == h {
+		return
+	}
+	if _, copied := vs.Out.Change.Homes[key]; !copied {
+		homes = slices.Clone(homes) // the store shares the list
+		vs.Out.Added += len(homes) * HomeSize
+	}
+	homes = append(homes, make([]job.Home, max(0, index+1-len(homes)))...)
+	for homes[index] = h; len(homes) > 0 && homes[len(homes)-1] == (job.Home{}); {
+		homes = homes[:len(homes)-1]
+	}
+	vs.putHomes(name, volume, homes)
+	vs.Out.Change.Homes = step.Union(vs.Out.Change.Homes, map[string][]job.Home{key: homes})
+}
+
+func (vs *Volumes) homeOf(i *job.Instance, v job.Volume) job.Home {
+	if homes := vs.homes[v.Name][i.Job]; i.Index < len(homes) {
+		return homes[i.Index]
+	}
+	return job.Home{}
+}
+
+// HomesOf returns the homes of a job's local volume, by index. The caller must not modify them.
+func (vs *Volumes) HomesOf(volume, name string) []job.Home { return vs.homes[volume][name] }
+
+// Settle makes an instance's agent the home of its index. System jobs need none, because they never move.
+func (vs *Volumes) Settle(j *job.Job, i *job.Instance, v *job.Version, launching bool) {
+	for _, volume := range v.Spec.Task.Volumes {
+		if volume.Local() && v.Spec.Type != job.System {
+			h := i.Home()
+			if launching && vs.homeOf(i, volume) == (job.Home{}) {
+				h.First = job.SerialOf(i)
+			}
+			j.Settled = true
+			vs.setHome(j.Name, volume.Name, i.Index, h)
+		}
+	}
+}
+
+// Unsettle removes the homes that no other instance has had, because this one has never run. There is no data to return to.
+func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
+	for _, volume := range t.Volumes {
+		if volume.Local() && vs.homeOf(i, volume).First == job.SerialOf(i) {
+			vs.setHome(i.Job, volume.Name, i.Index, job.Home{})
+		}
+	}
+}
+
+// Abandon forgets a job's local volumes on the agents with a host name, and returns whether there were any.
+func (vs *Volumes) Abandon(name, host string, purged func(job string) bool) (found bool) {
+	for volume, byJob := range vs.homes {
+		if volume != residence && vs.forgetHomes(name, volume, host) {
+			found = true
+			for other := range byJob {
+				if purged(other) { // the job would go back for the data that a purged one has left
+					vs.forgetHomes(other, volume, host)
+				}
+			}
+		}
+	}
+	return found
+}
+
+func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
+	for index, h := range slices.Clone(vs.homes[volume][name]) {
+		if h != (job.Home{}) && (h.Host == host || vs.fleet.Locate(h).Host == host) {
+			vs.setHome(name, volume, index, job.Home{})
+			found = true
+		}
+	}
+	return found
+}
+
+// DropSpareHomes removes a job's homes, which would outlive it, except where no other job tells that an agent has the volume.
+func (vs *Volumes) DropSpareHomes(s *job.Spec) {
+	for _, volume := range s.Task.Volumes {
+		all := vs.homes[volume.Name]
+		if len(all[s.Name]) == 0 {
+			continue
+		}
+		known := map[fleet.Machine]bool{}
+		for name, homes := range all {
+			for n := 0; n < len(homes) && name != s.Name; n++ {
+				known[vs.fleet.Locate(homes[n])] = true
+			}
+			vs.Look(len(homes))
+		}
+		for index, h := range slices.Backward(slices.Clone(all[s.Name])) {
+			if known[vs.fleet.Locate(h)] {
+				vs.setHome(s.Name, volume.Name, index, job.Home{})
+			}
+		}
+	}
+}
+
+// CheckHomes refuses more local volumes if too many are remembered. Forgetting one would lose its data.
+func (vs *Volumes) CheckHomes(versions []*job.Version) error {
+	for _, v := range versions {
+		unknown := func(o job.Volume) bool {
+			return o.Local() && v.Spec.Type != job.System && vs.homes[o.Name][v.Spec.Name] == nil
+		}
+		if vs.homesSize > MaxHomes && v.Spec.Task.HasVolume(unknown) {
+			return fmt.Errorf("%w: the list of the team's local volumes has more than %d MiB; remove those of purged jobs with `mezzo job abandon`",
+				job.ErrConflict, MaxHomes>>20)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package volume
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Each index of a job with persistent volumes has a reservation, which its first launch makes. The reservation's ID is stored as a home
+// before that, so the cluster never has one that the store doesn't know. A reservation that is no longer needed becomes a home of the job
+// released, until its agent no longer lists it. Nothing else is ever destroyed, so restoring a backup deletes no data.
+const (
+	// residence is the name of the volume under which Core.homes has reservations.
+	residence = ""
+	released  = ""
+)
+
+func (vs *Volumes) residenceOf(name string, index int) job.Home {
+	if homes := vs.homes[residence][name]; index < len(homes) {
+		return homes[index]
+	}
+	return job.Home{}
+}
+
+// Residences returns a job's reservations, by index. The caller must not modify them.
+func (vs *Volumes) Residences(name string) []job.Home { return vs.homes[residence][name] }
+
+// reside gives a new instance its reservation. If that is empty, the instance makes one.
+func (vs *Volumes) reside(i *job.Instance, s *job.Spec, reservation string) {
+	if reservation == "" {
+		vs.Release(i.Job, i.Index)
+	}
+	h := i.Home()
+	i.Reservation = cmp.Or(reservation, i.ID)
+	h.Reservation, h.Role, h.Task, h.Used = i.Reservation, s.ReserveIn, i.ID, vs.residenceOf(i.Job, i.Index).Used
+	vs.setHome(i.Job, residence, i.Index, h)
+}
+
+// NoteUsed stores that an instance has run.
+func (vs *Volumes) NoteUsed(i *job.Instance) {
+	if h := vs.residenceOf(i.Job, i.Index); i.Reservation != "" && h.Reservation == i.Reservation {
+		h.Used = true
+		vs.setHome(i.Job, residence, i.Index, h)
+	}
+}
+
+// Release gives up the reservation of an index, if it has one.
+func (vs *Volumes) Release(name string, index int) {
+	if h := vs.residenceOf(name, index); h.Reservation != "" {
+		vs.setHome(name, residence, index, job.Home{})
+		vs.setHome(released, residence, len(vs.homes[residence][released]), h)
+	}
+}
+
+// ReleaseAll gives up all reservations of a job.
+func (vs *Volumes) ReleaseAll(name string) {
+	for index := range len(vs.homes[residence][name]) {
+		vs.Release(name, index)
+	}
+}
+
+// WatchReleased finds the released reservations that are free to be destroyed, and forgets those that are gone. A list of agents can be
+// older than a reservation, so it must be missing for a while.
+func (vs *Volumes) WatchReleased(instances map[string]*job.Instance) {
+	before, missing := vs.releasable, vs.missing
+	if vs.releasable, vs.missing = nil, nil; len(vs.homes[residence][released]) == 0 {
+		return
+	}
+	vs.releasable, vs.missing = map[fleet.Pool]bool{}, map[string]time.Time{}
+	listed, used := map[fleet.Pool]fleet.Stock{}, map[string]bool{}
+	for _, a := range vs.fleet.Agents {
+		for p, stock := range a.Pools {
+			listed[p] = stock
+		}
+	}
+	for _, i := range instances {
+		used[i.Reservation] = true
+	}
+	for n, h := range slices.Clone(vs.homes[residence][released]) {
+		id, pool, a := h.Reservation, fleet.ReservationOf(h), vs.fleet.AgentAt(h)
+		switch stock, found := listed[pool]; {
+		case id == "" || used[id]:
+		case found:
+			vs.releasable[pool] = stock.Free.Amounts != fleet.Room{}.Amounts
+			vs.Out.Revive = vs.Out.Revive || vs.releasable[pool] && !before[pool]
+		case a == nil || a.Closed:
+		case vs.Now.Sub(cmp.Or(missing[id], vs.Now)) >= step.Patience:
+			vs.setHome(released, residence, n, job.Home{})
+		default:
+			vs.missing[id] = cmp.Or(missing[id], vs.Now)
+		}
+	}
+}
+
+// WantsOffers reports whether any reservation waits for an offer in which it can be destroyed.
+func (vs *Volumes) WantsOffers() bool {
+	return slices.Contains(slices.Collect(maps.Values(vs.releasable)), true)
+}
+
+// ReleasableIn returns the reservations in an offer that are to be destroyed.
+func (vs *Volumes) ReleasableIn(stock map[fleet.Pool]fleet.Stock) (pools []fleet.Pool) {
+	for p := range stock {
+		if vs.releasable[p] {
+			pools = append(pools, p)
+		}
+	}
+	slices.SortFunc(pools, func(a, b fleet.Pool) int { return cmp.Compare(a.Reservation, b.Reservation) })
+	return pools
+}
+
+// CheckResident refuses persistent volumes for another job if too many are remembered.
+func (vs *Volumes) CheckResident(s *job.Spec) error {
+	if s.Task.Resident() && vs.homesSize > MaxHomes && vs.homes[residence][s.Name] == nil {
+		return fmt.Errorf("%w: the list of the team's volumes has more than %d MiB", job.ErrConflict, MaxHomes>>20)
+	}
+	return nil
+}
