@@ -31,7 +31,7 @@ masters  = ["10.9.0.1:5050"]
 ca_file  = "/run/tmp/tls/ca.pem"
 team "default" { user = "root" }
 END
-export MEZZO_MASTER=10.9.0.1:5050 no_proxy='*'
+export MEZZO_MASTER=10.9.0.1:5050 MEZZO_SCHEDULER=127.0.0.1:5055 no_proxy='*'
 master() { MEZZO_CA_FILE=tls/ca.pem mezzo "$@"; }
 mezzo plugin lock master.hcl
 (umask 077; mezzo tls token master.hcl >token)
