@@ -30,7 +30,7 @@ func TestMasterFallsSilent(t *testing.T) {
 	moved := fmt.Sprintf("advertise = \"127.0.0.9:%d\"\nwork_dir", portOf(a.Address))
 	a.Args = []string{"agent", replaced(t, a.Config, "work_dir", moved)}
 	c.Restart(a)
-	mustSay(t, c.Mezzo("agents"), 0, "127.0.0.9")
+	awaitText(t, func() string { return c.Mezzo("agents").Stdout }, `127\.0\.0\.9`)
 	allSame(t, stay)
 }
 
