@@ -207,7 +207,7 @@ func (s *Server) makeRoom() {
 
 // lists reports whether the configuration gives somebody any rights.
 func (s *Server) lists(who identity) bool {
-	return who.in(s.Admins) || slices.ContainsFunc(s.Teams, func(t *Team) bool { return t.admits(who) || who.in(t.Balancers) })
+	return who.in(s.Admins) || who.in(s.Monitors) || slices.ContainsFunc(s.Teams, func(t *Team) bool { return t.admits(who) || who.in(t.Balancers) })
 }
 
 func (s *Server) askMaster(ctx context.Context, credentials string, patience time.Duration) (identity, error) {

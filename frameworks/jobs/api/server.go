@@ -23,6 +23,7 @@ import (
 	"unicode/utf8"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -68,6 +69,10 @@ type Server struct {
 	Store *store.Store
 	// Admins are members of all teams, and may take backups.
 	Admins []string
+	// Monitors may read all metrics.
+	Monitors []string
+	// Metrics has those that concern all teams, which only admins and monitors get. It can be nil.
+	Metrics *prometheus.Registry
 	// Masters must have no credentials of its own.
 	Masters *leader.Client
 	// Peers connects to other schedulers.
@@ -93,6 +98,7 @@ func (s *Server) Handler() http.Handler {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /health", handler(s.health))
+	mux.Handle("GET /metrics", handler(s.serveMetrics))
 	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error { return reply(w, s.Store.Members(r.Context()), nil) }))
 	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
 	mux.Handle("GET /v1/teams", handler(s.listTeams))

@@ -51,6 +51,8 @@ type Config struct {
 	Insecure bool `hcl:"insecure,optional"`
 	// Admins may use all teams, list the schedulers, and take backups.
 	Admins []string `hcl:"admins,optional"`
+	// Monitors may read the metrics of all teams, which name their jobs, and do nothing else. List Prometheus's principal here.
+	Monitors []string `hcl:"monitors,optional"`
 
 	// DNSListen is the host:port of a DNS server for only dns_domain. Have your resolvers forward to it, and let only them reach it: a
 	// flood over UDP can drop their queries. Queries can have up to 512 bytes.

@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
@@ -101,6 +102,7 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}
+	server.Monitors, server.Metrics = c.Monitors, metrics.NewRegistry()
 	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
 	if server.Masters, err = leader.New(login); err != nil {
 		return nil, err

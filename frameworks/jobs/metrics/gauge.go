@@ -1,0 +1,60 @@
+package metrics
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// The label for a job's name is job_name, because Prometheus itself sets job. No label names an instance, a run or a dispatch, so the limit on
+// a team's jobs also limits its series.
+var (
+	leader      = newGauge("leader", "1 if this scheduler is the leader, and 0 otherwise.")
+	hasLeader   = newGauge("has_leader", "1 if this scheduler knows a leader and has caught up with it, and 0 otherwise.")
+	raftTerm    = newGauge("raft_term", "The Raft term, which grows with each election.")
+	raftApplied = newGauge("raft_applied_index", "The index of the last entry of the Raft log that this scheduler has applied.")
+	raftVoters  = newGauge("raft_voters", "Schedulers that have a vote, whether or not they are running.")
+
+	teamBlocked = teamGauge("team_blocked", "1 if the leader can't launch or kill the team's tasks, for example because no master accepts its login.")
+	jobs        = teamGauge("jobs", "Jobs that aren't stopped. The type is service, system, batch, cron or dispatch.", "type")
+	instances   = teamGauge("instances", "Instances that haven't ended. The phase is starting, running, draining, killing or unreachable.", "phase")
+	rollouts    = teamGauge("rollouts", "Rollouts that haven't succeeded. The phase is pending, running, paused or failed.", "phase")
+	queued      = teamGauge("queued", "Batch jobs, and services with a priority, that wait for room.")
+	queueWait   = teamGauge("queue_wait_seconds", "The longest time that a queued job has now been without any instance.")
+
+	wanted        = jobGauge("instances_wanted", "Instances that the job should have now.")
+	ready         = jobGauge("instances_ready", "Instances of the job that run and pass their checks.")
+	rolloutIdle   = jobGauge("rollout_idle_seconds", "Time since the job's rollout last made progress. It's 0 if the rollout has succeeded, or waits to be promoted.")
+	rolledBack    = jobGauge("rolled_back", "1 if the scheduler has rolled the job back after a failed update, until the next update.")
+	lastRunFailed = jobGauge("last_run_failed", "1 if the batch job's latest result is a failure. Runs that were stopped or replaced have no result.")
+	lastSuccess   = jobGauge("last_success_timestamp_seconds", "When the latest of the batch job's stored runs succeeded, in Unix time. It's 0 if none has.")
+	cronOverdue   = jobGauge("cron_overdue_seconds", "Time since the schedule first asked for a run that hasn't begun. It returns to 0 when a run begins.")
+)
+
+// Gauges returns all the metrics that a Scrape can have, besides the shared ones.
+func Gauges() []Gauge {
+	return []Gauge{
+		leader, hasLeader, raftTerm, raftApplied, raftVoters,
+		teamBlocked, jobs, instances, rollouts, queued, queueWait,
+		wanted, ready, rolloutIdle, rolledBack, lastRunFailed, lastSuccess, cronOverdue,
+	}
+}
+
+// Gauge describes a metric.
+type Gauge struct {
+	Name, Help string
+	Labels     []string
+
+	desc *prometheus.Desc
+}
+
+func newGauge(name, help string, labels ...string) Gauge {
+	name = "mezzo_jobs_" + name
+	return Gauge{name, help, labels, prometheus.NewDesc(name, help, labels, nil)}
+}
+
+func teamGauge(name, help string, labels ...string) Gauge {
+	return newGauge(name, help, append([]string{"team"}, labels...)...)
+}
+
+func jobGauge(name, help string) Gauge { return teamGauge(name, help, "job_name", "type") }
+
+func (g Gauge) send(ch chan<- prometheus.Metric, value float64, labels ...string) {
+	ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, value, labels...) // the names of teams and jobs are ASCII
+}

@@ -1,0 +1,89 @@
+package metrics
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// jobKey has the labels of a job's series. All dispatches of a job have the same: that job's name, and the type dispatch.
+type jobKey struct {
+	name string
+	kind job.Type
+}
+
+// collectJobs sends the series of the jobs that aren't stopped.
+func collectJobs(ch chan<- prometheus.Metric, t Team, now time.Time) {
+	groups := map[jobKey][]*job.Job{}
+	for _, j := range t.State.Jobs() {
+		if s := j.Spec(); !j.Stopped && !s.IsParameterized() {
+			key := jobKey{cmp.Or(s.DispatchOf, j.Name), typeOf(s)}
+			groups[key] = append(groups[key], j)
+		}
+	}
+	for key, group := range groups {
+		send := func(g Gauge, value float64) { g.send(ch, value, t.Name, key.name, string(key.kind)) }
+		should, serving := countInstances(t.State, group)
+		send(wanted, should)
+		send(ready, serving)
+		if j := group[0]; j.Spec().Type != job.Batch {
+			send(rolloutIdle, idleTime(j.Deployment, now).Seconds())
+			send(rolledBack, oneIf(j.Deployment.Rollback))
+			continue
+		}
+		succeeded, failed := lastEnd(group, job.Succeeded), lastEnd(group, job.Failed)
+		send(lastRunFailed, oneIf(failed.After(succeeded)))
+		send(lastSuccess, float64(max(0, succeeded.Unix())))
+		if key.kind == cron {
+			send(cronOverdue, overdueTime(group[0], now).Seconds())
+		}
+	}
+}
+
+func countInstances(s *job.State, group []*job.Job) (should, serving float64) {
+	for _, j := range group {
+		should += float64(j.Wanted)
+		for i := range s.InstancesFrom(j.Name, 0) {
+			serving += oneIf(i.Serving())
+		}
+	}
+	return should, serving
+}
+
+// idleTime includes failed deployments, because one without a version to go back to keeps trying.
+func idleTime(d job.Deployment, now time.Time) time.Duration {
+	if d.Phase != job.Pending && d.Phase != job.Running && d.Phase != job.Failed {
+		return 0
+	}
+	return max(0, now.Sub(d.Progress))
+}
+
+// lastEnd returns when a run of some jobs last ended in a phase, or the zero time.
+func lastEnd(group []*job.Job, phase job.Phase) (end time.Time) {
+	for _, j := range group {
+		for _, run := range j.Runs {
+			if run.Phase == phase {
+				end = later(end, run.Ended)
+			}
+		}
+	}
+	return end
+}
+
+// overdueTime returns for how long a cron job has been missing a run. NextRun can't tell, because it moves on when a run is skipped.
+func overdueTime(j *job.Job, now time.Time) time.Duration {
+	since := j.Current().Time // before that, the job may have been stopped, or had another schedule
+	for _, run := range j.Runs {
+		if run.Phase != job.Pending && run.Phase != job.Stopped { // a stopped one may have waited for other jobs until it was replaced
+			since = later(since, run.Started)
+		}
+	}
+	due, err := j.Spec().Cron.Next(since)
+	if err != nil {
+		return 0 // the schedule has no more runs
+	}
+	return max(0, now.Sub(due))
+}
