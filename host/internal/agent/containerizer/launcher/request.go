@@ -40,7 +40,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 		r.Confinement.Cwd = spec.Sandbox
 	}
 	if i.builtIn { // these can be large, and are only for deciding
-		r.Spec.Labels, r.Spec.Image = nil, nil
+		r.Spec.Labels, r.Spec.Image = nil, onlyVariables(m.image)
 	}
 	if i.can(isolator.CanKeepSecrets) {
 		r.Command = &isolator.Command{Path: r.Spec.Path, Args: r.Spec.Args, Env: r.Spec.Env}
@@ -62,6 +62,14 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	}
 	r.Checks, err = l.checkCommands(i, c, m, r.Confinement.Traces)
 	return r, err
+}
+
+// onlyVariables returns an image without anything but its variables, or nil for nil. The runtime trusts those less than the task's own.
+func onlyVariables(image *isolator.Image) *isolator.Image {
+	if image == nil {
+		return nil
+	}
+	return &isolator.Image{Env: image.Env}
 }
 
 // checkCommandSize returns an error if no system could run a command. Such a request might not even fit into a call.
