@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 // startFollower returns a new store, and a function that plays its leader. That function sends the entries up to last, says which are
@@ -26,8 +27,7 @@ func startFollower(t *testing.T) (s *Store, replicate func(last, committed uint6
 	s, err = Open(o)
 	must(t, err)
 	t.Cleanup(func() { s.Close() })
-	links := newLinks(s, socket, nil)
-	close(links.accepted) // it only dials
+	links := &links{Listener: raftfix.NewListener(socket), store: s} // it only dials
 	network := raft.NewNetworkTransport(links, 1, time.Minute, io.Discard)
 	t.Cleanup(func() { network.Close() })
 

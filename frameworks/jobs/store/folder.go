@@ -94,14 +94,13 @@ func (f *folder) group() string { return f.get("group") }
 func (f *folder) setGroup(id string) error { return f.db.Set([]byte("group"), []byte(id)) }
 
 func (f *folder) config() *raft.Config {
-	c := raft.DefaultConfig()
-	c.LocalID, c.LogOutput, c.LogLevel, c.ShutdownOnRemove = raft.ServerID(f.id), raftfix.LogWriter{Log: f.options.Log}, "WARN", false
+	c := raftfix.Config(f.id, f.options.Log, "WARN")
 	c.LeaderLeaseTimeout = c.HeartbeatTimeout
 	c.TrailingLogs, c.MaxAppendEntries = 64, 8 // entries can have megabytes
 	return c
 }
 
-func (f *folder) self() raft.ServerAddress { return raftAddress(f.id, f.options.Address) }
+func (f *folder) self() raft.ServerAddress { return raftfix.Address(f.id, f.options.Address) }
 
 func (f *folder) alone() raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(f.id), Address: f.self()}}}

@@ -3,14 +3,13 @@ package store
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
-	"errors"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 const greetingTime = 3 * time.Second
@@ -25,23 +24,6 @@ type greeting struct {
 	Address string `json:"address"`
 }
 
-func (g greeting) send(conn net.Conn) error {
-	data, err := json.Marshal(g) // without a newline, which Raft would get
-	if err == nil {
-		_, err = conn.Write(data)
-	}
-	return err
-}
-
-func raftAddress(id, address string) raft.ServerAddress {
-	return raft.ServerAddress(id + "@" + address)
-}
-
-func hostPort(a raft.ServerAddress) string {
-	_, address, _ := strings.Cut(string(a), "@")
-	return address
-}
-
 func (f *folder) dial(ctx context.Context, id, address string) (conn net.Conn, answer greeting, err error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
@@ -49,8 +31,8 @@ func (f *folder) dial(ctx context.Context, id, address string) (conn net.Conn, a
 		return nil, answer, err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err = (greeting{ID: id, Group: f.group()}).send(conn); err == nil {
-		err = json.NewDecoder(conn).Decode(&answer)
+	if err = raftfix.WriteGreeting(conn, greeting{ID: id, Group: f.group()}); err == nil {
+		err = raftfix.ReadGreeting(conn, &answer)
 	}
 	if err != nil || id == "" {
 		conn.Close()
@@ -63,16 +45,10 @@ const maxConnections = 1000
 
 // links implements raft.StreamLayer.
 type links struct {
-	net.Listener
+	*raftfix.Listener
 
-	store    *Store
-	accepted chan net.Conn
-	done     <-chan struct{}
-	joining  sync.Mutex
-}
-
-func newLinks(s *Store, l net.Listener, done <-chan struct{}) *links {
-	return &links{Listener: l, store: s, accepted: make(chan net.Conn), done: done}
+	store   *Store
+	joining sync.Mutex
 }
 
 // Addr implements raft.StreamLayer. Raft uses only its text.
@@ -80,48 +56,20 @@ func (l *links) Addr() net.Addr { return &net.UnixAddr{Name: string(l.store.self
 
 // Dial implements raft.StreamLayer.
 func (l *links) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) {
-	id, address, _ := strings.Cut(string(to), "@")
+	id, address := raftfix.SplitAddress(to)
 	conn, _, err := l.store.dial(context.Background(), id, address)
 	return conn, err
-}
-
-// Accept implements raft.StreamLayer.
-func (l *links) Accept() (net.Conn, error) {
-	if conn, open := <-l.accepted; open {
-		return conn, nil
-	}
-	return nil, net.ErrClosed
-}
-
-// serve greets callers until the listener is closed.
-func (l *links) serve() {
-	var greeters sync.WaitGroup
-	defer close(l.accepted)
-	defer greeters.Wait()
-	for {
-		switch conn, err := l.Listener.Accept(); {
-		case errors.Is(err, net.ErrClosed):
-			return
-		case err != nil:
-			time.Sleep(100 * time.Millisecond) // out of descriptors
-		default:
-			greeters.Go(func() { l.greet(conn) })
-		}
-	}
 }
 
 // greet passes a connection on to Raft if it's meant for this member of this group.
 func (l *links) greet(conn net.Conn) {
 	defer time.AfterFunc(greetingTime, func() { conn.Close() }).Stop()
 	var call greeting
-	if s := l.store; json.NewDecoder(conn).Decode(&call) == nil {
+	if s := l.store; raftfix.ReadGreeting(conn, &call) == nil {
 		welcome := call.ID == s.id && l.join(call.Group)
-		if (greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address}).send(conn) == nil && welcome {
-			select {
-			case l.accepted <- conn:
-				return
-			case <-l.done:
-			}
+		answer := greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address}
+		if raftfix.WriteGreeting(conn, answer) == nil && welcome && l.Deliver(conn) {
+			return
 		}
 	}
 	conn.Close()

@@ -1,16 +1,16 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 )
 
 const (
@@ -59,29 +59,10 @@ func (d *database) StoreLogs(logs []*raft.Log) error {
 
 func (d *database) writeFile(path string, data []byte) error {
 	next := filepath.Join(d.dir, "next-entry") // Raft stores from one goroutine
-	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
+	if err := durable.Replace(path, next, data); err != nil {
 		return err
 	}
-	_, err = f.Write(data)
-	if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	return syncDir(d.dir)
-}
-
-func syncDir(path string) error {
-	if runtime.GOOS == "windows" { // it can't sync a folder
-		return nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(dir.Sync(), dir.Close())
+	return durable.SyncDir(d.dir)
 }
 
 // GetLog implements raft.LogStore.

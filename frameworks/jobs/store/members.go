@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -67,18 +68,18 @@ func (s *Store) adjustMembers(ctx context.Context) error {
 	peers := s.survey(ctx, s.options.Peers)
 	for _, p := range peers {
 		if change := s.admit(p, applied); change != nil {
-			if err := await(ctx, change); err != nil {
+			if err := raftfix.Await(ctx, change); err != nil {
 				return err
 			}
 		}
 	}
 	for _, m := range s.servers() {
-		address := hostPort(m.Address)
+		address := raftfix.HostPort(m.Address)
 		at := slices.Index(s.options.Peers, address)
 		gone := at >= 0 && peers[at].err == nil && peers[at].ID != string(m.ID) || at < 0 && s.survey(ctx, []string{address})[0].ID != string(m.ID)
 		if gone && string(m.ID) != s.id {
 			s.options.Log.Info("removing a scheduler", "address", address)
-			return await(ctx, s.raft.RemoveServer(m.ID, 0, 0))
+			return raftfix.Await(ctx, s.raft.RemoveServer(m.ID, 0, 0))
 		}
 	}
 	return nil
@@ -86,7 +87,7 @@ func (s *Store) adjustMembers(ctx context.Context) error {
 
 // admit takes the next step that makes a peer a member, if there is one. It gets a vote once it has the data.
 func (s *Store) admit(p peer, applied uint64) raft.Future {
-	id, address := raft.ServerID(p.ID), raftAddress(p.ID, p.address)
+	id, address := raft.ServerID(p.ID), raftfix.Address(p.ID, p.address)
 	switch m, known := s.member(p.ID); {
 	case s.problem(p) != "":
 	case !known:
@@ -101,12 +102,7 @@ func (s *Store) admit(p peer, applied uint64) raft.Future {
 }
 
 func (s *Store) member(id string) (raft.Server, bool) {
-	for _, m := range s.servers() {
-		if string(m.ID) == id {
-			return m, true
-		}
-	}
-	return raft.Server{}, false
+	return raftfix.Find(s.servers(), raft.ServerID(id))
 }
 
 func (s *Store) problem(p peer) string {
@@ -115,7 +111,7 @@ func (s *Store) problem(p peer) string {
 		return p.err.Error()
 	case p.Group != "" && s.group() != "" && p.Group != s.group():
 		return "it has the data of other schedulers; start it with an empty data_dir"
-	case known && hostPort(m.Address) != p.address && slices.Contains(s.options.Peers, hostPort(m.Address)):
+	case known && raftfix.HostPort(m.Address) != p.address && slices.Contains(s.options.Peers, raftfix.HostPort(m.Address)):
 		return "its data_dir is a copy; start it with an empty one"
 	}
 	return ""

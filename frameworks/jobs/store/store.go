@@ -70,19 +70,8 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start the store in %s: %w", o.Dir, err), s.Close())
 	}
-	s.running.Go(func() { s.compact(ctx) })
+	s.running.Go(func() { raftfix.Compact(ctx, s.raft, s.grown) }) // so that the log doesn't fill the disk or get slow to replay
 	return s, nil
-}
-
-// compact takes snapshots, so that the log doesn't fill the disk or get slow to replay. Raft itself only counts entries.
-func (s *Store) compact(ctx context.Context) {
-	for ctx.Err() == nil {
-		select {
-		case <-s.grown:
-			_ = await(ctx, s.raft.Snapshot()) // Raft logs errors
-		case <-ctx.Done():
-		}
-	}
 }
 
 func (s *Store) startAlone() (err error) {
@@ -105,13 +94,14 @@ func (s *Store) startWithPeers(ctx context.Context) error {
 		return err
 	}
 	l = tls.NewListener(listener.Limit(l, maxConnections, s.options.Log), s.options.TLS)
-	c, links := s.config(), newLinks(s, l, ctx.Done())
+	c, links := s.config(), &links{Listener: raftfix.NewListener(l), store: s}
 	transport := raftfix.NewTransport(raft.NewNetworkTransport(links, 2, 10*time.Second, c.LogOutput), s.snapshots, ctx.Done())
 	if s.raft, err = raft.NewRaft(c, s.fsm, s.db, s.db, s.snapshots, transport); err != nil {
 		return errors.Join(err, transport.Close())
 	}
 	s.transport = transport
-	s.running.Go(links.serve)
+	greet := func(conn net.Conn) { s.running.Go(func() { links.greet(conn) }) }
+	s.running.Go(func() { links.Receive(greet) })
 	s.running.Go(func() { transport.Receive(s.raft) })
 	s.running.Go(func() { s.watchPeers(ctx) })
 	return nil
@@ -193,22 +183,10 @@ func (s *Store) apply(ctx context.Context, r record) error {
 	data := slices.Concat(pieces...)
 	s.own.Store(&data[0], r)
 	defer s.own.Delete(&data[0])
-	if future := s.raft.Apply(data, 0); await(ctx, future) != nil || future.Response() != nil {
+	if future := s.raft.Apply(data, 0); raftfix.Await(ctx, future) != nil || future.Response() != nil {
 		return ErrNotLeader
 	}
 	return nil
-}
-
-// await waits for a future. Raft never completes those that are queued when it stops.
-func await(ctx context.Context, f raft.Future) error {
-	result := make(chan error, 1)
-	go func() { result <- f.Error() }()
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // CaughtUp reports whether the store has all changes that were committed before it was opened. Until then, it replays old changes.

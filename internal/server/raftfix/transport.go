@@ -1,5 +1,5 @@
-// Package raftfix works around faults of hashicorp/raft, for the masters and the job scheduler. docs/design/master.md lists them.
-// The package imports nothing of ours.
+// Package raftfix has what the Raft groups of the masters and of the job schedulers share. Above all, it works around faults of
+// hashicorp/raft, which docs/design/master.md lists. The package imports nothing of ours.
 package raftfix
 
 import (

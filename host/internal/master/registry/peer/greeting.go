@@ -3,14 +3,13 @@ package peer
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 // Status is what a master says about itself. Fields may be added, but never changed.
@@ -58,9 +57,6 @@ type answer struct {
 	Refused string `json:"refused,omitempty"`
 }
 
-// maxGreeting is the maximum size of a Hello and of its answer, in bytes.
-const maxGreeting = 1 << 20
-
 // Dial connects to a master and greets it. ctx limits only that, not the use of the connection.
 func (k *Key) Dial(ctx context.Context, address string, h Hello) (net.Conn, Status, error) {
 	raw, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
@@ -69,8 +65,8 @@ func (k *Key) Dial(ctx context.Context, address string, h Hello) (net.Conn, Stat
 	}
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	conn, a := tls.Client(raw, k.tls), answer{}
-	if err = write(conn, h); err == nil {
-		err = read(conn, &a)
+	if err = raftfix.WriteGreeting(conn, h); err == nil {
+		err = raftfix.ReadGreeting(conn, &a)
 	}
 	if !stop() {
 		err = fmt.Errorf("no answer: %w", ctx.Err())
@@ -91,17 +87,4 @@ func (k *Key) Greet(ctx context.Context, address string, h Hello) (Status, error
 		_ = conn.Close()
 	}
 	return status, err
-}
-
-// write sends JSON without a newline. Nothing follows until the other end has answered, so read consumes exactly that.
-func write(conn net.Conn, v any) error {
-	data, err := json.Marshal(v)
-	if err == nil {
-		_, err = conn.Write(data)
-	}
-	return err
-}
-
-func read(conn net.Conn, v any) error {
-	return json.NewDecoder(io.LimitReader(conn, maxGreeting)).Decode(v)
 }

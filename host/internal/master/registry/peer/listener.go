@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 // greetingTime is how long a new connection may take for the handshake and the greeting.
@@ -16,13 +18,10 @@ const greetingTime = 10 * time.Second
 
 // Listener is a net.Listener for the connections that masters open for Raft.
 type Listener struct {
-	net.Listener
+	*raftfix.Listener
 
-	key      *Key
-	log      *slog.Logger
-	accepted chan net.Conn
-	closed   chan struct{}
-	once     sync.Once
+	key *Key
+	log *slog.Logger
 
 	mu     sync.Mutex
 	warned time.Time
@@ -30,22 +29,12 @@ type Listener struct {
 
 // NewListener wraps a TCP listener. It accepts nothing until Serve is called.
 func NewListener(l net.Listener, key *Key, log *slog.Logger) *Listener {
-	return &Listener{Listener: l, key: key, log: log, accepted: make(chan net.Conn), closed: make(chan struct{})}
+	return &Listener{Listener: raftfix.NewListener(l), key: key, log: log}
 }
 
 // Serve answers greetings until Close. It calls greeted concurrently, and refuses the connection if that returns an error.
 func (l *Listener) Serve(greeted func(Hello) (Status, error)) {
-	for {
-		raw, err := l.Listener.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
-		if err != nil { // too many open files, for example
-			time.Sleep(100 * time.Millisecond)
-			continue
-		}
-		go l.serve(raw, greeted)
-	}
+	l.Receive(func(raw net.Conn) { go l.serve(raw, greeted) })
 }
 
 func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
@@ -53,23 +42,19 @@ func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
 	_ = conn.SetDeadline(time.Now().Add(greetingTime))
 	err := conn.Handshake() //nolint:noctx // the connection has a deadline
 	if err == nil {
-		err = read(conn, &h)
+		err = raftfix.ReadGreeting(conn, &h)
 	}
 	if err == nil {
 		var a answer
 		if a.Status, err = greeted(h); err != nil {
 			a.Refused = err.Error()
 		}
-		err = errors.Join(err, write(conn, a), conn.SetDeadline(time.Time{}))
+		err = errors.Join(err, raftfix.WriteGreeting(conn, a), conn.SetDeadline(time.Time{}))
 	}
 	if err != nil {
 		l.refused(raw, err)
-	} else if h.Purpose == Raft {
-		select {
-		case l.accepted <- conn:
-			return
-		case <-l.closed:
-		}
+	} else if h.Purpose == Raft && l.Deliver(conn) {
+		return
 	}
 	_ = raw.Close()
 }
@@ -82,20 +67,4 @@ func (l *Listener) refused(conn net.Conn, err error) {
 		l.warned = time.Now()
 		l.log.Warn("refused a connection to raft_listen", "client", conn.RemoteAddr().String(), "reason", fmt.Sprintf("%.300s", err))
 	}
-}
-
-// Accept implements net.Listener.
-func (l *Listener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.accepted:
-		return conn, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener.
-func (l *Listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.Listener.Close()
 }

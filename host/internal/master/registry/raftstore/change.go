@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -137,7 +138,7 @@ func (s *Store) planJoin(n peer.Status, members []Member) (Plan, error) {
 func (s *Store) add(ctx context.Context, n peer.Status) error {
 	ctx, cancel := context.WithTimeout(ctx, copyTime)
 	defer cancel()
-	term, id, address := s.raft.CurrentTerm(), raft.ServerID(n.ID), raftAddress(n.ID, n.Address)
+	term, id, address := s.raft.CurrentTerm(), raft.ServerID(n.ID), raftfix.Address(n.ID, n.Address)
 	if _, err := s.opts.Key.Greet(ctx, n.Address, peer.Hello{Purpose: peer.Invite, From: s.status(), To: n.ID}); err != nil {
 		return fmt.Errorf("invite the master at %s: %w", n.Address, err)
 	}

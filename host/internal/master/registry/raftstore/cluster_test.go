@@ -20,6 +20,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 const testKey = "0123456789abcdef0123456789abcdef"
@@ -217,7 +218,7 @@ func TestBadNewcomers(t *testing.T) {
 		spoil(&newcomers[text].options)
 	}
 	all.run()
-	eventually(t, "it has stored its address", func() bool { return hostPort(all[0].servers()[0].Address) != "" })
+	eventually(t, "it has stored its address", func() bool { return raftfix.HostPort(all[0].servers()[0].Address) != "" })
 	for text, n := range newcomers {
 		says(t, all.join(n.run()), text)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/bolt"
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 )
 
 // The names of the files in a registry's folder, and of the values next to the log. Raft has chosen the last three.
@@ -91,12 +92,10 @@ func (f *folder) setCluster(id string) error { return f.db.Set([]byte(clusterKey
 
 // config returns Raft's settings, except for the timeouts.
 func (f *folder) config() *raft.Config {
-	conf := raft.DefaultConfig()
-	conf.LocalID, conf.LogOutput, conf.LogLevel = raft.ServerID(f.id), raftfix.LogWriter{Log: f.log}, "INFO"
+	conf := raftfix.Config(f.id, f.log, "INFO")
 	// Don't make a commit wait for the previous one. Raft then writes all queued operations with one sync.
 	conf.BatchApplyCh, conf.MaxAppendEntries, conf.CommitTimeout = true, 512, 100*time.Millisecond
 	conf.SnapshotThreshold, conf.TrailingLogs, conf.SnapshotInterval = 1024, 1024, 30*time.Second
-	conf.ShutdownOnRemove = false
 	return conf
 }
 
@@ -108,7 +107,7 @@ func (f *folder) unconnected() *raft.InmemTransport {
 
 // self returns the folder's master as a voter at a host:port, which may be empty.
 func (f *folder) self(address string) raft.Server {
-	return raft.Server{ID: raft.ServerID(f.id), Address: raftAddress(f.id, address)}
+	return raft.Server{ID: raft.ServerID(f.id), Address: raftfix.Address(f.id, address)}
 }
 
 // stored returns the members that the folder lists.
@@ -181,7 +180,7 @@ func (f *folder) checkOwner(members []raft.Server, address string) error {
 		return nil
 	}
 	for _, m := range members {
-		if was := hostPort(m.Address); string(m.ID) == f.id && was != "" && was != address {
+		if was := raftfix.HostPort(m.Address); string(m.ID) == f.id && was != "" && was != address {
 			return fmt.Errorf("the registry in %s belongs to the master at %s, but this one is at %s: start with an empty data_dir "+
 				"and run `mezzo master join`; if the only master has moved, run `mezzo master recover`", f.dir, was, address)
 		}
@@ -208,15 +207,10 @@ func serverID(dir string) (_ string, known bool, err error) {
 }
 
 func writeSynced(path, text string) error {
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
+	if err := durable.Replace(path, path+".new", []byte(text)); err != nil {
 		return fmt.Errorf("write server id: %w", err)
 	}
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write server id: %w", err)
-	}
-	return os.Rename(path+".new", path)
+	return nil
 }
 
 func openLog(path string) (*raftboltdb.BoltStore, error) {

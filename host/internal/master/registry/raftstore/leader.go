@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -84,7 +85,7 @@ func (s *Store) Confirm(ctx context.Context, epoch uint64) bool {
 func (s *Store) handOver(members []Member) bool {
 	for _, m := range members {
 		if m.ID != s.id && m.Role == Follower && len(m.Problems) == 0 &&
-			s.net.TimeoutNow(raft.ServerID(m.ID), raftAddress(m.ID, m.Raft), electionRequest(), &raft.TimeoutNowResponse{}) == nil {
+			s.net.TimeoutNow(raft.ServerID(m.ID), raftfix.Address(m.ID, m.Raft), electionRequest(), &raft.TimeoutNowResponse{}) == nil {
 			return true
 		}
 	}
@@ -106,7 +107,7 @@ func (s *Store) watchLeader() {
 		if leader == "" || s.raft.State() != raft.Follower || !s.released() {
 			continue
 		}
-		if _, err := s.ask(s.ctx, hostPort(address)); !errors.Is(err, syscall.ECONNREFUSED) || !s.leaseIsOver() {
+		if _, err := s.ask(s.ctx, raftfix.HostPort(address)); !errors.Is(err, syscall.ECONNREFUSED) || !s.leaseIsOver() {
 			continue
 		}
 		// Followers take turns, so that they don't split the votes. Giving a vote counts as contact. Agents try the

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 // The roles of members.
@@ -51,12 +52,7 @@ func (s *Store) servers() []raft.Server {
 }
 
 func (s *Store) server(id raft.ServerID) (_ raft.Server, member bool) {
-	for _, m := range s.servers() {
-		if m.ID == id {
-			return m, true
-		}
-	}
-	return raft.Server{}, false
+	return raftfix.Find(s.servers(), id)
 }
 
 // IsMember reports whether this master belongs to a cluster, as far as it knows.
@@ -86,7 +82,7 @@ func (s *Store) Members(ctx context.Context) []Member {
 }
 
 func (s *Store) describe(server raft.Server, r report) Member {
-	m := Member{ID: string(server.ID), Raft: hostPort(server.Address), Role: Follower, Healthy: true, Applied: r.Applied, Problems: r.Problems}
+	m := Member{ID: string(server.ID), Raft: raftfix.HostPort(server.Address), Role: Follower, Healthy: true, Applied: r.Applied, Problems: r.Problems}
 	switch {
 	case r.err != nil:
 		r.Member, _ = s.fsm.member(m.ID)
@@ -131,7 +127,7 @@ func askAll(ctx context.Context, key *peer.Key, cluster string, servers []raft.S
 	var all sync.WaitGroup
 	for i, m := range servers {
 		all.Go(func() {
-			status, err := key.Greet(ctx, hostPort(m.Address), peer.Hello{Purpose: peer.Ask})
+			status, err := key.Greet(ctx, raftfix.HostPort(m.Address), peer.Hello{Purpose: peer.Ask})
 			if err == nil {
 				err = checkIdentity(status, string(m.ID), cluster)
 			}

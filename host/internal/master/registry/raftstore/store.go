@@ -1,5 +1,5 @@
 // Package raftstore stores the registry with Raft (hashicorp/raft and an embedded bbolt log), elects the leading master, and
-// changes the members. It may import the Raft library, internal/server/raftfix, host/internal/bolt, host/internal/master/registry, host/internal/telemetry/timing and internal/version, and nothing else of
+// changes the members. It may import the Raft library, internal/server/raftfix, internal/sys/durable, host/internal/bolt, host/internal/master/registry, host/internal/telemetry/timing and internal/version, and nothing else of
 // the host.
 package raftstore
 
@@ -20,6 +20,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
@@ -187,18 +188,15 @@ func (s *Store) apply(epoch uint64, op registry.Op) (wait func() (term uint64, e
 	}
 }
 
-// await waits for a future. Any error is ErrNotLeader. Raft never completes futures that are queued when it stops.
+// await waits for a future. Any error is ErrNotLeader.
 func (s *Store) await(f raft.Future) error {
-	answer := make(chan error, 1)
-	go func() { answer <- f.Error() }()
-	select {
-	case err := <-answer:
-		if err != nil {
-			return fmt.Errorf("%w: %w", ErrNotLeader, err)
-		}
+	switch err := raftfix.Await(s.ctx, f); {
+	case err == nil:
 		return nil
-	case <-s.ctx.Done():
+	case errors.Is(err, context.Canceled):
 		return ErrNotLeader
+	default:
+		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 }
 
@@ -250,16 +248,7 @@ func (s *Store) watch() {
 
 // compact takes a snapshot whenever one is due, which shortens the log. Raft's own timer can take a minute, and a tenant can add over 100 MB
 // in that time. Deleting entries maps all of them into memory, and commits have to wait for it.
-func (s *Store) compact() {
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-s.fsm.grown:
-			_ = s.await(s.raft.Snapshot()) // Raft logs errors
-		}
-	}
-}
+func (s *Store) compact() { raftfix.Compact(s.ctx, s.raft, s.fsm.grown) }
 
 // begin starts an epoch by committing an entry to the log. When the entry is applied, all earlier ones are, too. The
 // epoch's number is the term of this entry, not Raft's current term, which could already be that of the next leader.

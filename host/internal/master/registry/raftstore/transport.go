@@ -3,7 +3,6 @@ package raftstore
 import (
 	"context"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -13,18 +12,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
-
-// raftAddress returns a member's address in Raft's configuration, ID@HOST:PORT. With the ID in it, a new master at an old address
-// is never mistaken for the old one, whose votes and entries it doesn't have.
-func raftAddress(id, address string) raft.ServerAddress {
-	return raft.ServerAddress(id + "@" + address)
-}
-
-// hostPort returns the host:port in a raftAddress, or "" for a master that has never had raft_listen.
-func hostPort(a raft.ServerAddress) string {
-	_, address, _ := strings.Cut(string(a), "@")
-	return address
-}
 
 // streams implements raft.StreamLayer.
 type streams struct {
@@ -39,7 +26,7 @@ func (l streams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	<-s.started
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	id, address, _ := strings.Cut(string(to), "@")
+	id, address := raftfix.SplitAddress(to)
 	conn, _, err := s.opts.Key.Dial(ctx, address, peer.Hello{Purpose: peer.Raft, From: s.status(), To: id})
 	return conn, err
 }
@@ -74,7 +61,7 @@ func newTransport(s *Store, conf *raft.Config) *transport {
 
 // LocalAddr implements raft.Transport.
 func (t *transport) LocalAddr() raft.ServerAddress {
-	return raftAddress(t.store.id, t.store.opts.Address)
+	return raftfix.Address(t.store.id, t.store.opts.Address)
 }
 
 // AppendEntriesPipeline implements raft.Transport. Pipelines would bypass AppendEntries, and batches are fast enough.
@@ -108,11 +95,11 @@ func (t *transport) note(id raft.ServerID, to raft.ServerAddress, now contact, e
 	case now.sent.Before(last.sent):
 	case err == nil:
 		if last.failing {
-			t.store.log.Info("follower is back", "address", hostPort(to))
+			t.store.log.Info("follower is back", "address", raftfix.HostPort(to))
 		}
 		t.contacts[id] = now
 	case !last.failing:
-		t.store.log.Warn("cannot reach follower", "address", hostPort(to), "error", err)
+		t.store.log.Warn("cannot reach follower", "address", raftfix.HostPort(to), "error", err)
 		last.failing = true
 		t.contacts[id] = last
 	}

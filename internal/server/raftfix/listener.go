@@ -1,0 +1,82 @@
+package raftfix
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+)
+
+// Listener gives Raft only the connections that have passed a greeting.
+type Listener struct {
+	net.Listener
+
+	accepted chan net.Conn
+	closed   chan struct{}
+	once     sync.Once
+}
+
+// NewListener wraps a listener. It accepts nothing until Receive is called.
+func NewListener(l net.Listener) *Listener {
+	return &Listener{Listener: l, accepted: make(chan net.Conn), closed: make(chan struct{})}
+}
+
+// Receive calls greet for each new connection, until Close. greet must not block, and must close the connection unless Deliver takes it.
+func (l *Listener) Receive(greet func(net.Conn)) {
+	for {
+		switch conn, err := l.Listener.Accept(); {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // too many open files, for example
+			time.Sleep(100 * time.Millisecond)
+		default:
+			greet(conn)
+		}
+	}
+}
+
+// Deliver passes a connection on to Raft. It returns false if the listener is closed.
+func (l *Listener) Deliver(conn net.Conn) bool {
+	select {
+	case l.accepted <- conn:
+		return true
+	case <-l.closed:
+		return false
+	}
+}
+
+// Accept implements net.Listener.
+func (l *Listener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.accepted:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener.
+func (l *Listener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return l.Listener.Close()
+}
+
+// maxGreeting is the maximum size of a greeting and of its answer, in bytes.
+const maxGreeting = 1 << 20
+
+// WriteGreeting sends JSON without a newline, which Raft would get. Nothing follows until the other end has answered, so ReadGreeting
+// consumes exactly that.
+func WriteGreeting(conn net.Conn, v any) error {
+	data, err := json.Marshal(v)
+	if err == nil {
+		_, err = conn.Write(data)
+	}
+	return err
+}
+
+// ReadGreeting decodes what WriteGreeting has sent.
+func ReadGreeting(conn net.Conn, v any) error {
+	return json.NewDecoder(io.LimitReader(conn, maxGreeting)).Decode(v)
+}

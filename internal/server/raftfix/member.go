@@ -1,0 +1,70 @@
+package raftfix
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+
+	"github.com/hashicorp/raft"
+)
+
+// Address returns a member's address in Raft's configuration, ID@HOST:PORT. With the ID in it, a new member at an old address
+// is never mistaken for the old one, whose votes and entries it doesn't have.
+func Address(id, hostPort string) raft.ServerAddress {
+	return raft.ServerAddress(id + "@" + hostPort)
+}
+
+// SplitAddress returns the parts of an Address.
+func SplitAddress(a raft.ServerAddress) (id, hostPort string) {
+	id, hostPort, _ = strings.Cut(string(a), "@")
+	return id, hostPort
+}
+
+// HostPort returns the host:port in an Address, or "" for a member that has never had one.
+func HostPort(a raft.ServerAddress) string {
+	_, hostPort := SplitAddress(a)
+	return hostPort
+}
+
+// Find returns the member with an ID, and whether there is one.
+func Find(members []raft.Server, id raft.ServerID) (raft.Server, bool) {
+	for _, m := range members {
+		if m.ID == id {
+			return m, true
+		}
+	}
+	return raft.Server{}, false
+}
+
+// Config returns Raft's default settings for a member that keeps running when it's removed. level is the lowest that Raft logs, such as "WARN".
+func Config(id string, log *slog.Logger, level string) *raft.Config {
+	c := raft.DefaultConfig()
+	c.LocalID = raft.ServerID(id)
+	c.LogOutput, c.LogLevel = LogWriter{Log: log}, level
+	c.ShutdownOnRemove = false
+	return c
+}
+
+// Await waits for a future, or until ctx ends. Raft never completes the futures that are queued when it stops.
+func Await(ctx context.Context, f raft.Future) error {
+	result := make(chan error, 1)
+	go func() { result <- f.Error() }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Compact takes a snapshot whenever one is due, until ctx ends. That shortens the log. Raft itself only counts entries, and its timer can
+// take minutes.
+func Compact(ctx context.Context, r *raft.Raft, due <-chan struct{}) {
+	for ctx.Err() == nil {
+		select {
+		case <-due:
+			_ = Await(ctx, r.Snapshot()) // Raft logs errors
+		case <-ctx.Done():
+		}
+	}
+}
