@@ -107,11 +107,9 @@ func (a *app) newSecret() *cobra.Command {
 			return a.submit(ctx, job.Submission{Secrets: map[string][]byte{args[0]: nil}})
 		})
 	list := command("list", "List the names of the secrets", "mezzo job secret list", func(ctx context.Context, _ []string) error {
-		var names []string
-		if err := a.client.Get(ctx, "/v1/secrets", &names); err != nil {
-			return err
-		}
-		return a.show(names, func() { table("SECRET", names, func(name string) []any { return []any{name} }) })
+		return fetch(ctx, a, "/v1/secrets", func(names []string) {
+			table("SECRET", names, func(name string) []any { return []any{name} })
+		})
 	})
 	return group("secret", "Manage the team's secrets", a.waiting(set), remove, list)
 }

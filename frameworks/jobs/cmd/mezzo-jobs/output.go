@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -30,6 +31,15 @@ func (a *app) show(value any, plain func()) error {
 		return nil
 	}
 	return display.PrintJSON(os.Stdout, value)
+}
+
+// fetch gets a path from the scheduler, and shows the answer.
+func fetch[T any](ctx context.Context, a *app, path string, plain func(T)) error {
+	var answer T
+	if err := a.client.Get(ctx, path, &answer); err != nil {
+		return err
+	}
+	return a.show(answer, func() { plain(answer) })
 }
 
 // table prints a row for each item, or nothing.

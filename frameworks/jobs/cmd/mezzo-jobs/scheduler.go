@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/journal"
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
@@ -141,15 +141,7 @@ func (a *app) backup(ctx context.Context, args []string) error {
 	if err := a.client.Get(ctx, "/v1/backup", &backup); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(args[0]), ".backup")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(backup)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), args[0])
-	}
+	err := durable.SaveBackup(args[0], backup)
 	if err == nil && store.IsEncrypted(backup) {
 		say("Saved %s. It's encrypted, so keep a copy of encryption_key_file in another place.", args[0])
 	} else if err == nil {
@@ -159,11 +151,7 @@ func (a *app) backup(ctx context.Context, args []string) error {
 }
 
 func (a *app) members(ctx context.Context, _ []string) error {
-	var all []store.Member
-	if err := a.client.Get(ctx, "/v1/members", &all); err != nil {
-		return err
-	}
-	return a.show(all, func() {
+	return fetch(ctx, a, "/v1/members", func(all []store.Member) {
 		table("ADDRESS ROLE PROBLEM", all, func(m store.Member) []any { return []any{m.Address, m.Role, m.Problem} })
 	})
 }

@@ -20,22 +20,14 @@ func (a *app) newStatus() *cobra.Command {
 			if len(args) == 0 {
 				return a.list(ctx)
 			}
-			var s api.Status
-			if err := a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(args[0]), &s); err != nil {
-				return err
-			}
-			return a.show(s, func() { a.printStatus(s) })
+			return fetch(ctx, a, "/v1/jobs/"+url.PathEscape(args[0]), a.printStatus)
 		})
 	c.Aliases = []string{"list"}
 	return c
 }
 
 func (a *app) list(ctx context.Context) error {
-	var all []api.Status
-	if err := a.client.Get(ctx, "/v1/jobs", &all); err != nil {
-		return err
-	}
-	return a.show(all, func() {
+	return fetch(ctx, a, "/v1/jobs", func(all []api.Status) {
 		if len(all) == 0 {
 			say("No jobs. Start one with `mezzo job run FILE` or `mezzo install NAME`.")
 		}
@@ -157,11 +149,7 @@ func (a *app) history(ctx context.Context, name string) (all []api.Revision, err
 func (a *app) newHistory() *cobra.Command {
 	return command("history JOB", "List a job's versions and what they changed", "mezzo job history web\nmezzo job history web -o json    # with all settings",
 		func(ctx context.Context, args []string) error {
-			all, err := a.history(ctx, args[0])
-			if err != nil {
-				return err
-			}
-			return a.show(all, func() {
+			return fetch(ctx, a, "/v1/history/"+url.PathEscape(args[0]), func(all []api.Revision) {
 				for _, v := range all {
 					say("version %d  %s  %s  %s", v.Number, clock(v.Time), cmp.Or(v.Author, "-"), v.Reason)
 					for _, change := range v.Changes {
