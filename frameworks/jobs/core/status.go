@@ -128,8 +128,8 @@ func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 	}
 	if check := c.cache.Jobs[i.Job].TaskOf(i).Ready; check != nil && s.CheckStatus != nil {
 		passed := passes(check, s.GetCheckStatus())
-		c.cache.Meet(i, job.Ready, passed || i.Hurried)
-		i.Hurried = i.Hurried && !passed
+		c.cache.Meet(i, job.Ready, passed || i.ReadyEarly)
+		i.ReadyEarly = i.ReadyEarly && !passed
 	} else if s.CheckStatus != nil {
 		i.Watched = resultOf(s.GetCheckStatus())
 	}
@@ -168,7 +168,7 @@ func (c *Core) Probed(id string, condition job.Condition, problem string, fatal 
 		return
 	}
 	c.cache.Edit(i)
-	i.Hurried = i.Hurried || condition&i.Unmet == job.Ready
+	i.ReadyEarly = i.ReadyEarly || condition&i.Unmet == job.Ready
 	c.cache.Meet(i, condition, problem == "")
 	if fatal || i.Unmet&(job.Ready|job.Healthy)&^condition == 0 { // the agent gives its reason only once
 		i.Message = job.Shorten(problem)

@@ -221,8 +221,8 @@ type Instance struct {
 	Ready time.Time `json:"ready,omitzero"`
 	// WasReady is set once a running instance has stopped being ready.
 	WasReady bool `json:"was_ready,omitempty"`
-	// Hurried is set while only the scheduler has seen the ready check pass. Failures that the agent reports are older.
-	Hurried bool `json:"hurried,omitempty"`
+	// ReadyEarly is set while only the scheduler's startup probe has seen the ready check pass. Failures that the agent reports are older.
+	ReadyEarly bool `json:"hurried,omitempty"`
 	// ImageCheck is set once the agent has said that it runs the image's HEALTHCHECK.
 	ImageCheck bool `json:"image_check,omitempty"`
 	// Watched is the latest result of Task.Watch: an exit code, an HTTP status, or 1 or 0 for whether the port has accepted a connection.

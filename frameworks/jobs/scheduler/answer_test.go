@@ -1,14 +1,15 @@
 package scheduler
 
 import (
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/netcheck"
 )
 
 // probeOf returns a probe for a server that answers with a text.
@@ -33,7 +34,7 @@ func TestWhichAnswersPassAProbe(t *testing.T) {
 		"HTTP/1.1 200 OK\r\n":                                      false,
 		"HTTP/1.1 OK\r\n\r\n":                                      false,
 		"SMTP 220 ready\r\n\r\n":                                   false,
-		"HTTP/1.1 200 " + strings.Repeat("a", 17<<10) + "\r\n\r\n": false,
+		"HTTP/1.1 200 " + strings.Repeat("a", 65<<10) + "\r\n\r\n": false,
 	} {
 		if err := newProber(nil).try(t.Context(), probeOf(t, answer)); (err == nil) != passes {
 			t.Errorf("%.80q: error %v", answer, err)
@@ -41,14 +42,26 @@ func TestWhichAnswersPassAProbe(t *testing.T) {
 	}
 }
 
-// A team's tasks can finish hundreds of answers at the same moment.
-func TestProbeDoesntParseFields(t *testing.T) { //nolint:paralleltest // it counts allocations
-	var names strings.Builder
-	for n := range 3000 {
-		fmt.Fprintf(&names, "a%x,", n)
-	}
-	p, b := newProber(nil), probeOf(t, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: "+names.String()+"\r\n\r\n")
-	if n := testing.AllocsPerRun(5, func() { must(t, p.try(t.Context(), b)) }); n > 1000 {
-		t.Errorf("a probe takes %v allocations", n)
+// An agent's address is its host name if it has no other.
+func TestProbeUsesHostNameAndFollowsNoRedirect(t *testing.T) {
+	t.Parallel()
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/" || r.TLS.ServerName != "localhost" || !strings.HasPrefix(r.Host, "localhost:") {
+			t.Errorf("got a request for %s%s, with the server name %q", r.Host, r.URL, r.TLS.ServerName)
+		}
+		http.Redirect(w, r, "/login", http.StatusFound)
+	}))
+	defer s.Close()
+	b := secureProbe(s.Listener)
+	b.address = strings.Replace(b.address, "127.0.0.1", "localhost", 1)
+	must(t, newProber(nil).try(t.Context(), b))
+}
+
+func TestProbeWithoutResultIsNoFailure(t *testing.T) {
+	t.Parallel()
+	b := &probe{Check: job.Check{Failures: 3}, instance: &job.Instance{}, condition: job.Healthy, passed: true, reported: time.Now(), err: netcheck.ErrBusy}
+	newProber(nil).judge(b)
+	if b.failures != 0 || !b.next.IsZero() {
+		t.Errorf("the probe has %d failures, and is due at %v", b.failures, b.next)
 	}
 }

@@ -3,10 +3,8 @@ package scheduler
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -17,15 +15,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/netcheck"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 const (
 	// probeRound is how often due probes start, and maxProbes how many can be under way.
 	probeRound = 500 * time.Millisecond
 	maxProbes  = 500
-	// A probe reads at most maxAnswer bytes. A certificate can take a hundred times its size in memory, so only maxSecure
-	// probes use HTTPS at once.
-	maxAnswer = 40 << 10
+	// maxSecure probes can use HTTPS at once. Handshakes take turns, so hundreds at once would use up each other's timeouts.
 	maxSecure = 16
 )
 
@@ -37,7 +35,8 @@ type prober struct {
 	probes  map[probeKey]*probe
 	results chan *probe
 	running int
-	hurried errgroup.Group
+	budget  netcheck.Budget
+	startup errgroup.Group
 	// troubled has the agents where a probe has just begun to fail.
 	troubled map[string]bool
 }
@@ -70,7 +69,7 @@ func newProbe(t *job.Task, i *job.Instance, condition job.Condition, c job.Check
 
 func newProber(s *session) *prober {
 	p := &prober{session: s, results: make(chan *probe, maxProbes), troubled: map[string]bool{}, secure: make(chan struct{}, maxSecure)}
-	p.hurried.SetLimit(maxHurried)
+	p.startup.SetLimit(maxStartupProbes)
 	return p
 }
 
@@ -85,7 +84,6 @@ func (p *prober) run(ctx context.Context) error {
 			if p.probes[probeKey{done.instance.ID, done.condition}] == done { // otherwise, its instance has ended or has a new address
 				p.judge(done)
 			}
-			done.err = nil // it can quote a long response
 		case <-rounds:
 			if state := p.session.team.State(); state != seen {
 				seen = state
@@ -152,53 +150,23 @@ func (p *prober) try(ctx context.Context, b *probe) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(cmp.Or(b.Timeout.Value(), time.Minute), time.Minute))
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", b.address)
-	if err != nil {
-		return err
+	r := isolator.CheckRequest{Scheme: "tcp", Address: b.address, Path: b.Path}
+	if b.Path != "" {
+		r.Scheme = scheme(b.Check)
 	}
-	defer conn.Close()
-	if b.Path == "" {
-		return nil
-	}
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
-	return b.get(ctx, shortConn{conn, io.LimitReader(conn, maxAnswer)})
-}
-
-// get requests the probe's path, and checks the status.
-func (b *probe) get(ctx context.Context, conn net.Conn) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme(b.Check)+"://"+b.address+b.Path, nil)
-	if err != nil {
-		return err
-	}
-	if b.HTTPS {
-		conn = tls.Client(conn, &tls.Config{ServerName: r.URL.Hostname(), InsecureSkipVerify: true}) //nolint:gosec // as in the checks of agents
-		defer conn.Close()
-	}
-	r.Close = true
-	if err := r.Write(conn); err != nil {
-		return err
-	}
-	status, err := readStatus(conn)
+	status, err := p.budget.RunRemote(ctx, r)
 	if status >= http.StatusBadRequest {
 		return fmt.Errorf("GET %s: status %d", b.Path, status)
 	}
 	return err
 }
 
-// shortConn is a connection of which only a part is read.
-type shortConn struct {
-	net.Conn
-
-	part io.Reader
-}
-
-// Read implements net.Conn.
-func (c shortConn) Read(b []byte) (int, error) { return c.part.Read(b) }
-
 func (p *prober) judge(b *probe) {
 	// With many probes, each is made less often. They drift apart, so that every agent gets one soon.
 	pause, age := max(b.Interval.Value(), probeRound+rand.N(1+time.Duration(len(p.probes))*4*time.Millisecond)), time.Since(b.instance.Started)
 	switch {
+	case errors.Is(b.err, netcheck.ErrBusy):
+		return // the probe has no result, so it stays due
 	case b.err == nil:
 		b.passed, b.failures = true, 0
 		p.report(b, "", false)
@@ -206,7 +174,7 @@ func (p *prober) judge(b *probe) {
 		if b.passed || age >= b.Grace.Value() {
 			b.failures++
 		}
-		p.report(b, "health check failed: "+causeOf(b.err), b.failures >= b.Failures)
+		p.report(b, "health check failed: "+b.err.Error(), b.failures >= b.Failures)
 	case !b.passed:
 		pause += min(age/2, time.Minute) // there may be a firewall, or nothing listens by design
 	case b.failures == 0:
@@ -215,14 +183,6 @@ func (p *prober) judge(b *probe) {
 		p.report(b, "the scheduler can't connect: "+b.err.Error(), false)
 	}
 	b.next = time.Now().Add(pause)
-}
-
-// causeOf leaves out the local port, which differs every time.
-func causeOf(err error) string {
-	if op, ok := errors.AsType[*net.OpError](err); ok {
-		return fmt.Sprintf("%v: %v", op.Addr, op.Err)
-	}
-	return err.Error()
 }
 
 // report tells the core of a change at once, and of a lasting problem's latest cause every 10 seconds.

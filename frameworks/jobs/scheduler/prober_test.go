@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"io"
 	"log"
 	"net"
@@ -78,7 +77,7 @@ func serveNames(t *testing.T, names int, handle http.HandlerFunc) net.Listener {
 
 func TestProbeRefusesHugeCertificate(t *testing.T) {
 	t.Parallel()
-	for names, passes := range map[int]bool{5000: true, 120_000: false} {
+	for names, passes := range map[int]bool{50: true, 5000: false, 120_000: false} {
 		l := serveNames(t, names, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 1<<20)) })
 		if err := newProber(nil).try(t.Context(), secureProbe(l)); (err == nil) != passes {
 			t.Errorf("%d names: error %v", names, err)
@@ -86,11 +85,11 @@ func TestProbeRefusesHugeCertificate(t *testing.T) {
 	}
 }
 
-//nolint:paralleltest // it measures the heap
-func TestMemoryOfSecureProbes(t *testing.T) {
+func TestSecureProbesWaitForEachOther(t *testing.T) {
+	t.Parallel()
 	const probes = 40
 	arrived, release := make(chan struct{}, probes), make(chan struct{})
-	l := serveNames(t, 18_000, func(http.ResponseWriter, *http.Request) {
+	l := serveNames(t, 100, func(http.ResponseWriter, *http.Request) {
 		arrived <- struct{}{}
 		<-release
 	})
@@ -105,44 +104,13 @@ func TestMemoryOfSecureProbes(t *testing.T) {
 			}
 		})
 	}
-	// Without a limit, all arrive. With one, the heap stays small however long this waits.
-	for n, quiet := 0, time.After(time.Minute); n < probes; n++ {
-		select {
-		case <-arrived:
-			quiet = time.After(500 * time.Millisecond)
-		case <-quiet:
-			n = probes
-		}
+	for range maxSecure {
+		<-arrived
 	}
-	var m runtime.MemStats
-	runtime.GC()
-	if runtime.ReadMemStats(&m); m.HeapAlloc > 100<<20 {
-		t.Errorf("%d probes keep %d MB", probes, m.HeapAlloc>>20)
-	}
-}
-
-func TestProbeLimitsHeaderLines(t *testing.T) {
-	t.Parallel()
-	const ok = "HTTP/1.1 200 OK\r\n"
-	for answer, want := range map[string]error{
-		ok + strings.Repeat("a: b\r\n", maxLines-1) + "\r\n" + strings.Repeat("\n", 10_000): nil,
-		ok + strings.Repeat("a: b\r\n", maxLines):                                           errManyLines,
-	} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		go func() {
-			defer l.Close()
-			if conn, err := l.Accept(); err == nil {
-				defer conn.Close()
-				_, _ = conn.Read(make([]byte, 1))
-				_, _ = io.WriteString(conn, answer)
-				_, _ = io.Copy(io.Discard, conn)
-			}
-		}()
-		err = newProber(nil).try(t.Context(), &probe{Check: job.Check{Path: "/", Timeout: "20s"}, address: l.Addr().String()})
-		if !errors.Is(err, want) {
-			t.Errorf("response of %d bytes: got %v, want %v", len(answer), err, want)
-		}
+	select {
+	case <-arrived:
+		t.Errorf("more than %d probes use HTTPS at once", maxSecure)
+	case <-time.After(500 * time.Millisecond):
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package netcheck makes the attempts of HTTP and TCP checks, for runtimes. It talks to servers that tasks control, so it connects to a
-// single address, and reads little.
+// Package netcheck makes the attempts of HTTP and TCP checks, for runtimes and the job scheduler. It talks to servers that tasks control, so it
+// connects to a single address, and reads little.
 package netcheck
 
 import (
@@ -72,12 +72,34 @@ func (b *Budget) Run(ctx context.Context, owner string, dial Dial, p isolator.Ch
 	if err != nil {
 		return 0, err
 	}
-	c := client{dial: dial, address: address, budget: b, owner: owner}
+	c := client{
+		dial:    func(ctx context.Context) (net.Conn, error) { return dial(ctx, address) },
+		address: address.String(),
+		follows: func(u *url.URL) bool { return reaches(u, address) },
+		budget:  b,
+		owner:   owner,
+	}
+	return c.run(ctx, p)
+}
+
+// RunRemote is like Run, but for a task on another machine. The address can have a host name, and any redirect is the answer.
+func (b *Budget) RunRemote(ctx context.Context, p isolator.CheckRequest) (int, error) {
+	c := client{
+		dial:    func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", p.Address) },
+		address: p.Address,
+		follows: func(*url.URL) bool { return false },
+		budget:  b,
+		owner:   p.Tenant,
+	}
+	return c.run(ctx, p)
+}
+
+func (c *client) run(ctx context.Context, p isolator.CheckRequest) (int, error) {
 	if p.Scheme != "tcp" {
-		defer func() { b.add(owner, -c.charged) }()
+		defer func() { c.budget.add(c.owner, -c.charged) }()
 		return c.follow(ctx, p)
 	}
-	conn, err := dial(ctx, c.address)
+	conn, err := c.dial(ctx)
 	if err == nil {
 		_ = conn.Close()
 	}
@@ -86,8 +108,9 @@ func (b *Budget) Run(ctx context.Context, owner string, dial Dial, p isolator.Ch
 
 // client makes the requests of one probe.
 type client struct {
-	dial         Dial
-	address      netip.AddrPort
+	dial         func(context.Context) (net.Conn, error)
+	address      string // HOST:PORT
+	follows      func(redirect *url.URL) bool
 	bytes, reads int // so far
 
 	budget  *Budget
@@ -124,7 +147,7 @@ func (c *client) follow(ctx context.Context, p isolator.CheckRequest) (int, erro
 	if !c.charge(len(p.Path)) {
 		return 0, ErrBusy
 	}
-	target, err := url.Parse("http://" + c.address.String() + p.Path)
+	target, err := url.Parse("http://" + c.address + p.Path)
 	if err != nil {
 		return 0, errors.New("the check's path isn't valid in a URL")
 	}
@@ -133,7 +156,7 @@ func (c *client) follow(ctx context.Context, p isolator.CheckRequest) (int, erro
 	}
 	for range maxRedirects + 1 {
 		status, next, err := c.get(ctx, target)
-		if err != nil || status/100 != 3 || next == nil || !c.reaches(next) {
+		if err != nil || status/100 != 3 || next == nil || !c.follows(next) {
 			return status, err
 		}
 		target = next
@@ -141,14 +164,14 @@ func (c *client) follow(ctx context.Context, p isolator.CheckRequest) (int, erro
 	return 0, fmt.Errorf("more than %d redirects", maxRedirects)
 }
 
-// reaches reports whether a URL means the client's address.
-func (c *client) reaches(u *url.URL) bool {
+// reaches reports whether a URL means an address.
+func reaches(u *url.URL, address netip.AddrPort) bool {
 	port, known := map[string]string{"http": "80", "https": "443"}[u.Scheme]
 	if u.Port() != "" {
 		port = u.Port()
 	}
-	local := u.Hostname() == "localhost" || u.Hostname() == c.address.Addr().String()
-	return known && local && port == strconv.Itoa(int(c.address.Port()))
+	local := u.Hostname() == "localhost" || u.Hostname() == address.Addr().String()
+	return known && local && port == strconv.Itoa(int(address.Port()))
 }
 
 // get returns the status code of a response, and its location or nil. It doesn't read the body.
@@ -156,7 +179,7 @@ func (c *client) get(ctx context.Context, target *url.URL) (int, *url.URL, error
 	if target.Scheme == "https" && !c.charge(tlsBytes) {
 		return 0, nil, ErrBusy
 	}
-	raw, err := c.dial(ctx, c.address)
+	raw, err := c.dial(ctx)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -165,7 +188,8 @@ func (c *client) get(ctx context.Context, target *url.URL) (int, *url.URL, error
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	var conn net.Conn = limitedConn{raw, c, func() error { return c.takeTurn(ctx) }}
 	if target.Scheme == "https" {
-		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, VerifyConnection: fewURIs}) //nolint:gosec // as in Mesos; nothing secret is sent
+		host, _, _ := net.SplitHostPort(c.address)                                                                  // TLS sends it only if it's a name
+		conn = tls.Client(conn, &tls.Config{ServerName: host, InsecureSkipVerify: true, VerifyConnection: fewURIs}) //nolint:gosec // as in Mesos; nothing secret is sent
 	}
 	request := &http.Request{URL: target, Close: true, Header: http.Header{"User-Agent": {"mezzo-check"}, "Accept": {"*/*"}}}
 	if err = c.takeTurn(ctx); err == nil {

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxHurried is how many checks can be hurried at once, each for hurryTime.
-	maxHurried = 32
-	hurryTime  = 5 * time.Second
+	// maxStartupProbes is how many startup probes can run at once, each for startupTime.
+	maxStartupProbes = 32
+	startupTime      = 5 * time.Second
 )
 
 // hurry gets a replacement into service as soon as it answers. Its agent tries a check at most once a second. It's only for versions
@@ -27,15 +27,15 @@ func (p *prober) hurry(ctx context.Context, ev job.Event) {
 	}
 	t := j.TaskOf(i)
 	if len(t.Health) > 0 && !t.Health[0].OnlyOnAgent() {
-		p.hurried.TryGo(func() error { return p.repeat(ctx, newProbe(t, i, job.Healthy, t.Health[0])) })
+		p.startup.TryGo(func() error { return p.repeat(ctx, newProbe(t, i, job.Healthy, t.Health[0])) })
 	}
 	if t.Ready != nil && !t.Ready.OnlyOnAgent() && t.Ready.Path == "" {
-		p.hurried.TryGo(func() error { return p.repeat(ctx, newProbe(t, i, job.Ready, *t.Ready)) })
+		p.startup.TryGo(func() error { return p.repeat(ctx, newProbe(t, i, job.Ready, *t.Ready)) })
 	}
 }
 
 func (p *prober) repeat(ctx context.Context, b *probe) error {
-	ctx, cancel := context.WithTimeout(ctx, hurryTime)
+	ctx, cancel := context.WithTimeout(ctx, startupTime)
 	defer cancel()
 	for p.try(ctx, b) != nil {
 		if err := backoff.Sleep(ctx, 20*time.Millisecond); err != nil {
