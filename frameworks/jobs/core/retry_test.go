@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -76,4 +77,15 @@ func TestRetryTakesTheOnlyAgent(t *testing.T) {
 	w.submit(`job "work" { type = "batch"; restart { retries = 1 } task { command = "false" } }`)
 	w.pass(5)
 	w.equal([]any{w.launches, w.state.Job("work").LastRun().Phase}, "[2 failed]")
+}
+
+func TestErrorThatQuotesARefusalIsAFailure(t *testing.T) {
+	t.Parallel()
+	s := &mesos.TaskStatus{
+		State: mesos.TaskState_TASK_FAILED.Enum(), Source: mesos.TaskStatus_SOURCE_AGENT.Enum(),
+		Message: new(`Failed to launch container: run "` + refusalMark + `full": no such file`),
+	}
+	if phase := phaseOf(s); phase != job.Failed {
+		t.Errorf("the instance is %s", phase)
+	}
 }

@@ -226,15 +226,17 @@ func describeResult(s *mesos.CheckStatusInfo) string {
 }
 
 // refusalMark comes before the reason in the status of a task that its agent can't take, as with a full disk.
-const refusalMark = "the agent refuses new tasks: "
+const refusalMark = "Failed to launch container: the agent refuses new tasks: "
 
 // refusalIn returns why the agent has refused a task, or "" if the status says something else.
 func refusalIn(s *mesos.TaskStatus) string {
 	if s.GetSource() != mesos.TaskStatus_SOURCE_AGENT || s.GetState() != mesos.TaskState_TASK_FAILED {
 		return ""
 	}
-	_, reason, _ := strings.Cut(s.GetMessage(), refusalMark)
-	return reason
+	if reason, found := strings.CutPrefix(s.GetMessage(), refusalMark); found { // other errors can quote the task
+		return reason
+	}
+	return ""
 }
 
 // noteStranger keeps track of a task that is no instance, but was one of a job with volumes, as after restoring a backup.
