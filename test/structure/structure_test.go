@@ -24,13 +24,14 @@ type pkg struct {
 	ImportPath string
 	Imports    []string
 	Deps       []string
+	GoFiles    []string
 	Standard   bool
 }
 
 // list runs go list in a folder of the repository, and returns the packages.
 func list(t *testing.T, dir string, patterns ...string) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"list", "-json=ImportPath,Imports,Deps,Standard"}, patterns...)...)
+	cmd := exec.Command("go", append([]string{"list", "-json=ImportPath,Imports,Deps,GoFiles,Standard"}, patterns...)...)
 	cmd.Dir = dir
 	out, err := cmd.Output()
 	if err != nil {
@@ -78,7 +79,15 @@ func TestJobSchedulerIsAnOrdinaryFramework(t *testing.T) {
 	t.Parallel()
 	forbid(t, list(t, "../..", "./frameworks/jobs/...", "./internal/..."), module+"/host", module+"/plugins")
 	forbid(t, list(t, "../..", "./host/cmd/mezzo", "./host/cmd/mezzod"), module+"/frameworks/jobs")
-	forbid(t, list(t, "../..", "./frameworks/jobs/core"), "net", "github.com/hashicorp/raft", "github.com/hashicorp/hcl")
+	core := list(t, "../..", "./frameworks/jobs/core/...")
+	forbid(t, core, "net", "github.com/hashicorp/raft", "github.com/hashicorp/hcl")
+	for _, p := range core {
+		for _, i := range p.Imports { // fmt depends on some of these, so only direct imports count
+			if below(i, "os", "io", "syscall", "log", "math/rand", "crypto/rand") {
+				t.Errorf("%s imports %s", p.ImportPath, i)
+			}
+		}
+	}
 }
 
 // libmesos.so is loaded into other people's processes, and is an ordinary client.
