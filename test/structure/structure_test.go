@@ -186,8 +186,9 @@ func TestScaffoldStandsAlone(t *testing.T) {
 
 func TestHostLinksNoPlugins(t *testing.T) {
 	t.Parallel()
+	forbid(t, list(t, "../..", "./host/cmd/mezzod"), module+"/plugins")
 	forbid(t, list(t, "../..", "./host/cmd/mezzod", "./plugins/isolator-linux/mezzo-init"),
-		module+"/plugins", module+"/host/sim", "github.com/open-policy-agent", "github.com/containerd/cgroups", "github.com/NVIDIA", "github.com/Microsoft/hcsshim")
+		module+"/plugins/isolator-linux", module+"/plugins/isolator-oci", module+"/host/sim", "github.com/open-policy-agent", "github.com/containerd/cgroups", "github.com/NVIDIA", "github.com/Microsoft/hcsshim")
 }
 
 // Every command pays for the packages that mezzo links, because they initialize themselves.

@@ -205,8 +205,9 @@ func (s *encryptedSink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// An encrypted backup is JSON too, because clients expect that. Its format makes earlier releases refuse it.
-var encryptedBackup = fmt.Sprintf(`{"mezzo_jobs":%d,"encrypted":"`, format)
+// An encrypted backup is JSON too, because clients expect that. Its format makes releases without encryption refuse it. The record inside has
+// a format of its own.
+const encryptedBackup = `{"mezzo_jobs":4,"encrypted":"`
 
 // IsEncrypted reports whether a backup is encrypted.
 func IsEncrypted(backup []byte) bool { return bytes.HasPrefix(backup, []byte(encryptedBackup)) }
