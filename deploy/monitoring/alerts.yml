@@ -88,3 +88,40 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The plugin {{ $labels.kind }} {{ $labels.plugin }} of {{ $labels.instance }} breaks its contract. Run mezzo plugin verify."
+  # Only the leading scheduler reports jobs. These rules drop the label instance, so that an alert goes on when the leader changes.
+  - name: mezzo-jobs
+    rules:
+      - alert: MezzoSchedulerNoLeader
+        expr: count by (job) (up{job=~"mezzo.*", daemon="scheduler"} or mezzo_jobs_leader) unless on (job) mezzo_jobs_leader == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no leading job scheduler, so no instance is started or replaced. Run mezzo job scheduler members."
+      - alert: MezzoTeamBlocked
+        expr: max by (job, team) (mezzo_jobs_team_blocked) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The job scheduler can't run the jobs of the team {{ $labels.team }}. Its log says why, after \"cannot run jobs\"."
+      - alert: MezzoServiceBelowCount
+        expr: max by (job, team, job_name) (mezzo_jobs_instances_wanted{type=~"service|system"} - mezzo_jobs_instances_ready) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job_name }} has too few ready instances. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."
+      - alert: MezzoRolloutStuck
+        expr: max by (job, team, job_name) (mezzo_jobs_rollout_idle_seconds) > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "The rollout of {{ $labels.job_name }} makes no progress. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."
+      - alert: MezzoCronRunFailed
+        expr: max by (job, team, job_name) (mezzo_jobs_last_run_failed{type="cron"}) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The last run of {{ $labels.job_name }} has failed. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."
+      - alert: MezzoCronRunMissed
+        expr: max by (job, team, job_name) (mezzo_jobs_cron_overdue_seconds) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job_name }} has missed a run, because the previous run or another job wasn't done. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."

@@ -41,3 +41,34 @@ tests:
           - {labels: '{alertname="MezzoPluginDown"}', value: 1}
           - {labels: '{alertname="MezzoPluginRestarting"}', value: 1}
           - {labels: '{alertname="MezzoPluginBroken"}', value: 1}
+  # Jobs go wrong after 20 minutes, too. After 27, the scheduler b takes over from a, and after 45, it's down as well.
+  - interval: 1m
+    input_series:
+      - {series: 'mezzo_master_elected{job="mezzo"}', values: '1x50'}
+      - {series: 'up{job="mezzo", daemon="scheduler", instance="b"}', values: '1x45 0x5'}
+      - {series: 'mezzo_jobs_leader{job="mezzo", daemon="scheduler", instance="a"}', values: '1x27 0x17 stale'}
+      - {series: 'mezzo_jobs_leader{job="mezzo", daemon="scheduler", instance="b"}', values: '0x27 1x17 stale'}
+      - {series: 'mezzo_jobs_instances_wanted{job="mezzo", instance="a", team="t", job_name="web", type="service"}', values: '3x27 stale'}
+      - {series: 'mezzo_jobs_instances_ready{job="mezzo", instance="a", team="t", job_name="web", type="service"}', values: '3x20 2x6 stale'}
+      - {series: 'mezzo_jobs_instances_wanted{job="mezzo", instance="b", team="t", job_name="web", type="service"}', values: '_x28 3x17'}
+      - {series: 'mezzo_jobs_instances_ready{job="mezzo", instance="b", team="t", job_name="web", type="service"}', values: '_x28 2x17'}
+      - {series: 'mezzo_jobs_instances_wanted{job="mezzo", team="t", job_name="train", type="batch"}', values: '8x45'}
+      - {series: 'mezzo_jobs_instances_ready{job="mezzo", team="t", job_name="train", type="batch"}', values: '0x45'}
+      - {series: 'mezzo_jobs_last_run_failed{job="mezzo", team="t", job_name="train", type="batch"}', values: '1x45'}
+      - {series: 'mezzo_jobs_team_blocked{job="mezzo", team="t"}', values: '0x20 1x25'}
+      - {series: 'mezzo_jobs_rollout_idle_seconds{job="mezzo", team="t", job_name="web", type="service"}', values: '0x10 60+60x35'}
+      - {series: 'mezzo_jobs_last_run_failed{job="mezzo", team="t", job_name="backup", type="cron"}', values: '0x20 1x25'}
+      - {series: 'mezzo_jobs_cron_overdue_seconds{job="mezzo", team="t", job_name="backup", type="cron"}', values: '0x20 60+60x25'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+      - expr: count by (alertname, job_name) (ALERTS{alertstate="firing"})
+        eval_time: 32m
+        exp_samples:
+          - {labels: '{alertname="MezzoTeamBlocked"}', value: 1}
+          - {labels: '{alertname="MezzoServiceBelowCount", job_name="web"}', value: 1}
+          - {labels: '{alertname="MezzoRolloutStuck", job_name="web"}', value: 1}
+          - {labels: '{alertname="MezzoCronRunFailed", job_name="backup"}', value: 1}
+          - {labels: '{alertname="MezzoCronRunMissed", job_name="backup"}', value: 1}
+      - expr: count(ALERTS{alertstate="firing", alertname="MezzoSchedulerNoLeader"})
+        eval_time: 48m
+        exp_samples: [{labels: '{}', value: 1}]

@@ -1,4 +1,4 @@
-# A configuration of Prometheus for the cluster in docs/cluster.md. List all masters and agents of a cluster in one job.
+# A configuration of Prometheus for the cluster in docs/cluster.md. List all masters, agents and job schedulers of a cluster in one job.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -15,6 +15,9 @@ scrape_configs:
       password_file: /etc/prometheus/mezzo-secret
     static_configs:
       - targets: ["10.0.0.1:5050", "10.0.0.2:5051"]
+      # Job schedulers need monitors = ["prometheus"] in their configuration. By the label, an alert can tell that all of them are down.
+      - targets: ["10.0.0.1:5055"]
+        labels: {daemon: scheduler}
     # Agents that joined with a token are scraped through the master. docs/monitoring.md shows how to list them.
     file_sd_configs:
       - files: [/etc/prometheus/mezzo-agents*.json]

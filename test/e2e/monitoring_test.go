@@ -29,13 +29,13 @@ func prometheusCommand(t *testing.T, program string, args ...string) *exec.Cmd {
 }
 
 // startPrometheus lets Prometheus watch a cluster with the shipped rules. The result waits until a query finds something.
-func startPrometheus(t *testing.T, c *cluster.Cluster) (await func(query string)) {
+func startPrometheus(t *testing.T, c *cluster.Cluster, jobs *cluster.Jobs) (await func(query string)) {
 	t.Helper()
 	dir, address := t.TempDir(), cluster.FreeAddress(t)
 	file := cluster.Write(t, dir, "prometheus.yml", fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: [%q]
-scrape_configs: [{job_name: mezzo, static_configs: [{targets: [%q, %q]}]}]
-`, filepath.Join(cluster.Suite.Root, "deploy/monitoring/alerts.yml"), c.Address, c.Agents[0].Address))
+scrape_configs: [{job_name: mezzo, static_configs: [{targets: [%q, %q]}, {targets: [%q], labels: {daemon: scheduler}}]}]
+`, filepath.Join(cluster.Suite.Root, "deploy/monitoring/alerts.yml"), c.Address, c.Agents[0].Address, jobs.Address))
 	cmd := prometheusCommand(t, "prometheus", "--config.file", file, "--storage.tsdb.path", dir, "--web.listen-address", address)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -53,13 +53,50 @@ scrape_configs: [{job_name: mezzo, static_configs: [{targets: [%q, %q]}]}]
 	}
 }
 
+// submitJob submits a job with a command and more lines, and doesn't wait for it.
+func submitJob(t *testing.T, s *cluster.Jobs, name, command string, lines ...string) {
+	t.Helper()
+	text := fmt.Sprintf("job %q {\ntask { command = %q }\n%s\n}\n", name, command, strings.Join(lines, "\n"))
+	if r := cluster.Command(t, "mezzo", "job", "--scheduler", s.Address, "run", "--detach", cluster.Write(t, t.TempDir(), "job.hcl", text)); r.Status != 0 {
+		t.Fatal(r)
+	}
+}
+
+// breakJobs gives the job scheduler's alerts their causes, lets promtool check the metrics, and kills the scheduler.
+func breakJobs(t *testing.T, s *cluster.Jobs, await func(query string)) {
+	t.Helper()
+	everySecond := []string{`type = "batch"`, `cron { schedule = "@every 1s" }`}
+	submitJob(t, s, "homeless", "true", `constraint "hostname" { is = "nowhere" }`)
+	submitJob(t, s, "failing", "false", everySecond...)
+	submitJob(t, s, "slow", "exec sleep 1000", everySecond...)
+	await(`ALERTS{alertname="MezzoServiceBelowCount", team="default", job_name="homeless"}`)
+	await(`mezzo_jobs_rollout_idle_seconds{job_name="homeless"} > 0`) // its alert takes 15 minutes
+	await(`ALERTS{alertname="MezzoCronRunFailed", job_name="failing"}`)
+	await(`ALERTS{alertname="MezzoCronRunMissed", job_name="slow"}`)
+	lint := prometheusCommand(t, "promtool", "check", "metrics")
+	lint.Stdin = strings.NewReader(cluster.Ask(t, "GET", s.Address, "/metrics", "", nil).Body)
+	if out, err := lint.CombinedOutput(); err != nil {
+		t.Errorf("promtool check metrics: %v\n%s", err, out)
+	}
+	if r := cluster.Command(t, "mezzo", "job", "--scheduler", s.Address, "stop", "web", "failing", "slow"); r.Status != 0 {
+		t.Fatal(r)
+	}
+	s.Kill()
+	await(`ALERTS{alertname="MezzoSchedulerNoLeader"}`)
+}
+
 // With a real cluster, every panel and every rule has data, and alerts begin when something breaks.
 func TestDashboardAndAlerts(t *testing.T) {
 	t.Parallel()
 	c := withExamples(t, "", nil)
-	await := startPrometheus(t, c)
+	jobs := c.NewJobs(`team "default" { user = "root" }`)
+	await := startPrometheus(t, c, jobs)
 	c.Start()
 	cluster.Subscribe(t, c).Output(c.Agents[0], "task", "true")
+	jobs.Start()
+	jobs.AwaitLog("msg=subscribed")
+	submitJob(t, jobs, "web", "exec sleep 1000")
+	submitJob(t, jobs, "yearly", "true", `type = "batch"`, `cron { schedule = "@every 8760h" }`)
 	for _, args := range []string{"test rules alerts_test.yml", "check config --syntax-only prometheus.yml"} {
 		if out, err := prometheusCommand(t, "promtool", strings.Fields(args)...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", args, err, out)
@@ -79,6 +116,7 @@ func TestDashboardAndAlerts(t *testing.T) {
 		await(query)
 	}
 	await(`absent(ALERTS{alertname!="MezzoMasterSlow"})`) // the machine may be busy
+	breakJobs(t, jobs, await)
 	up := takeDown(t, c, c.Agents[0].Address, "isolator-cgroups")
 	c.Master.Kill()
 	for _, name := range []string{"PluginDown", "Unhealthy", "NoLeader", "DaemonDown"} {

@@ -1,0 +1,164 @@
+package metrics
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+)
+
+var now = time.Date(2030, 1, 1, 12, 30, 0, 0, time.UTC)
+
+func ago(minutes int) time.Time { return now.Add(-time.Duration(minutes) * time.Minute) }
+
+// with returns a job whose only version is a day old.
+func with(s job.Spec, j job.Job) *job.Job {
+	j.Name, j.Versions = s.Name, []*job.Version{{Number: 1, Time: ago(24 * 60), Spec: s}}
+	return &j
+}
+
+// scrape returns the series of the team t, by their names and labels. It leaves out the prefix and the label team.
+func scrape(t *testing.T, raft store.Status, c job.Change) map[string]float64 {
+	t.Helper()
+	w := httptest.NewRecorder()
+	Scrape{Now: now, Raft: raft, Teams: []Team{{Name: "t", State: job.NewState().Apply(c)}}}.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	if w.Code != http.StatusOK {
+		t.Fatal(w.Body)
+	}
+	series := map[string]float64{}
+	for line := range strings.Lines(strings.NewReplacer("mezzo_jobs_", "", `{team="t"}`, "", `team="t",`, "", `,team="t"`, "", `"`, "").Replace(w.Body.String())) {
+		if name, value, _ := strings.Cut(strings.TrimSpace(line), " "); name != "#" {
+			series[name], _ = strconv.ParseFloat(value, 64)
+		}
+	}
+	return series
+}
+
+var leading = store.Status{HasLeader: true, Leads: true}
+
+func expect(t *testing.T, got, want map[string]float64) {
+	t.Helper()
+	for name, value := range want {
+		if v, found := got[name]; !found || v != value {
+			t.Errorf("%s is %g (found: %t), want %g", name, v, found, value)
+		}
+	}
+}
+
+func TestServicesAndTheQueue(t *testing.T) {
+	t.Parallel()
+	service := func(name string) job.Spec { return job.Spec{Name: name, Type: job.Service} }
+	batch := func(name string) job.Spec { return job.Spec{Name: name, Type: job.Batch} }
+	runs := []job.Run{{Phase: job.Running, Started: ago(60)}}
+	got := scrape(t, leading, job.Change{
+		Jobs: []*job.Job{
+			with(service("web"), job.Job{Wanted: 3, Deployment: job.Deployment{Phase: job.Running, Progress: ago(2)}}),
+			with(service("canary"), job.Job{Deployment: job.Deployment{Phase: job.Paused, Progress: ago(60)}}),
+			with(service("back"), job.Job{Deployment: job.Deployment{Phase: job.Succeeded, Progress: ago(60), Rollback: true}}),
+			with(service("stopped"), job.Job{Stopped: true, Deployment: job.Deployment{Phase: job.Running}}),
+			with(batch("preempted"), job.Job{Queued: true, Runs: runs, Ended: []*job.Instance{{Since: ago(5)}}}),
+			with(batch("flowing"), job.Job{Queued: true, Runs: runs}),
+		},
+		Instances: []*job.Instance{
+			{ID: "1", Job: "web", Phase: job.Running}, {ID: "2", Job: "web", Phase: job.Running, Unmet: job.Ready},
+			{ID: "3", Job: "stopped", Phase: job.Draining}, {ID: "4", Job: "flowing", Phase: job.Starting},
+		},
+	})
+	expect(t, got, map[string]float64{
+		"instances_wanted{job_name=web,type=service}": 3, "instances_ready{job_name=web,type=service}": 1,
+		"rollout_idle_seconds{job_name=web,type=service}": 120, "rollout_idle_seconds{job_name=canary,type=service}": 0,
+		"rollout_idle_seconds{job_name=back,type=service}": 0, "rolled_back{job_name=back,type=service}": 1,
+		"rollouts{phase=running}": 1, "rollouts{phase=paused}": 1, "rollouts{phase=failed}": 0,
+		"instances{phase=running}": 2, "instances{phase=draining}": 1, "jobs{type=service}": 3, "jobs{type=batch}": 2,
+		"queued": 2, "queue_wait_seconds": 300,
+	})
+	if strings.Contains(fmt.Sprint(got), "stopped") {
+		t.Errorf("a stopped job has series: %v", got)
+	}
+}
+
+// The schedule has asked for runs 30, 90 and 150 minutes ago.
+func TestCron(t *testing.T) {
+	t.Parallel()
+	run := func(phase job.Phase, started int) job.Run {
+		return job.Run{Phase: phase, Started: ago(started), Ended: ago(started - 1)}
+	}
+	for name, c := range map[string]struct {
+		runs            []job.Run
+		failed, overdue float64
+	}{
+		"on time":                 {[]job.Run{run(job.Succeeded, 30)}, 0, 0},
+		"failed":                  {[]job.Run{run(job.Succeeded, 90), run(job.Failed, 30)}, 1, 0},
+		"failed, and runs again":  {[]job.Run{run(job.Failed, 90), run(job.Running, 30)}, 1, 0},
+		"recovered":               {[]job.Run{run(job.Failed, 90), run(job.Succeeded, 30)}, 0, 0},
+		"skipped twice":           {[]job.Run{run(job.Running, 150)}, 0, 90 * 60},
+		"skipped, and then done":  {[]job.Run{run(job.Succeeded, 90)}, 0, 30 * 60},
+		"waiting for another job": {[]job.Run{run(job.Succeeded, 150), run(job.Stopped, 90), run(job.Pending, 30)}, 0, 90 * 60},
+		"never ran":               {nil, 0, (24*60 - 30) * 60},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := with(job.Spec{Name: "a", Type: job.Batch, Cron: &job.Cron{Schedule: "@hourly", TimeZone: "UTC"}}, job.Job{Runs: c.runs})
+			expect(t, scrape(t, leading, job.Change{Jobs: []*job.Job{j}}), map[string]float64{
+				"last_run_failed{job_name=a,type=cron}": c.failed, "cron_overdue_seconds{job_name=a,type=cron}": c.overdue,
+			})
+		})
+	}
+}
+
+func TestDispatchesAndInstancesAddNoSeries(t *testing.T) {
+	t.Parallel()
+	after := func(dispatches int) map[string]float64 {
+		var c job.Change
+		for n := range dispatches {
+			s := job.Spec{Name: fmt.Sprint("a/dispatch-", n), Type: job.Batch, DispatchOf: "a"}
+			c.Jobs = append(c.Jobs, with(s, job.Job{Wanted: 1, Runs: []job.Run{{Phase: job.Succeeded, Ended: ago(n)}}}))
+			c.Instances = append(c.Instances, &job.Instance{ID: s.Name, Job: s.Name, Phase: job.Running})
+		}
+		return scrape(t, leading, c)
+	}
+	one, many := after(1), after(100)
+	if len(one) != len(many) {
+		t.Errorf("one dispatch has %d series, and 100 have %d", len(one), len(many))
+	}
+	expect(t, many, map[string]float64{
+		"instances_ready{job_name=a,type=dispatch}": 100, "jobs{type=dispatch}": 100,
+		"last_success_timestamp_seconds{job_name=a,type=dispatch}": float64(now.Unix()),
+	})
+}
+
+func TestFollowerReportsOnlyRaft(t *testing.T) {
+	t.Parallel()
+	got := scrape(t, store.Status{HasLeader: true, Term: 2, Applied: 7, Voters: 3}, job.Change{})
+	want := map[string]float64{"leader": 0, "has_leader": 1, "raft_term": 2, "raft_applied_index": 7, "raft_voters": 3}
+	if expect(t, got, want); len(got) != len(want) {
+		t.Errorf("got %v", got)
+	}
+}
+
+// The reference is generated from Gauges.
+func TestGaugesHasAllMetrics(t *testing.T) {
+	t.Parallel()
+	names := map[string]bool{}
+	for series := range scrape(t, leading, job.Change{Jobs: []*job.Job{
+		with(job.Spec{Name: "a", Type: job.Service}, job.Job{}),
+		with(job.Spec{Name: "b", Type: job.Batch, Cron: &job.Cron{Schedule: "@hourly", TimeZone: "UTC"}}, job.Job{}),
+	}}) {
+		name, _, _ := strings.Cut(series, "{")
+		names["mezzo_jobs_"+name] = true
+	}
+	for _, g := range Gauges() {
+		if !names[g.Name] {
+			t.Errorf("a scrape lacks %s", g.Name)
+		}
+		delete(names, g.Name)
+	}
+	if len(names) > 0 {
+		t.Errorf("Gauges lacks %v", names)
+	}
+}
