@@ -53,7 +53,11 @@ func (a *app) printStatus(s api.Status) {
 		say("Failed indexes: %s", failed)
 	}
 	if f := s.LastFailure; f != nil {
-		say("Last failure: %s at %s: %s", f.ID, clock(f.Since), job.OneLine(f.Message))
+		when := clock(f.Since)
+		if f.Replaced > 0 { // between two attempts, no instance shows this
+			when += fmt.Sprintf(" (attempt %d)", f.Replaced+1)
+		}
+		say("Last failure: %s at %s: %s", f.ID, when, job.OneLine(f.Message))
 	}
 	table("\nRUN VERSION STATE STARTED ENDED MESSAGE", s.Runs, func(r job.Run) []any {
 		return []any{r.Number, r.Version, r.Phase, clock(r.Started), clock(r.Ended), job.OneLine(r.Message)}

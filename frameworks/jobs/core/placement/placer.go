@@ -73,7 +73,7 @@ type Candidate struct {
 	counts []*int
 }
 
-const closed = "disconnected, deactivated, leaving or refusing tasks"
+const closed = "disconnected, deactivated, leaving or refusing tasks (`mezzo status` says why)"
 
 // refusing describes such an agent, and comes before the reason.
 const refusing = "refusing new tasks: "
