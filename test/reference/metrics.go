@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	jobmetrics "github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 )
 
 // metrics generates the tables of metrics from a cluster that it starts.
@@ -17,7 +19,21 @@ func metrics() parts {
 	}
 	p := explain(read(meaningsFile), slices.Sorted(maps.Keys(names)))
 	p["prometheus"] = prometheusTable(prometheus)
+	p["scheduler"] = schedulerTable()
 	return p
+}
+
+// schedulerTable lists the job scheduler's metrics from their definitions, because a scheduler has some only for certain jobs.
+func schedulerTable() string {
+	var rows [][]string
+	for _, g := range jobmetrics.Gauges() {
+		var labels []string
+		for _, l := range g.Labels {
+			labels = append(labels, code(l))
+		}
+		rows = append(rows, []string{code(g.Name), strings.Join(labels, ", "), prose(g.Help)})
+	}
+	return table([]string{"Metric", "Labels", "Meaning"}, rows)
 }
 
 // explain returns a table for each section of meaningsFile. It fails if a metric has no line there, or a line no metric.
