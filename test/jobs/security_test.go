@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -70,6 +71,18 @@ func TestTeams(t *testing.T) {
 	says(t, as("alice").mezzo("job", "scheduler", "backup", filepath.Join(dir, "backup")), 1, "only the admins")
 	says(t, as("haproxy").mezzo("job", "stop", "site"), 1, "isn't a member")
 	says(t, as("mallory").mezzo("job", "status"), 1, "isn't a member")
+	for _, line := range []string{
+		`msg=audit principal=alice .* action=RUN_JOB object="team web: job site" decision=allowed`,
+		`msg=audit principal=haproxy .* object="POST /v1/jobs" reason=.* decision=denied`,
+		`msg=audit principal=alice .* object="GET /v1/backup" reason=.* decision=denied`,
+	} {
+		cluster.Eventually(t, "the audit log has one line like "+line, func() error {
+			if n := len(regexp.MustCompile(line).FindAllString(all[0].Output()+all[1].Output(), -1)); n != 1 {
+				return fmt.Errorf("it has %d", n)
+			}
+			return nil
+		})
+	}
 	for _, path := range []string{"/v1/endpoints/../jobs", "/v1/endpoints/%2e%2e/jobs"} {
 		if as("haproxy").client.Get(t.Context(), path, new(any)) == nil {
 			t.Errorf("a balancer can get %s", path)

@@ -18,6 +18,7 @@ func (t *Team) dispatch(r *http.Request) (any, error) {
 	if err := strictDecoder(r.Body).Decode(&d); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 	}
+	auditJob(r, "DISPATCH_JOB")
 	return t.Dispatch(r.Context(), r.PathValue("name"), d, Principal(r.Context()))
 }
 

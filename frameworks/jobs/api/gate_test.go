@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -75,7 +76,7 @@ func TestLongCredentialsDontReachTheMaster(t *testing.T) {
 func TestQueriesHaveFewParameters(t *testing.T) {
 	t.Parallel()
 	h := (&Server{Masters: unreachableMasters(t)}).Handler()
-	for parameters, refused := range map[int]bool{maxParameters: false, maxParameters + 1: true} {
+	for parameters, refused := range map[int]bool{server.MaxParams: false, server.MaxParams + 1: true} {
 		r, w := httptest.NewRequest(http.MethodGet, "//health?a"+strings.Repeat("&a", parameters-1), nil), httptest.NewRecorder() // gets a redirect
 		if h.ServeHTTP(w, r); (w.Code == http.StatusBadRequest) != refused {
 			t.Errorf("%d parameters: got %d %q", parameters, w.Code, w.Body)

@@ -13,9 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -62,14 +61,6 @@ func (i identity) in(list []string) bool {
 	})
 }
 
-type principalKey struct{}
-
-// Principal returns who has sent a request. It's empty in a cluster without authentication.
-func Principal(ctx context.Context) string {
-	name, _ := ctx.Value(principalKey{}).(string)
-	return name
-}
-
 // authenticate accepts the credentials that the master accepts. Anonymous clients must be on this machine: from there, they could
 // use the master directly, too.
 func (s *Server) authenticate(r *http.Request) (identity, error) {
@@ -99,8 +90,7 @@ func (s *Server) identify(ctx context.Context, remote, credentials string) (iden
 			return who, err
 		}
 	}
-	address, _, _ := net.SplitHostPort(remote)
-	stranger, err := s.Gate.Admit(ctx, admit.Strangers, address, 0)
+	stranger, err := s.Gate.Admit(ctx, admit.Strangers, server.Address(remote), 0)
 	if err != nil {
 		return identity{}, err
 	}
@@ -122,12 +112,11 @@ var errForgotten = errors.New("the credentials are no longer remembered")
 // token can be written in many ways. Hundreds of checks at once would make the master seem down, and removed users would keep their access.
 func (s *Server) recheck(ctx context.Context, principal, credentials string) (identity, error) {
 	outages := s.outages.Load()
-	entry, _ := s.rechecking.LoadOrStore(principal, semaphore.NewWeighted(1))
-	one, _ := entry.(*semaphore.Weighted)
-	if one.Acquire(ctx, 1) != nil {
+	done, err := s.rechecking.Take(ctx, principal, 1)
+	if err != nil {
 		return identity{}, context.Cause(ctx)
 	}
-	defer one.Release(1)
+	defer done()
 	known := s.recall(credentials) // another request may have asked meanwhile
 	switch {
 	case !known.valid():

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 )
 
 // longestWatch is how long a request waits for endpoints to change.
@@ -134,6 +135,7 @@ func (t *Team) submit(ctx context.Context, s job.Submission) (job.Receipt, error
 			return job.Receipt{}, fmt.Errorf("%w %.130q: only Marathon's API can set meta.%s; use another key", job.ErrInvalid, spec.Name, job.AppKey)
 		}
 	}
+	AuditSubmission(ctx, s)
 	return t.Submit(ctx, s)
 }
 
@@ -233,6 +235,7 @@ func (t *Team) rollback(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, refusal{http.StatusBadRequest, "old_secrets must be true or false"}
 	}
+	auditJob(r, "ROLL_BACK_JOB")
 	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old, Author: Principal(r.Context())}, expect)
 }
 
@@ -241,6 +244,7 @@ func (t *Team) abandon(r *http.Request) (any, error) {
 	if host == "" {
 		return nil, refusal{http.StatusBadRequest, "name the agent with ?host=HOSTNAME"}
 	}
+	Audit(r.Context(), "ABANDON_HOST", "host "+audit.ID(host)+" for job "+audit.ID(r.PathValue("name")))
 	return t.Abandon(r.Context(), r.PathValue("name"), host, Principal(r.Context()))
 }
 

@@ -33,7 +33,7 @@ func (s *Server) addPages(mux *http.ServeMux) {
 			http.NotFound(w, r)
 		}
 	})
-	mux.Handle("GET "+oidcPath, handler(s.signIn))
+	mux.Handle("GET "+oidcPath, s.forStrangers(s.signIn))
 }
 
 // viewer says what a client can use.
@@ -115,5 +115,6 @@ func (t *Team) promote(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	auditJob(r, "PROMOTE_JOB")
 	return t.Promote(r.Context(), r.PathValue("name"), expect)
 }

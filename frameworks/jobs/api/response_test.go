@@ -76,11 +76,11 @@ func (c pacedClient) Write(b []byte) (int, error) {
 func TestSlowReaderHasNoSeatAndGetsEverything(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const pieces = 10
+		const pieces, size = 10, 2 << 20
 		s, w := &Server{Gate: NewGate(0)}, pacedClient{httptest.NewRecorder(), make(chan struct{})}
 		go s.admitted("web", func(w http.ResponseWriter, _ *http.Request) error {
 			for range pieces {
-				if _, err := w.Write([]byte("x")); err != nil || s.Gate.Stats().Taken[admit.Reads] != 1 {
+				if _, err := w.Write(make([]byte, size)); err != nil || s.Gate.Stats().Taken[admit.Reads] != 1 {
 					t.Errorf("after a write: %v, %+v", err, s.Gate.Stats())
 				}
 			}
@@ -88,13 +88,13 @@ func TestSlowReaderHasNoSeatAndGetsEverything(t *testing.T) {
 		}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/jobs", nil))
 		for range pieces {
 			time.Sleep(writeTime / 2)
-			if stats := s.Gate.Stats(); stats.Taken[admit.Reads] != 0 || stats.Bytes/renderMemory != 1 {
+			if stats := s.Gate.Stats(); stats.Taken[admit.Reads] != 0 || stats.Bytes/renderMemory != 3 {
 				t.Errorf("while the client doesn't read: %+v", stats)
 			}
 			w.read <- struct{}{}
 		}
-		if synctest.Wait(); w.Body.Len() != pieces || s.Gate.Stats().Bytes != 0 {
-			t.Errorf("the client got %q, and the gate has %+v", w.Body, s.Gate.Stats())
+		if synctest.Wait(); w.Body.Len() != pieces*size || s.Gate.Stats().Bytes != 0 {
+			t.Errorf("the client got %d bytes, and the gate has %+v", w.Body.Len(), s.Gate.Stats())
 		}
 	})
 }

@@ -29,9 +29,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 	"github.com/mezzo-cluster/mezzo/internal/server/password"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -43,10 +46,6 @@ const (
 	maxBody         = 4 << 20
 	// maxValues limits a body's commas, and also its objects and lists. Three bytes of JSON can become hundreds in memory.
 	maxValues = 30_000
-	// maxFields limits the number of header fields. Each takes over a hundred bytes of memory while the request is open.
-	maxFields = 100
-	// maxParameters limits those of a query, which is parsed several times. Thousands would take milliseconds.
-	maxParameters = 100
 )
 
 // Team is a team, and who may use it.
@@ -81,11 +80,13 @@ type Server struct {
 	Insecure bool
 	// Gate admits the requests. Without one, there are no limits.
 	Gate *admit.Gate
+	// Audit records changes and backups.
+	Audit *audit.Auditor
 
 	identities  *lru.Cache[[sha256.Size]byte, identity]
 	remembering sync.Mutex // held while adding to identities
 	passwords   *password.Guard
-	rechecking  sync.Map     // has a semaphore for each remembered principal
+	rechecking  turn.Lines   // by principal
 	outages     atomic.Int64 // how many rechecks have found that no master answers
 }
 
@@ -100,22 +101,14 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /health", handler(s.health))
 	mux.Handle("GET /metrics", handler(s.serveMetrics))
 	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error { return reply(w, s.Store.Members(r.Context()), nil) }))
-	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(func(w http.ResponseWriter, _ *http.Request) error { return s.Store.Backup(w) })))
+	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(s.backup)))
 	mux.Handle("GET /v1/teams", handler(s.listTeams))
-	mux.Handle(sessionPath, handler(s.signIn))
+	mux.Handle(sessionPath, s.forStrangers(s.signIn))
 	mux.Handle("/", handler(s.serveTeam))
 	s.addPages(mux)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return limited(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if origin.Foreign(w, r) && !isEntrance(r) {
 			http.Error(w, origin.Refusal, http.StatusForbidden)
-			return
-		}
-		if fieldsIn(r.Header) > maxFields {
-			http.Error(w, fmt.Sprintf("a request's header can have %d fields", maxFields), http.StatusRequestHeaderFieldsTooLarge)
-			return
-		}
-		if strings.Count(r.URL.RawQuery, "&") >= maxParameters {
-			http.Error(w, fmt.Sprintf("a request's query can have %d parameters", maxParameters), http.StatusBadRequest)
 			return
 		}
 		// Scripts for Marathon put IDs with a leading slash behind /v2/apps/, and don't follow the redirect that mux would send.
@@ -124,14 +117,7 @@ func (s *Server) Handler() http.Handler {
 		}
 		useSession(r)
 		mux.ServeHTTP(w, r)
-	})
-}
-
-func fieldsIn(h http.Header) (n int) {
-	for _, values := range h {
-		n += len(values)
-	}
-	return n
+	}))
 }
 
 func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
@@ -142,6 +128,11 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	return reply(w, map[string]bool{"leader": self}, nil)
 }
 
+func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
+	Audit(r.Context(), "BACKUP", "all teams")
+	return s.Store.Backup(w)
+}
+
 func (s *Server) forAdmins(next handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		who, err := s.authenticate(r)
@@ -150,9 +141,9 @@ func (s *Server) forAdmins(next handler) handler {
 		}
 		open := who.Principal == "" && !slices.ContainsFunc(s.Teams, func(t *Team) bool { return !t.admits(who) })
 		if !open && !who.in(s.Admins) {
-			return refusal{http.StatusForbidden, "only the admins in the scheduler's configuration may do this"}
+			return s.deny(r, who, refusal{http.StatusForbidden, "only the admins in the scheduler's configuration may do this"})
 		}
-		return s.admitted(admins, next)(w, r)
+		return s.admitted(admins, next)(w, s.from(r, who, ""))
 	}
 }
 
@@ -197,25 +188,31 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	endpoints := isWatch(r)
 	t, err := s.teamOf(r, who, endpoints)
 	if err != nil {
-		return err
+		return s.deny(r, who, err)
 	}
-	if r = r.WithContext(context.WithValue(r.Context(), principalKey{}, who.Principal)); endpoints {
+	if r = s.from(r, who, t.Name); endpoints {
 		return s.admitted(t.Name, t.serve)(w, r)
 	}
 	// Any request can outlast its credentials, if its client reads slowly.
-	ctx, cancel := s.whileAdmitted(r, t)
+	remote, credentials := r.RemoteAddr, r.Header.Get("Authorization")
+	ctx, cancel := while(r.Context(), time.Second, func(ctx context.Context) error {
+		who, err := s.identify(ctx, remote, credentials)
+		if err == nil && !t.admits(who) && !who.in(s.Admins) {
+			return refusal{http.StatusForbidden, "you are no longer a member of this team"}
+		}
+		return err
+	})
 	defer cancel()
 	return s.admitted(t.Name, s.onLeader(t.serve))(w, r.WithContext(ctx))
 }
 
-// whileAdmitted returns a context that ends when a request's credentials no longer give access to a team.
-func (s *Server) whileAdmitted(r *http.Request, t *Team) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(r.Context())
-	remote, credentials := r.RemoteAddr, r.Header.Get("Authorization")
+// while returns a context that ends when a regular check fails. The error is its cause.
+func while(ctx context.Context, interval time.Duration, check func(context.Context) error) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for backoff.Sleep(ctx, time.Second) == nil {
-			if who, err := s.identify(ctx, remote, credentials); err != nil || !t.admits(who) && !who.in(s.Admins) {
-				cancel(cmp.Or[error](err, refusal{http.StatusForbidden, "you are no longer a member of this team"}))
+		for backoff.Sleep(ctx, interval) == nil {
+			if err := check(ctx); err != nil {
+				cancel(err)
 			}
 		}
 	}()
@@ -243,7 +240,7 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 // readBody checks the size and shape of a body, and charges the request for decoding it. The request keeps its seats meanwhile, so a
 // team's uploads wait for each other before they take memory.
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	stop := ifRefused(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
+	stop := server.Interrupt(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if stop(); r.Context().Err() != nil {
 		return nil, context.Cause(r.Context())
@@ -305,7 +302,12 @@ func (s *Server) onLeader(next handler) handler {
 		if err != nil || api == "" || self || r.Header.Get(forwardedHeader) != "" {
 			return errNoLeader
 		}
-		ctx, cancel := s.whileLeads(r.Context(), api)
+		ctx, cancel := while(r.Context(), 200*time.Millisecond, func(context.Context) error {
+			if now, _ := s.Store.Leader(); now != api { // a frozen leader would never answer
+				return context.Canceled
+			}
+			return nil
+		})
 		defer cancel()
 		return s.forward(w, r.WithContext(ctx), target)
 	}
@@ -333,19 +335,6 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, target *url.URL
 		},
 	}).ServeHTTP(w, r)
 	return err
-}
-
-// whileLeads returns a context that ends when the leader changes. A frozen one would never answer.
-func (s *Server) whileLeads(ctx context.Context, api string) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		for backoff.Sleep(ctx, 200*time.Millisecond) == nil {
-			if now, _ := s.Store.Leader(); now != api {
-				cancel()
-			}
-		}
-	}()
-	return ctx, cancel
 }
 
 // refusal is an error with an HTTP status.

@@ -137,7 +137,7 @@ func (c stuckClient) Write([]byte) (int, error) {
 type promptLeader struct{}
 
 func (promptLeader) RoundTrip(*http.Request) (*http.Response, error) {
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("jobs"))}, nil
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(strings.Repeat("jobs", 1<<20)))}, nil
 }
 
 func TestFormerMemberLosesForwardedResponse(t *testing.T) {
@@ -148,7 +148,7 @@ func TestFormerMemberLosesForwardedResponse(t *testing.T) {
 		time.AfterFunc(time.Second, func() { cancel(refusal{status: http.StatusUnauthorized}) })
 		w, r := stuckClient{httptest.NewRecorder(), time.NewTimer(time.Hour)}, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
 		s := &Server{Peers: promptLeader{}}
-		if _ = s.admitted("web", func(w http.ResponseWriter, r *http.Request) error { return s.forward(w, r, &url.URL{}) })(w, r); time.Since(began) != time.Second {
+		if _ = s.admitted("web", func(w http.ResponseWriter, r *http.Request) error { return s.forward(w, r, &url.URL{}) })(w, r); time.Since(began) != 2*time.Second { // a second for its last words
 			t.Errorf("the request was open for %s", time.Since(began))
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"path"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -83,12 +81,6 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Path != path.Clean(r.URL.Path) { // escaped dots must not lead to the master's other endpoints
 		return job.ErrNotFound
 	}
-	address, _, _ := net.SplitHostPort(r.RemoteAddr)
-	stranger, err := s.Gate.Admit(r.Context(), admit.Strangers, address, 0)
-	if err != nil {
-		return err
-	}
-	defer stranger.Done()
 	if r.Method == http.MethodDelete {
 		defer s.forget(sessionScheme + cookieOf(r, origin.SessionCookie))
 	}
@@ -111,14 +103,12 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
 	}
-	stranger.Done() // a write waits until the client has sent its body, and reads
 	for _, c := range answer.Cookies() {
 		if c.Name, c.Secure = rename[c.Name], origin.Secure(r); c.Name != "" {
 			http.SetCookie(w, c)
 		}
 	}
 	copyFields(w.Header(), answer.Header, "Content-Type", "Cache-Control", "Location", "Retry-After", "Www-Authenticate")
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(signInTime))
 	w.WriteHeader(answer.StatusCode)
 	_, _ = w.Write(body) // the status is out
 	return nil

@@ -22,7 +22,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
@@ -103,6 +106,7 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}
 	server.Monitors, server.Metrics = c.Monitors, metrics.NewRegistry()
+	server.Audit = audit.NewAuditor(log)
 	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
 	if server.Masters, err = leader.New(login); err != nil {
 		return nil, err
@@ -184,11 +188,11 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		}
 		l = secure.Listener(l)
 	}
-	server := &http.Server{
-		Handler: s.Handler(), ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 30 * time.Second, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), ConnState: listener.ConnState,
-	}
-	group.Go(func() error { return errors.Join(server.Serve(l), server.Close()) })
+	requests := measure.NewHTTP()
+	s.Metrics.MustRegister(requests, measure.Whole(s.Gate))
+	web := server.New(context.WithoutCancel(ctx), requests.Wrap(s.Handler()), server.DefaultLimits(), log)
+	web.ConnState = listener.ConnState
+	group.Go(func() error { return errors.Join(web.Serve(l), web.Close()) })
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -36,7 +37,7 @@ func oneTeam(t *testing.T, master string, h http.Handler) *api.Server {
 	team := &api.Team{Team: &scheduler.Team{Name: "team", Principal: "alice"}}
 	team.Routes.Handle("GET /v1/endpoints/web/", h)
 	team.Routes.Handle("GET /v1/endpoints/web", h)
-	return &api.Server{Masters: masters, Teams: []*api.Team{team}}
+	return &api.Server{Masters: masters, Teams: []*api.Team{team}, Metrics: metrics.NewRegistry()}
 }
 
 // Teams decide how many connections the scheduler closes. None of them may keep its port, or all teams would run out of ports.

@@ -150,6 +150,7 @@ func (c *call) commit(ch *change) (any, error) {
 		return c.withWarnings(ch, object{"steps": []object{{"actions": c.foresee(ch)}}}), nil
 	}
 	ch.Author = api.Principal(c.request.Context())
+	api.AuditSubmission(c.request.Context(), ch.Submission)
 	r, err := c.team.Submit(c.request.Context(), ch.Submission)
 	if err != nil {
 		return nil, err

@@ -8,10 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 )
 
 // bytesPerJob is about how much memory a job's series take until a response is written.
@@ -61,7 +61,7 @@ func (s Scrape) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.Shared != nil {
 		all = append(all, s.Shared)
 	}
-	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	measure.Handler(all).ServeHTTP(w, r)
 }
 
 // Describe sends nothing, because a Scrape is for one response.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/stream"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
@@ -39,7 +40,7 @@ func Serve(l net.Listener, api http.Handler, secure *listener.TLS, connections i
 	limits := endpoint.DefaultLimits()
 	name, _ := os.Hostname()
 	handler := endpoint.Guard(api, limits, isLoopback(l), name)
-	s := &Server{server: endpoint.NewServer(base, handler, limits, log), cancel: cancel, Failed: make(chan error, 1)}
+	s := &Server{server: server.New(base, handler, limits, log), cancel: cancel, Failed: make(chan error, 1)}
 	s.server.ConnContext, s.server.ConnState = stream.ConnContext, listener.ConnState
 	if l = listener.Limit(l, connections, log); secure != nil {
 		l = secure.Listener(l)

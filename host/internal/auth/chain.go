@@ -24,7 +24,7 @@ func (c Chain) Authenticate(r *http.Request) (Principal, error) {
 	for _, a := range c {
 		who, err := a.Authenticate(r)
 		if err == nil {
-			err = who.check()
+			err = checkPrincipal(who)
 		}
 		if err == nil {
 			return who, nil

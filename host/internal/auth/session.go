@@ -43,7 +43,7 @@ func NewSessions(lifetime time.Duration) *Sessions {
 
 // Begin starts a session. It returns its secret ID, and the principal as Find will return it.
 func (s *Sessions) Begin(who Principal) (string, Principal, error) {
-	if err := who.check(); err != nil {
+	if err := checkPrincipal(who); err != nil {
 		return "", Anonymous, err
 	}
 	if latest := time.Now().Add(s.lifetime); who.Expires.IsZero() || latest.Before(who.Expires) {

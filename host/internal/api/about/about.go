@@ -22,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/duration"
@@ -252,7 +253,7 @@ func (d *Daemon) prometheus(w http.ResponseWriter, r *http.Request, who auth.Pri
 	if err := admit.From(r.Context()).Hold(memory); err != nil {
 		return err
 	}
-	metrics.Handler(prometheus.Gatherers{d.Prometheus, own}).ServeHTTP(w, r)
+	measure.Handler(prometheus.Gatherers{d.Prometheus, own}).ServeHTTP(w, r)
 	return nil
 }
 

@@ -4,14 +4,14 @@ import (
 	"context"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
 // gateMetrics returns the metrics of the gate. As in /metrics/snapshot, a caller learns the principals of the frameworks that it may see.
 // Only a caller who may see all frameworks learns other names than those and its own.
-func (d *Daemon) gateMetrics(ctx context.Context, who auth.Principal) metrics.Gate {
+func (d *Daemon) gateMetrics(ctx context.Context, who auth.Principal) measure.Gate {
 	all, known := false, map[string]bool{who.Name: true}
 	if view, err := d.Control.View(ctx, who, authorizer.ViewFramework); err == nil { // the other metrics matter most when the authorizer fails
 		if all = view.All(); !all && d.Principals != nil {
@@ -20,7 +20,7 @@ func (d *Daemon) gateMetrics(ctx context.Context, who auth.Principal) metrics.Ga
 			}
 		}
 	}
-	return metrics.Gate{Stats: d.Gate.Stats(), Named: func(name string) bool {
+	return measure.Gate{Stats: d.Gate.Stats(), Named: func(name string) bool {
 		owner, _, _ := strings.Cut(name, " (") // see endpoint.Route.Apart
 		return all || known[name] || known[owner]
 	}}

@@ -13,12 +13,13 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
 // maxBody is the maximum length of a request body.
-const maxBody = 16 << 20
+const maxBody = server.MaxBody
 
 // readBody reads a request body. If it's longer than Guard allows, the error is a 413 that names the limit.
 func readBody(r *http.Request) ([]byte, error) {

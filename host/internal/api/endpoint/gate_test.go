@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -84,7 +85,7 @@ func TestHalfClosedPostIsAnsweredUnlessItLasts(t *testing.T) {
 			status         int
 		}{
 			{"/call", 0, 0, http.StatusOK},
-			{"/stream", 0, halfCloseGrace, statusHungUp},
+			{"/stream", 0, server.HalfCloseGrace, statusHungUp},
 			{"/stream", time.Hour, time.Hour, statusHungUp},
 		} {
 			connected, hangUp := context.WithCancel(t.Context())
@@ -225,14 +226,5 @@ func TestReadResumesAfterEachPiece(t *testing.T) {
 			}
 			return err
 		}}), "/", nil)
-	}
-}
-
-func TestStrangersAreNamedByNetwork(t *testing.T) {
-	t.Parallel()
-	for remote, want := range map[string]string{"192.0.2.1:80": "192.0.2.1", "[::ffff:192.0.2.1]:80": "192.0.2.1", "[2001:db8::1:2]:80": "2001:db8::", "@": "@"} {
-		if got := address(&http.Request{RemoteAddr: remote}); got != want {
-			t.Errorf("%s: got %s, want %s", remote, got, want)
-		}
 	}
 }

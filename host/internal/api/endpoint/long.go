@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
@@ -32,8 +33,8 @@ func newLongResponse(w http.ResponseWriter) *longResponse {
 	l := &longResponse{ResponseWriter: w, ctx: context.Background()}
 	for {
 		switch outer := w.(type) {
-		case *gatedWriter:
-			l.ctx = outer.ticket.Context()
+		case *server.Writer:
+			l.ctx = outer.Context()
 			return l
 		case interface{ Unwrap() http.ResponseWriter }:
 			w = outer.Unwrap()
@@ -46,7 +47,7 @@ func newLongResponse(w http.ResponseWriter) *longResponse {
 // Write implements io.Writer. If it fails, it ends the response at once. Otherwise, the rest of a document would be built for nothing.
 func (l *longResponse) Write(p []byte) (int, error) {
 	l.begun = true
-	if l.written += len(p); l.written > buffered {
+	if l.written += len(p); l.written > server.Buffered {
 		l.setDeadline(time.Now().Add(maxStall + time.Duration(len(p))*time.Millisecond))
 	}
 	n, err := l.ResponseWriter.Write(p)
@@ -60,7 +61,7 @@ func (l *longResponse) Write(p []byte) (int, error) {
 func (l *longResponse) setDeadline(t time.Time) {
 	control := http.NewResponseController(l.ResponseWriter)
 	if _ = control.SetWriteDeadline(t); l.ctx.Err() != nil {
-		_ = control.SetWriteDeadline(lastWrite(l.ctx))
+		_ = control.SetWriteDeadline(server.LastWrite(l.ctx))
 	}
 }
 
@@ -98,7 +99,7 @@ func (l *longResponse) measured(piece int) error {
 func (l *longResponse) done() {
 	_ = l.hold(-l.held) // it frees memory
 	lentPieces.Add(-int64(l.borrowed))
-	if l.written > buffered {
+	if l.written > server.Buffered {
 		l.setDeadline(time.Time{})
 	}
 }

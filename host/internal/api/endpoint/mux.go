@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 )
@@ -124,7 +124,7 @@ func explainCancel(ctx context.Context, err error) error {
 
 // serve answers a request. Strangers need another connection for each request, so that they can't keep idle ones.
 func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
-	r = m.allowHalfClose(r)
+	r = server.AllowHalfClose(r, m.isPlain)
 	route, who, err := m.identify(w, r)
 	if err != nil || route.Realm == "" {
 		w.Header().Set("Connection", "close")
@@ -141,39 +141,18 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	gated := &gatedWriter{ResponseWriter: w, ticket: ticket}
-	defer gated.done()
-	r = r.WithContext(ticket.Context())
-	if route.Realm == "" {
-		r.Body = strangerBody{r.Body, ticket}
-	} else {
-		defer route.Body.admit(w, r)()
-	}
-	return refusalOr(ticket.Context(), route.Handler(gated, r, who))
+	return server.Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
+		if route.Realm != "" {
+			defer route.Body.admit(w, r)()
+		}
+		return route.Handler(gated, r, who)
+	})
 }
 
-// halfCloseGrace is how long a POST can go on after its start if its client has shut down its side of the connection.
-const halfCloseGrace = time.Second
-
-// allowHalfClose lets a request go on when its client has shut down its side of the connection, as nc does. net/http takes that for
-// a hang-up. A plain read goes on to its end: if the client is really gone, writing fails. A POST may turn out to be a stream, which must
-// notice sooner, so it only has halfCloseGrace. Requests on connections that stay open end at once.
-func (m *Mux) allowHalfClose(r *http.Request) *http.Request {
-	if !r.Close {
-		return r
-	}
-	connected := r.Context()
-	switch route, _ := m.find(r.URL.Path); {
-	case r.Method == http.MethodGet && route.Class == nil:
-		return r.WithContext(context.WithoutCancel(connected))
-	case r.Method == http.MethodPost:
-		ctx, cancel := context.WithCancelCause(context.WithoutCancel(connected))
-		time.AfterFunc(halfCloseGrace, func() {
-			context.AfterFunc(connected, func() { cancel(context.Cause(connected)) })
-		})
-		return r.WithContext(ctx)
-	}
-	return r
+// isPlain reports whether a request's route has no class of its own.
+func (m *Mux) isPlain(r *http.Request) bool {
+	route, _ := m.find(r.URL.Path)
+	return route.Class == nil
 }
 
 // identify returns the route and the caller of a request.
@@ -189,19 +168,19 @@ func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who
 	case origin.Foreign(w, r):
 		return route, who, Errorf(http.StatusForbidden, origin.Refusal)
 	}
-	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, address(r), 0) // until its credentials have been checked
+	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, server.Address(r.RemoteAddr), 0) // until its credentials have been checked
 	if err != nil {
 		return route, who, err
 	}
 	defer stranger.Done()
 	who, err = m.authenticate(r.WithContext(stranger.Context()), route)
-	return route, who, refusalOr(stranger.Context(), err)
+	return route, who, server.RefusalOr(stranger.Context(), err)
 }
 
 // admit waits until a request may run. Callers without a name are one principal.
 func (m *Mux) admit(ctx context.Context, r *http.Request, route *Route, who auth.Principal) (*admit.Ticket, error) {
 	if route.Realm == "" {
-		return m.Gate.Admit(ctx, admit.Strangers, address(r), 0)
+		return m.Gate.Admit(ctx, admit.Strangers, server.Address(r.RemoteAddr), 0)
 	}
 	if err := findLength(r); err != nil {
 		return nil, err

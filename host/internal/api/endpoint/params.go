@@ -5,12 +5,13 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 // Limits on parameters, which stay in memory for as long as their request is open.
 const (
-	maxParams = 100
+	maxParams = server.MaxParams
 	// shortForm is the maximum length of a form in bytes, and longForm that of one that can contain resources.
 	shortForm = 8 << 10
 	longForm  = 64 << 10

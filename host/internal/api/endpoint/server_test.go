@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
 // A header with many short fields takes 15 times as much memory as its text.
 func TestHeadersHaveFewFields(t *testing.T) {
 	t.Parallel()
 	guarded := Guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), DefaultLimits(), false)
-	for n, want := range map[int]int{maxFields: http.StatusOK, maxFields + 1: http.StatusRequestHeaderFieldsTooLarge} {
+	for n, want := range map[int]int{server.MaxFields: http.StatusOK, server.MaxFields + 1: http.StatusRequestHeaderFieldsTooLarge} {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		for i := range n {
 			r.Header.Add("X"+strconv.Itoa(i/2), "")
@@ -35,7 +36,7 @@ func TestHeadersHaveFewFields(t *testing.T) {
 func TestLongHost(t *testing.T) {
 	t.Parallel()
 	guarded := Guard(http.NotFoundHandler(), DefaultLimits(), false)
-	for length, want := range map[int]int{maxHost: http.StatusNotFound, maxHost + 1: http.StatusBadRequest} {
+	for length, want := range map[int]int{server.MaxHost: http.StatusNotFound, server.MaxHost + 1: http.StatusBadRequest} {
 		r, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 		r.Host = strings.Repeat("a", length)
 		if guarded.ServeHTTP(w, r); w.Code != want {
@@ -65,14 +66,14 @@ func TestLongBodyLeavesTheHeaderAlone(t *testing.T) {
 func TestEarlyAnswersCloseTheConnection(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewUnstartedServer(nil)
-	s.Config = NewServer(t.Context(), Guard(NewMux(auth.NoAuthentication{}), DefaultLimits(), true), DefaultLimits(), slog.New(slog.DiscardHandler))
+	s.Config = server.New(t.Context(), Guard(NewMux(auth.NoAuthentication{}), DefaultLimits(), true), DefaultLimits(), slog.New(slog.DiscardHandler))
 	s.Start()
 	defer s.Close()
 	for name, request := range map[string]string{
 		"OPTIONS *":    "OPTIONS * HTTP/1.1\r\nHost: localhost\r\n",
 		"another host": "GET / HTTP/1.1\r\nHost: example.com\r\n",
 		"cross-origin": "POST / HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: cross-site\r\n",
-		"many fields":  "GET / HTTP/1.1\r\nHost: localhost\r\n" + strings.Repeat("A: b\r\n", maxFields+1),
+		"many fields":  "GET / HTTP/1.1\r\nHost: localhost\r\n" + strings.Repeat("A: b\r\n", server.MaxFields+1),
 	} {
 		conn, err := net.Dial("tcp", s.Listener.Addr().String())
 		if err != nil {
@@ -89,14 +90,14 @@ func TestEarlyAnswersCloseTheConnection(t *testing.T) {
 
 func TestLongHeaderNamesTheLimit(t *testing.T) {
 	t.Parallel()
-	server := httptest.NewUnstartedServer(nil)
-	server.Config = NewServer(t.Context(), Guard(http.NotFoundHandler(), DefaultLimits(), false), DefaultLimits(), slog.Default())
-	server.Start()
-	defer server.Close()
+	s := httptest.NewUnstartedServer(nil)
+	s.Config = server.New(t.Context(), Guard(http.NotFoundHandler(), DefaultLimits(), false), DefaultLimits(), slog.Default())
+	s.Start()
+	defer s.Close()
 	for size, want := range map[int]string{20_000: "not found", 30_000: "20480 bytes"} {
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL, nil)
 		req.Header.Set("X-Long", strings.Repeat("a", size))
-		resp, err := server.Client().Do(req)
+		resp, err := s.Client().Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}

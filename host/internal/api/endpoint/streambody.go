@@ -1,9 +1,10 @@
 package endpoint
 
 import (
-	"io"
 	"net/http"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
 // TypeRecordIO is the media type of a stream of messages.
@@ -20,20 +21,12 @@ const (
 	MessageOrStream
 )
 
-// limitedBody is a body with the listener's limits.
-type limitedBody struct {
-	io.ReadCloser
-	unlimited io.ReadCloser
-}
-
 // admit lifts the limits from a request's body if it's a stream. Call done when the handler has returned.
 func (b Body) admit(w http.ResponseWriter, r *http.Request) (done func()) {
 	if b != MessageOrStream || !isRecords(r) {
 		return func() {}
 	}
-	if limited, ok := r.Body.(limitedBody); ok {
-		r.Body = limited.unlimited
-	}
+	server.Unlimit(r)
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	_ = control.EnableFullDuplex()

@@ -1,7 +1,7 @@
 // Package metrics serves a daemon's metrics in two forms: as Mesos's flat snapshot of names and numbers, and for
 // Prometheus.
 //
-// It imports prometheus/client_golang and internal/server/admit.
+// It imports prometheus/client_golang and internal/server/measure.
 package metrics
 
 import (
@@ -12,7 +12,15 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 )
+
+// HTTP counts requests and measures how long they take.
+type HTTP = measure.HTTP
+
+// NewHTTP returns the metrics of a daemon's HTTP listener.
+func NewHTTP() *HTTP { return measure.NewHTTP() }
 
 // Source adds metrics with Mesos's names to a snapshot. It must be safe for concurrent use.
 type Source func(into map[string]float64)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -24,11 +25,11 @@ func Serve(ctx context.Context, tunnel net.Conn, ask Ask, api http.Handler, log 
 	limits := endpoint.DefaultLimits()
 	limits.Header = maxHeader // the master adds the caller's groups and claims
 	api = endpoint.Guard(api, limits, false)
-	server := endpoint.NewServer(ctx, withCaller(api, ask), endpoint.Limits{Header: maxHeader}, log)
-	server.Protocols, server.HTTP2 = protocol()
-	_ = server.Serve(&oneConn{conn: tunnel}) // returns after the first connection, and leaves that open
+	s := server.New(ctx, withCaller(api, ask), endpoint.Limits{Header: maxHeader}, log)
+	s.Protocols, s.HTTP2 = protocol()
+	_ = s.Serve(&oneConn{conn: tunnel}) // returns after the first connection, and leaves that open
 	<-ctx.Done()
-	_ = server.Close()
+	_ = s.Close()
 }
 
 type principalKey struct{}

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
 // maxStall is how long a client may take to read pieceSize bytes.
@@ -14,7 +14,7 @@ const maxStall = 5 * time.Minute
 // Watch returns a response whose writes fail if the client makes no progress, or after ctx has ended. Call stop before the handler returns.
 func Watch(ctx context.Context, w http.ResponseWriter) (_ http.ResponseWriter, stop func()) {
 	control := http.NewResponseController(w)
-	leave := endpoint.InterruptWrites(ctx, control)
+	leave := server.InterruptWrites(ctx, control)
 	return &watched{w, ctx, control}, func() {
 		if leave(); ctx.Err() == nil {
 			_ = control.SetWriteDeadline(time.Time{}) // the connection may serve other requests

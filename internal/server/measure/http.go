@@ -1,4 +1,7 @@
-package metrics
+// Package measure has the Prometheus metrics of every daemon's server: those of its requests, and those of its gate.
+//
+// It imports prometheus/client_golang and internal/server/admit.
+package measure
 
 import (
 	"net/http"

@@ -1,15 +1,17 @@
-package auth
+package audit
 
 import (
 	"fmt"
 	"log/slog"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
 func TestNobodyPushesOutTheDenialsOfOthers(t *testing.T) {
 	a := NewAuditor(slog.New(slog.DiscardHandler))
 	deny := func(name string) {
-		a.Record(t.Context(), Entry{Principal: Principal{Name: name}, Denied: "no", Told: true})
+		a.Record(t.Context(), Entry{Principal: server.Principal{Name: name}, Denied: "no", Told: true})
 	}
 	deny("quiet")
 	for range 2 * maxDenials {

@@ -1,4 +1,4 @@
-package endpoint
+package server
 
 import (
 	"context"
@@ -16,10 +16,15 @@ const lastWords = time.Second
 // InterruptWrites makes writes fail a second after ctx has ended, even if the client doesn't read. If the cause is listed in urgent, or
 // the request was shed, they fail at once. Call stop before the handler returns.
 func InterruptWrites(ctx context.Context, control *http.ResponseController, urgent ...error) (stop func()) {
+	return Interrupt(ctx, func() { _ = control.SetWriteDeadline(LastWrite(ctx, urgent...)) })
+}
+
+// Interrupt calls f when ctx ends. Call stop before the handler returns: the connection's next request may be somebody else's.
+func Interrupt(ctx context.Context, f func()) (stop func()) {
 	done := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() {
 		defer close(done)
-		_ = control.SetWriteDeadline(lastWrite(ctx, urgent...))
+		f()
 	})
 	return func() {
 		if !cancel() {
@@ -28,8 +33,8 @@ func InterruptWrites(ctx context.Context, control *http.ResponseController, urge
 	}
 }
 
-// lastWrite returns the deadline for a request that has just ended.
-func lastWrite(ctx context.Context, urgent ...error) time.Time {
+// LastWrite returns the deadline for a request that has just ended.
+func LastWrite(ctx context.Context, urgent ...error) time.Time {
 	if _, shed := errors.AsType[*admit.Refusal](context.Cause(ctx)); shed || slices.Contains(urgent, context.Cause(ctx)) {
 		return time.Now()
 	}

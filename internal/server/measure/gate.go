@@ -1,4 +1,4 @@
-package metrics
+package measure
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,6 +26,19 @@ type Gate struct {
 	Stats admit.Stats
 	// Named reports whether the reader may learn a principal's name. The other principals are added to admit.Others.
 	Named func(principal string) bool
+}
+
+// Whole returns a collector that reads a gate at each scrape, for readers who may learn all principals' names.
+func Whole(g *admit.Gate) prometheus.Collector { return whole{g} }
+
+type whole struct{ gate *admit.Gate }
+
+// Describe sends nothing, like that of a Gate.
+func (whole) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (w whole) Collect(ch chan<- prometheus.Metric) {
+	Gate{Stats: w.gate.Stats(), Named: func(string) bool { return true }}.Collect(ch)
 }
 
 // Describe sends nothing, because a Gate is for one response.

@@ -1,4 +1,4 @@
-package endpoint
+package server
 
 import (
 	"log/slog"
@@ -11,7 +11,7 @@ import (
 func TestOnlyPanicsAreLoggedAsErrors(t *testing.T) {
 	t.Parallel()
 	log, s := &strings.Builder{}, httptest.NewUnstartedServer(nil)
-	s.Config = NewServer(t.Context(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("a bug") }),
+	s.Config = New(t.Context(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("a bug") }),
 		DefaultLimits(), slog.New(slog.NewTextHandler(log, nil)))
 	s.Config.ErrorLog.Print("http: noise")
 	s.Start()

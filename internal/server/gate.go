@@ -1,0 +1,91 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+)
+
+// Handler answers a request. If it returns an error, it must not have written anything.
+type Handler = func(http.ResponseWriter, *http.Request) error
+
+// Run serves a request that the gate has admitted, and ends its ticket. The handler writes to a Writer, and finds the ticket with admit.From.
+func Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Handler) error {
+	gated := &Writer{ResponseWriter: w, ticket: ticket}
+	defer gated.done()
+	r = r.WithContext(ticket.Context())
+	if class, _ := ticket.Seated(); class == admit.Strangers {
+		r.Body = strangerBody{r.Body, ticket}
+	}
+	return RefusalOr(ticket.Context(), next(gated, r))
+}
+
+// Address returns the name of a stranger at the gate, given its address and port. A machine with IPv6 has a whole /64 network.
+func Address(remote string) string {
+	if port := strings.LastIndexByte(remote, ':'); port > 0 && remote[0] != '[' {
+		return remote[:port]
+	}
+	from, err := netip.ParseAddrPort(remote)
+	if err != nil {
+		return remote
+	}
+	ip := from.Addr().Unmap()
+	if ip.Is6() {
+		network, _ := ip.Prefix(64) // it has more bits
+		ip = network.Addr()
+	}
+	return ip.String()
+}
+
+// strangerBody gives up a stranger's seat when it's read. Otherwise, a few bodies that never arrive would keep everybody from signing in.
+type strangerBody struct {
+	io.ReadCloser
+	ticket *admit.Ticket
+}
+
+// Read implements io.Reader.
+func (b strangerBody) Read(p []byte) (int, error) {
+	b.ticket.Pause()
+	return b.ReadCloser.Read(p)
+}
+
+// RefusalOr returns the gate's refusal if a request was shed, because that's what caused err. Otherwise, it returns err.
+func RefusalOr(ctx context.Context, err error) error {
+	if err != nil {
+		if refusal, ok := errors.AsType[*admit.Refusal](context.Cause(ctx)); ok {
+			return refusal
+		}
+	}
+	return err
+}
+
+// HalfCloseGrace is how long a POST can go on after its start if its client has shut down its side of the connection.
+const HalfCloseGrace = time.Second
+
+// AllowHalfClose lets a request go on when its client has shut down its side of the connection, as nc does. net/http takes that for
+// a hang-up. A plain read goes on to its end: if the client is really gone, writing fails. A POST may turn out to be a stream, which must
+// notice sooner, so it only has HalfCloseGrace. Requests on connections that stay open end at once.
+// plain reports whether a GET is a plain read.
+func AllowHalfClose(r *http.Request, plain func(*http.Request) bool) *http.Request {
+	if !r.Close {
+		return r
+	}
+	connected := r.Context()
+	switch {
+	case r.Method == http.MethodGet && plain(r):
+		return r.WithContext(context.WithoutCancel(connected))
+	case r.Method == http.MethodPost:
+		ctx, cancel := context.WithCancelCause(context.WithoutCancel(connected))
+		time.AfterFunc(HalfCloseGrace, func() {
+			context.AfterFunc(connected, func() { cancel(context.Cause(connected)) })
+		})
+		return r.WithContext(ctx)
+	}
+	return r
+}

@@ -1,0 +1,110 @@
+package server
+
+import (
+	"cmp"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+)
+
+const (
+	// pieceSize is how many bytes Pieces collects before it writes them. It doesn't copy more than maxCopied.
+	pieceSize = 32 << 10
+	maxCopied = 1 << 20
+	// bookAfter is how long a write can take before its memory is booked. Otherwise, many streams could be shed for one quick event.
+	bookAfter = 20 * time.Millisecond
+)
+
+// Pieces runs handlers that write a little at a time, and don't book their responses. It collects their writes, so that a request takes its
+// turn at the gate once for each piece. While a request waits for its client or its next turn, its memory is in the ledger.
+type Pieces struct {
+	// Kept is how many bytes a handler keeps during a write, besides those that it writes.
+	Kept int64
+	// Stall is how long a client may take to read a piece.
+	Stall time.Duration
+}
+
+// Run is like the function Run. If the handler returns an error, what it has written since the last piece is dropped.
+func (p Pieces) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Handler) error {
+	return Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
+		out := &pieceWriter{Writer: gated.(*Writer), Pieces: p} //nolint:forcetypeassert // Run passes nothing else
+		if err := next(out, r); err != nil {
+			return err
+		}
+		out.Kept = 0
+		ticket.Pause() // the last piece needs no other turn
+		_ = out.sendCollected()
+		return nil
+	})
+}
+
+type pieceWriter struct {
+	*Writer
+	Pieces
+	collected []byte
+	err       error // of the first write that has failed
+}
+
+// Write implements io.Writer. A piece is sent only when more follows, so a response of one write never waits for a second turn.
+func (w *pieceWriter) Write(p []byte) (int, error) {
+	_, seated := w.ticket.Seated()
+	direct := !seated || len(p) > maxCopied
+	if direct || len(w.collected) >= pieceSize {
+		if err := w.sendCollected(); err != nil {
+			return 0, err
+		}
+	}
+	if !direct {
+		w.collected = append(w.collected, p...)
+	} else if err := w.send(p); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// FlushError is for http.ResponseController.
+func (w *pieceWriter) FlushError() error {
+	if err := w.sendCollected(); err != nil {
+		return err
+	}
+	return w.wait(0, w.Writer.FlushError)
+}
+
+func (w *pieceWriter) sendCollected() error {
+	piece := w.collected
+	w.collected = nil
+	if len(piece) == 0 {
+		return w.err
+	}
+	return w.send(piece)
+}
+
+func (w *pieceWriter) send(p []byte) error {
+	return w.wait(len(p), func() error {
+		_, err := w.Writer.Write(p)
+		return err
+	})
+}
+
+// wait calls write, which can block, and books the request's memory meanwhile.
+func (w *pieceWriter) wait(size int, write func() error) error {
+	if w.err != nil {
+		return w.err
+	}
+	control := http.NewResponseController(w.ResponseWriter)
+	_ = control.SetWriteDeadline(time.Now().Add(w.Stall))
+	if w.stop != nil && w.Context().Err() != nil { // don't undo InterruptWrites
+		_ = control.SetWriteDeadline(LastWrite(w.Context()))
+	}
+	held, booked := w.Kept+int64(size), make(chan error, 1)
+	timer := time.AfterFunc(bookAfter, func() { booked <- w.ticket.Hold(held) })
+	w.err = write()
+	if !timer.Stop() {
+		w.err = cmp.Or(<-booked, w.ticket.Hold(-held), w.err)
+	}
+	if w.err != nil {
+		_ = control.SetWriteDeadline(time.Now()) // otherwise, the server would end the response as if it were whole
+	}
+	return w.err
+}

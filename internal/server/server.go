@@ -1,0 +1,157 @@
+// Package server is the way that every HTTP request takes into a master, an agent or a job scheduler: the limits on its size, its time at
+// the gate, writing to a slow client, and recovery from panics. Routes and the wording of errors belong to each daemon's API.
+//
+// It imports only the standard library and internal/server/admit.
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// Limits are the limits on what a client may send.
+type Limits struct {
+	// Body is the maximum length of a request body, in bytes.
+	Body int64
+	// BodyTimeout is how long a client may take to send its body.
+	BodyTimeout time.Duration
+	// Header is the maximum length of a request header, in bytes.
+	Header int
+	// HeaderTimeout is how long a client may take to send its header.
+	HeaderTimeout time.Duration
+	// IdleTimeout is how long a connection may stay open without a request.
+	IdleTimeout time.Duration
+	// ManyFields and ManyParams replace the texts of the refusals for MaxFields and MaxParams, unless they're empty.
+	ManyFields, ManyParams string
+}
+
+const (
+	// MaxBody is the default for the maximum length of a request body.
+	MaxBody = 16 << 20
+	// MaxParams limits the parameters of a request, which stay in memory for as long as it's open.
+	MaxParams = 100
+)
+
+// DefaultLimits returns the limits of every listener.
+func DefaultLimits() Limits {
+	return Limits{
+		Body: MaxBody, BodyTimeout: 30 * time.Second, Header: 20 << 10, HeaderTimeout: 10 * time.Second,
+		IdleTimeout: 2 * time.Minute,
+	}
+}
+
+// New returns an HTTP server for a handler that is wrapped in Limit. Responses have no time limit, because event
+// streams stay open. base is the parent of all requests' contexts: cancel it with a cause to end the streams at shutdown.
+// If a handler panics, the server logs an error and closes only that connection.
+func New(base context.Context, h http.Handler, limits Limits, log *slog.Logger) *http.Server {
+	return &http.Server{
+		Handler:           h,
+		ReadHeaderTimeout: limits.HeaderTimeout,
+		IdleTimeout:       limits.IdleTimeout,
+		MaxHeaderBytes:    limits.Header + 8<<10, // net/http's refusal names no limit, so leave the usual cases to Limit
+		BaseContext:       func(net.Listener) context.Context { return base },
+		ErrorLog:          slog.NewLogLogger(serverLog{log.Handler()}, slog.LevelError),
+
+		DisableGeneralOptionsHandler: true, // it would keep a stranger's connection open
+	}
+}
+
+// serverLog logs the HTTP server's messages at debug level, because any client can cause them. Only a handler's panic stays an error.
+type serverLog struct{ slog.Handler }
+
+// Handle implements slog.Handler.
+func (l serverLog) Handle(ctx context.Context, r slog.Record) error {
+	if !strings.HasPrefix(r.Message, "http: panic serving") {
+		if r.Level = slog.LevelDebug; !l.Enabled(ctx, r.Level) {
+			return nil
+		}
+	}
+	return l.Handler.Handle(ctx, r)
+}
+
+// MaxFields is the maximum number of fields in a request's header. While a request is open, each field takes much more
+// memory than its text.
+const MaxFields = 100
+
+// MaxHost has room for the longest host name and a port. Responses repeat the host in redirects and cookies, at several times its length.
+const MaxHost = 300
+
+// measureHeader returns how many fields a request's header has, and how many bytes they and the URL have.
+func measureHeader(r *http.Request) (fields, size int) {
+	for name, values := range r.Header {
+		for _, v := range values {
+			fields, size = fields+1, size+len(name)+len(v)
+		}
+	}
+	return fields, size + len(r.RequestURI)
+}
+
+// Limit returns a handler that enforces the limits before it calls next. refuse writes an error response, as http.Error does.
+func Limit(next http.Handler, limits Limits, refuse func(w http.ResponseWriter, text string, status int)) http.Handler {
+	largeHeader := fmt.Sprintf("The request's header has more than %d fields or %d bytes", MaxFields, limits.Header)
+	manyParams := fmt.Sprintf("The request's query has more than %d parameters", MaxParams)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength > limits.Body {
+			refuse(w, fmt.Sprintf("The request body is longer than %d bytes", limits.Body), http.StatusRequestEntityTooLarge)
+			return
+		}
+		unlimited := r.Body
+		// Don't pass w: the reader would write to the response's header. The proxy reads on another goroutine, so that could crash the process.
+		r.Body = http.MaxBytesReader(nil, r.Body, limits.Body)
+		if r.ContentLength != 0 {
+			control := http.NewResponseController(w)
+			_ = control.SetReadDeadline(time.Now().Add(limits.BodyTimeout))
+			r.Body = limitedBody{&timedBody{r.Body, control}, unlimited}
+		}
+		switch fields, size := measureHeader(r); {
+		case fields > MaxFields:
+			refuse(w, cmp.Or(limits.ManyFields, largeHeader), http.StatusRequestHeaderFieldsTooLarge)
+		case size > limits.Header:
+			refuse(w, largeHeader, http.StatusRequestHeaderFieldsTooLarge)
+		case len(r.Host) > MaxHost:
+			refuse(w, fmt.Sprintf("The request's host is longer than %d bytes", MaxHost), http.StatusBadRequest)
+		case strings.Count(r.URL.RawQuery, "&") >= MaxParams:
+			refuse(w, cmp.Or(limits.ManyParams, manyParams), http.StatusBadRequest)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// timedBody removes the connection's read deadline once the body has been read to its end: on a long event stream, the
+// deadline would break the connection. If the body isn't read to its end, the deadline stays until the server is done
+// with the request.
+type timedBody struct {
+	io.ReadCloser
+	control *http.ResponseController
+}
+
+// Read implements io.Reader.
+func (b *timedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if errors.Is(err, io.EOF) {
+		_ = b.control.SetReadDeadline(time.Time{})
+	}
+	return n, err
+}
+
+// limitedBody is a body with the listener's limits.
+type limitedBody struct {
+	io.ReadCloser
+	unlimited io.ReadCloser
+}
+
+// Unlimit lifts the limit on the length of a request's body.
+func Unlimit(r *http.Request) {
+	if limited, ok := r.Body.(limitedBody); ok {
+		r.Body = limited.unlimited
+	}
+}

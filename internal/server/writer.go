@@ -1,0 +1,67 @@
+package server
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+)
+
+// Buffered is how many bytes of a response net/http takes without waiting for the client.
+const Buffered = 2 << 10
+
+// Writer is the response to an admitted request. The request has no seats while it waits for its client. A read then waits for a
+// seat to create its next piece; other requests have done their work. Writes fail once the request's context has ended.
+type Writer struct {
+	http.ResponseWriter
+	ticket  *admit.Ticket
+	written int
+	stop    func() // from InterruptWrites; nil until a write could block
+}
+
+// Write implements io.Writer.
+func (w *Writer) Write(p []byte) (n int, err error) {
+	if w.written += len(p); w.written <= Buffered {
+		return w.ResponseWriter.Write(p)
+	}
+	reading := w.pause()
+	if n, err = w.ResponseWriter.Write(p); err == nil && reading {
+		err = w.ticket.Resume(admit.Reads)
+	}
+	return n, err
+}
+
+// FlushError is for http.ResponseController.
+func (w *Writer) FlushError() error {
+	reading := w.pause()
+	if err := http.NewResponseController(w.ResponseWriter).Flush(); err != nil || !reading {
+		return err
+	}
+	return w.ticket.Resume(admit.Reads)
+}
+
+// Context returns the context of the request.
+func (w *Writer) Context() context.Context { return w.ticket.Context() }
+
+// Unwrap is for http.ResponseController.
+func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// pause prepares for a write that can block. It reports whether the request had a seat among the reads.
+func (w *Writer) pause() (reading bool) {
+	if w.stop == nil {
+		w.stop = InterruptWrites(w.ticket.Context(), http.NewResponseController(w.ResponseWriter))
+	}
+	class, seated := w.ticket.Seated()
+	if seated {
+		w.ticket.Pause()
+	}
+	return seated && class == admit.Reads
+}
+
+// done ends the request.
+func (w *Writer) done() {
+	if w.stop != nil {
+		w.stop()
+	}
+	w.ticket.Done()
+}
