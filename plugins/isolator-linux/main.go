@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/internal/version"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/linux"
-	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/resolver"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
 

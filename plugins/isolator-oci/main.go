@@ -6,6 +6,7 @@
 package main
 
 import (
+	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-oci/oci"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
@@ -14,6 +15,7 @@ import (
 const version = "0.1.0"
 
 func main() {
+	resolver.Main()
 	oci.Main()
 	serve.Isolator("oci", version, oci.New, serve.Abilities(oci.Abilities()...),
 		serve.Doc("Runs containers with other OCI runtimes, such as runsc, crun and runc. Tasks choose one by label, or it's chosen by image."))

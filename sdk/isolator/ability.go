@@ -34,6 +34,9 @@ const (
 	// CanStoreImages is for pulling and keeping images. It needs [ImageStore]. The agent uses that of its built-in runtime for all
 	// containers, and other launchers get Spec.RootFS and Spec.Image.
 	CanStoreImages Ability = "images"
+	// CanDiscover is for service discovery: the names of jobs, and templates that change while a task runs. It needs [FileReplacer], and
+	// is only used together with CanEnter. See LaunchRequest.Resolver. Without it, the agent starts the task with its usual DNS servers.
+	CanDiscover Ability = "discovery"
 )
 
 // Abilities that are about fields of requests.
@@ -116,6 +119,13 @@ type Stater interface {
 type Mounter interface {
 	// ChangeMount mounts or unmounts a folder. It succeeds if that is done already.
 	ChangeMount(ctx context.Context, r ChangeMountRequest) error
+}
+
+// FileReplacer is a Launcher that can change the secret volumes of a running container.
+type FileReplacer interface {
+	// ReplaceFiles replaces each file in one step, and then sends the signals. It stops at the first signal that no process handles, and
+	// returns its name. If a file can't be replaced, it sends no signal, and returns sdk.FailedPrecondition.
+	ReplaceFiles(ctx context.Context, r ReplaceFilesRequest) (unhandled string, err error)
 }
 
 // NetworkOpener is a Launcher that changes the settings of network namespaces.

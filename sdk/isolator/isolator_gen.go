@@ -515,6 +515,26 @@ type LaunchRequest struct {
 	// Launch may return as soon as the first process exists, so that the isolators work while it sets the container up. Start then waits for
 	// that, and returns its errors.
 	Overlap bool
+	// Not set if the container only has its usual DNS servers (ability discovery).
+	Resolver *Resolver
+}
+
+// Resolver says how a container resolves the names of jobs. The launcher gives the container a DNS server that outlives the plugin. That
+// server asks Servers for the names of jobs, and the container's usual servers for all others. If the launcher can't provide one, the
+// container starts with its usual servers.
+type Resolver struct {
+	// The domain of the container's team, such as ml.mezzo. The names of all jobs are below its parent, such as mezzo.
+	Domain string
+	// Signs queries and answers with TSIG (RFC 8945) and hmac-sha256. The text itself is the secret, and Domain is the key's name. Ignore
+	// answers without that signature. The container must not see the key.
+	Key string
+	// The job schedulers, as IP:port. A tenant can name any address, so send the queries from the container's network, as its user.
+	Servers []string
+	// The agent's masters, as host:port. A server at port 5055 of these hosts or of loopback may be asked from the machine's network
+	// instead, if an isolator has given the container a network.
+	Masters []string
+	// The agent offers port 53 to tasks, so nothing may listen on it in the machine's network for this container.
+	OwnNetworkOnly bool
 }
 
 // Command is a program to run. Its parts need not be UTF-8.
@@ -812,6 +832,25 @@ type ChangeMountRequest struct {
 	FirstID uint32
 	// Unmount the destination instead. That fails while the container has files open there.
 	Remove bool
+}
+
+// ReplaceFilesRequest has new contents for secret volumes.
+type ReplaceFilesRequest struct {
+	Container Container
+	// At least one. Each keeps its owner and its mode, and stays read-only.
+	Files []File
+	// Names such as SIGHUP. Each goes to the topmost processes of the container that handle it, so it ends no shell that waits for a server.
+	Signals []string
+	// The user who asks. Not set for the user of the container's command. Only that user's files may be replaced.
+	Identity *Identity
+}
+
+// File is the new content of a secret volume.
+type File struct {
+	// Absolute in the container, or relative to the sandbox. The container controls it: refuse anything but a secret volume.
+	Path string
+	// It can have secrets: write none of it to a disk.
+	Content []byte
 }
 
 // OpenNetworkRequest names a network namespace, which can be that of a container that another launcher has started. Settings that

@@ -43,6 +43,8 @@ func abilityChecks() []check {
 		{"privileged containers", isolator.CanBePrivileged, checkPrivileged, "Only a privileged container with its own root filesystem can write to /proc/sys."},
 		{"read-only root", isolator.CanProtectRoot, checkReadOnlyRoot, "A read-only root filesystem can only be written in the image's folders and in mounts."},
 		{"the machine's processes", isolator.CanShareMachinePID, checkMachinePID, "A container is in the machine's PID namespace only if Launch says so. Its processes still end with it."},
+		{"replacing files", isolator.CanDiscover, checkReplaceFiles, "ReplaceFiles replaces secret volumes in one step, also after a restart, and then signals the process that handles the signal. It refuses other files and other users."},
+		{"names of jobs", isolator.CanDiscover, checkResolver, "A container with a resolver looks up names at its servers, also after a restart. Queries are signed, and answers with another signature are ignored."},
 		{"images", isolator.CanStoreImages, checkImages, "The open store pulls an image if it gets memory for that. It keeps the image and a container's view until ReleaseImages, also after a restart. Then PruneImages removes it."},
 	} {
 		all = append(all, check{name: c.name, says: c.says, read: "docs/reference/wire.md#optional-abilities", run: func(b *bench) {

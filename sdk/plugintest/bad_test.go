@@ -108,6 +108,8 @@ var badPlugins = []badPlugin{
 	{"isolator", "pretends", "privileged containers", `want "closed`},
 	{"isolator", "pretends", "read-only root", `want "read-only`},
 	{"isolator", "pretends", "the machine's processes", `want "own`},
+	{"isolator", "pretends", "replacing files", `want "first`},
+	{"isolator", "pretends", "names of jobs", `want "192.0.2.7`},
 	{"isolator", "pretends", "images", "PrepareImage before OpenImages returns <nil>"},
 
 	{"volume", "moves", "mount and unmount", "a second Mount returns"},

@@ -56,6 +56,7 @@ var needs = map[isolator.Ability][]reflect.Type{
 	isolator.CanMapUsers:      {reflect.TypeFor[isolator.IDMapper]()},
 	isolator.CanLimit:         {reflect.TypeFor[isolator.Updater](), reflect.TypeFor[isolator.UsageReader]()},
 	isolator.CanStoreImages:   {reflect.TypeFor[isolator.ImageStore]()},
+	isolator.CanDiscover:      {reflect.TypeFor[isolator.FileReplacer]()},
 }
 
 // checkDeclared returns an error if a type lacks an interface that one of its declared abilities needs.

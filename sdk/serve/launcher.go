@@ -181,6 +181,21 @@ func (l launcherServer) ChangeMount(ctx context.Context, r *isolatorv1.ChangeMou
 	})
 }
 
+// ReplaceFiles implements isolatorv1.RuntimeServiceServer.
+func (l launcherServer) ReplaceFiles(ctx context.Context, r *isolatorv1.ReplaceFilesRequest) (*isolatorv1.ReplaceFilesResponse, error) {
+	replacer, err := able[isolator.FileReplacer](l.s)
+	if err != nil {
+		return nil, err
+	}
+	if len(r.GetFiles()) == 0 { // it's the files that show that the caller may signal the container
+		return nil, sdk.Errorf(sdk.InvalidArgument, "there is no file to replace")
+	}
+	return once(ctx, l.s.operations, "ReplaceFiles", r.GetOperationId(), func(op *operation) (*isolatorv1.ReplaceFilesResponse, error) {
+		unhandled, err := replacer.ReplaceFiles(op.ctx, isolatorconv.ReplaceFilesRequestFromProto(r))
+		return &isolatorv1.ReplaceFilesResponse{Unhandled: unhandled}, err
+	})
+}
+
 // OpenNetwork implements isolatorv1.RuntimeServiceServer.
 func (l launcherServer) OpenNetwork(ctx context.Context, r *isolatorv1.OpenNetworkRequest) (*isolatorv1.OpenNetworkResponse, error) {
 	opener, err := able[isolator.NetworkOpener](l.s)

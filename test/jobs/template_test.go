@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +19,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -29,11 +32,11 @@ type templateSite struct {
 	scheduler *cluster.Jobs
 }
 
-func newTemplateSite(t *testing.T) templateSite {
+func newTemplateSite(t *testing.T, runtimes ...string) templateSite {
 	dir := t.TempDir()
 	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [{"principal": "operator", "secret": "other"}, {"principal": "web", "secret": "secret"}]}`)
 	c := newCluster(t, cluster.Site{
-		Agents: 2, AgentAuthorizer: true, Operator: cluster.Login{Principal: "operator", Secret: "other"},
+		Agents: 2, AgentAuthorizer: true, Operator: cluster.Login{Principal: "operator", Secret: "other"}, Isolators: func(c *cluster.Cluster) string { return otherRuntimes(t, c, runtimes) },
 		Master: fmt.Sprintf(`authentication "basic" { credentials_file = %q }`, credentials),
 	})
 	cluster.Write(t, c.Site.Policies, "site.rego", `package mezzo.authz
@@ -47,6 +50,21 @@ func newTemplateSite(t *testing.T) templateSite {
 	s.Start()
 	s.AwaitLog("msg=subscribed")
 	return templateSite{newUser(t, login, s), c, s}
+}
+
+// otherRuntimes returns a block for isolator-oci with some runtimes, or nothing if there are none.
+func otherRuntimes(t *testing.T, c *cluster.Cluster, names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	must(t, os.Chmod(filepath.Dir(t.TempDir()), 0o711)) // a task without an image must be able to reach its sandbox
+	config := ""
+	for _, name := range names {
+		path, err := exec.LookPath(name)
+		must(t, err)
+		config += fmt.Sprintf("runtime %q { path = %q }\n", name, path)
+	}
+	return c.Plugin("isolator", "oci", "config {\n"+config+"}")
 }
 
 // backend deploys the job web on the first agent.
@@ -182,6 +200,38 @@ func TestTemplates(t *testing.T) {
 	lists("")
 }
 
+// Tasks of runc and crun get new files and their signal without being replaced, also from the next agent.
+func TestTemplatesInOtherRuntimes(t *testing.T) {
+	t.Parallel()
+	s := newTemplateSite(t, "runc", "crun")
+	s.backend(1, "one")
+	const proxy = `command = "busybox httpd -f -p $PORT -h . -c proxy.conf; echo ended";  port "http" {}`
+	s.frontend("runc", proxy+`;  labels = { runtime = "runc" }`, "proxy.conf", "signal")
+	image := pushImage(t, v1.Config{Entrypoint: []string{"/bin/sh", "-c", "exec busybox httpd -f -p $PORT -h $MESOS_SANDBOX"}})
+	s.frontend("crun", fmt.Sprintf(`image = %q;  user = "nobody";  port "http" {};  labels = { runtime = "crun" }`, image), "/etc/httpd.conf", "signal")
+	s.frontend("deaf", `command = "exec sleep 10000";  labels = { runtime = "runc" }`, "proxy.conf", "signal")
+	s.serving("deaf", 1)
+	first := map[string][]string{}
+	for _, name := range []string{"runc", "crun"} {
+		first[name] = s.forwards(name, 1, "one")
+		says(t, s.exec(first[name][0], "busybox", "ls", "/.mezzo-first"), 0) // only isolator-oci mounts that
+		says(t, s.exec(first[name][0], jobproto.ReplaceFiles, "", "/etc/passwd", "x"), 1, "isn't one of the task's files")
+	}
+	reloaded := func(text string) {
+		s.backend(1, text)
+		for name, want := range first {
+			if ids := s.forwards(name, 1, text); !slices.Equal(ids, want) {
+				t.Fatalf("%s was replaced by %s", want, ids)
+			}
+		}
+	}
+	reloaded("two")
+	s.notes("deaf", "so they are replaced: no process handles SIGHUP")
+	s.cluster.Agents[1].Kill()
+	s.cluster.Agents[1].Start()
+	reloaded("three")
+}
+
 // keepsLastGoodFile takes the endpoints away, so the template fails. The last good file is there for a new instance, after a restart.
 func keepsLastGoodFile(s templateSite, id string) {
 	t := s.t
@@ -217,7 +267,7 @@ func TestReplacedFilesAreWhole(t *testing.T) {
 	id := s.serving("reader", 1).Instances[0].ID
 	before := says(t, s.exec(id, "sh", "-c", state), 0, "4321 4321 640", "read-only")
 	for n := range 20 {
-		says(t, s.exec(id, initproto.ReplaceFiles, "", "/etc/f", fmt.Sprintf("begin %s end\n", strings.Repeat(strconv.Itoa(n), 100))), 0, initproto.Replaced)
+		says(t, s.exec(id, jobproto.ReplaceFiles, "", "/etc/f", fmt.Sprintf("begin %s end\n", strings.Repeat(strconv.Itoa(n), 100))), 0, jobproto.Replaced)
 	}
 	says(t, s.exec(id, "cat", "/etc/f"), 0, "begin 1919")
 	says(t, s.exec(id, "cat", "torn"), 1, "No such file")
@@ -225,10 +275,10 @@ func TestReplacedFilesAreWhole(t *testing.T) {
 		t.Errorf("the owner, the mode and the number of mounts were %q, and are %q", before, after)
 	}
 	for _, path := range []string{"/etc/passwd", "/etc", "/missing", "/dev/null", "stdout"} {
-		says(t, s.exec(id, initproto.ReplaceFiles, "", path, "x"), 1, "isn't one of the task's files")
+		says(t, s.exec(id, jobproto.ReplaceFiles, "", path, "x"), 1, "isn't one of the task's files")
 	}
-	says(t, s.exec(id, initproto.ReplaceFiles, "", "/etc/f"), 1, "the arguments must be")
-	says(t, s.exec(id, initproto.ReplaceFiles, "SIGNAL", "/etc/f", "first\n"), 1, "there is no signal")
+	says(t, s.exec(id, jobproto.ReplaceFiles, "", "/etc/f"), 1, "the arguments must be")
+	says(t, s.exec(id, jobproto.ReplaceFiles, "SIGNAL", "/etc/f", "first\n"), 1, "there is no signal")
 }
 
 // mountsBeneath reports whether the kernel is Linux 6.5 or later. Older ones keep the files that were replaced.

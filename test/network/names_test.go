@@ -149,6 +149,50 @@ func TestNamesOfJobs(t *testing.T) {
 		`^hosts: files dns dns$`, `^nameserver 192.0.2.54$`, `status: REFUSED`, `first: run 1 succeeded`)
 }
 
+// Tasks of runc and crun resolve jobs and other names, also after the plugin and its forwarder have died.
+func TestNamesInOtherRuntimes(t *testing.T) {
+	images := t.TempDir()
+	saveImage(t, images)
+	source := filepath.Join(cluster.Suite.Root, "test", "network", "testdata", "lookup.c")
+	plugin := filepath.Join(cluster.Suite.Bin, "isolator-oci")
+	runLocal(t, nil, fmt.Sprintf("musl-gcc -static -o lookup %q; images=%q; cp %q /run/bin", source, images, plugin)+namesPrelude+`
+		mezzo local --print-config | sed "s|^agent {|&\n images { registry = \"$images\" }|" >mine.hcl
+		cat >>mine.hcl <<-END
+		plugin "isolator" "oci" {
+		  config {
+		    runtime "runc" { path = "$(command -v runc)" }
+		    runtime "crun" { path = "$(command -v crun)" }
+		  }
+		}
+		END
+		mezzo plugin lock mine.hcl
+		mezzo local mine.hcl 2>>log & pid=$!
+		mezzo wait --process $pid
+		mezzo job scheduler --data /var/lib/jobs 2>>log-jobs & jobs=$!
+		await 'mezzo job status &>/dev/null'
+		runc=$'labels = { runtime = "runc" }\n' crun=$'labels = { runtime = "crun" }\n'
+		bridge=$'networks = ["bridge"]\n' musl=$'image = "box"\n fetch "/run/tmp/lookup" {\n executable = true\n }'
+		{ service host "$runc"; service host-musl "$crun$musl"; service bridge "$crun$bridge"; service bridge-musl "$runc$bridge$musl"; } | mezzo job run -
+		bridged=$(inside bridge ip -br -4 address show eth0 | grep -o '10\.44\.[0-9.]*')
+		names() {
+			for task in host host-musl bridge bridge-musl; do
+				await "address $task printer | grep -q 198.51.100.3"
+				expect $task bridge $bridged
+				expect $task bridge.default.mezzo $bridged
+				[[ -e /proc/$(process $task)/root/.mezzo-first ]] # only isolator-oci mounts that
+				if grep -q MEZZO_DNS /proc/$(process $task)/environ; then exit 1; fi
+			done
+		}
+		names
+		expect host missing.default.mezzo ''
+		echo the forwarder and the plugin die
+		kill -KILL $(pgrep -x mezzo-dns) $(pgrep -P $pid -x isolator-oci)
+		names
+		cmp /etc/resolv.conf usual
+		kill $jobs
+		stop`)
+}
+
 // An agent that offers port 53 keeps it free for a DNS server. Tasks with their own network still resolve jobs.
 func TestNamesBesideADNSServer(t *testing.T) {
 	runLocal(t, nil, namesPrelude+`

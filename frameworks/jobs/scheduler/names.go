@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -32,7 +32,7 @@ func (t *Team) makeDNSKey(commit store.Commit) {
 // withNames lets a task of a launch resolve the names of jobs, unless it sets the variable for that itself.
 func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	task, env := &l.Version.Spec.Task, info.GetCommand().GetEnvironment()
-	if dropTickets(info) {
+	if dropResolverVariable(info) {
 		return info
 	}
 	// On the agent's network, a resolver would keep other tasks from listening on port 53 of all addresses.
@@ -45,8 +45,8 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 		}
 	}
 	if servers := t.Names.Servers(l.Instance.Address); len(servers) > 0 {
-		ticket := taskdns.Ticket{Domain: t.Domain, Key: t.State().DNSKey(), Servers: servers}
-		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: new(taskdns.Variable), Value: new(ticket.String())})
+		resolver := jobproto.FormatResolver(t.Domain, t.State().DNSKey(), servers)
+		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: new(jobproto.ResolverVariable), Value: &resolver})
 	} else {
 		t.noNames.Do(func() {
 			t.Log.Warn("tasks can't resolve the names of jobs; set task_dns_listen to an address that their agent reaches", "agent", l.Instance.Host)
@@ -55,19 +55,19 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	return info
 }
 
-// dropTickets removes what a job has set the ticket's variable to, and reports whether it has. The agent can't tell that from a ticket.
-func dropTickets(info *mesos.TaskInfo) (found bool) {
-	isTicket := func(assignment string) bool {
+// dropResolverVariable removes what a job has set the variable to, and reports whether it has. The agent would take that for the scheduler's.
+func dropResolverVariable(info *mesos.TaskInfo) (found bool) {
+	isResolver := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")
-		found = found || name == taskdns.Variable
-		return name == taskdns.Variable
+		found = found || name == jobproto.ResolverVariable
+		return name == jobproto.ResolverVariable
 	}
 	if env := info.GetCommand().GetEnvironment(); env != nil {
-		env.Variables = slices.DeleteFunc(env.Variables, func(v *mesos.Environment_Variable) bool { return isTicket(v.GetName()) })
+		env.Variables = slices.DeleteFunc(env.Variables, func(v *mesos.Environment_Variable) bool { return isResolver(v.GetName()) })
 	}
 	if docker := info.GetContainer().GetDocker(); docker != nil {
 		docker.Parameters = slices.DeleteFunc(docker.Parameters, func(p *mesos.Parameter) bool {
-			return (p.GetKey() == "env" || p.GetKey() == "e") && isTicket(p.GetValue())
+			return (p.GetKey() == "env" || p.GetKey() == "e") && isResolver(p.GetValue())
 		})
 	}
 	return found

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 )
 
 func TestChangesSettleBeforeTheyAreRendered(t *testing.T) {
@@ -50,7 +50,7 @@ func TestRenderedFilesAreLimited(t *testing.T) {
 
 func TestWhenADeliveryHasFailedForGood(t *testing.T) {
 	t.Parallel()
-	away, unhandled := errors.New("bad gateway"), refusedError{errors.New(initproto.Unhandled + "SIGHUP")}
+	away, unhandled := errors.New("bad gateway"), refusedError{errors.New(jobproto.Unhandled + "SIGHUP")}
 	for _, test := range []struct {
 		err       error
 		unmet     job.Condition
@@ -65,7 +65,7 @@ func TestWhenADeliveryHasFailedForGood(t *testing.T) {
 	} {
 		d, attempts := &delivery{instance: &job.Instance{Unmet: test.unmet}}, 0
 		for n := 1; n < 20 && attempts == 0; n++ {
-			if _, final := d.judge(test.err, time.Unix(int64(60*n), 0), test.connected); final {
+			if _, final := d.recordAttempt(test.err, time.Unix(int64(60*n), 0), test.connected); final {
 				attempts = n
 			}
 		}

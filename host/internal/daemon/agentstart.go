@@ -130,7 +130,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.inventory.Isolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
 		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.Out, Privileges: a.privileges(), Images: a.images(), ImageCounts: &a.imageStore, Recovered: a.ready, Budget: a.quota,
-		MachineFault: a.fitness().Fault,
+		MachineFault: a.fitness().Fault, Masters: a.masters(), OffersPort53: offersPort53(a.conf),
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),

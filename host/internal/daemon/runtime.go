@@ -75,9 +75,6 @@ func (a *agentDaemon) builtInPlugins() []plugin.Spec {
 		s.Env = winenv.Names()
 	} else {
 		values["masters"] = strings.Join(a.masters(), ",")
-		if offersPort53(a.conf) {
-			values["port_53"] = "offered"
-		}
 	}
 	return []plugin.Spec{s}
 }

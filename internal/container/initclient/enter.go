@@ -4,6 +4,7 @@ package initclient
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -42,6 +43,25 @@ func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, star
 		}
 	})
 	return status, Final(err)
+}
+
+// Output runs a command without input in a container, and returns the beginning of what it has printed to stdout and stderr.
+func (r *Runtime) Output(ctx context.Context, c isolator.Container, as *isolator.Identity, command isolator.Command) (string, error) {
+	const most = 4 << 10
+	ours, theirs, err := proc.SocketPair()
+	if err != nil {
+		return "", err
+	}
+	defer closeFiles(ours)
+	v := visit{request: isolator.EnterRequest{Container: c, ID: "output-" + rand.Text(), Command: command, Identity: as}}
+	v.files[1], v.files[2] = theirs, theirs
+	defer v.closeFiles()
+	var output []byte
+	_, err = r.visit(ctx, &v, func(*Container) {
+		output, _ = io.ReadAll(io.LimitReader(ours, most)) // the caller notices what is missing
+		closeFiles(ours)
+	})
+	return string(output), Final(err)
 }
 
 // visit is a command to run in a container.

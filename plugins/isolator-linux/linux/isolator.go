@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/remount"
-	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/resolver"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -28,13 +28,12 @@ type Config struct {
 	InitPath   string `config:"init_path" doc:"The path of mezzo-init. By default, it's next to the plugin."`
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files and control sockets. By default, that's the plugin's data folder."`
 	Masters    string `config:"masters" doc:"The agent's masters, separated by commas. Tasks can ask job schedulers on their machines for names, even from a network without a route there."`
-	Port53     string `config:"port_53" doc:"The value offered means that the agent offers port 53 to tasks. Those on its network then get no resolver for the names of jobs."`
 }
 
 // Abilities are those of an Isolator.
 var Abilities = append([]isolator.Ability{
 	isolator.CanMount, isolator.CanOpenNetworks, isolator.CanMapUsers, isolator.CanMountVolumes, isolator.CanDenyRoot,
-	isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID, isolator.CanStoreImages,
+	isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID, isolator.CanStoreImages, isolator.CanDiscover,
 }, initclient.Abilities...)
 
 // Isolator starts containers, and keeps the images for all runtimes.
@@ -43,6 +42,8 @@ type Isolator struct {
 	*image.Service
 	system *system
 	names  *resolver.Service
+	// masters are for the resolvers that an agent of 0.1.0 asks for.
+	masters []string
 }
 
 // system implements initclient.System.
@@ -69,8 +70,8 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	s.runtime, err = initclient.New(initclient.Config{
 		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
 	})
-	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Masters: strings.Split(c.Masters, ","), OffersPort53: c.Port53 == "offered", Log: host.Logger}
-	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names}, initclient.Final(err)
+	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Log: host.Logger}
+	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names, masters: strings.Split(c.Masters, ",")}, initclient.Final(err)
 }
 
 // Prepare claims the container. An agent that has loaded the plugin by itself doesn't call it.

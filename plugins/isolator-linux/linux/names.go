@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -19,6 +20,11 @@ func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]is
 
 // launchWithNames creates a container, which can resolve the names of jobs if its scheduler has asked for that.
 func (i *Isolator) launchWithNames(ctx context.Context, r isolator.LaunchRequest) (int, error) {
+	if r.Resolver == nil && r.Command != nil { // an agent of 0.1.0 leaves it in the environment
+		command := *r.Command
+		command.Env, r.Resolver = jobproto.TakeResolver(command.Env, r.Spec.Image, i.masters, false)
+		r.Command = &command
+	}
 	record, err := i.names.Prepare(&r)
 	if err != nil {
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "write the container's resolv.conf: %w", err)
@@ -38,7 +44,7 @@ func (i *Isolator) launchWithNames(ctx context.Context, r isolator.LaunchRequest
 	if record.Network = c.JoinedNetwork; record.Network == "" {
 		record.Network = fmt.Sprintf("/proc/%d/ns/net", c.Pid)
 	} else {
-		i.names.Trust(ctx, record)
+		record.Trust(ctx)
 	}
 	i.names.Serve(ctx, r.Spec.Container.ID, record)
 	return pid, nil

@@ -23,7 +23,7 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 		return s.idle(socket)
 	}
 	if plan.Outside() && plan.Path == initproto.ReplaceFiles {
-		return replace(plan, socket)
+		return runReplace(plan, socket)
 	}
 	var pid int
 	signs, err := signConnections(plan)
@@ -72,8 +72,8 @@ func (s *server) run(socket, status *os.File) syscall.WaitStatus {
 	return s.await(status, s.guests.ended)
 }
 
-// replace stands in for the command initproto.ReplaceFiles.
-func replace(plan *initproto.Plan, socket *os.File) syscall.WaitStatus {
+// runReplace stands in for the command initproto.ReplaceFiles.
+func runReplace(plan *initproto.Plan, socket *os.File) syscall.WaitStatus {
 	_, _ = socket.Write([]byte{initproto.ReplySpawned})
 	if err := replaceFiles(plan); err != nil {
 		_, _ = os.Stderr.WriteString(err.Error() + "\n")

@@ -25,12 +25,13 @@ const controlFile = "control"
 
 // request asks a holder for one thing. A newer plugin talks to older holders, so requests and replies only grow.
 type request struct {
-	Input   *isolator.InputRequest       `json:",omitempty"`
-	Tell    *first.Message               `json:",omitempty"` // passed on to the first process
-	Visit   *visit                       `json:",omitempty"`
-	Mount   *isolator.ChangeMountRequest `json:",omitempty"`
-	Inspect bool                         `json:",omitempty"`
-	Nest    bool                         `json:",omitempty"` // the connection stays open until the container ends
+	Input   *isolator.InputRequest        `json:",omitempty"`
+	Tell    *first.Message                `json:",omitempty"` // passed on to the first process
+	Visit   *visit                        `json:",omitempty"`
+	Mount   *isolator.ChangeMountRequest  `json:",omitempty"`
+	Replace *isolator.ReplaceFilesRequest `json:",omitempty"`
+	Inspect bool                          `json:",omitempty"`
+	Nest    bool                          `json:",omitempty"` // the connection stays open until the container ends
 }
 
 // reply is a holder's answer. The first process answers visits, so this reads a [first.Answer], too.
@@ -38,6 +39,7 @@ type reply struct {
 	first.Answer
 	Inspection *isolator.Inspection `json:",omitempty"`
 	Heritage   *heritage            `json:",omitempty"`
+	Unhandled  string               `json:",omitempty"` // a signal of Replace
 }
 
 // atShortPath calls use with a path of a socket that fits into a socket address.
@@ -153,6 +155,9 @@ func (c *Container) serve(caller *first.Conn) {
 	case r.Mount != nil:
 		mounts, _ := c.namespaces[0].(*os.File)
 		err = c.changes.Make(remount.Sandbox{Mounts: mounts, Path: c.Sandbox, Inside: c.Command.Sandbox}, *r.Mount)
+	case r.Replace != nil:
+		<-c.started
+		answer.Unhandled, err = c.replaceFiles(*r.Replace)
 	case r.Inspect:
 		answer.Inspection = c.inspect()
 	case r.Nest:

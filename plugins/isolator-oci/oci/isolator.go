@@ -19,6 +19,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/keeper"
@@ -32,6 +33,7 @@ type Isolator struct {
 	log    *slog.Logger
 
 	sessions sessions
+	names    *resolver.Service
 }
 
 // New returns an isolator. It warns about runtimes that don't work.
@@ -42,7 +44,14 @@ func New(ctx context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	if err := c.check(ctx, host); err != nil {
 		return nil, err
 	}
-	return &Isolator{Keeper: keeper.New(host.DataDir), config: c, data: host.DataDir, log: host.Logger, sessions: sessions{all: map[sessionID]session{}}}, nil
+	data, err := filepath.EvalSymlinks(host.DataDir) // holders follow no links to the sources of mounts
+	if err != nil {
+		return nil, err
+	}
+	return &Isolator{
+		Keeper: keeper.New(host.DataDir), config: c, data: host.DataDir, log: host.Logger,
+		sessions: sessions{all: map[sessionID]session{}}, names: &resolver.Service{Folder: filepath.Join(data, "dns"), Log: host.Logger},
+	}, nil
 }
 
 // runtimeFile has the container's runtime. The configuration may change while the container runs.
@@ -95,6 +104,10 @@ func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 	if err != nil {
 		return 0, err
 	}
+	record, err := i.names.Prepare(&r)
+	if err != nil {
+		return 0, sdk.Errorf(sdk.FailedPrecondition, "write the container's resolv.conf: %w", err)
+	}
 	c, err := newContainer(runtime, folder, r)
 	if err != nil {
 		return 0, err
@@ -105,12 +118,23 @@ func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 	if r.Spec.Container.Parent != "" && c.Parent == "" {
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "the container's parent has ended")
 	}
-	return i.Hold(ctx, r.Spec.Container, c)
+	network, err := c.noteNetwork(r.Plan)
+	if err != nil {
+		return 0, err
+	}
+	pid, err := i.Hold(ctx, r.Spec.Container, c)
+	if err == nil && record != nil {
+		i.serveNames(ctx, r.Spec.Container.ID, pid, network, record)
+	}
+	return pid, err
 }
 
 // Cleanup removes everything that the container has left, also in the runtime.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
 	i.sessions.forget(func(id sessionID) bool { return id.container == r.Container.ID })
+	if err := i.names.Remove(r.Container.ID); err != nil {
+		return err
+	}
 	runtime, folder, err := i.runtimeOf(r.Container)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) || sdk.CodeOf(err) == sdk.NotFound { // it was never launched

@@ -20,7 +20,7 @@ var pretended = []isolator.Ability{
 	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanMount,
 	isolator.CanOpenNetworks, isolator.CanMapUsers, isolator.CanLimit, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
 	isolator.CanMountVolumes, isolator.CanRotate, isolator.CanHold, isolator.CanDenyRoot, isolator.CanBePrivileged, isolator.CanProtectRoot,
-	isolator.CanShareMachinePID, isolator.CanStoreImages,
+	isolator.CanShareMachinePID, isolator.CanStoreImages, isolator.CanDiscover,
 }
 
 // pretender runs commands as plain processes. It declares all abilities, and its calls succeed, but they do nothing.
@@ -116,6 +116,10 @@ func (pretender) Usage(context.Context, isolator.UsageRequest) (map[string]isola
 func (pretender) ChangeMount(context.Context, isolator.ChangeMountRequest) error { return nil }
 func (pretender) OpenNetwork(context.Context, isolator.OpenNetworkRequest) error { return nil }
 func (pretender) MapsIDs(context.Context, isolator.MapsIDsRequest) (bool, error) { return true, nil }
+
+func (pretender) ReplaceFiles(context.Context, isolator.ReplaceFilesRequest) (string, error) {
+	return "", nil
+}
 
 func (pretender) OpenImages(context.Context, isolator.OpenImagesRequest, func(), func(time.Duration)) error {
 	return nil

@@ -105,6 +105,12 @@ func (i *Isolator) ChangeMount(ctx context.Context, r contract.ChangeMountReques
 	return i.plugin.Wrap(err)
 }
 
+// ReplaceFiles replaces secret volumes of a running container, and signals it.
+func (i *Isolator) ReplaceFiles(ctx context.Context, r contract.ReplaceFilesRequest) (unhandled string, err error) {
+	response, err := i.runtime.ReplaceFiles(ctx, isolatorconv.ReplaceFilesRequestToProto(operation(), r))
+	return display.Excerpt(response.GetUnhandled(), maxText), i.plugin.Wrap(err)
+}
+
 // OpenNetwork changes the settings of a container's network.
 func (i *Isolator) OpenNetwork(ctx context.Context, r contract.OpenNetworkRequest) error {
 	_, err := i.runtime.OpenNetwork(ctx, isolatorconv.OpenNetworkRequestToProto(r))

@@ -888,6 +888,7 @@ func LaunchRequestToProto(operationID string, x isolator.LaunchRequest) *v1.Laun
 		Memo:        x.Memo,
 		Hold:        x.Hold,
 		Overlap:     x.Overlap,
+		Resolver:    convert.ToOptional(x.Resolver, ResolverToProto),
 	}
 }
 
@@ -903,11 +904,34 @@ func LaunchRequestFromProto(p *v1.LaunchRequest) (x isolator.LaunchRequest, err 
 		Memo:        p.GetMemo(),
 		Hold:        p.GetHold(),
 		Overlap:     p.GetOverlap(),
+		Resolver:    convert.FromOptional(p.GetResolver(), ResolverFromProto),
 	}
 	if x.Spec, err = SpecFromProto(p.GetSpec()); err != nil {
 		return x, fmt.Errorf("spec: %w", err)
 	}
 	return x, nil
+}
+
+// ResolverToProto encodes a value of the type Resolver.
+func ResolverToProto(x isolator.Resolver) *v1.Resolver {
+	return &v1.Resolver{
+		Domain:         x.Domain,
+		Key:            x.Key,
+		Servers:        x.Servers,
+		Masters:        x.Masters,
+		OwnNetworkOnly: x.OwnNetworkOnly,
+	}
+}
+
+// ResolverFromProto decodes a message. nil is an empty one.
+func ResolverFromProto(p *v1.Resolver) isolator.Resolver {
+	return isolator.Resolver{
+		Domain:         p.GetDomain(),
+		Key:            p.GetKey(),
+		Servers:        p.GetServers(),
+		Masters:        p.GetMasters(),
+		OwnNetworkOnly: p.GetOwnNetworkOnly(),
+	}
 }
 
 // CommandToProto encodes a value of the type Command.
@@ -1405,6 +1429,43 @@ func ChangeMountRequestFromProto(p *v1.ChangeMountRequest) isolator.ChangeMountR
 		ReadOnly:    p.GetReadOnly(),
 		FirstID:     p.GetFirstId(),
 		Remove:      p.GetRemove(),
+	}
+}
+
+// ReplaceFilesRequestToProto encodes a value of the type ReplaceFilesRequest.
+func ReplaceFilesRequestToProto(operationID string, x isolator.ReplaceFilesRequest) *v1.ReplaceFilesRequest {
+	return &v1.ReplaceFilesRequest{
+		OperationId: operationID,
+		Container:   ContainerToProto(x.Container),
+		Files:       convert.List(x.Files, FileToProto),
+		Signals:     x.Signals,
+		Identity:    convert.ToOptional(x.Identity, IdentityToProto),
+	}
+}
+
+// ReplaceFilesRequestFromProto decodes a message. nil is an empty one.
+func ReplaceFilesRequestFromProto(p *v1.ReplaceFilesRequest) isolator.ReplaceFilesRequest {
+	return isolator.ReplaceFilesRequest{
+		Container: ContainerFromProto(p.GetContainer()),
+		Files:     convert.List(p.GetFiles(), FileFromProto),
+		Signals:   p.GetSignals(),
+		Identity:  convert.FromOptional(p.GetIdentity(), IdentityFromProto),
+	}
+}
+
+// FileToProto encodes a value of the type File.
+func FileToProto(x isolator.File) *v1.File {
+	return &v1.File{
+		Path:    x.Path,
+		Content: x.Content,
+	}
+}
+
+// FileFromProto decodes a message. nil is an empty one.
+func FileFromProto(p *v1.File) isolator.File {
+	return isolator.File{
+		Path:    p.GetPath(),
+		Content: p.GetContent(),
 	}
 }
 

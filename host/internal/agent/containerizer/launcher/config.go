@@ -96,6 +96,9 @@ type Config struct {
 	MachineFault func(sandbox string) string
 	// Rotation limits the files stdout and stderr of containers, if their runtime can.
 	Rotation isolator.Rotation
+	// Masters and OffersPort53 are for the resolvers of containers; see isolator.Resolver.
+	Masters      []string
+	OffersPort53 bool
 	// Ports is a file that every container holds, so that no task takes certain ports while the agent is away; nil for none.
 	Ports  *os.File
 	Logger *slog.Logger

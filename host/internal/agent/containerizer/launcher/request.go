@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -38,6 +39,9 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	}
 	if len(m.RootFS) == 0 {
 		r.Confinement.Cwd = spec.Sandbox
+	}
+	if i.can(isolator.CanDiscover) {
+		r.Spec.Env, r.Resolver = jobproto.TakeResolver(r.Spec.Env, r.Spec.Image, l.config.Masters, l.config.OffersPort53)
 	}
 	if i.builtIn { // these can be large, and are only for deciding
 		r.Spec.Labels, r.Spec.Image = nil, onlyVariables(m.image)

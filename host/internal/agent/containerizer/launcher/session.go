@@ -4,9 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/drain"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -90,6 +94,9 @@ func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, s
 		p.pid = pid
 		started <- p.c.attached.takeStreams(streams)
 	}
+	if replacer, ok := as[isolator.FileReplacer](p.runtime, isolator.CanDiscover); ok && r.Command.Path == jobproto.ReplaceFiles {
+		return replaceFiles(p, replacer, r, begin)
+	}
 	if enterer, ok := as[isolator.Enterer](p.runtime, isolator.CanEnter); ok {
 		return enterer.Enter(p.ctx, r, begin)
 	}
@@ -102,6 +109,35 @@ func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, s
 		status, last = isolator.ExitStatus{Code: 1, Known: true}, p.runtime.named(err).Error()+"\n"
 	}
 	return status, err
+}
+
+// replaceFiles carries out a session with the command jobproto.ReplaceFiles, and prints the result as that command would.
+func replaceFiles(p *process, replacer isolator.FileReplacer, r isolator.EnterRequest, begin func(pid int)) (isolator.ExitStatus, error) {
+	var unhandled string
+	request, err := jobproto.ParseSession(r)
+	if err == nil {
+		unhandled, err = replacer.ReplaceFiles(p.ctx, request)
+	}
+	if err != nil {
+		if !sdk.CodeOf(err).Final() { // the session fails to start, so its client tries again
+			return isolator.ExitStatus{}, err
+		}
+		err = p.runtime.explain(p.ctx, "replace files", err)
+	}
+	stdout, stderr, status := jobproto.Output(unhandled, err)
+	for path, text := range map[string]string{r.Stdin: "", r.Stdout: stdout, r.Stderr: stderr} {
+		if path == "" {
+			continue
+		}
+		conn, err := new(net.Dialer).DialContext(p.ctx, "unix", path)
+		if err != nil {
+			return status, fmt.Errorf("connect to the session's streams: %w", err)
+		}
+		_, _ = io.WriteString(conn, text) // it fits into the socket's buffer
+		_ = conn.Close()
+	}
+	begin(0)
+	return status, nil
 }
 
 // execRequest converts a request for a launcher that only has Exec.

@@ -3591,7 +3591,9 @@ type LaunchRequest struct {
 	Hold string `protobuf:"bytes,10,opt,name=hold,proto3" json:"hold,omitempty"`
 	// Launch may return as soon as the first process exists, so that the isolators work while it sets the container up. Start then waits for
 	// that, and returns its errors.
-	Overlap       bool `protobuf:"varint,11,opt,name=overlap,proto3" json:"overlap,omitempty"`
+	Overlap bool `protobuf:"varint,11,opt,name=overlap,proto3" json:"overlap,omitempty"`
+	// Not set if the container only has its usual DNS servers (ability discovery).
+	Resolver      *Resolver `protobuf:"bytes,12,opt,name=resolver,proto3,oneof" json:"resolver,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3703,6 +3705,99 @@ func (x *LaunchRequest) GetOverlap() bool {
 	return false
 }
 
+func (x *LaunchRequest) GetResolver() *Resolver {
+	if x != nil {
+		return x.Resolver
+	}
+	return nil
+}
+
+// Resolver says how a container resolves the names of jobs. The launcher gives the container a DNS server that outlives the plugin. That
+// server asks `servers` for the names of jobs, and the container's usual servers for all others. If the launcher can't provide one, the
+// container starts with its usual servers.
+type Resolver struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The domain of the container's team, such as ml.mezzo. The names of all jobs are below its parent, such as mezzo.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// Signs queries and answers with TSIG (RFC 8945) and hmac-sha256. The text itself is the secret, and `domain` is the key's name. Ignore
+	// answers without that signature. The container must not see the key.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The job schedulers, as IP:port. A tenant can name any address, so send the queries from the container's network, as its user.
+	Servers []string `protobuf:"bytes,3,rep,name=servers,proto3" json:"servers,omitempty"`
+	// The agent's masters, as host:port. A server at port 5055 of these hosts or of loopback may be asked from the machine's network
+	// instead, if an isolator has given the container a network.
+	Masters []string `protobuf:"bytes,4,rep,name=masters,proto3" json:"masters,omitempty"`
+	// The agent offers port 53 to tasks, so nothing may listen on it in the machine's network for this container.
+	OwnNetworkOnly bool `protobuf:"varint,5,opt,name=own_network_only,json=ownNetworkOnly,proto3" json:"own_network_only,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Resolver) Reset() {
+	*x = Resolver{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Resolver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Resolver) ProtoMessage() {}
+
+func (x *Resolver) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Resolver.ProtoReflect.Descriptor instead.
+func (*Resolver) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *Resolver) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *Resolver) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Resolver) GetServers() []string {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+func (x *Resolver) GetMasters() []string {
+	if x != nil {
+		return x.Masters
+	}
+	return nil
+}
+
+func (x *Resolver) GetOwnNetworkOnly() bool {
+	if x != nil {
+		return x.OwnNetworkOnly
+	}
+	return false
+}
+
 // Command is a program to run. Its parts need not be UTF-8.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3718,7 +3813,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +3825,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[47]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +3838,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{47}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Command) GetPath() []byte {
@@ -3786,7 +3881,7 @@ type TaskMount struct {
 
 func (x *TaskMount) Reset() {
 	*x = TaskMount{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3893,7 @@ func (x *TaskMount) String() string {
 func (*TaskMount) ProtoMessage() {}
 
 func (x *TaskMount) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[48]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +3906,7 @@ func (x *TaskMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskMount.ProtoReflect.Descriptor instead.
 func (*TaskMount) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{48}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TaskMount) GetMount() *Mount {
@@ -3862,7 +3957,7 @@ type Rotation struct {
 
 func (x *Rotation) Reset() {
 	*x = Rotation{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3874,7 +3969,7 @@ func (x *Rotation) String() string {
 func (*Rotation) ProtoMessage() {}
 
 func (x *Rotation) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[49]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3887,7 +3982,7 @@ func (x *Rotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotation.ProtoReflect.Descriptor instead.
 func (*Rotation) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{49}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Rotation) GetSize() uint64 {
@@ -3921,7 +4016,7 @@ type Users struct {
 
 func (x *Users) Reset() {
 	*x = Users{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3933,7 +4028,7 @@ func (x *Users) String() string {
 func (*Users) ProtoMessage() {}
 
 func (x *Users) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[50]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3946,7 +4041,7 @@ func (x *Users) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Users.ProtoReflect.Descriptor instead.
 func (*Users) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{50}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Users) GetFirstId() uint32 {
@@ -4039,7 +4134,7 @@ type Confinement struct {
 
 func (x *Confinement) Reset() {
 	*x = Confinement{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4146,7 @@ func (x *Confinement) String() string {
 func (*Confinement) ProtoMessage() {}
 
 func (x *Confinement) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[51]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4159,7 @@ func (x *Confinement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confinement.ProtoReflect.Descriptor instead.
 func (*Confinement) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{51}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Confinement) GetUid() uint32 {
@@ -4249,7 +4344,7 @@ type LaunchResponse struct {
 
 func (x *LaunchResponse) Reset() {
 	*x = LaunchResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4356,7 @@ func (x *LaunchResponse) String() string {
 func (*LaunchResponse) ProtoMessage() {}
 
 func (x *LaunchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[52]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4369,7 @@ func (x *LaunchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaunchResponse.ProtoReflect.Descriptor instead.
 func (*LaunchResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{52}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LaunchResponse) GetPid() int32 {
@@ -4302,7 +4397,7 @@ type StartRequest struct {
 
 func (x *StartRequest) Reset() {
 	*x = StartRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4314,7 +4409,7 @@ func (x *StartRequest) String() string {
 func (*StartRequest) ProtoMessage() {}
 
 func (x *StartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[53]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4327,7 +4422,7 @@ func (x *StartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRequest.ProtoReflect.Descriptor instead.
 func (*StartRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{53}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *StartRequest) GetOperationId() string {
@@ -4353,7 +4448,7 @@ type StartResponse struct {
 
 func (x *StartResponse) Reset() {
 	*x = StartResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4365,7 +4460,7 @@ func (x *StartResponse) String() string {
 func (*StartResponse) ProtoMessage() {}
 
 func (x *StartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[54]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4378,7 +4473,7 @@ func (x *StartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartResponse.ProtoReflect.Descriptor instead.
 func (*StartResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{54}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{55}
 }
 
 // WaitRequest names the container to wait for.
@@ -4391,7 +4486,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4403,7 +4498,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[55]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4416,7 +4511,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{55}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WaitRequest) GetContainer() *Container {
@@ -4443,7 +4538,7 @@ type ExitStatus struct {
 
 func (x *ExitStatus) Reset() {
 	*x = ExitStatus{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4455,7 +4550,7 @@ func (x *ExitStatus) String() string {
 func (*ExitStatus) ProtoMessage() {}
 
 func (x *ExitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[56]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4468,7 +4563,7 @@ func (x *ExitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExitStatus.ProtoReflect.Descriptor instead.
 func (*ExitStatus) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{56}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ExitStatus) GetCode() uint32 {
@@ -4509,7 +4604,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4521,7 +4616,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[57]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4534,7 +4629,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{57}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WaitResponse) GetStatus() *ExitStatus {
@@ -4564,7 +4659,7 @@ type SignalRequest struct {
 
 func (x *SignalRequest) Reset() {
 	*x = SignalRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4576,7 +4671,7 @@ func (x *SignalRequest) String() string {
 func (*SignalRequest) ProtoMessage() {}
 
 func (x *SignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[58]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4589,7 +4684,7 @@ func (x *SignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalRequest.ProtoReflect.Descriptor instead.
 func (*SignalRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{58}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SignalRequest) GetOperationId() string {
@@ -4643,7 +4738,7 @@ type SignalResponse struct {
 
 func (x *SignalResponse) Reset() {
 	*x = SignalResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4655,7 +4750,7 @@ func (x *SignalResponse) String() string {
 func (*SignalResponse) ProtoMessage() {}
 
 func (x *SignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[59]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4668,7 +4763,7 @@ func (x *SignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalResponse.ProtoReflect.Descriptor instead.
 func (*SignalResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{59}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{60}
 }
 
 // ExecRequest is a command to run in a container.
@@ -4696,7 +4791,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4708,7 +4803,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[60]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4721,7 +4816,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{60}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExecRequest) GetOperationId() string {
@@ -4811,7 +4906,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4823,7 +4918,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[61]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4836,7 +4931,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{61}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExecResponse) GetStatus() *ExitStatus {
@@ -4861,7 +4956,7 @@ type InputRequest struct {
 
 func (x *InputRequest) Reset() {
 	*x = InputRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[62]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +4968,7 @@ func (x *InputRequest) String() string {
 func (*InputRequest) ProtoMessage() {}
 
 func (x *InputRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[62]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +4981,7 @@ func (x *InputRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InputRequest.ProtoReflect.Descriptor instead.
 func (*InputRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{62}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *InputRequest) GetOperationId() string {
@@ -4926,7 +5021,7 @@ type InputResponse struct {
 
 func (x *InputResponse) Reset() {
 	*x = InputResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[63]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4938,7 +5033,7 @@ func (x *InputResponse) String() string {
 func (*InputResponse) ProtoMessage() {}
 
 func (x *InputResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[63]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4951,7 +5046,7 @@ func (x *InputResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InputResponse.ProtoReflect.Descriptor instead.
 func (*InputResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{63}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{64}
 }
 
 // ResizeRequest has the new size of a terminal.
@@ -4968,7 +5063,7 @@ type ResizeRequest struct {
 
 func (x *ResizeRequest) Reset() {
 	*x = ResizeRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[64]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4980,7 +5075,7 @@ func (x *ResizeRequest) String() string {
 func (*ResizeRequest) ProtoMessage() {}
 
 func (x *ResizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[64]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4993,7 +5088,7 @@ func (x *ResizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{64}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ResizeRequest) GetOperationId() string {
@@ -5033,7 +5128,7 @@ type ResizeResponse struct {
 
 func (x *ResizeResponse) Reset() {
 	*x = ResizeResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[65]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5045,7 +5140,7 @@ func (x *ResizeResponse) String() string {
 func (*ResizeResponse) ProtoMessage() {}
 
 func (x *ResizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[65]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5058,7 +5153,7 @@ func (x *ResizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{65}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{66}
 }
 
 // EnterRequest is a command to run in a container, with the namespaces, limits, rights and working directory of the container's own.
@@ -5084,7 +5179,7 @@ type EnterRequest struct {
 
 func (x *EnterRequest) Reset() {
 	*x = EnterRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[66]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5096,7 +5191,7 @@ func (x *EnterRequest) String() string {
 func (*EnterRequest) ProtoMessage() {}
 
 func (x *EnterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[66]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5109,7 +5204,7 @@ func (x *EnterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnterRequest.ProtoReflect.Descriptor instead.
 func (*EnterRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{66}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *EnterRequest) GetContainer() *Container {
@@ -5181,7 +5276,7 @@ type EnterResponse struct {
 
 func (x *EnterResponse) Reset() {
 	*x = EnterResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[67]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5288,7 @@ func (x *EnterResponse) String() string {
 func (*EnterResponse) ProtoMessage() {}
 
 func (x *EnterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[67]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5301,7 @@ func (x *EnterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnterResponse.ProtoReflect.Descriptor instead.
 func (*EnterResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{67}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *EnterResponse) GetPid() int32 {
@@ -5242,7 +5337,7 @@ type Identity struct {
 
 func (x *Identity) Reset() {
 	*x = Identity{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[68]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5254,7 +5349,7 @@ func (x *Identity) String() string {
 func (*Identity) ProtoMessage() {}
 
 func (x *Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[68]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5267,7 +5362,7 @@ func (x *Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Identity.ProtoReflect.Descriptor instead.
 func (*Identity) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{68}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Identity) GetUid() uint32 {
@@ -5336,7 +5431,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[69]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5348,7 +5443,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[69]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5361,7 +5456,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{69}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *InspectRequest) GetContainer() *Container {
@@ -5381,7 +5476,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[70]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5393,7 +5488,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[70]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5406,7 +5501,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{70}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *InspectResponse) GetInspection() *Inspection {
@@ -5433,7 +5528,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[71]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5445,7 +5540,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[71]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5458,7 +5553,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{71}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Inspection) GetMemo() []byte {
@@ -5503,7 +5598,7 @@ type NetworkProcess struct {
 
 func (x *NetworkProcess) Reset() {
 	*x = NetworkProcess{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[72]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5515,7 +5610,7 @@ func (x *NetworkProcess) String() string {
 func (*NetworkProcess) ProtoMessage() {}
 
 func (x *NetworkProcess) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[72]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5528,7 +5623,7 @@ func (x *NetworkProcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkProcess.ProtoReflect.Descriptor instead.
 func (*NetworkProcess) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{72}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *NetworkProcess) GetPid() int32 {
@@ -5582,7 +5677,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[73]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5594,7 +5689,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[73]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5607,7 +5702,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{73}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CheckRequest) GetContainer() *Container {
@@ -5697,7 +5792,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[74]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5709,7 +5804,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[74]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5722,7 +5817,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{74}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CheckResponse) GetResult() *CheckResult {
@@ -5751,7 +5846,7 @@ type CheckResult struct {
 
 func (x *CheckResult) Reset() {
 	*x = CheckResult{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[75]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5763,7 +5858,7 @@ func (x *CheckResult) String() string {
 func (*CheckResult) ProtoMessage() {}
 
 func (x *CheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[75]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5776,7 +5871,7 @@ func (x *CheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResult.ProtoReflect.Descriptor instead.
 func (*CheckResult) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{75}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CheckResult) GetFailure() string {
@@ -5824,7 +5919,7 @@ type StateRequest struct {
 
 func (x *StateRequest) Reset() {
 	*x = StateRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[76]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5836,7 +5931,7 @@ func (x *StateRequest) String() string {
 func (*StateRequest) ProtoMessage() {}
 
 func (x *StateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[76]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5849,7 +5944,7 @@ func (x *StateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateRequest.ProtoReflect.Descriptor instead.
 func (*StateRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{76}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StateRequest) GetContainers() []*Container {
@@ -5869,7 +5964,7 @@ type StateResponse struct {
 
 func (x *StateResponse) Reset() {
 	*x = StateResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[77]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5881,7 +5976,7 @@ func (x *StateResponse) String() string {
 func (*StateResponse) ProtoMessage() {}
 
 func (x *StateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[77]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5894,7 +5989,7 @@ func (x *StateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateResponse.ProtoReflect.Descriptor instead.
 func (*StateResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{77}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StateResponse) GetStates() []*State {
@@ -5917,7 +6012,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[78]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6024,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[78]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6037,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{78}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *State) GetStarted() bool {
@@ -5979,7 +6074,7 @@ type ChangeMountRequest struct {
 
 func (x *ChangeMountRequest) Reset() {
 	*x = ChangeMountRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[79]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5991,7 +6086,7 @@ func (x *ChangeMountRequest) String() string {
 func (*ChangeMountRequest) ProtoMessage() {}
 
 func (x *ChangeMountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[79]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6004,7 +6099,7 @@ func (x *ChangeMountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMountRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMountRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{79}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ChangeMountRequest) GetOperationId() string {
@@ -6065,7 +6160,7 @@ type ChangeMountResponse struct {
 
 func (x *ChangeMountResponse) Reset() {
 	*x = ChangeMountResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[80]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6077,7 +6172,7 @@ func (x *ChangeMountResponse) String() string {
 func (*ChangeMountResponse) ProtoMessage() {}
 
 func (x *ChangeMountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[80]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6090,7 +6185,188 @@ func (x *ChangeMountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMountResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMountResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{80}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{81}
+}
+
+// ReplaceFilesRequest has new contents for secret volumes.
+type ReplaceFilesRequest struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	OperationId string                 `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	Container   *Container             `protobuf:"bytes,2,opt,name=container,proto3" json:"container,omitempty"`
+	// At least one. Each keeps its owner and its mode, and stays read-only.
+	Files []*File `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"`
+	// Names such as SIGHUP. Each goes to the topmost processes of the container that handle it, so it ends no shell that waits for a server.
+	Signals []string `protobuf:"bytes,4,rep,name=signals,proto3" json:"signals,omitempty"`
+	// The user who asks. Not set for the user of the container's command. Only that user's files may be replaced.
+	Identity      *Identity `protobuf:"bytes,5,opt,name=identity,proto3,oneof" json:"identity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceFilesRequest) Reset() {
+	*x = ReplaceFilesRequest{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceFilesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceFilesRequest) ProtoMessage() {}
+
+func (x *ReplaceFilesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceFilesRequest.ProtoReflect.Descriptor instead.
+func (*ReplaceFilesRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *ReplaceFilesRequest) GetOperationId() string {
+	if x != nil {
+		return x.OperationId
+	}
+	return ""
+}
+
+func (x *ReplaceFilesRequest) GetContainer() *Container {
+	if x != nil {
+		return x.Container
+	}
+	return nil
+}
+
+func (x *ReplaceFilesRequest) GetFiles() []*File {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *ReplaceFilesRequest) GetSignals() []string {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *ReplaceFilesRequest) GetIdentity() *Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+// File is the new content of a secret volume.
+type File struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absolute in the container, or relative to the sandbox. The container controls it: refuse anything but a secret volume.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// It can have secrets: write none of it to a disk.
+	Content       []byte `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *File) Reset() {
+	*x = File{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *File) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*File) ProtoMessage() {}
+
+func (x *File) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use File.ProtoReflect.Descriptor instead.
+func (*File) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *File) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *File) GetContent() []byte {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+// ReplaceFilesResponse means that the files are replaced.
+type ReplaceFilesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first signal that no process handles. Neither it nor the later ones were sent. Empty if all were sent.
+	Unhandled     string `protobuf:"bytes,1,opt,name=unhandled,proto3" json:"unhandled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceFilesResponse) Reset() {
+	*x = ReplaceFilesResponse{}
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceFilesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceFilesResponse) ProtoMessage() {}
+
+func (x *ReplaceFilesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceFilesResponse.ProtoReflect.Descriptor instead.
+func (*ReplaceFilesResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *ReplaceFilesResponse) GetUnhandled() string {
+	if x != nil {
+		return x.Unhandled
+	}
+	return ""
 }
 
 // OpenNetworkRequest names a network namespace, which can be that of a container that another launcher has started. Settings that
@@ -6107,7 +6383,7 @@ type OpenNetworkRequest struct {
 
 func (x *OpenNetworkRequest) Reset() {
 	*x = OpenNetworkRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[81]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6119,7 +6395,7 @@ func (x *OpenNetworkRequest) String() string {
 func (*OpenNetworkRequest) ProtoMessage() {}
 
 func (x *OpenNetworkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[81]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6132,7 +6408,7 @@ func (x *OpenNetworkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenNetworkRequest.ProtoReflect.Descriptor instead.
 func (*OpenNetworkRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{81}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *OpenNetworkRequest) GetContainer() *Container {
@@ -6165,7 +6441,7 @@ type OpenNetworkResponse struct {
 
 func (x *OpenNetworkResponse) Reset() {
 	*x = OpenNetworkResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[82]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6453,7 @@ func (x *OpenNetworkResponse) String() string {
 func (*OpenNetworkResponse) ProtoMessage() {}
 
 func (x *OpenNetworkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[82]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6466,7 @@ func (x *OpenNetworkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenNetworkResponse.ProtoReflect.Descriptor instead.
 func (*OpenNetworkResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{82}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{86}
 }
 
 // MapsIDsRequest names a folder on the machine, and the `first_id` of a user namespace.
@@ -6204,7 +6480,7 @@ type MapsIDsRequest struct {
 
 func (x *MapsIDsRequest) Reset() {
 	*x = MapsIDsRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[83]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6216,7 +6492,7 @@ func (x *MapsIDsRequest) String() string {
 func (*MapsIDsRequest) ProtoMessage() {}
 
 func (x *MapsIDsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[83]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6229,7 +6505,7 @@ func (x *MapsIDsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapsIDsRequest.ProtoReflect.Descriptor instead.
 func (*MapsIDsRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{83}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MapsIDsRequest) GetPath() string {
@@ -6256,7 +6532,7 @@ type MapsIDsResponse struct {
 
 func (x *MapsIDsResponse) Reset() {
 	*x = MapsIDsResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[84]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6268,7 +6544,7 @@ func (x *MapsIDsResponse) String() string {
 func (*MapsIDsResponse) ProtoMessage() {}
 
 func (x *MapsIDsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[84]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6281,7 +6557,7 @@ func (x *MapsIDsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapsIDsResponse.ProtoReflect.Descriptor instead.
 func (*MapsIDsResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{84}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *MapsIDsResponse) GetMaps() bool {
@@ -6306,7 +6582,7 @@ type OpenImagesRequest struct {
 
 func (x *OpenImagesRequest) Reset() {
 	*x = OpenImagesRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[85]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6318,7 +6594,7 @@ func (x *OpenImagesRequest) String() string {
 func (*OpenImagesRequest) ProtoMessage() {}
 
 func (x *OpenImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[85]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6331,7 +6607,7 @@ func (x *OpenImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenImagesRequest.ProtoReflect.Descriptor instead.
 func (*OpenImagesRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{85}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *OpenImagesRequest) GetInstance() string {
@@ -6395,7 +6671,7 @@ type ImageSettings struct {
 
 func (x *ImageSettings) Reset() {
 	*x = ImageSettings{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[86]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +6683,7 @@ func (x *ImageSettings) String() string {
 func (*ImageSettings) ProtoMessage() {}
 
 func (x *ImageSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[86]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6696,7 @@ func (x *ImageSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageSettings.ProtoReflect.Descriptor instead.
 func (*ImageSettings) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{86}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ImageSettings) GetFolder() string {
@@ -6574,7 +6850,7 @@ type ImageRedirects struct {
 
 func (x *ImageRedirects) Reset() {
 	*x = ImageRedirects{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[87]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6586,7 +6862,7 @@ func (x *ImageRedirects) String() string {
 func (*ImageRedirects) ProtoMessage() {}
 
 func (x *ImageRedirects) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[87]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6599,7 +6875,7 @@ func (x *ImageRedirects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageRedirects.ProtoReflect.Descriptor instead.
 func (*ImageRedirects) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{87}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ImageRedirects) GetRegistry() string {
@@ -6629,7 +6905,7 @@ type HeldImage struct {
 
 func (x *HeldImage) Reset() {
 	*x = HeldImage{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[88]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6641,7 +6917,7 @@ func (x *HeldImage) String() string {
 func (*HeldImage) ProtoMessage() {}
 
 func (x *HeldImage) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[88]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6654,7 +6930,7 @@ func (x *HeldImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldImage.ProtoReflect.Descriptor instead.
 func (*HeldImage) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{88}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HeldImage) GetName() string {
@@ -6696,7 +6972,7 @@ type OpenImagesResponse struct {
 
 func (x *OpenImagesResponse) Reset() {
 	*x = OpenImagesResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[89]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6708,7 +6984,7 @@ func (x *OpenImagesResponse) String() string {
 func (*OpenImagesResponse) ProtoMessage() {}
 
 func (x *OpenImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[89]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6721,7 +6997,7 @@ func (x *OpenImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenImagesResponse.ProtoReflect.Descriptor instead.
 func (*OpenImagesResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{89}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *OpenImagesResponse) GetPulled() *durationpb.Duration {
@@ -6755,7 +7031,7 @@ type PrepareImageRequest struct {
 
 func (x *PrepareImageRequest) Reset() {
 	*x = PrepareImageRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[90]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6767,7 +7043,7 @@ func (x *PrepareImageRequest) String() string {
 func (*PrepareImageRequest) ProtoMessage() {}
 
 func (x *PrepareImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[90]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6780,7 +7056,7 @@ func (x *PrepareImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareImageRequest.ProtoReflect.Descriptor instead.
 func (*PrepareImageRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{90}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PrepareImageRequest) GetContainer() string {
@@ -6844,7 +7120,7 @@ type AppcImage struct {
 
 func (x *AppcImage) Reset() {
 	*x = AppcImage{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[91]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6856,7 +7132,7 @@ func (x *AppcImage) String() string {
 func (*AppcImage) ProtoMessage() {}
 
 func (x *AppcImage) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[91]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6869,7 +7145,7 @@ func (x *AppcImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppcImage.ProtoReflect.Descriptor instead.
 func (*AppcImage) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{91}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AppcImage) GetId() string {
@@ -6898,7 +7174,7 @@ type PrepareImageResponse struct {
 
 func (x *PrepareImageResponse) Reset() {
 	*x = PrepareImageResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[92]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6910,7 +7186,7 @@ func (x *PrepareImageResponse) String() string {
 func (*PrepareImageResponse) ProtoMessage() {}
 
 func (x *PrepareImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[92]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6923,7 +7199,7 @@ func (x *PrepareImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareImageResponse.ProtoReflect.Descriptor instead.
 func (*PrepareImageResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{92}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PrepareImageResponse) GetProgress() string {
@@ -6963,7 +7239,7 @@ type PreparedImage struct {
 
 func (x *PreparedImage) Reset() {
 	*x = PreparedImage{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[93]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6975,7 +7251,7 @@ func (x *PreparedImage) String() string {
 func (*PreparedImage) ProtoMessage() {}
 
 func (x *PreparedImage) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[93]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6988,7 +7264,7 @@ func (x *PreparedImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreparedImage.ProtoReflect.Descriptor instead.
 func (*PreparedImage) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{93}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PreparedImage) GetMount() *Mount {
@@ -7068,7 +7344,7 @@ type ImageCheck struct {
 
 func (x *ImageCheck) Reset() {
 	*x = ImageCheck{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[94]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7080,7 +7356,7 @@ func (x *ImageCheck) String() string {
 func (*ImageCheck) ProtoMessage() {}
 
 func (x *ImageCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[94]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7093,7 +7369,7 @@ func (x *ImageCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageCheck.ProtoReflect.Descriptor instead.
 func (*ImageCheck) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{94}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ImageCheck) GetCommand() []string {
@@ -7143,7 +7419,7 @@ type ReleaseImagesRequest struct {
 
 func (x *ReleaseImagesRequest) Reset() {
 	*x = ReleaseImagesRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[95]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7431,7 @@ func (x *ReleaseImagesRequest) String() string {
 func (*ReleaseImagesRequest) ProtoMessage() {}
 
 func (x *ReleaseImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[95]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7444,7 @@ func (x *ReleaseImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseImagesRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseImagesRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{95}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ReleaseImagesRequest) GetOperationId() string {
@@ -7194,7 +7470,7 @@ type ReleaseImagesResponse struct {
 
 func (x *ReleaseImagesResponse) Reset() {
 	*x = ReleaseImagesResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[96]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7206,7 +7482,7 @@ func (x *ReleaseImagesResponse) String() string {
 func (*ReleaseImagesResponse) ProtoMessage() {}
 
 func (x *ReleaseImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[96]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7219,7 +7495,7 @@ func (x *ReleaseImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseImagesResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseImagesResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{96}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{100}
 }
 
 // PruneImagesRequest names images to keep, besides those in the settings.
@@ -7232,7 +7508,7 @@ type PruneImagesRequest struct {
 
 func (x *PruneImagesRequest) Reset() {
 	*x = PruneImagesRequest{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[97]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7244,7 +7520,7 @@ func (x *PruneImagesRequest) String() string {
 func (*PruneImagesRequest) ProtoMessage() {}
 
 func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[97]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7257,7 +7533,7 @@ func (x *PruneImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesRequest.ProtoReflect.Descriptor instead.
 func (*PruneImagesRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{97}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *PruneImagesRequest) GetKeep() []string {
@@ -7276,7 +7552,7 @@ type PruneImagesResponse struct {
 
 func (x *PruneImagesResponse) Reset() {
 	*x = PruneImagesResponse{}
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[98]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7288,7 +7564,7 @@ func (x *PruneImagesResponse) String() string {
 func (*PruneImagesResponse) ProtoMessage() {}
 
 func (x *PruneImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[98]
+	mi := &file_mezzo_isolator_v1_isolator_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7301,7 +7577,7 @@ func (x *PruneImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneImagesResponse.ProtoReflect.Descriptor instead.
 func (*PruneImagesResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{98}
+	return file_mezzo_isolator_v1_isolator_proto_rawDescGZIP(), []int{102}
 }
 
 var File_mezzo_isolator_v1_isolator_proto protoreflect.FileDescriptor
@@ -7666,7 +7942,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"attributes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfc\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc7\x04\n" +
 	"\rLaunchRequest\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12+\n" +
 	"\x04spec\x18\x02 \x01(\v2\x17.mezzo.isolator.v1.SpecR\x04spec\x12+\n" +
@@ -7679,9 +7955,17 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x04memo\x18\t \x01(\fR\x04memo\x12\x12\n" +
 	"\x04hold\x18\n" +
 	" \x01(\tR\x04hold\x12\x18\n" +
-	"\aoverlap\x18\v \x01(\bR\aoverlapB\n" +
+	"\aoverlap\x18\v \x01(\bR\aoverlap\x12<\n" +
+	"\bresolver\x18\f \x01(\v2\x1b.mezzo.isolator.v1.ResolverH\x01R\bresolver\x88\x01\x01B\n" +
 	"\n" +
-	"\b_command\"C\n" +
+	"\b_commandB\v\n" +
+	"\t_resolver\"\x92\x01\n" +
+	"\bResolver\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
+	"\aservers\x18\x03 \x03(\tR\aservers\x12\x18\n" +
+	"\amasters\x18\x04 \x03(\tR\amasters\x12(\n" +
+	"\x10own_network_only\x18\x05 \x01(\bR\x0eownNetworkOnly\"C\n" +
 	"\aCommand\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\fR\x04path\x12\x12\n" +
 	"\x04args\x18\x02 \x03(\fR\x04args\x12\x10\n" +
@@ -7874,7 +8158,19 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x19\n" +
 	"\bfirst_id\x18\x06 \x01(\rR\afirstId\x12\x16\n" +
 	"\x06remove\x18\a \x01(\bR\x06remove\"\x15\n" +
-	"\x13ChangeMountResponse\"\xaa\x01\n" +
+	"\x13ChangeMountResponse\"\x88\x02\n" +
+	"\x13ReplaceFilesRequest\x12!\n" +
+	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12:\n" +
+	"\tcontainer\x18\x02 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12-\n" +
+	"\x05files\x18\x03 \x03(\v2\x17.mezzo.isolator.v1.FileR\x05files\x12\x18\n" +
+	"\asignals\x18\x04 \x03(\tR\asignals\x12<\n" +
+	"\bidentity\x18\x05 \x01(\v2\x1b.mezzo.isolator.v1.IdentityH\x00R\bidentity\x88\x01\x01B\v\n" +
+	"\t_identity\"4\n" +
+	"\x04File\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
+	"\acontent\x18\x02 \x01(\fR\acontent\"4\n" +
+	"\x14ReplaceFilesResponse\x12\x1c\n" +
+	"\tunhandled\x18\x01 \x01(\tR\tunhandled\"\xaa\x01\n" +
 	"\x12OpenNetworkRequest\x12:\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1c.mezzo.isolator.v1.ContainerR\tcontainer\x12;\n" +
 	"\anetwork\x18\x02 \x01(\v2!.mezzo.isolator.v1.NetworkProcessR\anetwork\x12\x1b\n" +
@@ -7996,13 +8292,14 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06Signal\x12 .mezzo.isolator.v1.SignalRequest\x1a!.mezzo.isolator.v1.SignalResponse\x12G\n" +
 	"\x04Exec\x12\x1e.mezzo.isolator.v1.ExecRequest\x1a\x1f.mezzo.isolator.v1.ExecResponse\x12J\n" +
 	"\x05Input\x12\x1f.mezzo.isolator.v1.InputRequest\x1a .mezzo.isolator.v1.InputResponse\x12M\n" +
-	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponse2\xdc\a\n" +
+	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponse2\xbd\b\n" +
 	"\x0eRuntimeService\x12L\n" +
 	"\x05Enter\x12\x1f.mezzo.isolator.v1.EnterRequest\x1a .mezzo.isolator.v1.EnterResponse0\x01\x12P\n" +
 	"\aInspect\x12!.mezzo.isolator.v1.InspectRequest\x1a\".mezzo.isolator.v1.InspectResponse\x12L\n" +
 	"\x05Check\x12\x1f.mezzo.isolator.v1.CheckRequest\x1a .mezzo.isolator.v1.CheckResponse0\x01\x12J\n" +
 	"\x05State\x12\x1f.mezzo.isolator.v1.StateRequest\x1a .mezzo.isolator.v1.StateResponse\x12\\\n" +
-	"\vChangeMount\x12%.mezzo.isolator.v1.ChangeMountRequest\x1a&.mezzo.isolator.v1.ChangeMountResponse\x12\\\n" +
+	"\vChangeMount\x12%.mezzo.isolator.v1.ChangeMountRequest\x1a&.mezzo.isolator.v1.ChangeMountResponse\x12_\n" +
+	"\fReplaceFiles\x12&.mezzo.isolator.v1.ReplaceFilesRequest\x1a'.mezzo.isolator.v1.ReplaceFilesResponse\x12\\\n" +
 	"\vOpenNetwork\x12%.mezzo.isolator.v1.OpenNetworkRequest\x1a&.mezzo.isolator.v1.OpenNetworkResponse\x12P\n" +
 	"\aMapsIDs\x12!.mezzo.isolator.v1.MapsIDsRequest\x1a\".mezzo.isolator.v1.MapsIDsResponse\x12[\n" +
 	"\n" +
@@ -8023,7 +8320,7 @@ func file_mezzo_isolator_v1_isolator_proto_rawDescGZIP() []byte {
 	return file_mezzo_isolator_v1_isolator_proto_rawDescData
 }
 
-var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 108)
+var file_mezzo_isolator_v1_isolator_proto_msgTypes = make([]protoimpl.MessageInfo, 112)
 var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	(*Container)(nil),             // 0: mezzo.isolator.v1.Container
 	(*Handle)(nil),                // 1: mezzo.isolator.v1.Handle
@@ -8072,88 +8369,92 @@ var file_mezzo_isolator_v1_isolator_proto_goTypes = []any{
 	(*ResourcesResponse)(nil),     // 44: mezzo.isolator.v1.ResourcesResponse
 	(*Contribution)(nil),          // 45: mezzo.isolator.v1.Contribution
 	(*LaunchRequest)(nil),         // 46: mezzo.isolator.v1.LaunchRequest
-	(*Command)(nil),               // 47: mezzo.isolator.v1.Command
-	(*TaskMount)(nil),             // 48: mezzo.isolator.v1.TaskMount
-	(*Rotation)(nil),              // 49: mezzo.isolator.v1.Rotation
-	(*Users)(nil),                 // 50: mezzo.isolator.v1.Users
-	(*Confinement)(nil),           // 51: mezzo.isolator.v1.Confinement
-	(*LaunchResponse)(nil),        // 52: mezzo.isolator.v1.LaunchResponse
-	(*StartRequest)(nil),          // 53: mezzo.isolator.v1.StartRequest
-	(*StartResponse)(nil),         // 54: mezzo.isolator.v1.StartResponse
-	(*WaitRequest)(nil),           // 55: mezzo.isolator.v1.WaitRequest
-	(*ExitStatus)(nil),            // 56: mezzo.isolator.v1.ExitStatus
-	(*WaitResponse)(nil),          // 57: mezzo.isolator.v1.WaitResponse
-	(*SignalRequest)(nil),         // 58: mezzo.isolator.v1.SignalRequest
-	(*SignalResponse)(nil),        // 59: mezzo.isolator.v1.SignalResponse
-	(*ExecRequest)(nil),           // 60: mezzo.isolator.v1.ExecRequest
-	(*ExecResponse)(nil),          // 61: mezzo.isolator.v1.ExecResponse
-	(*InputRequest)(nil),          // 62: mezzo.isolator.v1.InputRequest
-	(*InputResponse)(nil),         // 63: mezzo.isolator.v1.InputResponse
-	(*ResizeRequest)(nil),         // 64: mezzo.isolator.v1.ResizeRequest
-	(*ResizeResponse)(nil),        // 65: mezzo.isolator.v1.ResizeResponse
-	(*EnterRequest)(nil),          // 66: mezzo.isolator.v1.EnterRequest
-	(*EnterResponse)(nil),         // 67: mezzo.isolator.v1.EnterResponse
-	(*Identity)(nil),              // 68: mezzo.isolator.v1.Identity
-	(*InspectRequest)(nil),        // 69: mezzo.isolator.v1.InspectRequest
-	(*InspectResponse)(nil),       // 70: mezzo.isolator.v1.InspectResponse
-	(*Inspection)(nil),            // 71: mezzo.isolator.v1.Inspection
-	(*NetworkProcess)(nil),        // 72: mezzo.isolator.v1.NetworkProcess
-	(*CheckRequest)(nil),          // 73: mezzo.isolator.v1.CheckRequest
-	(*CheckResponse)(nil),         // 74: mezzo.isolator.v1.CheckResponse
-	(*CheckResult)(nil),           // 75: mezzo.isolator.v1.CheckResult
-	(*StateRequest)(nil),          // 76: mezzo.isolator.v1.StateRequest
-	(*StateResponse)(nil),         // 77: mezzo.isolator.v1.StateResponse
-	(*State)(nil),                 // 78: mezzo.isolator.v1.State
-	(*ChangeMountRequest)(nil),    // 79: mezzo.isolator.v1.ChangeMountRequest
-	(*ChangeMountResponse)(nil),   // 80: mezzo.isolator.v1.ChangeMountResponse
-	(*OpenNetworkRequest)(nil),    // 81: mezzo.isolator.v1.OpenNetworkRequest
-	(*OpenNetworkResponse)(nil),   // 82: mezzo.isolator.v1.OpenNetworkResponse
-	(*MapsIDsRequest)(nil),        // 83: mezzo.isolator.v1.MapsIDsRequest
-	(*MapsIDsResponse)(nil),       // 84: mezzo.isolator.v1.MapsIDsResponse
-	(*OpenImagesRequest)(nil),     // 85: mezzo.isolator.v1.OpenImagesRequest
-	(*ImageSettings)(nil),         // 86: mezzo.isolator.v1.ImageSettings
-	(*ImageRedirects)(nil),        // 87: mezzo.isolator.v1.ImageRedirects
-	(*HeldImage)(nil),             // 88: mezzo.isolator.v1.HeldImage
-	(*OpenImagesResponse)(nil),    // 89: mezzo.isolator.v1.OpenImagesResponse
-	(*PrepareImageRequest)(nil),   // 90: mezzo.isolator.v1.PrepareImageRequest
-	(*AppcImage)(nil),             // 91: mezzo.isolator.v1.AppcImage
-	(*PrepareImageResponse)(nil),  // 92: mezzo.isolator.v1.PrepareImageResponse
-	(*PreparedImage)(nil),         // 93: mezzo.isolator.v1.PreparedImage
-	(*ImageCheck)(nil),            // 94: mezzo.isolator.v1.ImageCheck
-	(*ReleaseImagesRequest)(nil),  // 95: mezzo.isolator.v1.ReleaseImagesRequest
-	(*ReleaseImagesResponse)(nil), // 96: mezzo.isolator.v1.ReleaseImagesResponse
-	(*PruneImagesRequest)(nil),    // 97: mezzo.isolator.v1.PruneImagesRequest
-	(*PruneImagesResponse)(nil),   // 98: mezzo.isolator.v1.PruneImagesResponse
-	nil,                           // 99: mezzo.isolator.v1.Spec.LabelsEntry
-	nil,                           // 100: mezzo.isolator.v1.Network.LabelsEntry
-	nil,                           // 101: mezzo.isolator.v1.Volume.OptionsEntry
-	nil,                           // 102: mezzo.isolator.v1.Image.LabelsEntry
-	nil,                           // 103: mezzo.isolator.v1.UsageResponse.UsagesEntry
-	nil,                           // 104: mezzo.isolator.v1.StatusResponse.StatusesEntry
-	nil,                           // 105: mezzo.isolator.v1.Contribution.AttributesEntry
-	nil,                           // 106: mezzo.isolator.v1.ImageSettings.MirrorsEntry
-	nil,                           // 107: mezzo.isolator.v1.AppcImage.LabelsEntry
-	(*v1.Resources)(nil),          // 108: mezzo.resource.v1.Resources
-	(*v1.Limit)(nil),              // 109: mezzo.resource.v1.Limit
-	(*timestamppb.Timestamp)(nil), // 110: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 111: google.protobuf.Duration
+	(*Resolver)(nil),              // 47: mezzo.isolator.v1.Resolver
+	(*Command)(nil),               // 48: mezzo.isolator.v1.Command
+	(*TaskMount)(nil),             // 49: mezzo.isolator.v1.TaskMount
+	(*Rotation)(nil),              // 50: mezzo.isolator.v1.Rotation
+	(*Users)(nil),                 // 51: mezzo.isolator.v1.Users
+	(*Confinement)(nil),           // 52: mezzo.isolator.v1.Confinement
+	(*LaunchResponse)(nil),        // 53: mezzo.isolator.v1.LaunchResponse
+	(*StartRequest)(nil),          // 54: mezzo.isolator.v1.StartRequest
+	(*StartResponse)(nil),         // 55: mezzo.isolator.v1.StartResponse
+	(*WaitRequest)(nil),           // 56: mezzo.isolator.v1.WaitRequest
+	(*ExitStatus)(nil),            // 57: mezzo.isolator.v1.ExitStatus
+	(*WaitResponse)(nil),          // 58: mezzo.isolator.v1.WaitResponse
+	(*SignalRequest)(nil),         // 59: mezzo.isolator.v1.SignalRequest
+	(*SignalResponse)(nil),        // 60: mezzo.isolator.v1.SignalResponse
+	(*ExecRequest)(nil),           // 61: mezzo.isolator.v1.ExecRequest
+	(*ExecResponse)(nil),          // 62: mezzo.isolator.v1.ExecResponse
+	(*InputRequest)(nil),          // 63: mezzo.isolator.v1.InputRequest
+	(*InputResponse)(nil),         // 64: mezzo.isolator.v1.InputResponse
+	(*ResizeRequest)(nil),         // 65: mezzo.isolator.v1.ResizeRequest
+	(*ResizeResponse)(nil),        // 66: mezzo.isolator.v1.ResizeResponse
+	(*EnterRequest)(nil),          // 67: mezzo.isolator.v1.EnterRequest
+	(*EnterResponse)(nil),         // 68: mezzo.isolator.v1.EnterResponse
+	(*Identity)(nil),              // 69: mezzo.isolator.v1.Identity
+	(*InspectRequest)(nil),        // 70: mezzo.isolator.v1.InspectRequest
+	(*InspectResponse)(nil),       // 71: mezzo.isolator.v1.InspectResponse
+	(*Inspection)(nil),            // 72: mezzo.isolator.v1.Inspection
+	(*NetworkProcess)(nil),        // 73: mezzo.isolator.v1.NetworkProcess
+	(*CheckRequest)(nil),          // 74: mezzo.isolator.v1.CheckRequest
+	(*CheckResponse)(nil),         // 75: mezzo.isolator.v1.CheckResponse
+	(*CheckResult)(nil),           // 76: mezzo.isolator.v1.CheckResult
+	(*StateRequest)(nil),          // 77: mezzo.isolator.v1.StateRequest
+	(*StateResponse)(nil),         // 78: mezzo.isolator.v1.StateResponse
+	(*State)(nil),                 // 79: mezzo.isolator.v1.State
+	(*ChangeMountRequest)(nil),    // 80: mezzo.isolator.v1.ChangeMountRequest
+	(*ChangeMountResponse)(nil),   // 81: mezzo.isolator.v1.ChangeMountResponse
+	(*ReplaceFilesRequest)(nil),   // 82: mezzo.isolator.v1.ReplaceFilesRequest
+	(*File)(nil),                  // 83: mezzo.isolator.v1.File
+	(*ReplaceFilesResponse)(nil),  // 84: mezzo.isolator.v1.ReplaceFilesResponse
+	(*OpenNetworkRequest)(nil),    // 85: mezzo.isolator.v1.OpenNetworkRequest
+	(*OpenNetworkResponse)(nil),   // 86: mezzo.isolator.v1.OpenNetworkResponse
+	(*MapsIDsRequest)(nil),        // 87: mezzo.isolator.v1.MapsIDsRequest
+	(*MapsIDsResponse)(nil),       // 88: mezzo.isolator.v1.MapsIDsResponse
+	(*OpenImagesRequest)(nil),     // 89: mezzo.isolator.v1.OpenImagesRequest
+	(*ImageSettings)(nil),         // 90: mezzo.isolator.v1.ImageSettings
+	(*ImageRedirects)(nil),        // 91: mezzo.isolator.v1.ImageRedirects
+	(*HeldImage)(nil),             // 92: mezzo.isolator.v1.HeldImage
+	(*OpenImagesResponse)(nil),    // 93: mezzo.isolator.v1.OpenImagesResponse
+	(*PrepareImageRequest)(nil),   // 94: mezzo.isolator.v1.PrepareImageRequest
+	(*AppcImage)(nil),             // 95: mezzo.isolator.v1.AppcImage
+	(*PrepareImageResponse)(nil),  // 96: mezzo.isolator.v1.PrepareImageResponse
+	(*PreparedImage)(nil),         // 97: mezzo.isolator.v1.PreparedImage
+	(*ImageCheck)(nil),            // 98: mezzo.isolator.v1.ImageCheck
+	(*ReleaseImagesRequest)(nil),  // 99: mezzo.isolator.v1.ReleaseImagesRequest
+	(*ReleaseImagesResponse)(nil), // 100: mezzo.isolator.v1.ReleaseImagesResponse
+	(*PruneImagesRequest)(nil),    // 101: mezzo.isolator.v1.PruneImagesRequest
+	(*PruneImagesResponse)(nil),   // 102: mezzo.isolator.v1.PruneImagesResponse
+	nil,                           // 103: mezzo.isolator.v1.Spec.LabelsEntry
+	nil,                           // 104: mezzo.isolator.v1.Network.LabelsEntry
+	nil,                           // 105: mezzo.isolator.v1.Volume.OptionsEntry
+	nil,                           // 106: mezzo.isolator.v1.Image.LabelsEntry
+	nil,                           // 107: mezzo.isolator.v1.UsageResponse.UsagesEntry
+	nil,                           // 108: mezzo.isolator.v1.StatusResponse.StatusesEntry
+	nil,                           // 109: mezzo.isolator.v1.Contribution.AttributesEntry
+	nil,                           // 110: mezzo.isolator.v1.ImageSettings.MirrorsEntry
+	nil,                           // 111: mezzo.isolator.v1.AppcImage.LabelsEntry
+	(*v1.Resources)(nil),          // 112: mezzo.resource.v1.Resources
+	(*v1.Limit)(nil),              // 113: mezzo.resource.v1.Limit
+	(*timestamppb.Timestamp)(nil), // 114: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 115: google.protobuf.Duration
 }
 var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	1,   // 0: mezzo.isolator.v1.Container.handle:type_name -> mezzo.isolator.v1.Handle
 	0,   // 1: mezzo.isolator.v1.Spec.container:type_name -> mezzo.isolator.v1.Container
 	9,   // 2: mezzo.isolator.v1.Spec.rootfs:type_name -> mezzo.isolator.v1.Mount
-	108, // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
-	109, // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
-	99,  // 5: mezzo.isolator.v1.Spec.labels:type_name -> mezzo.isolator.v1.Spec.LabelsEntry
+	112, // 3: mezzo.isolator.v1.Spec.resources:type_name -> mezzo.resource.v1.Resources
+	113, // 4: mezzo.isolator.v1.Spec.limits:type_name -> mezzo.resource.v1.Limit
+	103, // 5: mezzo.isolator.v1.Spec.labels:type_name -> mezzo.isolator.v1.Spec.LabelsEntry
 	3,   // 6: mezzo.isolator.v1.Spec.networks:type_name -> mezzo.isolator.v1.Network
 	5,   // 7: mezzo.isolator.v1.Spec.volumes:type_name -> mezzo.isolator.v1.Volume
 	6,   // 8: mezzo.isolator.v1.Spec.image:type_name -> mezzo.isolator.v1.Image
 	7,   // 9: mezzo.isolator.v1.Spec.terminal:type_name -> mezzo.isolator.v1.Terminal
 	6,   // 10: mezzo.isolator.v1.Spec.first_image:type_name -> mezzo.isolator.v1.Image
-	100, // 11: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
+	104, // 11: mezzo.isolator.v1.Network.labels:type_name -> mezzo.isolator.v1.Network.LabelsEntry
 	4,   // 12: mezzo.isolator.v1.Network.ports:type_name -> mezzo.isolator.v1.PortMapping
-	101, // 13: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
-	102, // 14: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
+	105, // 13: mezzo.isolator.v1.Volume.options:type_name -> mezzo.isolator.v1.Volume.OptionsEntry
+	106, // 14: mezzo.isolator.v1.Image.labels:type_name -> mezzo.isolator.v1.Image.LabelsEntry
 	1,   // 15: mezzo.isolator.v1.Plan.handle:type_name -> mezzo.isolator.v1.Handle
 	9,   // 16: mezzo.isolator.v1.Plan.mounts:type_name -> mezzo.isolator.v1.Mount
 	10,  // 17: mezzo.isolator.v1.Plan.devices:type_name -> mezzo.isolator.v1.Device
@@ -8171,14 +8472,14 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	8,   // 29: mezzo.isolator.v1.IsolateRequest.plan:type_name -> mezzo.isolator.v1.Plan
 	0,   // 30: mezzo.isolator.v1.WatchRequest.container:type_name -> mezzo.isolator.v1.Container
 	23,  // 31: mezzo.isolator.v1.WatchResponse.limitation:type_name -> mezzo.isolator.v1.Limitation
-	108, // 32: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
+	112, // 32: mezzo.isolator.v1.Limitation.resources:type_name -> mezzo.resource.v1.Resources
 	0,   // 33: mezzo.isolator.v1.UpdateRequest.container:type_name -> mezzo.isolator.v1.Container
-	108, // 34: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
-	109, // 35: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
+	112, // 34: mezzo.isolator.v1.UpdateRequest.resources:type_name -> mezzo.resource.v1.Resources
+	113, // 35: mezzo.isolator.v1.UpdateRequest.limits:type_name -> mezzo.resource.v1.Limit
 	5,   // 36: mezzo.isolator.v1.UpdateRequest.volumes:type_name -> mezzo.isolator.v1.Volume
 	0,   // 37: mezzo.isolator.v1.UsageRequest.containers:type_name -> mezzo.isolator.v1.Container
-	103, // 38: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
-	110, // 39: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
+	107, // 38: mezzo.isolator.v1.UsageResponse.usages:type_name -> mezzo.isolator.v1.UsageResponse.UsagesEntry
+	114, // 39: mezzo.isolator.v1.Usage.timestamp:type_name -> google.protobuf.Timestamp
 	36,  // 40: mezzo.isolator.v1.Usage.gpus:type_name -> mezzo.isolator.v1.GPUUsage
 	32,  // 41: mezzo.isolator.v1.Usage.block_io:type_name -> mezzo.isolator.v1.DeviceIO
 	34,  // 42: mezzo.isolator.v1.Usage.perf:type_name -> mezzo.isolator.v1.PerfSample
@@ -8187,134 +8488,140 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	31,  // 45: mezzo.isolator.v1.Pressure.some:type_name -> mezzo.isolator.v1.Stall
 	31,  // 46: mezzo.isolator.v1.Pressure.full:type_name -> mezzo.isolator.v1.Stall
 	33,  // 47: mezzo.isolator.v1.DeviceIO.counts:type_name -> mezzo.isolator.v1.IOCount
-	110, // 48: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
+	114, // 48: mezzo.isolator.v1.PerfSample.timestamp:type_name -> google.protobuf.Timestamp
 	35,  // 49: mezzo.isolator.v1.PerfSample.counts:type_name -> mezzo.isolator.v1.PerfCount
 	0,   // 50: mezzo.isolator.v1.StatusRequest.containers:type_name -> mezzo.isolator.v1.Container
-	104, // 51: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
+	108, // 51: mezzo.isolator.v1.StatusResponse.statuses:type_name -> mezzo.isolator.v1.StatusResponse.StatusesEntry
 	40,  // 52: mezzo.isolator.v1.Status.networks:type_name -> mezzo.isolator.v1.NetworkAddresses
 	0,   // 53: mezzo.isolator.v1.CleanupRequest.container:type_name -> mezzo.isolator.v1.Container
 	45,  // 54: mezzo.isolator.v1.ResourcesResponse.contribution:type_name -> mezzo.isolator.v1.Contribution
-	108, // 55: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
-	108, // 56: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
-	105, // 57: mezzo.isolator.v1.Contribution.attributes:type_name -> mezzo.isolator.v1.Contribution.AttributesEntry
+	112, // 55: mezzo.isolator.v1.Contribution.resources:type_name -> mezzo.resource.v1.Resources
+	112, // 56: mezzo.isolator.v1.Contribution.unhealthy:type_name -> mezzo.resource.v1.Resources
+	109, // 57: mezzo.isolator.v1.Contribution.attributes:type_name -> mezzo.isolator.v1.Contribution.AttributesEntry
 	2,   // 58: mezzo.isolator.v1.LaunchRequest.spec:type_name -> mezzo.isolator.v1.Spec
 	8,   // 59: mezzo.isolator.v1.LaunchRequest.plan:type_name -> mezzo.isolator.v1.Plan
-	51,  // 60: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
-	47,  // 61: mezzo.isolator.v1.LaunchRequest.command:type_name -> mezzo.isolator.v1.Command
-	47,  // 62: mezzo.isolator.v1.LaunchRequest.checks:type_name -> mezzo.isolator.v1.Command
-	48,  // 63: mezzo.isolator.v1.LaunchRequest.volumes:type_name -> mezzo.isolator.v1.TaskMount
-	49,  // 64: mezzo.isolator.v1.LaunchRequest.rotation:type_name -> mezzo.isolator.v1.Rotation
-	9,   // 65: mezzo.isolator.v1.TaskMount.mount:type_name -> mezzo.isolator.v1.Mount
-	13,  // 66: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	50,  // 67: mezzo.isolator.v1.Confinement.users:type_name -> mezzo.isolator.v1.Users
-	1,   // 68: mezzo.isolator.v1.LaunchResponse.handle:type_name -> mezzo.isolator.v1.Handle
-	0,   // 69: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 70: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
-	56,  // 71: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 72: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 73: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,   // 74: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	56,  // 75: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 76: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 77: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
-	7,   // 78: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	0,   // 79: mezzo.isolator.v1.EnterRequest.container:type_name -> mezzo.isolator.v1.Container
-	47,  // 80: mezzo.isolator.v1.EnterRequest.command:type_name -> mezzo.isolator.v1.Command
-	7,   // 81: mezzo.isolator.v1.EnterRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
-	68,  // 82: mezzo.isolator.v1.EnterRequest.identity:type_name -> mezzo.isolator.v1.Identity
-	56,  // 83: mezzo.isolator.v1.EnterResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
-	13,  // 84: mezzo.isolator.v1.Identity.capabilities:type_name -> mezzo.isolator.v1.Capabilities
-	0,   // 85: mezzo.isolator.v1.InspectRequest.container:type_name -> mezzo.isolator.v1.Container
-	71,  // 86: mezzo.isolator.v1.InspectResponse.inspection:type_name -> mezzo.isolator.v1.Inspection
-	0,   // 87: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
-	68,  // 88: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
-	72,  // 89: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	111, // 90: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
-	75,  // 91: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
-	56,  // 92: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 93: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
-	78,  // 94: mezzo.isolator.v1.StateResponse.states:type_name -> mezzo.isolator.v1.State
-	56,  // 95: mezzo.isolator.v1.State.exit:type_name -> mezzo.isolator.v1.ExitStatus
-	0,   // 96: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
-	0,   // 97: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
-	72,  // 98: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
-	86,  // 99: mezzo.isolator.v1.OpenImagesRequest.settings:type_name -> mezzo.isolator.v1.ImageSettings
-	88,  // 100: mezzo.isolator.v1.OpenImagesRequest.held:type_name -> mezzo.isolator.v1.HeldImage
-	106, // 101: mezzo.isolator.v1.ImageSettings.mirrors:type_name -> mezzo.isolator.v1.ImageSettings.MirrorsEntry
-	87,  // 102: mezzo.isolator.v1.ImageSettings.allowed_redirects:type_name -> mezzo.isolator.v1.ImageRedirects
-	111, // 103: mezzo.isolator.v1.ImageSettings.timeout:type_name -> google.protobuf.Duration
-	111, // 104: mezzo.isolator.v1.ImageSettings.stall_timeout:type_name -> google.protobuf.Duration
-	111, // 105: mezzo.isolator.v1.OpenImagesResponse.pulled:type_name -> google.protobuf.Duration
-	91,  // 106: mezzo.isolator.v1.PrepareImageRequest.appc:type_name -> mezzo.isolator.v1.AppcImage
-	107, // 107: mezzo.isolator.v1.AppcImage.labels:type_name -> mezzo.isolator.v1.AppcImage.LabelsEntry
-	93,  // 108: mezzo.isolator.v1.PrepareImageResponse.image:type_name -> mezzo.isolator.v1.PreparedImage
-	9,   // 109: mezzo.isolator.v1.PreparedImage.mount:type_name -> mezzo.isolator.v1.Mount
-	6,   // 110: mezzo.isolator.v1.PreparedImage.image:type_name -> mezzo.isolator.v1.Image
-	94,  // 111: mezzo.isolator.v1.PreparedImage.health_check:type_name -> mezzo.isolator.v1.ImageCheck
-	111, // 112: mezzo.isolator.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	111, // 113: mezzo.isolator.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	111, // 114: mezzo.isolator.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	28,  // 115: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
-	39,  // 116: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
-	15,  // 117: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
-	17,  // 118: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
-	19,  // 119: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
-	21,  // 120: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
-	24,  // 121: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
-	26,  // 122: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
-	37,  // 123: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
-	41,  // 124: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
-	43,  // 125: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
-	46,  // 126: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
-	53,  // 127: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
-	55,  // 128: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
-	58,  // 129: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
-	60,  // 130: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
-	62,  // 131: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
-	64,  // 132: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
-	66,  // 133: mezzo.isolator.v1.RuntimeService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
-	69,  // 134: mezzo.isolator.v1.RuntimeService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
-	73,  // 135: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
-	76,  // 136: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
-	79,  // 137: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
-	81,  // 138: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
-	83,  // 139: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
-	85,  // 140: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
-	90,  // 141: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
-	95,  // 142: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
-	97,  // 143: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
-	16,  // 144: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
-	18,  // 145: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
-	20,  // 146: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
-	22,  // 147: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
-	25,  // 148: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
-	27,  // 149: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
-	38,  // 150: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
-	42,  // 151: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
-	44,  // 152: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
-	52,  // 153: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
-	54,  // 154: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
-	57,  // 155: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
-	59,  // 156: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
-	61,  // 157: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
-	63,  // 158: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
-	65,  // 159: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
-	67,  // 160: mezzo.isolator.v1.RuntimeService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
-	70,  // 161: mezzo.isolator.v1.RuntimeService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
-	74,  // 162: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
-	77,  // 163: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
-	80,  // 164: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
-	82,  // 165: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
-	84,  // 166: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
-	89,  // 167: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
-	92,  // 168: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
-	96,  // 169: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
-	98,  // 170: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
-	144, // [144:171] is the sub-list for method output_type
-	117, // [117:144] is the sub-list for method input_type
-	117, // [117:117] is the sub-list for extension type_name
-	117, // [117:117] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	52,  // 60: mezzo.isolator.v1.LaunchRequest.confinement:type_name -> mezzo.isolator.v1.Confinement
+	48,  // 61: mezzo.isolator.v1.LaunchRequest.command:type_name -> mezzo.isolator.v1.Command
+	48,  // 62: mezzo.isolator.v1.LaunchRequest.checks:type_name -> mezzo.isolator.v1.Command
+	49,  // 63: mezzo.isolator.v1.LaunchRequest.volumes:type_name -> mezzo.isolator.v1.TaskMount
+	50,  // 64: mezzo.isolator.v1.LaunchRequest.rotation:type_name -> mezzo.isolator.v1.Rotation
+	47,  // 65: mezzo.isolator.v1.LaunchRequest.resolver:type_name -> mezzo.isolator.v1.Resolver
+	9,   // 66: mezzo.isolator.v1.TaskMount.mount:type_name -> mezzo.isolator.v1.Mount
+	13,  // 67: mezzo.isolator.v1.Confinement.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	51,  // 68: mezzo.isolator.v1.Confinement.users:type_name -> mezzo.isolator.v1.Users
+	1,   // 69: mezzo.isolator.v1.LaunchResponse.handle:type_name -> mezzo.isolator.v1.Handle
+	0,   // 70: mezzo.isolator.v1.StartRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 71: mezzo.isolator.v1.WaitRequest.container:type_name -> mezzo.isolator.v1.Container
+	57,  // 72: mezzo.isolator.v1.WaitResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 73: mezzo.isolator.v1.SignalRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 74: mezzo.isolator.v1.ExecRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 75: mezzo.isolator.v1.ExecRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	57,  // 76: mezzo.isolator.v1.ExecResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 77: mezzo.isolator.v1.InputRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 78: mezzo.isolator.v1.ResizeRequest.container:type_name -> mezzo.isolator.v1.Container
+	7,   // 79: mezzo.isolator.v1.ResizeRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	0,   // 80: mezzo.isolator.v1.EnterRequest.container:type_name -> mezzo.isolator.v1.Container
+	48,  // 81: mezzo.isolator.v1.EnterRequest.command:type_name -> mezzo.isolator.v1.Command
+	7,   // 82: mezzo.isolator.v1.EnterRequest.terminal:type_name -> mezzo.isolator.v1.Terminal
+	69,  // 83: mezzo.isolator.v1.EnterRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	57,  // 84: mezzo.isolator.v1.EnterResponse.status:type_name -> mezzo.isolator.v1.ExitStatus
+	13,  // 85: mezzo.isolator.v1.Identity.capabilities:type_name -> mezzo.isolator.v1.Capabilities
+	0,   // 86: mezzo.isolator.v1.InspectRequest.container:type_name -> mezzo.isolator.v1.Container
+	72,  // 87: mezzo.isolator.v1.InspectResponse.inspection:type_name -> mezzo.isolator.v1.Inspection
+	0,   // 88: mezzo.isolator.v1.CheckRequest.container:type_name -> mezzo.isolator.v1.Container
+	69,  // 89: mezzo.isolator.v1.CheckRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	73,  // 90: mezzo.isolator.v1.CheckRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	115, // 91: mezzo.isolator.v1.CheckRequest.timeout:type_name -> google.protobuf.Duration
+	76,  // 92: mezzo.isolator.v1.CheckResponse.result:type_name -> mezzo.isolator.v1.CheckResult
+	57,  // 93: mezzo.isolator.v1.CheckResult.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 94: mezzo.isolator.v1.StateRequest.containers:type_name -> mezzo.isolator.v1.Container
+	79,  // 95: mezzo.isolator.v1.StateResponse.states:type_name -> mezzo.isolator.v1.State
+	57,  // 96: mezzo.isolator.v1.State.exit:type_name -> mezzo.isolator.v1.ExitStatus
+	0,   // 97: mezzo.isolator.v1.ChangeMountRequest.container:type_name -> mezzo.isolator.v1.Container
+	0,   // 98: mezzo.isolator.v1.ReplaceFilesRequest.container:type_name -> mezzo.isolator.v1.Container
+	83,  // 99: mezzo.isolator.v1.ReplaceFilesRequest.files:type_name -> mezzo.isolator.v1.File
+	69,  // 100: mezzo.isolator.v1.ReplaceFilesRequest.identity:type_name -> mezzo.isolator.v1.Identity
+	0,   // 101: mezzo.isolator.v1.OpenNetworkRequest.container:type_name -> mezzo.isolator.v1.Container
+	73,  // 102: mezzo.isolator.v1.OpenNetworkRequest.network:type_name -> mezzo.isolator.v1.NetworkProcess
+	90,  // 103: mezzo.isolator.v1.OpenImagesRequest.settings:type_name -> mezzo.isolator.v1.ImageSettings
+	92,  // 104: mezzo.isolator.v1.OpenImagesRequest.held:type_name -> mezzo.isolator.v1.HeldImage
+	110, // 105: mezzo.isolator.v1.ImageSettings.mirrors:type_name -> mezzo.isolator.v1.ImageSettings.MirrorsEntry
+	91,  // 106: mezzo.isolator.v1.ImageSettings.allowed_redirects:type_name -> mezzo.isolator.v1.ImageRedirects
+	115, // 107: mezzo.isolator.v1.ImageSettings.timeout:type_name -> google.protobuf.Duration
+	115, // 108: mezzo.isolator.v1.ImageSettings.stall_timeout:type_name -> google.protobuf.Duration
+	115, // 109: mezzo.isolator.v1.OpenImagesResponse.pulled:type_name -> google.protobuf.Duration
+	95,  // 110: mezzo.isolator.v1.PrepareImageRequest.appc:type_name -> mezzo.isolator.v1.AppcImage
+	111, // 111: mezzo.isolator.v1.AppcImage.labels:type_name -> mezzo.isolator.v1.AppcImage.LabelsEntry
+	97,  // 112: mezzo.isolator.v1.PrepareImageResponse.image:type_name -> mezzo.isolator.v1.PreparedImage
+	9,   // 113: mezzo.isolator.v1.PreparedImage.mount:type_name -> mezzo.isolator.v1.Mount
+	6,   // 114: mezzo.isolator.v1.PreparedImage.image:type_name -> mezzo.isolator.v1.Image
+	98,  // 115: mezzo.isolator.v1.PreparedImage.health_check:type_name -> mezzo.isolator.v1.ImageCheck
+	115, // 116: mezzo.isolator.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	115, // 117: mezzo.isolator.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	115, // 118: mezzo.isolator.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	28,  // 119: mezzo.isolator.v1.UsageResponse.UsagesEntry.value:type_name -> mezzo.isolator.v1.Usage
+	39,  // 120: mezzo.isolator.v1.StatusResponse.StatusesEntry.value:type_name -> mezzo.isolator.v1.Status
+	15,  // 121: mezzo.isolator.v1.IsolatorService.Recover:input_type -> mezzo.isolator.v1.RecoverRequest
+	17,  // 122: mezzo.isolator.v1.IsolatorService.Prepare:input_type -> mezzo.isolator.v1.PrepareRequest
+	19,  // 123: mezzo.isolator.v1.IsolatorService.Isolate:input_type -> mezzo.isolator.v1.IsolateRequest
+	21,  // 124: mezzo.isolator.v1.IsolatorService.Watch:input_type -> mezzo.isolator.v1.WatchRequest
+	24,  // 125: mezzo.isolator.v1.IsolatorService.Update:input_type -> mezzo.isolator.v1.UpdateRequest
+	26,  // 126: mezzo.isolator.v1.IsolatorService.Usage:input_type -> mezzo.isolator.v1.UsageRequest
+	37,  // 127: mezzo.isolator.v1.IsolatorService.Status:input_type -> mezzo.isolator.v1.StatusRequest
+	41,  // 128: mezzo.isolator.v1.IsolatorService.Cleanup:input_type -> mezzo.isolator.v1.CleanupRequest
+	43,  // 129: mezzo.isolator.v1.ContributorService.Resources:input_type -> mezzo.isolator.v1.ResourcesRequest
+	46,  // 130: mezzo.isolator.v1.LauncherService.Launch:input_type -> mezzo.isolator.v1.LaunchRequest
+	54,  // 131: mezzo.isolator.v1.LauncherService.Start:input_type -> mezzo.isolator.v1.StartRequest
+	56,  // 132: mezzo.isolator.v1.LauncherService.Wait:input_type -> mezzo.isolator.v1.WaitRequest
+	59,  // 133: mezzo.isolator.v1.LauncherService.Signal:input_type -> mezzo.isolator.v1.SignalRequest
+	61,  // 134: mezzo.isolator.v1.LauncherService.Exec:input_type -> mezzo.isolator.v1.ExecRequest
+	63,  // 135: mezzo.isolator.v1.LauncherService.Input:input_type -> mezzo.isolator.v1.InputRequest
+	65,  // 136: mezzo.isolator.v1.LauncherService.Resize:input_type -> mezzo.isolator.v1.ResizeRequest
+	67,  // 137: mezzo.isolator.v1.RuntimeService.Enter:input_type -> mezzo.isolator.v1.EnterRequest
+	70,  // 138: mezzo.isolator.v1.RuntimeService.Inspect:input_type -> mezzo.isolator.v1.InspectRequest
+	74,  // 139: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
+	77,  // 140: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
+	80,  // 141: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
+	82,  // 142: mezzo.isolator.v1.RuntimeService.ReplaceFiles:input_type -> mezzo.isolator.v1.ReplaceFilesRequest
+	85,  // 143: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
+	87,  // 144: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
+	89,  // 145: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
+	94,  // 146: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
+	99,  // 147: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
+	101, // 148: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
+	16,  // 149: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
+	18,  // 150: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
+	20,  // 151: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
+	22,  // 152: mezzo.isolator.v1.IsolatorService.Watch:output_type -> mezzo.isolator.v1.WatchResponse
+	25,  // 153: mezzo.isolator.v1.IsolatorService.Update:output_type -> mezzo.isolator.v1.UpdateResponse
+	27,  // 154: mezzo.isolator.v1.IsolatorService.Usage:output_type -> mezzo.isolator.v1.UsageResponse
+	38,  // 155: mezzo.isolator.v1.IsolatorService.Status:output_type -> mezzo.isolator.v1.StatusResponse
+	42,  // 156: mezzo.isolator.v1.IsolatorService.Cleanup:output_type -> mezzo.isolator.v1.CleanupResponse
+	44,  // 157: mezzo.isolator.v1.ContributorService.Resources:output_type -> mezzo.isolator.v1.ResourcesResponse
+	53,  // 158: mezzo.isolator.v1.LauncherService.Launch:output_type -> mezzo.isolator.v1.LaunchResponse
+	55,  // 159: mezzo.isolator.v1.LauncherService.Start:output_type -> mezzo.isolator.v1.StartResponse
+	58,  // 160: mezzo.isolator.v1.LauncherService.Wait:output_type -> mezzo.isolator.v1.WaitResponse
+	60,  // 161: mezzo.isolator.v1.LauncherService.Signal:output_type -> mezzo.isolator.v1.SignalResponse
+	62,  // 162: mezzo.isolator.v1.LauncherService.Exec:output_type -> mezzo.isolator.v1.ExecResponse
+	64,  // 163: mezzo.isolator.v1.LauncherService.Input:output_type -> mezzo.isolator.v1.InputResponse
+	66,  // 164: mezzo.isolator.v1.LauncherService.Resize:output_type -> mezzo.isolator.v1.ResizeResponse
+	68,  // 165: mezzo.isolator.v1.RuntimeService.Enter:output_type -> mezzo.isolator.v1.EnterResponse
+	71,  // 166: mezzo.isolator.v1.RuntimeService.Inspect:output_type -> mezzo.isolator.v1.InspectResponse
+	75,  // 167: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
+	78,  // 168: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
+	81,  // 169: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
+	84,  // 170: mezzo.isolator.v1.RuntimeService.ReplaceFiles:output_type -> mezzo.isolator.v1.ReplaceFilesResponse
+	86,  // 171: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
+	88,  // 172: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
+	93,  // 173: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
+	96,  // 174: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
+	100, // 175: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
+	102, // 176: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
+	149, // [149:177] is the sub-list for method output_type
+	121, // [121:149] is the sub-list for method input_type
+	121, // [121:121] is the sub-list for extension type_name
+	121, // [121:121] is the sub-list for extension extendee
+	0,   // [0:121] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_isolator_v1_isolator_proto_init() }
@@ -8328,24 +8635,25 @@ func file_mezzo_isolator_v1_isolator_proto_init() {
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[29].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[36].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[46].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[51].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[52].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[60].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[66].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[53].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[61].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[67].OneofWrappers = []any{}
 	file_mezzo_isolator_v1_isolator_proto_msgTypes[68].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[73].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[78].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[90].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[92].OneofWrappers = []any{}
-	file_mezzo_isolator_v1_isolator_proto_msgTypes[93].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[69].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[74].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[79].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[82].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[94].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[96].OneofWrappers = []any{}
+	file_mezzo_isolator_v1_isolator_proto_msgTypes[97].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_isolator_v1_isolator_proto_rawDesc), len(file_mezzo_isolator_v1_isolator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   108,
+			NumMessages:   112,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -946,6 +946,7 @@ const (
 	RuntimeService_Check_FullMethodName         = "/mezzo.isolator.v1.RuntimeService/Check"
 	RuntimeService_State_FullMethodName         = "/mezzo.isolator.v1.RuntimeService/State"
 	RuntimeService_ChangeMount_FullMethodName   = "/mezzo.isolator.v1.RuntimeService/ChangeMount"
+	RuntimeService_ReplaceFiles_FullMethodName  = "/mezzo.isolator.v1.RuntimeService/ReplaceFiles"
 	RuntimeService_OpenNetwork_FullMethodName   = "/mezzo.isolator.v1.RuntimeService/OpenNetwork"
 	RuntimeService_MapsIDs_FullMethodName       = "/mezzo.isolator.v1.RuntimeService/MapsIDs"
 	RuntimeService_OpenImages_FullMethodName    = "/mezzo.isolator.v1.RuntimeService/OpenImages"
@@ -974,6 +975,9 @@ type RuntimeServiceClient interface {
 	State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error)
 	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
 	ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error)
+	// ReplaceFiles gives secret volumes of a running container new contents, and then signals it (ability discovery). A reader sees the old
+	// or the new file, never a mixture. The call fails with FAILED_PRECONDITION, and sends no signal, if a file can't be replaced.
+	ReplaceFiles(ctx context.Context, in *ReplaceFilesRequest, opts ...grpc.CallOption) (*ReplaceFilesResponse, error)
 	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
 	OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error)
 	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
@@ -1061,6 +1065,16 @@ func (c *runtimeServiceClient) ChangeMount(ctx context.Context, in *ChangeMountR
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ChangeMountResponse)
 	err := c.cc.Invoke(ctx, RuntimeService_ChangeMount_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *runtimeServiceClient) ReplaceFiles(ctx context.Context, in *ReplaceFilesRequest, opts ...grpc.CallOption) (*ReplaceFilesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplaceFilesResponse)
+	err := c.cc.Invoke(ctx, RuntimeService_ReplaceFiles_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1174,6 +1188,9 @@ type RuntimeServiceServer interface {
 	State(context.Context, *StateRequest) (*StateResponse, error)
 	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
 	ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error)
+	// ReplaceFiles gives secret volumes of a running container new contents, and then signals it (ability discovery). A reader sees the old
+	// or the new file, never a mixture. The call fails with FAILED_PRECONDITION, and sends no signal, if a file can't be replaced.
+	ReplaceFiles(context.Context, *ReplaceFilesRequest) (*ReplaceFilesResponse, error)
 	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
 	OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error)
 	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
@@ -1213,6 +1230,9 @@ func (UnimplementedRuntimeServiceServer) State(context.Context, *StateRequest) (
 }
 func (UnimplementedRuntimeServiceServer) ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeMount not implemented")
+}
+func (UnimplementedRuntimeServiceServer) ReplaceFiles(context.Context, *ReplaceFilesRequest) (*ReplaceFilesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReplaceFiles not implemented")
 }
 func (UnimplementedRuntimeServiceServer) OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method OpenNetwork not implemented")
@@ -1329,6 +1349,24 @@ func _RuntimeService_ChangeMount_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RuntimeService_ReplaceFiles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplaceFilesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RuntimeServiceServer).ReplaceFiles(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RuntimeService_ReplaceFiles_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RuntimeServiceServer).ReplaceFiles(ctx, req.(*ReplaceFilesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RuntimeService_OpenNetwork_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(OpenNetworkRequest)
 	if err := dec(in); err != nil {
@@ -1434,6 +1472,10 @@ var RuntimeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ChangeMount",
 			Handler:    _RuntimeService_ChangeMount_Handler,
+		},
+		{
+			MethodName: "ReplaceFiles",
+			Handler:    _RuntimeService_ReplaceFiles_Handler,
 		},
 		{
 			MethodName: "OpenNetwork",

@@ -1,47 +1,50 @@
-package main
+//go:build linux
+
+package replace
 
 import (
 	"errors"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
 // notifier sends a signal to the topmost processes of a container that handle it. The whole process group would be too much: the signal
 // would end a shell that only waits for the server, and also the server's workers.
 type notifier struct {
+	proc   int // see Container
 	signal unix.Signal
 	// mounts identifies the container's mount namespace. Nested containers have others.
 	mounts uint64
 }
 
-// notify sends a signal below the container's mezzo-init, whose process ID on the machine is first.
-func notify(first, name string) error {
-	n := notifier{signal: unix.SignalNum(name), mounts: inodeIn(int(realProc), "thread-self/ns/mnt")}
-	if n.signal == 0 {
-		return errors.New("there is no signal " + name)
-	}
-	// The command comes first. Then come servers that have left it, and checks.
-	for _, child := range childrenOf(first) {
-		if n.send(child, first) {
-			return nil
+// Notify sends signals, such as SIGHUP, below the container's first process. It stops at one that no process handles, and returns that.
+func (c Container) Notify(signals []string) (unhandled string, err error) {
+	for _, name := range signals {
+		n := notifier{proc: c.Proc, signal: unix.SignalNum(name), mounts: inodeIn(c.Proc, "thread-self/ns/mnt")}
+		if n.signal == 0 {
+			return "", errors.New("there is no signal " + name)
+		}
+		// The command comes first. Then come servers that have left it, and checks.
+		if !slices.ContainsFunc(n.childrenOf(c.First), func(child string) bool { return n.send(child, c.First) }) {
+			return name, nil
 		}
 	}
-	return errors.New(initproto.Unhandled + name)
+	return "", nil
 }
 
 // send signals a process if it handles the signal, or else its descendants. It reports whether any has got the signal.
 func (n notifier) send(pid, parent string) (sent bool) {
-	process, err := unix.Openat(int(realProc), pid, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	process, err := unix.Openat(n.proc, pid, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false
 	}
-	defer closeAll(process)
+	defer closeFD(process)
 	status := readIn(process, "status")
 	if fieldOf(status, "PPid") != parent || inodeIn(process, "ns/mnt") != n.mounts { // another process may have the ID by now
 		return false
@@ -51,7 +54,7 @@ func (n notifier) send(pid, parent string) (sent bool) {
 	handles := inSet(caught, n.signal) || inSet(fieldOf(status, "SigBlk"), n.signal) && !shell
 	// With a trap on EXIT, bash catches every signal that would end it, even SIGSEGV, and then ends all the same.
 	if !handles || shell && inSet(caught, unix.SIGSEGV) {
-		for _, child := range childrenOf(pid) {
+		for _, child := range n.childrenOf(pid) {
 			sent = n.send(child, pid) || sent
 		}
 	}
@@ -71,8 +74,8 @@ func fieldOf(status, name string) string {
 }
 
 // childrenOf returns the children of all threads of a process, the oldest first.
-func childrenOf(pid string) (children []string) {
-	fd, err := unix.Openat(int(realProc), pid+"/task", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+func (n notifier) childrenOf(pid string) (children []string) {
+	fd, err := unix.Openat(n.proc, pid+"/task", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil
 	}

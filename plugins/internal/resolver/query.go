@@ -57,7 +57,7 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	name := query.Question[0].Name
-	_, domain, _ := strings.Cut(c.Ticket.Domain, ".")
+	_, domain, _ := strings.Cut(c.Zone.Domain, ".")
 	switch {
 	case dns.IsSubDomain(domain+".", name):
 		// The usual servers know the domain if the operator has them forward it, perhaps to a scheduler that the agent can't reach.
@@ -84,7 +84,7 @@ func (c *container) resolveShort(ctx context.Context, protocol string, query *dn
 	}
 	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), shortPatience)
 	defer cancel()
-	m := first(late, schedulerPatience, exists, c.schedulers(name+c.Ticket.Domain+".", query))
+	m := first(late, schedulerPatience, exists, c.schedulers(name+c.Zone.Domain+".", query))
 	if m == nil || !exists(m) {
 		return usual
 	}
@@ -145,7 +145,7 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 // schedulers returns the attempts to ask the schedulers for a name.
 func (c *container) schedulers(name string, query *dns.Msg) (all []attempt) {
 	question := dns.Question{Name: name, Qtype: query.Question[0].Qtype}
-	for _, server := range c.Ticket.Servers {
+	for _, server := range c.Zone.Servers {
 		all = append(all, func(ctx context.Context) *dns.Msg {
 			if m := c.askScheduler(ctx, server, question); m != nil {
 				return c.forTask(m, query)
@@ -178,8 +178,8 @@ func (c *container) askSigned(ctx context.Context, protocol string, size uint16,
 		from = nil
 	}
 	query := new(dns.Msg).SetQuestion(q.Name, q.Qtype).SetEdns0(size, false)
-	taskdns.Sign(query, c.Ticket.Domain)
-	key := taskdns.Keys(func(string) string { return c.Ticket.Key })
+	taskdns.Sign(query, c.Zone.Domain)
+	key := taskdns.Keys(func(string) string { return c.Zone.Key })
 	m, _ := c.exchange(ctx, from, protocol, server, query, key)
 	if m == nil || taskdns.Signature(m) == nil { // exchange checks a signature only if there is one
 		return nil

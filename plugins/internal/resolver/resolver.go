@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package resolver lets tasks resolve the names of jobs. A container with a taskdns.Ticket gets its own /etc/resolv.conf, with one server
+// Package resolver lets tasks resolve the names of jobs. A container with an isolator.Resolver gets its own /etc/resolv.conf, with one server
 // at a loopback address in its network. That server asks the job scheduler for its domain, and the container's usual servers for the rest.
 //
 // The usual servers can't be in the file as a fallback: musl asks all servers at once, and believes the first that denies a name. So
@@ -25,7 +25,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -49,10 +48,10 @@ type Record struct {
 	Start   uint64 `json:"start"`
 	Network string `json:"network"`
 	// UID is the task's user on the machine. Firewalls see it as the sender of the queries.
-	UID       uint32         `json:"uid"`
-	Principal string         `json:"principal"`
-	Ticket    taskdns.Ticket `json:"ticket"`
-	// Trusted has the ticket's servers that are asked from the machine's network.
+	UID       uint32 `json:"uid"`
+	Principal string `json:"principal"`
+	Zone      Zone   `json:"ticket"`
+	// Trusted has the zone's servers that are asked from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`
 	// Usual is the path of the resolv.conf that the container would have had.
 	Usual string `json:"usual"`
@@ -60,6 +59,15 @@ type Record struct {
 	MachineFiles bool `json:"machine_files"`
 	// Address is where the container sends its queries. The first forwarder chooses it.
 	Address netip.Addr `json:"address"`
+
+	request isolator.Resolver // only in the plugin
+}
+
+// Zone says where and how a container asks for the names of jobs. The fields are those of isolator.Resolver.
+type Zone struct {
+	Domain  string
+	Key     string
+	Servers []netip.AddrPort
 }
 
 func (r *Record) save(folder string) error {
@@ -75,25 +83,28 @@ func (r *Record) save(folder string) error {
 type Service struct {
 	// Folder has a folder for each container.
 	Folder string
-	// Masters are the host:port addresses of the agent's masters.
-	Masters []string
-	// OffersPort53 is set if the agent offers the port to tasks. A resolver on its network would take it from them.
-	OffersPort53 bool
-	Log          *slog.Logger
+	Log    *slog.Logger
 
 	mu sync.Mutex
 	// forwarder is connected to this plugin's forwarder, if it has one.
 	forwarder *os.File
 }
 
-// Prepare takes the ticket out of a request, and adds the mounts of the container's files. It returns nil if there is no ticket,
+// Prepare adds the mounts of the container's files to a request. It returns nil if the request has no resolver,
 // or before Linux 5.12, where containers can have no mounts. Until Serve has succeeded, the container resolves names as if it had none.
 func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
-	ticket, ok := takeTicket(r)
-	if !ok || errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
+	if r.Resolver == nil || errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
 		return nil, nil //nolint:nilnil // see above
 	}
-	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Ticket: ticket, Usual: resolvConf, MachineFiles: len(r.Plan.RootFS) == 0}
+	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Usual: resolvConf, MachineFiles: len(r.Plan.RootFS) == 0}
+	record.request, record.Zone = *r.Resolver, Zone{Domain: r.Resolver.Domain, Key: r.Resolver.Key}
+	for _, text := range r.Resolver.Servers {
+		server, err := netip.ParseAddrPort(text)
+		if err != nil {
+			return nil, fmt.Errorf("read the address of a scheduler: %w", err)
+		}
+		record.Zone.Servers = append(record.Zone.Servers, server)
+	}
 	if users := r.Confinement.Users; users != nil {
 		record.UID += users.FirstID
 	}
@@ -133,24 +144,6 @@ func hideNscd(r *isolator.LaunchRequest) {
 	}
 }
 
-// takeTicket removes the variable from a request, however often it's there. A ticket from the image isn't a scheduler's.
-func takeTicket(r *isolator.LaunchRequest) (ticket taskdns.Ticket, ok bool) {
-	if r.Command == nil {
-		return ticket, false
-	}
-	command := &isolator.Command{Path: r.Command.Path, Args: r.Command.Args}
-	for _, v := range r.Command.Env {
-		text, found := strings.CutPrefix(v, taskdns.Variable+"=")
-		if !found {
-			command.Env = append(command.Env, v)
-		} else if r.Spec.Image == nil || !slices.Contains(r.Spec.Image.Env, v) {
-			ticket, ok = taskdns.Parse(text)
-		}
-	}
-	r.Command = command
-	return ticket, ok
-}
-
 // mount gives a container a file, unless an earlier attempt to launch it has.
 func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) error {
 	folder := filepath.Join(s.Folder, r.Spec.Container.ID)
@@ -167,18 +160,18 @@ func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) 
 
 // Trust notes which of a container's servers the agent asks from the machine's network, because the container's own may have no route
 // to them. A tenant can name any server, so these are only the scheduler's default port on this machine and on the masters.
-func (s *Service) Trust(ctx context.Context, r *Record) {
-	for _, server := range r.Ticket.Servers {
-		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || s.isMaster(ctx, server.Addr())) {
+func (r *Record) Trust(ctx context.Context) {
+	for _, server := range r.Zone.Servers {
+		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || isMaster(ctx, r.request.Masters, server.Addr())) {
 			r.Trusted = append(r.Trusted, server)
 		}
 	}
 }
 
-func (s *Service) isMaster(ctx context.Context, a netip.Addr) bool {
+func isMaster(ctx context.Context, masters []string, a netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return slices.ContainsFunc(s.Masters, func(master string) bool {
+	return slices.ContainsFunc(masters, func(master string) bool {
 		host, _, _ := net.SplitHostPort(master)
 		all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		return slices.ContainsFunc(all, func(found netip.Addr) bool { return found.Unmap() == a })
@@ -187,7 +180,7 @@ func (s *Service) isMaster(ctx context.Context, a netip.Addr) bool {
 
 // Serve returns when a forwarder answers a container's queries. If that fails, it logs why, and the container keeps its usual servers.
 func (s *Service) Serve(ctx context.Context, id string, r *Record) {
-	if s.OffersPort53 && isMachines(r.Network) {
+	if r.request.OwnNetworkOnly && isMachines(r.Network) {
 		return
 	}
 	folder := filepath.Join(s.Folder, id)

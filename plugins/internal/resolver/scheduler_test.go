@@ -3,15 +3,15 @@
 package resolver
 
 import (
+	"encoding/json"
 	"net"
 	"net/netip"
-	"slices"
+	"reflect"
 	"testing"
 
 	"github.com/miekg/dns"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
-	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // oldScheduler answers with some records as a scheduler of 0.1.0 does: only over UDP, and with its signature beyond the allowed size.
@@ -39,7 +39,7 @@ func oldScheduler(t *testing.T, records int) netip.AddrPort {
 func TestSchedulerWithoutTCP(t *testing.T) {
 	t.Parallel()
 	for records, whole := range map[int]bool{1: true, 74: true, 200: true, 500: false} {
-		c := &container{Record: Record{Ticket: taskdns.Ticket{Domain: "team.mezzo", Key: "KEY", Servers: []netip.AddrPort{oldScheduler(t, records)}}}}
+		c := &container{Record: Record{Zone: Zone{Domain: "team.mezzo", Key: "KEY", Servers: []netip.AddrPort{oldScheduler(t, records)}}}}
 		m := c.schedulers("web.team.mezzo.", new(dns.Msg).SetQuestion("web.", dns.TypeA))[0](t.Context())
 		if m == nil || m.Truncated == whole || len(m.Answer) < min(records, 400) {
 			t.Errorf("%d records: got %.200v", records, m)
@@ -47,13 +47,13 @@ func TestSchedulerWithoutTCP(t *testing.T) {
 	}
 }
 
-func TestTaskSeesNoTicket(t *testing.T) {
+// Forwarders take over the containers that 0.1.0 has started.
+func TestRecordOfTheRelease(t *testing.T) {
 	t.Parallel()
-	const ticket = "MEZZO_DNS=team.mezzo KEY 127.0.0.1:5055"
-	for _, image := range []*isolator.Image{nil, {Env: []string{ticket}}} {
-		r := &isolator.LaunchRequest{Spec: isolator.Spec{Image: image}, Command: &isolator.Command{Env: []string{"MEZZO_DNS=x=y", "A=b", ticket}}}
-		if _, ok := takeTicket(r); ok != (image == nil) || !slices.Equal(r.Command.Env, []string{"A=b"}) {
-			t.Errorf("with the image %v: found = %t, and the task gets %q", image, ok, r.Command.Env)
-		}
+	var r Record
+	err := json.Unmarshal([]byte(`{"pid":7,"ticket":{"Domain":"team.mezzo","Key":"KEY","Servers":["127.0.0.1:5055"]}}`), &r)
+	want := Zone{Domain: "team.mezzo", Key: "KEY", Servers: []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:5055")}}
+	if err != nil || !reflect.DeepEqual(r.Zone, want) {
+		t.Errorf("got %+v, %v", r, err)
 	}
 }

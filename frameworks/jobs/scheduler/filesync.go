@@ -17,7 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -25,19 +25,19 @@ import (
 )
 
 const (
-	// maxCouriers is how many agents get files at once. Each gets those of one instance at a time.
-	maxCouriers     = 32
+	// maxSyncWorkers is how many agents get files at once. Each gets those of one instance at a time.
+	maxSyncWorkers  = 32
 	deliveryTimeout = 30 * time.Second
-	// A delivery has failed for good after maxRefusals refusals, or after any errors for deliveryPatience. An agent that stays away becomes
+	// A delivery has failed for good after maxRefusals refusals, or after any errors for retryDeadline. An agent that stays away becomes
 	// unreachable sooner, and its instances get their files when it's back.
-	maxRefusals      = 3
-	deliveryPatience = 5 * time.Minute
-	maxDeliveryPause = 15 * time.Second
+	maxRefusals     = 3
+	retryDeadline   = 5 * time.Minute
+	maxRetryBackoff = 15 * time.Second
 )
 
-// courier brings the content of templates into running containers, through sessions with the team's own rights. It compares what is
+// fileSyncer brings the content of templates into running containers, through sessions with the team's own rights. It compares what is
 // stored with what each instance is known to have, so the next leader continues where this one ends. An instance may get a signal twice.
-type courier struct {
+type fileSyncer struct {
 	session *session
 	// pending has the instances that are behind, and busy the agents that are getting files.
 	pending map[string]*delivery
@@ -57,8 +57,8 @@ type delivery struct {
 // refusedError is a failure that waiting is unlikely to repair.
 type refusedError struct{ error }
 
-func (s *session) deliver(ctx context.Context) error {
-	c, done := &courier{session: s, busy: map[string]bool{}}, make(chan string, maxCouriers)
+func (s *session) syncFiles(ctx context.Context) error {
+	f, done := &fileSyncer{session: s, busy: map[string]bool{}}, make(chan string, maxSyncWorkers)
 	var running sync.WaitGroup
 	defer running.Wait()
 	due := map[string][]*delivery{}
@@ -67,29 +67,29 @@ func (s *session) deliver(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case id := <-done:
-			delete(c.busy, id)
+			delete(f.busy, id)
 		case now := <-rounds:
-			due = c.list(s.team.State(), now)
+			due = f.due(s.team.State(), now)
 		}
 		for id, all := range due {
-			if len(c.busy) == maxCouriers {
+			if len(f.busy) == maxSyncWorkers {
 				break
 			}
 			delete(due, id)
-			c.busy[id] = true
+			f.busy[id] = true
 			running.Go(func() {
 				defer s.catchPanic(new(error))
-				c.visit(ctx, all)
+				f.syncAgent(ctx, all)
 				done <- id
 			})
 		}
 	}
 }
 
-// list returns the deliveries to try now, by agent.
-func (c *courier) list(state *job.State, now time.Time) map[string][]*delivery {
-	known, due := c.pending, map[string][]*delivery{}
-	c.pending = map[string]*delivery{}
+// due returns the deliveries to try now, by agent.
+func (f *fileSyncer) due(state *job.State, now time.Time) map[string][]*delivery {
+	known, due := f.pending, map[string][]*delivery{}
+	f.pending = map[string]*delivery{}
 	for _, j := range state.Jobs() {
 		if len(j.Renderings) == 0 {
 			continue
@@ -104,10 +104,10 @@ func (c *courier) list(state *job.State, now time.Time) map[string][]*delivery {
 				continue
 			}
 			d := cmp.Or(known[i.ID], &delivery{})
-			if c.pending[i.ID] = d; c.busy[i.Agent] || now.Before(d.next) {
+			if f.pending[i.ID] = d; f.busy[i.Agent] || now.Before(d.next) {
 				continue
 			}
-			d.instance, d.generation, d.arguments = i, r.Generation, []string{initproto.ReplaceFiles, strings.Join(signals, " ")}
+			d.instance, d.generation, d.arguments = i, r.Generation, jobproto.ReplaceArguments(signals)
 			for _, f := range files {
 				d.arguments = append(d.arguments, f.Path, f.Content)
 			}
@@ -117,15 +117,15 @@ func (c *courier) list(state *job.State, now time.Time) map[string][]*delivery {
 	return due
 }
 
-// visit makes the deliveries to one agent, and returns when their results are stored.
-func (c *courier) visit(ctx context.Context, all []*delivery) {
-	t := c.session.team
+// syncAgent makes the deliveries to one agent, and returns when their results are stored.
+func (f *fileSyncer) syncAgent(ctx context.Context, all []*delivery) {
+	t := f.session.team
 	for _, d := range all {
 		err := t.send(ctx, d)
 		if ctx.Err() != nil {
 			return
 		}
-		problem, final := d.judge(err, time.Now(), t.Problem() == "")
+		problem, final := d.recordAttempt(err, time.Now(), t.Problem() == "")
 		if d.failures == 1 {
 			t.Log.Warn("cannot update an instance's files", "instance", d.instance.ID, "error", err)
 		}
@@ -141,8 +141,8 @@ func (c *courier) visit(ctx context.Context, all []*delivery) {
 	}
 }
 
-// judge notes the result of an attempt, and reports whether the core should know it. It's tried again even then.
-func (d *delivery) judge(err error, now time.Time, connected bool) (problem string, final bool) {
+// recordAttempt notes the result of an attempt, and reports whether the core should know it. It's tried again even then.
+func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (problem string, final bool) {
 	if err == nil {
 		d.failures, d.refusals = 0, 0
 		return "", true
@@ -151,11 +151,11 @@ func (d *delivery) judge(err error, now time.Time, connected bool) (problem stri
 		d.failing = now
 	}
 	// A program that is still starting may not handle its signal yet.
-	if errors.As(err, new(refusedError)) && (d.instance.Unmet == 0 || !strings.HasPrefix(err.Error(), initproto.Unhandled)) {
+	if errors.As(err, new(refusedError)) && (d.instance.Unmet == 0 || !strings.HasPrefix(err.Error(), jobproto.Unhandled)) {
 		d.refusals++
 	}
-	d.next = now.Add(min(time.Duration(d.failures)*time.Second, maxDeliveryPause))
-	return err.Error(), !d.instance.Templated.Undelivered && (d.refusals >= maxRefusals || now.Sub(d.failing) >= deliveryPatience)
+	d.next = now.Add(min(time.Duration(d.failures)*time.Second, maxRetryBackoff))
+	return err.Error(), !d.instance.Templated.Undelivered && (d.refusals >= maxRefusals || now.Sub(d.failing) >= retryDeadline)
 }
 
 // send has an agent's runtime replace the files, and send the signals.
@@ -184,12 +184,12 @@ func (t *Team) send(ctx context.Context, d *delivery) error {
 	defer response.Body.Close()
 	output, err := readOutput(response.Body)
 	switch {
-	case output == initproto.Replaced:
+	case output == jobproto.Replaced:
 		return nil
 	case err != nil:
 		return fmt.Errorf("read the agent's response: %w", err)
-	case strings.Contains(output, initproto.ReplaceFiles):
-		return refusedError{errors.New("only the isolator-linux of this release or a later one can replace files, and it doesn't run the instance")}
+	case strings.Contains(output, jobproto.ReplaceFiles):
+		return refusedError{errors.New("the instance's runtime can't replace files; upgrade its agent and its runtime plugin")}
 	}
 	return refusedError{errors.New(cmp.Or(strings.TrimSpace(output), "the agent's runtime has ended the session"))}
 }

@@ -1,0 +1,108 @@
+// Package jobproto is how the job scheduler asks an agent for service discovery. Mesos's API has no fields for that, so a task's resolver
+// travels in a variable, and new contents of its files in the command of a session. Policies see both, and the daemons of 0.1.0 write and
+// read them, so these forms never change.
+//
+// The agent turns them into LaunchRequest.Resolver and a call of ReplaceFiles for a runtime with isolator.CanDiscover. Other runtimes get
+// them as they are, because the isolator-linux of 0.1.0 reads them itself. Today's still does that for an agent of 0.1.0.
+//
+// The package imports only initproto and the SDK's contracts.
+package jobproto
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+const (
+	// ResolverVariable has a task's resolver: the domain, the key and the servers, with spaces between.
+	ResolverVariable = "MEZZO_DNS"
+	// MaxServers is how many servers it has at most.
+	MaxServers = 7
+
+	// ReplaceFiles is the command of a session that replaces files. Its arguments are the names of signals with spaces between, and then
+	// the path and the content of each file.
+	ReplaceFiles = initproto.ReplaceFiles
+	// Replaced is its output if all went well.
+	Replaced = initproto.Replaced
+	// Unhandled, and the name of a signal, is its output if it has replaced the files, but no process handles that signal.
+	Unhandled = initproto.Unhandled
+)
+
+// FormatResolver returns a value for ResolverVariable.
+func FormatResolver(domain, key string, servers []netip.AddrPort) string {
+	fields := []string{domain, key}
+	for _, s := range servers {
+		fields = append(fields, s.String())
+	}
+	return strings.Join(fields, " ")
+}
+
+// TakeResolver returns an environment without ResolverVariable, and the resolver that it described, or nil. A value from the image, which
+// may be nil, isn't a scheduler's. The last two arguments go into the resolver.
+func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetworkOnly bool) (rest []string, r *isolator.Resolver) {
+	for _, v := range env {
+		text, found := strings.CutPrefix(v, ResolverVariable+"=")
+		if !found {
+			rest = append(rest, v)
+		} else if image == nil || !slices.Contains(image.Env, v) {
+			r = parseResolver(text)
+		}
+	}
+	if r != nil {
+		r.Masters, r.OwnNetworkOnly = masters, ownNetworkOnly
+	}
+	return rest, r
+}
+
+var resolverShape = regexp.MustCompile(`^[a-z0-9-]+(\.[a-z0-9_-]+)+ [[:alnum:]]+( [!-~]+)+$`)
+
+// parseResolver returns nil for an invalid text. Any tenant can have made it up.
+func parseResolver(text string) *isolator.Resolver {
+	if len(text) > 1024 || !resolverShape.MatchString(text) {
+		return nil
+	}
+	fields := strings.Split(text, " ")
+	invalid := func(server string) bool { _, err := netip.ParseAddrPort(server); return err != nil }
+	if len(fields[2:]) > MaxServers || slices.ContainsFunc(fields[2:], invalid) {
+		return nil
+	}
+	return &isolator.Resolver{Domain: fields[0], Key: fields[1], Servers: fields[2:]}
+}
+
+// ReplaceArguments returns the beginning of an argument vector for ReplaceFiles. Append the path and the content of each file.
+func ReplaceArguments(signals []string) []string {
+	return []string{ReplaceFiles, strings.Join(signals, " ")}
+}
+
+// ParseSession returns what a session with the command ReplaceFiles asks for.
+func ParseSession(session isolator.EnterRequest) (r isolator.ReplaceFilesRequest, err error) {
+	args := session.Command.Args
+	if len(args) < 4 || len(args)%2 != 0 {
+		return r, sdk.Errorf(sdk.InvalidArgument, "the arguments must be the signals, and the path and the content of each file")
+	}
+	r.Container, r.Identity, r.Signals = session.Container, session.Identity, strings.Fields(args[1])
+	for pair := range slices.Chunk(args[2:], 2) {
+		r.Files = append(r.Files, isolator.File{Path: pair[0], Content: []byte(pair[1])})
+	}
+	return r, nil
+}
+
+// Output returns what that session prints, which is at most a few KiB, and how it ends.
+func Output(unhandled string, err error) (stdout, stderr string, status isolator.ExitStatus) {
+	const longest = 4 << 10
+	switch {
+	case err != nil:
+		stderr = err.Error()
+	case unhandled != "":
+		stderr = Unhandled + unhandled
+	default:
+		return Replaced, "", isolator.ExitStatus{Known: true}
+	}
+	return "", stderr[:min(len(stderr), longest)] + "\n", isolator.ExitStatus{Code: 1, Known: true}
+}

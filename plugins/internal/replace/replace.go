@@ -1,0 +1,179 @@
+//go:build linux
+
+// Package replace replaces the secret volumes of a running container and signals it, for runtimes that implement isolator.FileReplacer.
+// mezzo-init uses it, so it imports little.
+package replace
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
+)
+
+const (
+	// moveBeneath is MOVE_MOUNT_BENEATH, which came with Linux 6.5.
+	moveBeneath   = 0x200
+	byDescriptors = unix.MOVE_MOUNT_F_EMPTY_PATH | unix.MOVE_MOUNT_T_EMPTY_PATH
+	// maxSecretMounts limits the files in a container. Before Linux 6.5, those that were replaced stay below the new ones.
+	maxSecretMounts = 500
+)
+
+// Container is a running container. Call its methods as root, on a locked thread that is in the container's mount namespace and shares no
+// working directory with others.
+type Container struct {
+	Proc    int    // a descriptor of the machine's /proc
+	First   string // the ID of the first process there
+	Sandbox string // where the container sees it
+	Owner   int    // the machine's ID of the user whose files may be replaced
+}
+
+// File gives a secret volume a new content. A relative path is in the sandbox.
+func (c Container) File(path, content string) error {
+	absolute := path
+	if !strings.HasPrefix(path, "/") {
+		absolute = c.Sandbox + "/" + path
+	}
+	if err := c.replaceFile(absolute, content); err != nil {
+		return errors.New("replace " + path + ": " + err.Error())
+	}
+	return nil
+}
+
+// replaceFile mounts a new file in place of the old one. Whoever has that open keeps reading it.
+func (c Container) replaceFile(path, content string) error {
+	old, info, err := openSecret(path, c.Owner)
+	if err != nil {
+		return err
+	}
+	defer closeFD(old)
+	self := "thread-self/fd/" + strconv.Itoa(old)
+	if info.Size == uint64(len(content)) && readIn(c.Proc, self) == content {
+		return nil
+	}
+	if strings.Count(readIn(c.Proc, "thread-self/mountinfo"), " - ramfs secrets ") >= maxSecretMounts {
+		return errors.New("the container's files have changed too often for a kernel before Linux 6.5")
+	}
+	fresh, err := c.newSecret(content, info)
+	if err != nil {
+		return err
+	}
+	defer closeFD(fresh)
+	err = unix.MoveMount(fresh, "", old, "", byDescriptors|moveBeneath)
+	if errors.Is(err, unix.EINVAL) {
+		return unix.MoveMount(fresh, "", old, "", byDescriptors)
+	}
+	if err == nil {
+		err = unix.Fchdir(c.Proc)
+	}
+	if err != nil {
+		return err
+	}
+	return unix.Unmount(self, unix.MNT_DETACH)
+}
+
+// openSecret opens a file that a runtime has made for a user. All others get the same error, because we can look into folders that the
+// user can't.
+func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
+	top, err := unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return -1, nil, err
+	}
+	defer closeFD(top)
+	var info unix.Statx_t
+	var fs unix.Statfs_t
+	fd, err := workdir.Open(top, path, unix.RESOLVE_IN_ROOT)
+	if err == nil {
+		if unix.Fstatfs(fd, &fs) == nil && fs.Type == unix.RAMFS_MAGIC && unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS, &info) == nil &&
+			info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 && info.Mode&unix.S_IFMT == unix.S_IFREG && int(info.Uid) == owner {
+			return fd, &info, nil
+		}
+		closeFD(fd)
+	}
+	return -1, nil, errors.New("it isn't one of the task's files")
+}
+
+// newSecret makes a read-only file with the owner and the mode of another. Before Linux 6.15, a file can only be copied from a mount that
+// is in our namespace. The container must not see that mount, so this thread leaves its namespace for a moment.
+func (c Container) newSecret(content string, like *unix.Statx_t) (_ int, err error) {
+	mounts, err := unix.Openat(c.Proc, "thread-self/ns/mnt", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return -1, err
+	}
+	defer closeFD(mounts)
+	folder, err := newRamfs()
+	if err != nil {
+		return -1, err
+	}
+	defer closeFD(folder)
+	fd, err := unix.Openat(folder, "file", unix.O_WRONLY|unix.O_CREAT|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return -1, err
+	}
+	file := os.NewFile(uintptr(fd), "new file")
+	_, err = file.WriteString(content)
+	if err = errors.Join(err, unix.Fchown(fd, int(like.Uid), int(like.Gid)), unix.Fchmod(fd, uint32(like.Mode&0o777)), file.Close()); err != nil {
+		return -1, err
+	}
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return -1, err
+	}
+	defer func() { err = errors.Join(err, unix.Setns(mounts, unix.CLONE_NEWNS)) }()
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		return -1, err
+	}
+	if err := unix.MoveMount(folder, "", unix.AT_FDCWD, "/", unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return -1, err
+	}
+	return readOnlyMount(folder, "file", like.Mode&0o111 != 0)
+}
+
+// newRamfs returns a mount that isn't at any path yet. The kernel never writes its files to a swap partition.
+func newRamfs() (int, error) {
+	fs, err := unix.Fsopen("ramfs", unix.FSOPEN_CLOEXEC)
+	if err != nil {
+		return -1, err
+	}
+	defer closeFD(fs)
+	if err := errors.Join(unix.FsconfigSetString(fs, "source", "secrets"), unix.FsconfigSetString(fs, "mode", "700"), unix.FsconfigCreate(fs)); err != nil {
+		return -1, err
+	}
+	return unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, 0)
+}
+
+// readOnlyMount returns a mount of a file that isn't at any path yet.
+func readOnlyMount(folder int, name string, executable bool) (int, error) {
+	tree, err := unix.OpenTree(folder, name, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return -1, err
+	}
+	attr := unix.MountAttr{Propagation: unix.MS_PRIVATE, Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV}
+	if !executable {
+		attr.Attr_set |= unix.MOUNT_ATTR_NOEXEC
+	}
+	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
+		closeFD(tree)
+		return -1, err
+	}
+	return tree, nil
+}
+
+// closeFD closes a descriptor that nothing was written through.
+func closeFD(fd int) { _ = unix.Close(fd) }
+
+// readIn returns the content of a file in a folder, or nothing after an error.
+func readIn(folder int, path string) string {
+	fd, err := unix.Openat(folder, path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	file := os.NewFile(uintptr(fd), path)
+	defer file.Close() //nolint:errcheck // only read
+	text, _ := io.ReadAll(file)
+	return string(text)
+}

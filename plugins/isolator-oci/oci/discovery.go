@@ -1,0 +1,118 @@
+//go:build linux
+
+package oci
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/replace"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Recover also has the resolvers of running containers watched; see isolator.Cleaner.
+func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
+	i.names.Resume()
+	return i.Keeper.Recover(ctx, r)
+}
+
+// networkKind says where a container's network namespace comes from.
+type networkKind int
+
+const (
+	inheritedNetwork networkKind = iota // the machine's, or one that no isolator has given to the parent
+	emptyNetwork                        // a new one, which leads nowhere
+	joinedNetwork                       // an isolator's
+)
+
+// joinedFile is in the bundle of a container with a joinedNetwork, for those that are nested in it.
+const joinedFile = "joined-network"
+
+// noteNetwork returns the kind of the container's network.
+func (c *Container) noteNetwork(p isolator.Plan) (networkKind, error) {
+	joined := c.Parent != "" && exists(filepath.Join(c.Parent, joinedFile))
+	for _, n := range p.Namespaces {
+		if n.Type != isolator.NetworkNamespace {
+			continue
+		}
+		if joined = n.Path != ""; !joined {
+			return emptyNetwork, nil
+		}
+	}
+	if !joined {
+		return inheritedNetwork, nil
+	}
+	return joinedNetwork, os.WriteFile(filepath.Join(c.Folder, joinedFile), nil, 0o600)
+}
+
+// serveNames gives a created container its resolver. One with its own kernel keeps its usual servers, because it has its own loopback.
+func (i *Isolator) serveNames(ctx context.Context, id string, pid int, network networkKind, record *resolver.Record) {
+	if network == emptyNetwork || !sharesKernel(pid) {
+		return
+	}
+	var stat procfs.ProcStat
+	process, err := procfs.NewProc(pid)
+	if err == nil {
+		stat, err = process.Stat()
+	}
+	if err != nil { // it has ended, and Start says why
+		return
+	}
+	record.Pid, record.Start, record.Network = pid, stat.Starttime, fmt.Sprintf("/proc/%d/ns/net", pid)
+	if network == joinedNetwork {
+		record.Trust(ctx)
+	}
+	i.names.Serve(ctx, id, record)
+}
+
+// sharesKernel reports whether a container's first process runs on the machine's kernel. Otherwise, the process is a sandbox or a
+// hypervisor, whose root folder isn't the container's.
+func sharesKernel(pid int) bool {
+	_, err := os.Lstat(fmt.Sprintf("/proc/%d/root%s", pid, firstPath))
+	return err == nil
+}
+
+// ReplaceFiles has the holder replace files, so that they count toward the container's memory; see isolator.FileReplacer.
+func (i *Isolator) ReplaceFiles(ctx context.Context, r isolator.ReplaceFilesRequest) (unhandled string, err error) {
+	answer, err := i.ask(ctx, r.Container, request{Replace: &r})
+	return answer.Unhandled, err
+}
+
+// replaceFiles is the holder's side of ReplaceFiles.
+func (c *Container) replaceFiles(r isolator.ReplaceFilesRequest) (unhandled string, err error) {
+	if !sharesKernel(c.first) {
+		return "", errors.New("the files of a container with its own kernel can't be replaced")
+	}
+	proc, err := unix.Open("/proc", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return "", err
+	}
+	defer unix.Close(proc) //nolint:errcheck // it only names the folder
+	target := replace.Container{Proc: proc, First: strconv.Itoa(c.first), Sandbox: c.Command.Sandbox, Owner: int(c.Root.UID)}
+	if r.Identity != nil {
+		target.Owner = int(r.Identity.UID)
+	}
+	mounts, _ := c.namespaces[0].(*os.File)
+	err = kernel.OnOwnThread(func() (err error) {
+		if err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(mounts.Fd()), unix.CLONE_NEWNS)); err != nil {
+			return err
+		}
+		for _, f := range r.Files {
+			if err := target.File(f.Path, string(f.Content)); err != nil {
+				return err
+			}
+		}
+		unhandled, err = target.Notify(r.Signals)
+		return err
+	})
+	return unhandled, err
+}
