@@ -204,7 +204,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 	s.reportDrains()
 	for _, ev := range out.Events {
 		s.team.publish(ev)
-		s.prober.hurry(ctx, ev)
+		s.prober.probeStartup(ctx, ev)
 	}
 	for _, status := range s.updates {
 		f.Acknowledge(status)

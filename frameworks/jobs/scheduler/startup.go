@@ -14,9 +14,9 @@ const (
 	startupTime      = 5 * time.Second
 )
 
-// hurry gets a replacement into service as soon as it answers. Its agent tries a check at most once a second. It's only for versions
+// probeStartup gets a replacement into service as soon as it answers. Its agent tries a check at most once a second. It's only for versions
 // that have passed the agents' checks before, and for checks whose later failure would be noticed.
-func (p *prober) hurry(ctx context.Context, ev job.Event) {
+func (p *prober) probeStartup(ctx context.Context, ev job.Event) {
 	i := ev.Instance
 	if ev.Before == nil || ev.Before.Phase != job.Starting || i.Phase != job.Running || i.Unmet == 0 {
 		return
