@@ -51,7 +51,7 @@ func TestWhoGetsWhichMetrics(t *testing.T) {
 		return cluster.Ask(t, http.MethodGet, s.Address, "/metrics", "", nil, cluster.Login{Principal: name, Secret: "secret"}.Header()...)
 	}
 
-	const everything = `job_name="cart" job_name="vault" go_goroutines`
+	const everything = `job_name="cart" job_name="vault" go_goroutines mezzo_http_requests_total mezzo_admission_seats`
 	for _, tt := range []struct {
 		on         *cluster.Jobs
 		who        string
@@ -60,7 +60,7 @@ func TestWhoGetsWhichMetrics(t *testing.T) {
 	}{
 		{all[n], "operator", http.StatusOK, everything, ""},
 		{all[n], "prometheus", http.StatusOK, everything, ""},
-		{all[n], "alice", http.StatusOK, `job_name="cart" mezzo_jobs_leader`, "bank vault go_goroutines"},
+		{all[n], "alice", http.StatusOK, `job_name="cart" mezzo_jobs_leader`, "bank vault go_goroutines mezzo_admission_"},
 		{all[n], "haproxy", http.StatusForbidden, "", "shop cart bank vault"},
 		{all[n], "mallory", http.StatusForbidden, "", "shop cart bank vault"},
 		{all[n], "", http.StatusUnauthorized, "", "shop cart bank vault"},
