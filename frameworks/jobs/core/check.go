@@ -25,6 +25,10 @@ const (
 	// maxStored and maxEntries are for secrets, and also for notes.
 	maxStored  = 4 << 20
 	maxEntries = 2000
+)
+
+// Estimated sizes in bytes, summed over all parts of the scheduler.
+const (
 	// jobSize is mostly for ended instances and runs.
 	jobSize = 24 << 10
 	// An instance has two records, one in the core and one in the store, plus a message.

@@ -2,14 +2,19 @@ package core
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/rollout"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -148,4 +153,144 @@ func (c *Core) prepareResident(s *job.Spec) {
 			s.ReserveIn = e.Spec().ReserveIn
 		}
 	}
+}
+
+// Dispatch starts a batch job from a parameterized job. The request must have an ID.
+func (c *Core) Dispatch(name string, d job.Dispatch, author string) (job.Dispatched, error) {
+	source, err := c.cache.Get(name)
+	if err != nil {
+		return job.Dispatched{}, err
+	}
+	from := c.cache.WithoutPurged(*source.Spec())
+	spec, err := from.Dispatch(d)
+	switch e := c.cache.Jobs[spec.Name]; {
+	case err != nil:
+		return job.Dispatched{}, err
+	case e != nil && !e.Purge && e.Spec().DispatchOf == name && reflect.DeepEqual(e.Spec().Parameters, spec.Parameters):
+		return job.Dispatched{Job: e.Name, Version: e.Current().Number}, nil
+	case e != nil:
+		return job.Dispatched{}, fmt.Errorf("%w: there is another job %q; use another ID", job.ErrConflict, e.Name)
+	case source.Stopped:
+		return job.Dispatched{}, fmt.Errorf("%w: job %q is stopped; to dispatch it, run its file again", job.ErrConflict, name)
+	}
+	r, err := c.Submit(job.Submission{Jobs: []job.Spec{spec}, Author: author})
+	return job.Dispatched{Job: spec.Name, Version: r.Versions[spec.Name]}, err
+}
+
+// Rollback deploys an earlier version again.
+func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
+	e, err := c.cache.Get(name)
+	if err != nil {
+		return job.Receipt{}, err
+	}
+	earlier := e.Version(cmp.Or(r.Version, e.Current().Previous, e.Current().Number-1))
+	if earlier == nil {
+		return job.Receipt{}, fmt.Errorf("earlier version of job %q: %w; see `mezzo job history %[1]s`", name, job.ErrNotFound)
+	}
+	v := *earlier
+	v.Spec, v.Author = c.cache.WithoutPurged(v.Spec), r.Author
+	note, err := c.Rollouts.ChooseSecrets(e, &v, r.OldSecrets)
+	if err != nil {
+		return job.Receipt{}, err
+	}
+	v.Reason = rollout.WithNote(fmt.Sprintf("back to version %d", v.Number), note)
+	if err := c.checkVersions([]*job.Version{&v}, job.Submission{}); err != nil {
+		return job.Receipt{}, err
+	}
+	id := c.NewID()
+	if c.Rollouts.Deploy(e, &v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
+		c.runs.Start(e)
+	}
+	e.Deployment.AutoPromote = e.Deployment.Trial // whoever rolls back doesn't want to wait
+	return job.Receipt{Deployment: id, Time: c.Now, Versions: map[string]int{name: v.Number}, Note: note}, nil
+}
+
+// Promote continues a canary or blue-green update whose new instances are healthy.
+func (c *Core) Promote(name string) (job.Receipt, error) {
+	e, err := c.cache.Get(name)
+	if err != nil {
+		return job.Receipt{}, err
+	}
+	if e.Deployment.Phase != job.Paused {
+		return job.Receipt{}, fmt.Errorf("%w: job %q has no healthy update that waits to be promoted; see `mezzo job status %[2]s`", job.ErrConflict, name)
+	}
+	c.Rollouts.Promote(e)
+	return job.Receipt{Deployment: e.Deployment.ID, Time: c.Now, Versions: map[string]int{name: e.Current().Number}}, nil
+}
+
+// ResetDelay ends a job's pause after failures.
+func (c *Core) ResetDelay(name string) error {
+	e, err := c.cache.Get(name)
+	if err == nil {
+		e.ForgetFailures()
+		c.cache.Touch(e)
+	}
+	return err
+}
+
+// Abandon gives up what a job has on the agents with a host name: the data of its local volumes, and instances that are unreachable.
+// The job can have been purged.
+func (c *Core) Abandon(name, host string) (job.Receipt, error) {
+	r := job.Receipt{Deployment: c.NewID(), Time: c.Now, Versions: map[string]int{}}
+	if !c.Fleet.Listed {
+		return r, fmt.Errorf("%w: %s; try again", job.ErrUnavailable, fleet.Unlisted)
+	}
+	found := c.volumes.Abandon(name, host, func(other string) bool { return c.cache.Jobs[other] == nil })
+	if e := c.cache.Jobs[name]; e != nil {
+		found = c.abandonInstances(e, host) || found
+		r.Versions[name] = e.Current().Number
+	}
+	if !found {
+		return job.Receipt{}, fmt.Errorf("local volume or unreachable instance of job %.130q on %.130q: %w", name, host, job.ErrNotFound)
+	}
+	for _, e := range c.cache.Find(func(e *cache.Entry) bool { return e.Name == name || e.Spec().Task.HasVolume(volume.Named) }) {
+		e.Revived = false
+		c.cache.Touch(e)
+	}
+	return r, nil
+}
+
+func (c *Core) abandonInstances(e *cache.Entry, host string) (found bool) {
+	for _, i := range e.Instances {
+		switch {
+		case !i.Phase.Active() || i.Host != host && c.Fleet.Locate(i.Home()).Host != host:
+		case job.OutOfTouch(i):
+			c.cache.Edit(i)
+			i.Dismissed, i.Message, found = true, "abandoned", true
+			c.cache.End(i, job.Lost)
+		case job.Live(i) && e.Spec().Type != job.System && e.TaskOf(i).HasVolume(job.Volume.Local):
+			c.cache.DismissNow(i, "its local volumes were abandoned")
+		}
+	}
+	return found
+}
+
+// wipe ends an instance, and releases its reservation. It doesn't wait for an unreachable one, whose replacement gets other volumes.
+func (c *Core) wipe(id string) {
+	e := c.cache.Jobs[strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")]
+	if e == nil {
+		return
+	}
+	reservation, homes := "", c.volumes.Residences(e.Name)
+	if i := c.cache.Instances[id]; i != nil {
+		reservation = i.Reservation
+	}
+	index := slices.IndexFunc(homes, func(h job.Home) bool { return h.Task == id || reservation != "" && h.Reservation == reservation })
+	if index >= 0 {
+		reservation = homes[index].Reservation
+		c.volumes.Release(e.Name, index)
+	}
+	for _, i := range e.Instances {
+		switch {
+		case reservation == "" || i.Reservation != reservation || !i.Phase.Active():
+		case job.OutOfTouch(i):
+			c.cache.Edit(i)
+			i.Dismissed, i.Message = true, "wiped"
+			c.cache.End(i, job.Lost)
+		case job.Live(i):
+			c.cache.DismissNow(i, "wiped")
+		}
+	}
+	e.Revived = false
+	c.cache.Touch(e)
 }

@@ -10,6 +10,9 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
+// The caller evaluates templates, and brings their content into running containers. The core keeps that content, launches instances with
+// it, and replaces those that can't get it in another way. The store shares a job's Renderings, so they are replaced, never modified.
+
 // maxContainerID is longer than the IDs that agents choose.
 const maxContainerID = 64
 

@@ -1,6 +1,9 @@
 package job
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // Live reports whether an instance is meant to go on.
 func Live(i *Instance) bool {
@@ -75,3 +78,12 @@ func FreeIndexes(instances []*Instance, first, n int, attempts []byte) (free []i
 
 // SerialOf returns an instance's ID without the name of its job.
 func SerialOf(i *Instance) string { return i.ID[strings.LastIndex(i.ID, ".")+1:] }
+
+// Slot is the place that an instance passes on to its replacement: a revision and an index, as in "3/0".
+type Slot string
+
+// Slot returns the instance's slot.
+func (i *Instance) Slot() Slot { return Slot(strconv.Itoa(i.Revision) + "/" + strconv.Itoa(i.Index)) }
+
+// Of reports whether the slot belongs to a revision.
+func (s Slot) Of(revision int) bool { return strings.HasPrefix(string(s), strconv.Itoa(revision)+"/") }

@@ -16,7 +16,7 @@ type Demand struct {
 	Peers []*job.Instance
 	// Present has instances that count for max_per in a trial, besides the peers.
 	Present []*job.Instance
-	// Suspects ranks the agents where the job has just failed; see entry.suspects. Offers of those above tolerated are passed over.
+	// Suspects ranks the agents where the job has just failed; see package queue. Offers of those above Tolerated are passed over.
 	Suspects  map[string]int
 	Tolerated int
 	// Prospect is only for gangs.

@@ -12,6 +12,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
+// The queue works like EASY backfilling. Jobs choose from the offers in the order of job.InOrder. The head is the first gang or job with a
+// priority that would fit once the team's batch instances have ended. It gets a booking, and the batch jobs behind it start only if they don't
+// delay that.
+
 const (
 	// startTime is how long an instance is expected to take from its launch until its timeout begins.
 	startTime = 10 * time.Second
