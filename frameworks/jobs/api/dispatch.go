@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 func (t *Team) dispatch(r *http.Request) (any, error) {
@@ -19,7 +20,7 @@ func (t *Team) dispatch(r *http.Request) (any, error) {
 		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 	}
 	auditJob(r, "DISPATCH_JOB")
-	return t.Dispatch(r.Context(), r.PathValue("name"), d, Principal(r.Context()))
+	return t.Dispatch(r.Context(), r.PathValue("name"), d, rest.Principal(r.Context()))
 }
 
 // Dispatch starts a batch job from a parameterized job. It starts only one, even if the leader changes meanwhile.

@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // longestWatch is how long a request waits for endpoints to change.
@@ -77,7 +78,7 @@ func (t *Team) addRoutes() {
 	} {
 		t.Routes.Handle(pattern, handler(func(w http.ResponseWriter, r *http.Request) error {
 			value, err := answer(r)
-			return reply(w, value, err)
+			return rest.Reply(w, value, err)
 		}))
 	}
 	t.Routes.Handle("GET "+endpointsPath+"{name...}", handler(t.endpoints))
@@ -94,7 +95,7 @@ func submission[T any](call func(context.Context, job.Submission) (T, error)) fu
 			return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 		}
 		s := body.Submission
-		s.Jobs, s.Author = body.Jobs, Principal(r.Context())
+		s.Jobs, s.Author = body.Jobs, rest.Principal(r.Context())
 		return call(r.Context(), s)
 	}
 }
@@ -202,8 +203,11 @@ func (s Status) pieces() any {
 		return s
 	}
 	s.Instances = nil
-	rest, _ := json.Marshal(s) // only plain values
-	return longList{string(rest[:len(rest)-1]) + `,"instances":`, "}", len(instances), func(n int) any { return instances[n] }}
+	others, _ := json.Marshal(s) // only plain values
+	return rest.LongList{
+		Before: string(others[:len(others)-1]) + `,"instances":`, After: "}",
+		Length: len(instances), Item: func(n int) any { return instances[n] },
+	}
 }
 
 func (t *Team) history(r *http.Request) (any, error) {
@@ -214,8 +218,8 @@ func (t *Team) history(r *http.Request) (any, error) {
 	return revisions(j), nil
 }
 
-func revisions(j *job.Job) longList {
-	return longList{length: len(j.Versions), item: func(n int) any {
+func revisions(j *job.Job) rest.LongList {
+	return rest.LongList{Length: len(j.Versions), Item: func(n int) any {
 		r := Revision{*j.Versions[n], job.Diff(j.Versions[max(0, n-1)], j.Versions[n])}
 		r.Secrets = nil
 		return r
@@ -225,7 +229,7 @@ func revisions(j *job.Job) longList {
 func (t *Team) rollback(r *http.Request) (any, error) {
 	version, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("version"), "0"))
 	if err != nil {
-		return nil, refusal{http.StatusBadRequest, "the version must be a number"}
+		return nil, rest.NewError(http.StatusBadRequest, "the version must be a number")
 	}
 	expect, err := expected(r)
 	if err != nil {
@@ -233,19 +237,19 @@ func (t *Team) rollback(r *http.Request) (any, error) {
 	}
 	old, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("old_secrets"), "false"))
 	if err != nil {
-		return nil, refusal{http.StatusBadRequest, "old_secrets must be true or false"}
+		return nil, rest.NewError(http.StatusBadRequest, "old_secrets must be true or false")
 	}
 	auditJob(r, "ROLL_BACK_JOB")
-	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old, Author: Principal(r.Context())}, expect)
+	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old, Author: rest.Principal(r.Context())}, expect)
 }
 
 func (t *Team) abandon(r *http.Request) (any, error) {
 	host := r.URL.Query().Get("host")
 	if host == "" {
-		return nil, refusal{http.StatusBadRequest, "name the agent with ?host=HOSTNAME"}
+		return nil, rest.NewError(http.StatusBadRequest, "name the agent with ?host=HOSTNAME")
 	}
-	Audit(r.Context(), "ABANDON_HOST", "host "+audit.ID(host)+" for job "+audit.ID(r.PathValue("name")))
-	return t.Abandon(r.Context(), r.PathValue("name"), host, Principal(r.Context()))
+	rest.Audit(r.Context(), "ABANDON_HOST", "host "+audit.ID(host)+" for job "+audit.ID(r.PathValue("name")))
+	return t.Abandon(r.Context(), r.PathValue("name"), host, rest.Principal(r.Context()))
 }
 
 func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {

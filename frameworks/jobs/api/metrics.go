@@ -6,16 +6,17 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // serveMetrics never passes a request on to the leader: each scheduler answers for itself. Admins and monitors get all metrics. Members get
 // those of their teams, and none of the shared ones, which name other teams.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
-	who, err := s.authenticate(r)
+	who, err := s.signIn.Authenticate(r)
 	if err != nil {
 		return err
 	}
-	all := who.in(s.Admins) || who.in(s.Monitors)
+	all := who.In(s.Admins) || who.In(s.Monitors)
 	var teams []*Team
 	for _, t := range s.Teams {
 		if all || t.admits(who) {
@@ -23,7 +24,7 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if len(teams) == 0 {
-		return refusal{http.StatusForbidden, "to read metrics, you must be among the monitors, the admins or a team's members in the scheduler's configuration"}
+		return rest.NewError(http.StatusForbidden, "to read metrics, you must be among the monitors, the admins or a team's members in the scheduler's configuration")
 	}
 	if all || who.Principal == "" && len(teams) == len(s.Teams) {
 		return s.admitted(admins, s.scrape(teams, true))(w, r)

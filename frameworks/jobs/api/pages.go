@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
@@ -33,7 +34,7 @@ func (s *Server) addPages(mux *http.ServeMux) {
 			http.NotFound(w, r)
 		}
 	})
-	mux.Handle("GET "+oidcPath, s.forStrangers(s.signIn))
+	mux.Handle("GET "+oidcPath, s.forStrangers(s.signIn.Serve))
 }
 
 // viewer says what a client can use.
@@ -52,13 +53,13 @@ type listedTeam struct {
 }
 
 func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
-	who, err := s.authenticate(r)
+	who, err := s.signIn.Authenticate(r)
 	if err != nil {
 		return err
 	}
 	v := viewer{Principal: who.Principal, Master: s.Masters.Last().String(), Teams: []listedTeam{}}
 	for _, t := range s.Teams {
-		if t.admits(who) || who.in(s.Admins) {
+		if t.admits(who) || who.In(s.Admins) {
 			v.Teams = append(v.Teams, listedTeam{t.Name, t.State().Framework, who.Principal == t.Principal})
 		}
 	}
@@ -66,7 +67,7 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 	if len(v.Teams) > 0 {
 		payer = v.Teams[0].Name
 	}
-	return s.admitted(payer, func(w http.ResponseWriter, _ *http.Request) error { return reply(w, v, nil) })(w, r)
+	return s.admitted(payer, func(w http.ResponseWriter, _ *http.Request) error { return rest.Reply(w, v, nil) })(w, r)
 }
 
 // outsiders is the gate's principal for clients without a team.
@@ -105,7 +106,7 @@ func expected(r *http.Request) (map[string]int, error) {
 	}
 	version, err := strconv.Atoi(r.URL.Query().Get("expect"))
 	if err != nil {
-		return nil, refusal{http.StatusBadRequest, "expect must be the number of a version"}
+		return nil, rest.NewError(http.StatusBadRequest, "expect must be the number of a version")
 	}
 	return map[string]int{r.PathValue("name"): version}, nil
 }

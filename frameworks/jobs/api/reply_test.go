@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // pieces remembers the largest write.
@@ -34,7 +35,7 @@ func TestListsAreWrittenOneByOne(t *testing.T) {
 	get := func(value, into any) {
 		recorder := httptest.NewRecorder()
 		w := &pieces{ResponseWriter: recorder}
-		_ = reply(w, value, nil)
+		_ = rest.Reply(w, value, nil)
 		if err := json.Unmarshal(recorder.Body.Bytes(), into); err != nil || w.largest > 1000 {
 			t.Fatalf("pieces of up to %d bytes; error %v", w.largest, err)
 		}

@@ -19,6 +19,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 )
 
 // The first team must not get the jobs and secrets that were meant for another.
@@ -30,62 +32,36 @@ func TestWhichTeamGetsARequest(t *testing.T) {
 	}
 	inWeb := []string{"web"}
 	for name, c := range map[string]struct {
-		who       identity
+		who       signin.Identity
 		teams     int
 		named     string
 		endpoints bool
 		want      string // a team or a status
 	}{
-		"an admin who is a team's principal":   {identity{Principal: "operator", Groups: inWeb}, 2, "", false, "ops"},
-		"an admin who is a member":             {identity{Principal: "alice"}, 2, "", false, "ops"},
-		"an admin who names another team":      {identity{Principal: "alice"}, 2, "web", false, "web"},
-		"an admin without a team":              {identity{Principal: "root"}, 2, "", false, "400"},
-		"an admin of the only team":            {identity{Principal: "root"}, 1, "", false, "web"},
-		"a member of two teams":                {identity{Principal: "bob", Groups: inWeb}, 2, "", false, "400"},
-		"a member of two teams who names one":  {identity{Principal: "bob", Groups: inWeb}, 2, "ops", false, "ops"},
-		"a member who names another team":      {identity{Principal: "bob"}, 2, "web", false, "403"},
-		"a balancer of one team":               {identity{Principal: "envoy"}, 2, "", true, "ops"},
-		"a balancer of two teams":              {identity{Principal: "haproxy"}, 2, "", true, "400"},
-		"a balancer that is another's member":  {identity{Principal: "envoy", Groups: inWeb}, 2, "", true, "400"},
-		"a balancer that asks for other paths": {identity{Principal: "envoy"}, 2, "", false, "403"},
-		"an anonymous client":                  {identity{}, 2, "", false, "403"},
+		"an admin who is a team's principal":   {signin.Identity{Principal: "operator", Groups: inWeb}, 2, "", false, "ops"},
+		"an admin who is a member":             {signin.Identity{Principal: "alice"}, 2, "", false, "ops"},
+		"an admin who names another team":      {signin.Identity{Principal: "alice"}, 2, "web", false, "web"},
+		"an admin without a team":              {signin.Identity{Principal: "root"}, 2, "", false, "400"},
+		"an admin of the only team":            {signin.Identity{Principal: "root"}, 1, "", false, "web"},
+		"a member of two teams":                {signin.Identity{Principal: "bob", Groups: inWeb}, 2, "", false, "400"},
+		"a member of two teams who names one":  {signin.Identity{Principal: "bob", Groups: inWeb}, 2, "ops", false, "ops"},
+		"a member who names another team":      {signin.Identity{Principal: "bob"}, 2, "web", false, "403"},
+		"a balancer of one team":               {signin.Identity{Principal: "envoy"}, 2, "", true, "ops"},
+		"a balancer of two teams":              {signin.Identity{Principal: "haproxy"}, 2, "", true, "400"},
+		"a balancer that is another's member":  {signin.Identity{Principal: "envoy", Groups: inWeb}, 2, "", true, "400"},
+		"a balancer that asks for other paths": {signin.Identity{Principal: "envoy"}, 2, "", false, "403"},
+		"an anonymous client":                  {signin.Identity{}, 2, "", false, "403"},
 	} {
 		s, got := &Server{Teams: both[:c.teams], Admins: []string{"operator", "alice", "root"}}, ""
 		team, err := s.teamOf(httptest.NewRequest(http.MethodGet, "/?team="+c.named, nil), c.who, c.endpoints)
-		if refused, ok := errors.AsType[refusal](err); ok {
-			got = strconv.Itoa(refused.status)
+		if refused, ok := errors.AsType[rest.Error](err); ok {
+			got = strconv.Itoa(refused.Status)
 		} else {
 			got = team.Name
 		}
 		if got != c.want {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
-	}
-}
-
-// Without credentials, a request would wait at the leader in the same line as other teams' sign-ins.
-func TestLeaderGetsTheCredentials(t *testing.T) {
-	t.Parallel()
-	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Authorization")) }))
-	defer leader.Close()
-	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/v1/jobs", nil)
-	r.Header = http.Header{"Authorization": {"Bearer token"}, "Connection": {"Authorization"}}
-	err := (&Server{}).forward(w, r, &url.URL{Scheme: "http", Host: leader.Listener.Addr().String()})
-	if err != nil || w.Body.String() != "Bearer token" {
-		t.Errorf("the leader got %q, error %v", w.Body, err)
-	}
-}
-
-// Errors quote parts of a request, such as an unknown field, and copy that text several times.
-func TestEscapedSizeCoversQuotedText(t *testing.T) {
-	t.Parallel()
-	for _, text := range []string{"\x7f", "\u0080", "\u2028", "\ue000", "\U000f0000", "\xff"} {
-		if got, want := escapedSize([]byte(text)), len(strconv.Quote(text))-len(`""`); got < want {
-			t.Errorf("%q counts as %d bytes, but has %d in quotes", text, got, want)
-		}
-	}
-	if plain := "{\r\n\t\"größe\": \"大\"}"; escapedSize([]byte(plain)) != len(plain) {
-		t.Errorf("%q counts as more than its length", plain)
 	}
 }
 
@@ -103,9 +79,16 @@ func TestWaitingRequestEndsWithItsCredentials(t *testing.T) {
 		<-leads
 		team := &Team{Team: &scheduler.Team{Name: "web", Principal: "web"}}
 		team.Routes.HandleFunc("DELETE /job", func(http.ResponseWriter, *http.Request) { t.Error("the request was served") })
-		s := &Server{Masters: unreachableMasters(t), Store: data, Teams: []*Team{team}, Gate: admit.New(admit.Config{Memory: 1 << 20})}
+		expires := time.Now().Add(5 * time.Second)
+		masters := pipedMasters(t, func(w http.ResponseWriter, _ *http.Request) {
+			who := signin.Identity{Principal: "web", Expires: expires}
+			if !time.Now().Before(expires) {
+				who = signin.Identity{Problem: "the credentials have expired"}
+			}
+			_ = rest.Reply(w, who, nil)
+		})
+		s := &Server{Masters: masters, Store: data, Teams: []*Team{team}, Gate: admit.New(admit.Config{Memory: 1 << 20})}
 		api := s.Handler()
-		_, _ = s.remember("token", identity{Principal: "web", confirmed: time.Now(), Expires: time.Now().Add(5 * time.Second)})
 		ahead, _ := s.Gate.Admit(t.Context(), admit.Changes, "web", 0) // takes the only seat
 		defer time.AfterFunc(admit.MaxWait-time.Second, ahead.Done).Stop()
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodDelete, "/job", nil)
@@ -145,22 +128,28 @@ func TestFormerMemberLosesForwardedResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		began := time.Now()
-		time.AfterFunc(time.Second, func() { cancel(refusal{status: http.StatusUnauthorized}) })
+		time.AfterFunc(time.Second, func() { cancel(rest.Error{Status: http.StatusUnauthorized}) })
 		w, r := stuckClient{httptest.NewRecorder(), time.NewTimer(time.Hour)}, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
-		s := &Server{Peers: promptLeader{}}
-		if _ = s.admitted("web", func(w http.ResponseWriter, r *http.Request) error { return s.forward(w, r, &url.URL{}) })(w, r); time.Since(began) != 2*time.Second { // a second for its last words
+		s := &Server{}
+		forward := func(w http.ResponseWriter, r *http.Request) error {
+			return rest.Forward(w, r, &url.URL{}, promptLeader{})
+		}
+		if _ = s.admitted("web", forward)(w, r); time.Since(began) != 2*time.Second { // a second for its last words
 			t.Errorf("the request was open for %s", time.Since(began))
 		}
 	})
 }
 
-// A panic in the new goroutine would end the scheduler for all teams.
-func TestPanicReachesTheServer(t *testing.T) {
+// Somebody from the same identity provider, but in no team, must not push out the credentials that teams need during an outage.
+func TestOnlyListedPrincipalsAreRemembered(t *testing.T) {
 	t.Parallel()
-	defer func() {
-		if recover() == nil {
-			t.Error("the panic was lost")
+	s := &Server{Admins: []string{"operator"}, Teams: []*Team{
+		{Team: &scheduler.Team{Principal: "web"}, Members: []string{"alice"}, Balancers: []string{"proxy"}},
+	}}
+	s.Handler()
+	for principal, want := range map[string]bool{"operator": true, "web": true, "alice": true, "proxy": true, "mallory": false} {
+		if got := s.signIn.Remember(signin.Identity{Principal: principal}); got != want {
+			t.Errorf("%s is remembered: %v", principal, got)
 		}
-	}()
-	onOwnStack(func() { panic("bug") })
+	}
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -48,7 +48,7 @@ func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 			(&Server{Masters: masters, Peers: peers}).Handler().ServeHTTP(w, r) // another scheduler each time
 			return w
 		}
-		if got := send(http.MethodPost, sessionPath, http.Header{}).Header().Get("Set-Cookie"); got != want {
+		if got := send(http.MethodPost, signin.SessionPath, http.Header{}).Header().Get("Set-Cookie"); got != want {
 			t.Errorf("the cookie is %q, want %q", got, want)
 		}
 		cookie, _, _ := strings.Cut(want, ";")
@@ -66,22 +66,5 @@ func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 		if w := send(http.MethodGet, oidcPath+"start", http.Header{}); strings.Contains(w.Body.String(), "cert_file") != (state == nil) {
 			t.Errorf("single sign-on with TLS = %t gets %d %s", state != nil, w.Code, w.Body)
 		}
-	}
-}
-
-// Without TLS, a browser says where a request is from only in Origin, which doesn't match the leader's address.
-func TestFollowersForwardRequestsOfPages(t *testing.T) {
-	t.Parallel()
-	leading := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if origin.Foreign(w, r) {
-			w.WriteHeader(http.StatusForbidden)
-		}
-	}))
-	defer leading.Close()
-	target, _ := url.Parse(leading.URL)
-	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://jobs:5055/v1/jobs", nil)
-	r.Header.Set("Origin", "http://jobs:5055")
-	if err := (&Server{Peers: leading.Client().Transport}).forward(w, r, target); err != nil || w.Code != http.StatusOK {
-		t.Errorf("status %d, %v", w.Code, err)
 	}
 }

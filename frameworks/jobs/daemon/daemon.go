@@ -27,6 +27,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -100,7 +101,7 @@ func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error
 		return nil, err
 	}
 	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
-	exposed := c.Insecure && !api.IsLoopback(c.Listen)
+	exposed := c.Insecure && !signin.IsLoopback(c.Listen)
 	server := &api.Server{Store: s, Admins: c.Admins, Insecure: exposed, Gate: api.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
 		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,

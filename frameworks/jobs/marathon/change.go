@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 const (
@@ -149,7 +150,7 @@ func (c *call) commit(ch *change) (any, error) {
 		c.status = http.StatusOK
 		return c.withWarnings(ch, object{"steps": []object{{"actions": c.foresee(ch)}}}), nil
 	}
-	ch.Author = api.Principal(c.request.Context())
+	ch.Author = rest.Principal(c.request.Context())
 	api.AuditSubmission(c.request.Context(), ch.Submission)
 	r, err := c.team.Submit(c.request.Context(), ch.Submission)
 	if err != nil {

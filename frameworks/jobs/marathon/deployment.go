@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // abandonedNote names the note with the IDs of the deployments that were deleted without a rollback.
@@ -159,8 +159,8 @@ func (c *call) cancelDeployment() (any, error) {
 		case before == nil:
 			ch.Stop = append(ch.Stop, j.Name)
 		case len(d.actions) == 1: // unlike its definition, the version itself also undoes a restart
-			api.Audit(c.request.Context(), "ROLL_BACK_JOB", "job "+audit.ID(j.Name))
-			r, err := c.team.Rollback(c.request.Context(), j.Name, job.Rollback{Version: before.Number, Author: api.Principal(c.request.Context())}, nil)
+			rest.Audit(c.request.Context(), "ROLL_BACK_JOB", "job "+audit.ID(j.Name))
+			r, err := c.team.Rollback(c.request.Context(), j.Name, job.Rollback{Version: before.Number, Author: rest.Principal(c.request.Context())}, nil)
 			return object{"deploymentId": r.Deployment, "version": stamp(r.Time)}, err
 		default:
 			_, err = ch.reuse(before)
@@ -181,9 +181,9 @@ func (c *call) abandon(d *deployment) (any, error) {
 			ids[j.Deployment.ID] = true
 		}
 	}
-	api.Audit(c.request.Context(), "ABANDON_DEPLOYMENT", "deployment "+audit.ID(d.id))
+	rest.Audit(c.request.Context(), "ABANDON_DEPLOYMENT", "deployment "+audit.ID(d.id))
 	_, err := c.team.Submit(c.request.Context(), job.Submission{
-		Notes: map[string]string{abandonedNote: strings.Join(slices.Sorted(maps.Keys(ids)), " ")}, Author: api.Principal(c.request.Context()),
+		Notes: map[string]string{abandonedNote: strings.Join(slices.Sorted(maps.Keys(ids)), " ")}, Author: rest.Principal(c.request.Context()),
 	})
 	if c.status = http.StatusAccepted; err == nil {
 		c.broadcast("deployment_failed", d.event())

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 type task struct {
@@ -226,6 +226,6 @@ func (c *call) resetDelay() (any, error) {
 		return nil, noApp(c.id)
 	}
 	c.status = http.StatusNoContent
-	api.Audit(c.request.Context(), "RESET_DELAY", "job "+audit.ID(c.id[1:]))
+	rest.Audit(c.request.Context(), "RESET_DELAY", "job "+audit.ID(c.id[1:]))
 	return "", c.team.ResetDelay(c.request.Context(), c.id[1:])
 }

@@ -1,4 +1,4 @@
-package api
+package signin
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -32,6 +32,14 @@ var cookies = []string{origin.SessionCookie, origin.AttemptCookie, origin.ErrorC
 // fromPage reports whether a script of the scheduler's pages has sent a request. Pages of other origins can't set the field.
 func fromPage(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "mezzo" }
 
+// Challenge returns the WWW-Authenticate field for a response with status 401.
+func Challenge(r *http.Request, realm string) string {
+	if fromPage(r) {
+		return strings.TrimSpace(sessionScheme) // for Basic, the browser would ask in its own dialog
+	}
+	return fmt.Sprintf("Basic realm=%q", realm)
+}
+
 func cookieOf(r *http.Request, base string) string {
 	if c, err := r.Cookie(origin.CookieName(base, r.Host, origin.Secure(r))); err == nil {
 		return c.Value
@@ -39,9 +47,9 @@ func cookieOf(r *http.Request, base string) string {
 	return ""
 }
 
-// useSession makes a page's cookie its credentials, unless it has others, or the master gets the cookie itself.
-func useSession(r *http.Request) {
-	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == sessionPath {
+// UseSession makes a page's cookie its credentials, unless it has others, or the master gets the cookie itself.
+func UseSession(r *http.Request) {
+	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == SessionPath {
 		return
 	}
 	if id := cookieOf(r, origin.SessionCookie); id != "" {
@@ -50,8 +58,8 @@ func useSession(r *http.Request) {
 }
 
 // leadingMaster returns the master that has the sessions. Others redirect their first page to it.
-func (s *Server) leadingMaster(ctx context.Context) (*url.URL, error) {
-	answer, err := s.Masters.Do(ctx, leader.Request{Method: http.MethodHead, Path: "/"})
+func (c *Checker) leadingMaster(ctx context.Context) (*url.URL, error) {
+	answer, err := c.Masters.Do(ctx, leader.Request{Method: http.MethodHead, Path: "/"})
 	if err != nil {
 		return nil, err
 	}
@@ -59,53 +67,53 @@ func (s *Server) leadingMaster(ctx context.Context) (*url.URL, error) {
 }
 
 // describeCaller asks a master who has some credentials.
-func (s *Server) describeCaller(ctx context.Context, credentials string) (*http.Response, error) {
-	request := leader.Request{Method: http.MethodGet, Path: sessionPath, Header: http.Header{}}
+func (c *Checker) describeCaller(ctx context.Context, credentials string) (*http.Response, error) {
+	request := leader.Request{Method: http.MethodGet, Path: SessionPath, Header: http.Header{}}
 	id, isSession := strings.CutPrefix(credentials, sessionScheme)
 	if !isSession {
 		if credentials != "" {
 			request.Header.Set("Authorization", credentials)
 		}
-		return s.Masters.Do(ctx, request)
+		return c.Masters.Do(ctx, request)
 	}
-	master, err := s.leadingMaster(ctx)
+	master, err := c.leadingMaster(ctx)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Cookie", origin.CookieName(origin.SessionCookie, master.Host, master.Scheme == "https")+"="+url.QueryEscape(id))
-	return s.Masters.Send(ctx, master, request)
+	return c.Masters.Send(ctx, master, request)
 }
 
-// signIn passes a request below /auth on to the master.
-func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
+// Serve passes a request below /auth on to the master.
+func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Path != path.Clean(r.URL.Path) { // escaped dots must not lead to the master's other endpoints
-		return job.ErrNotFound
+		return rest.NewError(http.StatusNotFound, "not found")
 	}
 	if r.Method == http.MethodDelete {
-		defer s.forget(sessionScheme + cookieOf(r, origin.SessionCookie))
+		defer c.forget(sessionScheme + cookieOf(r, origin.SessionCookie))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), signInTime)
 	defer cancel()
-	master, err := s.leadingMaster(ctx)
+	master, err := c.leadingMaster(ctx)
 	if err != nil {
-		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
+		return fmt.Errorf("%w: no master can sign you in: %w", c.Unavailable, err)
 	}
-	if r.URL.Path != sessionPath && master.Scheme == "https" && !origin.Secure(r) { // the master would have the provider return to https
-		return refusal{http.StatusBadRequest, "the masters use TLS, so single sign-on needs it here too: set the scheduler's cert_file and key_file"}
+	if r.URL.Path != SessionPath && master.Scheme == "https" && !origin.Secure(r) { // the master would have the provider return to https
+		return rest.NewError(http.StatusBadRequest, "the masters use TLS, so single sign-on needs it here too: set the scheduler's cert_file and key_file")
 	}
 	out, rename := signInRequest(ctx, r, master)
-	answer, err := s.Peers.RoundTrip(out)
+	answer, err := c.Transport.RoundTrip(out)
 	if err != nil {
-		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
+		return fmt.Errorf("%w: no master can sign you in: %w", c.Unavailable, err)
 	}
 	defer answer.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxSignInBody))
 	if err != nil {
-		return fmt.Errorf("%w: no master can sign you in: %w", job.ErrUnavailable, err)
+		return fmt.Errorf("%w: no master can sign you in: %w", c.Unavailable, err)
 	}
-	for _, c := range answer.Cookies() {
-		if c.Name, c.Secure = rename[c.Name], origin.Secure(r); c.Name != "" {
-			http.SetCookie(w, c)
+	for _, cookie := range answer.Cookies() {
+		if cookie.Name, cookie.Secure = rename[cookie.Name], origin.Secure(r); cookie.Name != "" {
+			http.SetCookie(w, cookie)
 		}
 	}
 	copyFields(w.Header(), answer.Header, "Content-Type", "Cache-Control", "Location", "Retry-After", "Www-Authenticate")
@@ -118,7 +126,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) error {
 func signInRequest(ctx context.Context, r *http.Request, master *url.URL) (_ *http.Request, rename map[string]string) {
 	target := &url.URL{Scheme: master.Scheme, Host: master.Host, Path: r.URL.Path, RawQuery: r.URL.RawQuery}
 	out := (&http.Request{Method: r.Method, URL: target, Host: master.Host, Header: http.Header{}}).WithContext(ctx)
-	if r.URL.Path == sessionPath {
+	if r.URL.Path == SessionPath {
 		copyFields(out.Header, r.Header, "Authorization")
 	} else {
 		// The provider must send the browser back here. The master checks where a single sign-on begins.

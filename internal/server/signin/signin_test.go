@@ -1,4 +1,4 @@
-package api
+package signin
 
 import (
 	"context"
@@ -19,11 +19,17 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
+
+var errUnavailable = errors.New("unavailable")
+
+// newChecker returns a Checker that remembers everybody.
+func newChecker(masters *leader.Client) *Checker {
+	return New(Config{Masters: masters, Remember: func(Identity) bool { return true }, Unavailable: errUnavailable})
+}
 
 // unreachableMasters returns a client that can't connect to its master.
 func unreachableMasters(t *testing.T) *leader.Client {
@@ -37,9 +43,9 @@ func unreachableMasters(t *testing.T) *leader.Client {
 	return masters
 }
 
-// serverThatKnewAlice returns a server that accepted the credentials "old" as alice's half an hour ago.
+// checkerThatKnewAlice returns a Checker that accepted the credentials "old" as alice's half an hour ago.
 // Its masters are reached through pipes, so that timeouts follow synctest's clock.
-func serverThatKnewAlice(t *testing.T, handlers ...http.HandlerFunc) *Server {
+func checkerThatKnewAlice(t *testing.T, handlers ...http.HandlerFunc) *Checker {
 	t.Helper()
 	listeners := map[string]*bufconn.Listener{}
 	config := leader.Config{Dial: func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial() }}
@@ -54,10 +60,9 @@ func serverThatKnewAlice(t *testing.T, handlers ...http.HandlerFunc) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Masters: masters, Admins: []string{"alice"}}
-	s.Handler()
+	s := newChecker(masters)
 	earlier := time.Now().Add(-outageTime / 2)
-	s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+	s.identities.Add(sha256.Sum256([]byte("old")), Identity{Principal: "alice", asked: earlier, confirmed: earlier})
 	return s
 }
 
@@ -82,8 +87,8 @@ func TestWhatCountsAsAnOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := serverThatKnewAlice(t, c.master)
-				if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); who.Principal != c.want || (err == nil) != (c.want != "") {
+				s := checkerThatKnewAlice(t, c.master)
+				if who, err := s.Identify(t.Context(), "192.0.2.1:1", "old"); who.Principal != c.want || (err == nil) != (c.want != "") {
 					t.Errorf("got %q, %v; want %q", who.Principal, err, c.want)
 				}
 			})
@@ -103,11 +108,10 @@ func TestTenantCantEvictOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Masters: masters, Admins: []string{"alice", "bob", "mallory"}}
-	s.Handler()
+	s := newChecker(masters)
 	signIn := func(name string, ways int) {
 		for n := range ways {
-			if who, err := s.identify(t.Context(), "192.0.2.1:1", name+" "+strconv.Itoa(n)); who.Principal != name {
+			if who, err := s.Identify(t.Context(), "192.0.2.1:1", name+" "+strconv.Itoa(n)); who.Principal != name {
 				t.Fatalf("%s %d: got %q, %v", name, n, who.Principal, err)
 			}
 		}
@@ -136,12 +140,11 @@ func TestCacheDoesNotConfirmGuesses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Masters: masters, Admins: []string{"alice"}}
-	s.Handler()
+	s := newChecker(masters)
 	for n, step := range []struct{ secret, want string }{{"right", "alice"}, {"right", "alice"}, {"wrong", ""}, {"right", ""}} {
 		r := &http.Request{RemoteAddr: "192.0.2.1:1", Header: http.Header{}}
 		r.SetBasicAuth("alice", step.secret)
-		if who, err := s.authenticate(r); who.Principal != step.want {
+		if who, err := s.Authenticate(r); who.Principal != step.want {
 			t.Errorf("request %d: got %q, %v; want %q", n, who.Principal, err, step.want)
 		}
 	}
@@ -151,16 +154,15 @@ func TestCacheDoesNotConfirmGuesses(t *testing.T) {
 func TestRemovedUserWaitsInLine(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{Masters: unreachableMasters(t), Admins: []string{"alice"}}
-		s.Handler()
+		s := newChecker(unreachableMasters(t))
 		const remote, right, wrong = "192.0.2.1:1", "Basic YWxpY2U6cmlnaHQ=", "Basic YWxpY2U6d3Jvbmc="
-		_, _ = s.remember(right, identity{Principal: "alice", confirmed: time.Now()})
+		_, _ = s.remember(right, Identity{Principal: "alice", confirmed: time.Now()})
 		s.recall(wrong)
 		time.Sleep(time.Minute - time.Second)
 		s.Gate = admit.New(admit.Config{Memory: 1 << 20}) // one request at a time
 		ahead, _ := s.Gate.Admit(t.Context(), admit.Strangers, "192.0.2.1", 0)
 		time.AfterFunc(admit.MaxWait/2, ahead.Done)
-		if who, err := s.identify(t.Context(), remote, right); !errors.Is(err, job.ErrUnavailable) {
+		if who, err := s.Identify(t.Context(), remote, right); !errors.Is(err, errUnavailable) {
 			t.Errorf("got %q, %v; want a check by the master", who.Principal, err)
 		}
 	})
@@ -177,14 +179,13 @@ func TestAuthenticatorThatIsDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &Server{Masters: masters, Admins: []string{"alice"}}
-	h, earlier := s.Handler(), time.Now().Add(-identityTime)
-	s.identities.Add(sha256.Sum256([]byte("old")), identity{Principal: "alice", asked: earlier, confirmed: earlier})
+	s := newChecker(masters)
+	earlier := time.Now().Add(-identityTime)
+	s.identities.Add(sha256.Sum256([]byte("old")), Identity{Principal: "alice", asked: earlier, confirmed: earlier})
 	for _, credentials := range []string{"new", "old", "old"} {
-		r, w := httptest.NewRequest(http.MethodGet, "/v1/jobs", nil), httptest.NewRecorder()
-		r.Header.Set("Authorization", credentials)
-		if h.ServeHTTP(w, r); w.Code != http.StatusServiceUnavailable {
-			t.Errorf("%s credentials: got %d %q", credentials, w.Code, w.Body)
+		_, err := s.Identify(t.Context(), "192.0.2.1:1", credentials)
+		if refused, _ := errors.AsType[rest.Error](err); refused.Status != http.StatusServiceUnavailable {
+			t.Errorf("%s credentials: got %d, %v", credentials, refused.Status, err)
 		}
 	}
 }
@@ -203,14 +204,13 @@ func TestRechecksTakeTurns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &Server{Masters: masters, Admins: []string{"alice", "mallory"}}
-		s.Handler()
+		s := newChecker(masters)
 		var requests sync.WaitGroup
 		send := func(principal, credentials string) {
 			earlier := time.Now().Add(-identityTime)
-			s.identities.Add(sha256.Sum256([]byte(credentials)), identity{Principal: principal, asked: earlier, confirmed: earlier})
+			s.identities.Add(sha256.Sum256([]byte(credentials)), Identity{Principal: principal, asked: earlier, confirmed: earlier})
 			requests.Go(func() {
-				if who, err := s.identify(t.Context(), "192.0.2.1:1", credentials); who.Principal != principal {
+				if who, err := s.Identify(t.Context(), "192.0.2.1:1", credentials); who.Principal != principal {
 					t.Errorf("during an outage, %s is %q: %v", principal, who.Principal, err)
 				}
 			})
@@ -229,23 +229,6 @@ func TestRechecksTakeTurns(t *testing.T) {
 	})
 }
 
-// Somebody from the same identity provider, but in no team, must not push out the credentials that teams need during an outage.
-func TestOnlyListedPrincipalsAreRemembered(t *testing.T) {
-	t.Parallel()
-	s := &Server{Admins: []string{"operator"}, Teams: []*Team{
-		{Team: &scheduler.Team{Principal: "web"}, Members: []string{"alice"}, Balancers: []string{"proxy"}},
-	}}
-	s.Handler()
-	for principal, want := range map[string]bool{"operator": true, "web": true, "alice": true, "proxy": true, "mallory": false} {
-		if who, err := s.remember(principal, identity{Principal: principal, confirmed: time.Now()}); who.Principal != principal {
-			t.Errorf("%s is %q: %v", principal, who.Principal, err)
-		}
-		if got := s.recall(principal).valid(); got != want {
-			t.Errorf("%s is remembered: %v", principal, got)
-		}
-	}
-}
-
 // The master that the scheduler asked last can freeze, or lose its network. The others still know who was removed.
 func TestOneSilentMasterIsNoOutage(t *testing.T) {
 	t.Parallel()
@@ -254,9 +237,23 @@ func TestOneSilentMasterIsNoOutage(t *testing.T) {
 		_, _ = io.WriteString(w, `{"required": true, "problem": "wrong"}`)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		s := serverThatKnewAlice(t, silent, other)
-		if who, err := s.identify(t.Context(), "192.0.2.1:1", "old"); err == nil || who.Problem != "wrong" {
+		s := checkerThatKnewAlice(t, silent, other)
+		if who, err := s.Identify(t.Context(), "192.0.2.1:1", "old"); err == nil || who.Problem != "wrong" {
 			t.Errorf("got %q, %v; want the other master's answer", who.Principal, err)
 		}
 	})
+}
+
+// Somebody from the same identity provider, but without any rights, must not push out the credentials that others need during an outage.
+func TestOnlyChosenCallersAreRemembered(t *testing.T) {
+	t.Parallel()
+	s := New(Config{Remember: func(who Identity) bool { return who.Principal == "alice" }})
+	for principal, want := range map[string]bool{"alice": true, "mallory": false} {
+		if who, err := s.remember(principal, Identity{Principal: principal, confirmed: time.Now()}); who.Principal != principal {
+			t.Errorf("%s is %q: %v", principal, who.Principal, err)
+		}
+		if got := s.recall(principal).valid(); got != want {
+			t.Errorf("%s is remembered: %v", principal, got)
+		}
+	}
 }

@@ -1,0 +1,86 @@
+package rest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"runtime/debug"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+)
+
+const (
+	// maxBody limits a body, in bytes.
+	maxBody = 4 << 20
+	// maxValues limits a body's commas, and also its objects and lists. Three bytes of JSON can become hundreds in memory.
+	maxValues = 30_000
+	// decodedFactor is about how many times its length a body takes in memory once it's decoded.
+	decodedFactor = 4
+)
+
+// Cost returns the length of a request's body, or the most that it can have. A long URL is kept in several forms.
+func Cost(r *http.Request) int64 {
+	body := r.ContentLength
+	if body < 0 || body > maxBody {
+		body = maxBody
+	}
+	return body + decodedFactor*int64(len(r.RequestURI))
+}
+
+// ReadBody checks the size and shape of a body, and charges the request for decoding it. The request keeps its seats meanwhile, so a
+// principal's uploads wait for each other before they take memory.
+func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	stop := server.Interrupt(r.Context(), func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) })
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	if stop(); r.Context().Err() != nil {
+		return nil, context.Cause(r.Context())
+	}
+	count := func(mark byte) int { return bytes.Count(body, []byte{mark}) }
+	if err != nil || escapedSize(body) > maxBody || max(count(','), count('{')+count('[')) > maxValues {
+		return nil, NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("a request can have %d MiB and %d values; <, >, & and unprintable characters count as six bytes or more", maxBody>>20, maxValues))
+	}
+	return body, admit.From(r.Context()).Hold(decodedFactor * int64(len(body)))
+}
+
+// escapedSize returns how long a JSON body can get when the server re-encodes it or quotes it in an error. The first escapes
+// characters such as <, and the second those that aren't printable.
+func escapedSize(body []byte) int {
+	size := len(body)
+	for _, r := range string(body) {
+		switch {
+		case r == '<', r == '>', r == '&', r == utf8.RuneError:
+			size += len(`\u0000`) - 1
+		case r <= '~' || strconv.IsPrint(r):
+		case r <= 0xffff:
+			size += len(`\u0000`) - 1
+		default:
+			size += len(`\U00000000`) - 1
+		}
+	}
+	return size
+}
+
+// OnOwnStack calls f in a new goroutine, and passes on its panic. Deeply nested JSON grows a stack to megabytes, and a connection's
+// goroutine would keep those after the request.
+func OnOwnStack(f func()) {
+	ended := make(chan any)
+	go func() {
+		defer func() {
+			problem := recover()
+			if problem != nil {
+				problem = fmt.Sprintf("%v\n%s", problem, debug.Stack())
+			}
+			ended <- problem
+		}()
+		f()
+	}()
+	if problem := <-ended; problem != nil {
+		panic(problem) // the HTTP server closes the connection
+	}
+}

@@ -1,0 +1,30 @@
+package rest
+
+import (
+	"strconv"
+	"testing"
+)
+
+// Errors quote parts of a request, such as an unknown field, and copy that text several times.
+func TestEscapedSizeCoversQuotedText(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"\x7f", "\u0080", "\u2028", "\ue000", "\U000f0000", "\xff"} {
+		if got, want := escapedSize([]byte(text)), len(strconv.Quote(text))-len(`""`); got < want {
+			t.Errorf("%q counts as %d bytes, but has %d in quotes", text, got, want)
+		}
+	}
+	if plain := "{\r\n\t\"größe\": \"大\"}"; escapedSize([]byte(plain)) != len(plain) {
+		t.Errorf("%q counts as more than its length", plain)
+	}
+}
+
+// A panic in the new goroutine would end the whole process.
+func TestPanicReachesTheServer(t *testing.T) {
+	t.Parallel()
+	defer func() {
+		if recover() == nil {
+			t.Error("the panic was lost")
+		}
+	}()
+	OnOwnStack(func() { panic("bug") })
+}

@@ -1,0 +1,50 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+)
+
+// Caller is who has sent a request.
+type Caller struct {
+	Principal server.Principal
+	Address   string
+	// Scope comes before the object in each audit record, such as "team web". It can be empty.
+	Scope string
+	// Auditor gets the records. Without one, nothing is recorded.
+	Auditor *audit.Auditor
+}
+
+type callerKey struct{}
+
+// WithCaller adds the caller to a request's context.
+func WithCaller(r *http.Request, c Caller) *http.Request {
+	return r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
+}
+
+// Principal returns who has sent a request. It's empty in a cluster without authentication.
+func Principal(ctx context.Context) string {
+	c, _ := ctx.Value(callerKey{}).(Caller)
+	return c.Principal.Name
+}
+
+// Record writes an audit record in the name of a request's caller.
+func Record(ctx context.Context, e audit.Entry) {
+	c, _ := ctx.Value(callerKey{}).(Caller)
+	if c.Auditor == nil {
+		return
+	}
+	if c.Scope != "" {
+		e.Object = c.Scope + ": " + e.Object
+	}
+	e.Principal, e.Address = c.Principal, c.Address
+	c.Auditor.Record(ctx, e)
+}
+
+// Audit records that a request may make a change. Call it before the change, and format the names in object with audit.ID.
+func Audit(ctx context.Context, action, object string) {
+	Record(ctx, audit.Entry{Action: action, Object: object})
+}

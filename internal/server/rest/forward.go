@@ -1,0 +1,39 @@
+package rest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+)
+
+const forwardedHeader = "Mezzo-Forwarded"
+
+// IsForwarded reports whether another server has passed a request on with Forward.
+func IsForwarded(r *http.Request) bool { return r.Header.Get(forwardedHeader) != "" }
+
+// Forward passes a request on to the leader. Its context must end when the leader changes.
+func Forward(w http.ResponseWriter, r *http.Request, target *url.URL, peers http.RoundTripper) (err error) {
+	(&httputil.ReverseProxy{
+		Transport: peers,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.SetURL(target)
+			p.Out.Header.Set(forwardedHeader, "1")
+			p.Out.Header.Del("Origin")                                   // it has been checked, and the leader has another address
+			p.Out.Header["Authorization"] = p.In.Header["Authorization"] // the proxy removes any field that the client names in Connection
+		},
+		ModifyResponse: func(answer *http.Response) error {
+			// Use the leader's header fields instead of ours: browsers ignore Cross-Origin-Resource-Policy if it appears twice.
+			for name := range answer.Header {
+				w.Header().Del(name)
+			}
+			return nil
+		},
+		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, cause error) {
+			err = fmt.Errorf("ask the leader: %w", cmp.Or(context.Cause(r.Context()), cause))
+		},
+	}).ServeHTTP(w, r)
+	return err
+}

@@ -1,0 +1,37 @@
+package rest
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+)
+
+// LongList is a list in JSON whose items are made while they're written, so that only one is in memory.
+type LongList struct {
+	// Before and After are the JSON around the list.
+	Before, After string
+	Length        int
+	Item          func(int) any
+}
+
+// Reply writes a value as JSON, unless there is an error. Writes fail only if the client is gone.
+func Reply(w http.ResponseWriter, value any, err error) error {
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "application/json")
+	encoder := json.NewEncoder(w)
+	list, long := value.(LongList)
+	if !long {
+		_ = encoder.Encode(value)
+		return nil
+	}
+	_, _ = io.WriteString(w, list.Before+"[")
+	for n := 0; n < list.Length && encoder.Encode(list.Item(n)) == nil; n++ {
+		if n+1 < list.Length {
+			_, _ = io.WriteString(w, ",")
+		}
+	}
+	_, _ = io.WriteString(w, "]"+list.After+"\n")
+	return nil
+}

@@ -1,0 +1,54 @@
+// Package rest has the parts of a JSON API that don't depend on its routes: errors with a status, checks of a request's body, replies, the
+// caller of a request, and forwarding to a leader. The job scheduler uses it. Masters and agents answer in Mesos's formats instead.
+//
+// It imports other packages of internal/server, and nothing of the host or of a framework.
+package rest
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// Error is an error with an HTTP status.
+type Error struct {
+	Status int
+	Text   string
+}
+
+// NewError returns an Error.
+func NewError(status int, text string) error { return Error{Status: status, Text: text} }
+
+// Error returns the text, without the status.
+func (e Error) Error() string { return e.Text }
+
+// Limit enforces the limits of every daemon, in this API's words. plain reports whether a GET is a plain read, as for server.AllowHalfClose.
+func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {
+	limits := server.DefaultLimits()
+	limits.Body = math.MaxInt64 // ReadBody has a lower one
+	limits.ManyFields = fmt.Sprintf("a request's header can have %d fields", server.MaxFields)
+	limits.ManyParams = fmt.Sprintf("a request's query can have %d parameters", server.MaxParams)
+	next = server.Limit(next, limits, http.Error)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.WithContext(r.Context()) // a copy, because net/http needs its own body to notice that a refused client hasn't sent it
+		next.ServeHTTP(w, server.AllowHalfClose(r, plain))
+	})
+}
+
+// While returns a context that ends when a regular check fails. The error is its cause.
+func While(ctx context.Context, interval time.Duration, check func(context.Context) error) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for backoff.Sleep(ctx, interval) == nil {
+			if err := check(ctx); err != nil {
+				cancel(err)
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}

@@ -1,0 +1,255 @@
+// Package signin finds out who has sent a request by asking the masters, for a server that has no accounts of its own, such as the job
+// scheduler. It remembers their answers for a while, so that known clients can go on while no master answers.
+//
+// It imports other packages of internal/server and sdk/leader, and nothing of the host or of a framework.
+package signin
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/password"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+const (
+	// identityTime is how long the master's word about some credentials holds, and outageTime how long if no master answers.
+	identityTime = 10 * time.Second
+	outageTime   = time.Hour
+	// maxIdentities is how many accepted credentials are remembered.
+	maxIdentities = 1000
+	// MaxCredentials limits the Authorization header, in bytes, so that it fits in a request to the master. The master takes half a second to
+	// refuse an oversized header, which would delay other clients' sign-ins.
+	MaxCredentials = 16 << 10
+	// SessionPath is the endpoint that identifies a caller. Every master serves it, not only the leader.
+	SessionPath = "/auth/session"
+)
+
+// Config has the settings of a Checker.
+type Config struct {
+	// Masters must have no credentials of its own.
+	Masters *leader.Client
+	// Transport passes browsers' sign-ins on to the leading master.
+	Transport http.RoundTripper
+	// Gate admits the checks of unknown credentials. Without one, there are no limits.
+	Gate *admit.Gate
+	// Insecure admits anonymous clients from other machines.
+	Insecure bool
+	// Remember reports whether a caller is worth remembering. The masters are asked about the others at each request.
+	Remember func(Identity) bool
+	// Unavailable is the error that is wrapped when no master answers.
+	Unavailable error
+}
+
+// Checker checks credentials with the masters. It's safe for concurrent use.
+type Checker struct {
+	Config
+
+	identities  *lru.Cache[[sha256.Size]byte, Identity]
+	remembering sync.Mutex // held while adding to identities
+	passwords   *password.Guard
+	rechecking  turn.Lines   // by principal
+	outages     atomic.Int64 // how many rechecks have found that no master answers
+}
+
+// New returns a Checker that knows nobody yet.
+func New(config Config) *Checker {
+	identities, _ := lru.New[[sha256.Size]byte, Identity](maxIdentities) // the size is valid
+	return &Checker{Config: config, identities: identities, passwords: password.NewGuard(maxIdentities)}
+}
+
+// Identity is what the master says about a request's credentials.
+type Identity struct {
+	// Required is false if the master is open to everybody.
+	Required  *bool     `json:"required"`
+	Principal string    `json:"principal"`
+	Groups    []string  `json:"groups"`
+	Expires   time.Time `json:"expires"`
+	Problem   string    `json:"problem"`
+	// Unavailable is set if the master can't check the credentials now, for example because a plugin is down.
+	Unavailable bool `json:"unavailable"`
+
+	asked, confirmed time.Time
+}
+
+// valid reports whether the identity can still be used while no master answers.
+func (i Identity) valid() bool {
+	return time.Since(i.confirmed) < outageTime && (i.Expires.IsZero() || time.Now().Before(i.Expires))
+}
+
+// In reports whether a list has the principal, or one of its groups as "group:NAME".
+func (i Identity) In(list []string) bool {
+	return slices.ContainsFunc(list, func(entry string) bool {
+		if group, ok := strings.CutPrefix(entry, "group:"); ok {
+			return slices.Contains(i.Groups, group)
+		}
+		return entry == i.Principal && entry != ""
+	})
+}
+
+// Authenticate accepts the credentials that the master accepts. Anonymous clients must be on this machine: from there, they could
+// use the master directly, too.
+func (c *Checker) Authenticate(r *http.Request) (Identity, error) {
+	who, err := c.Identify(r.Context(), r.RemoteAddr, r.Header.Get("Authorization"))
+	// The name matters because a web page can make its own name point to this machine.
+	if err == nil && who.Principal == "" && !c.Insecure && (!IsLoopback(r.RemoteAddr) || !IsLoopback(r.Host)) {
+		err = rest.NewError(http.StatusForbidden, "the masters have no authentication, so the scheduler accepts only requests to localhost")
+	}
+	return who, err
+}
+
+// IsLoopback reports whether a host, with or without a port, can only be this machine.
+func IsLoopback(address string) bool {
+	host := (&url.URL{Host: address}).Hostname()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// Identify returns who has some credentials, which are the value of an Authorization header. remote is the address of their sender.
+func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Identity, error) {
+	if len(credentials) > MaxCredentials {
+		return Identity{}, rest.NewError(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("credentials can have %d KiB", MaxCredentials>>10))
+	}
+	if known := c.recall(credentials); known.valid() {
+		if time.Since(known.asked) < identityTime {
+			return known, nil
+		}
+		if who, err := c.recheck(ctx, known.Principal, credentials); !errors.Is(err, errForgotten) {
+			return who, err
+		}
+	}
+	stranger, err := c.Gate.Admit(ctx, admit.Strangers, server.Address(remote), 0)
+	if err != nil {
+		return Identity{}, err
+	}
+	defer stranger.Done()
+	if now := c.recall(credentials); now.valid() && time.Since(now.asked) < identityTime { // another request has asked meanwhile
+		return now, nil
+	}
+	who, err := c.askMaster(ctx, credentials, 8*time.Second)
+	if err != nil {
+		return who, fmt.Errorf("%w: no master can check your credentials: %w", c.Unavailable, err)
+	}
+	return c.remember(credentials, who)
+}
+
+// errForgotten means that credentials must be checked like new ones.
+var errForgotten = errors.New("the credentials are no longer remembered")
+
+// recheck asks the master about a principal's remembered credentials, one at a time. Each check needs a new connection, and the same
+// token can be written in many ways. Hundreds of checks at once would make the master seem down, and removed users would keep their access.
+func (c *Checker) recheck(ctx context.Context, principal, credentials string) (Identity, error) {
+	outages := c.outages.Load()
+	done, err := c.rechecking.Take(ctx, principal, 1)
+	if err != nil {
+		return Identity{}, context.Cause(ctx)
+	}
+	defer done()
+	known := c.recall(credentials) // another request may have asked meanwhile
+	switch {
+	case !known.valid():
+		return Identity{}, errForgotten
+	case time.Since(known.asked) < identityTime:
+		return known, nil
+	case c.outages.Load() != outages: // otherwise, each request in line would wait for the same frozen master
+		return c.remember(credentials, known)
+	}
+	if who, err := c.askMaster(ctx, credentials, time.Second); err == nil {
+		return c.remember(credentials, who)
+	}
+	if c.outage(ctx) {
+		c.outages.Add(1)
+		return c.remember(credentials, known)
+	}
+	c.forget(credentials) // a master is up, and may just be slow to reject the credentials
+	return Identity{}, errForgotten
+}
+
+// outage reports whether all masters are unavailable. It asks without credentials, so nobody can delay the answer by keeping an
+// authenticator busy.
+func (c *Checker) outage(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // see askMaster
+	defer cancel()
+	return !c.Masters.AnyAnswers(ctx, leader.Request{Method: http.MethodGet, Path: SessionPath})
+}
+
+// recall returns the master's last answer about some credentials, or the zero value.
+func (c *Checker) recall(credentials string) (who Identity) {
+	if c.passwords.Allows("", credentials) {
+		who, _ = c.identities.Get(sha256.Sum256([]byte(credentials)))
+	}
+	return who
+}
+
+// remember caches the master's answer about some credentials. It returns an error if the master didn't accept them.
+func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
+	key := sha256.Sum256([]byte(credentials))
+	if who.Principal == "" && (who.Required == nil || *who.Required) {
+		c.identities.Remove(key)
+		if who.Unavailable {
+			return who, rest.NewError(http.StatusServiceUnavailable, who.Problem)
+		}
+		return who, rest.NewError(http.StatusUnauthorized, who.Problem)
+	}
+	if !c.Remember(who) { // anybody may have an account with the masters' identity provider, and could push out the credentials that matter
+		c.identities.Remove(key)
+		return who, nil
+	}
+	who.asked = time.Now()
+	c.remembering.Lock()
+	defer c.remembering.Unlock()
+	if c.identities.Len() == maxIdentities && !c.identities.Contains(key) {
+		c.makeRoom()
+	}
+	c.identities.Add(key, who)
+	c.passwords.Accepted("", credentials)
+	return who, nil
+}
+
+func (c *Checker) forget(credentials string) { c.identities.Remove(sha256.Sum256([]byte(credentials))) }
+
+// makeRoom forgets the least recently used credentials of the principal that has the most. A tenant can write its credentials in any
+// number of ways. If those pushed other tenants out of the cache, these tenants would be locked out during the next outage.
+func (c *Checker) makeRoom() {
+	counts, most := map[string]int{}, 0
+	var oldest [sha256.Size]byte
+	for _, key := range slices.Backward(c.identities.Keys()) { // the newest first
+		who, _ := c.identities.Peek(key)
+		if counts[who.Principal]++; counts[who.Principal] >= most {
+			oldest, most = key, counts[who.Principal]
+		}
+	}
+	c.identities.Remove(oldest)
+}
+
+func (c *Checker) askMaster(ctx context.Context, credentials string, patience time.Duration) (Identity, error) {
+	// The client must not be able to fake an outage by hanging up.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	who := Identity{confirmed: time.Now()}
+	answer, err := c.describeCaller(ctx, credentials)
+	if err != nil {
+		return who, err
+	}
+	body, err := leader.Read(answer)
+	if err == nil {
+		err = json.Unmarshal(body, &who)
+	}
+	return who, err
+}
