@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -127,3 +130,10 @@ type plainError struct{ *leader.StatusError }
 
 func (e plainError) Error() string { return strings.TrimSpace(e.Text) }
 func (e plainError) Unwrap() error { return e.StatusError }
+
+// Dispatch starts a batch job from a parameterized job. It starts only one, even if the leader changes meanwhile.
+func (c *Client) Dispatch(ctx context.Context, name string, d job.Dispatch) (r job.Dispatched, err error) {
+	d.ID = cmp.Or(d.ID, scheduler.NewDispatchID())
+	err = c.Post(ctx, "/v1/dispatch/"+url.PathEscape(name), d, &r)
+	return r, err
+}

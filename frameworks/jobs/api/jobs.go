@@ -249,7 +249,7 @@ func (t *Team) abandon(r *http.Request) (any, error) {
 		return nil, rest.NewError(http.StatusBadRequest, "name the agent with ?host=HOSTNAME")
 	}
 	rest.Audit(r.Context(), "ABANDON_HOST", "host "+audit.ID(host)+" for job "+audit.ID(r.PathValue("name")))
-	return t.Abandon(r.Context(), r.PathValue("name"), host, rest.Principal(r.Context()))
+	return t.Abandon(r.Context(), r.PathValue("name"), host)
 }
 
 func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {
@@ -269,4 +269,13 @@ func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(s.JSON) // fails only if the client is gone
 	return nil
+}
+
+func (t *Team) dispatch(r *http.Request) (any, error) {
+	var d job.Dispatch
+	if err := strictDecoder(r.Body).Decode(&d); err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
+	}
+	auditJob(r, "DISPATCH_JOB")
+	return t.Dispatch(r.Context(), r.PathValue("name"), d, rest.Principal(r.Context()))
 }

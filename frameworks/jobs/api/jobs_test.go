@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // Too many jobs are refused before all of them are in memory, even if a second list would replace them.
@@ -31,5 +34,17 @@ func TestDecodingSubmissions(t *testing.T) {
 		if got := fmt.Sprint(read(httptest.NewRequest(http.MethodPost, "/", strings.NewReader("{"+fields+"}")))); !strings.Contains(got, want) {
 			t.Errorf("%.40s: got %s, want %s", fields, got, want)
 		}
+	}
+}
+
+func TestAuditHasOnlyTheFirstNames(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	caller := rest.Caller{Auditor: audit.NewAuditor(slog.New(slog.NewTextHandler(&log, nil)))}
+	r := rest.WithCaller(httptest.NewRequest(http.MethodPost, "/v1/jobs", nil), caller)
+	AuditSubmission(r.Context(), job.Submission{Stop: strings.Split("abcdefg", "")})
+	const want = `action=STOP_JOB object="job a, job b, job c, job d, job e and 2 more"`
+	if !strings.Contains(log.String(), want) {
+		t.Errorf("got %s, want %s", &log, want)
 	}
 }

@@ -8,10 +8,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -19,7 +21,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -144,20 +145,7 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
-	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
-	if err == nil {
-		t.logSubmission(s, r)
-	}
-	return r, err
-}
-
-func (t *Team) logSubmission(s job.Submission, r job.Receipt) {
-	var versions []string
-	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
-		versions = append(versions, fmt.Sprintf("%s:%d", name, r.Versions[name]))
-	}
-	t.Log.Info("jobs submitted", "principal", s.Author,
-		"versions", display.List(versions), "stop", display.List(s.Stop), "kill", display.List(s.Kill), "wipe", display.List(s.Wipe), "secrets", len(s.Secrets))
+	return ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
 }
 
 // Plan says what Submit would do.
@@ -209,12 +197,8 @@ func (t *Team) change(ctx context.Context, expect map[string]int, call func(*cor
 }
 
 // Abandon gives up a job's local volumes and unreachable instances on a host.
-func (t *Team) Abandon(ctx context.Context, name, host, author string) (job.Receipt, error) {
-	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Abandon(name, host) })
-	if err == nil {
-		t.Log.Info("volumes abandoned", "principal", author, "job", name, "host", host)
-	}
-	return r, err
+func (t *Team) Abandon(ctx context.Context, name, host string) (job.Receipt, error) {
+	return ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Abandon(name, host) })
 }
 
 // ResetDelay ends a job's pause after failures.
@@ -264,3 +248,12 @@ func (t *Team) publish(ev job.Event) {
 		}
 	})
 }
+
+// Dispatch starts a batch job from a parameterized job.
+func (t *Team) Dispatch(ctx context.Context, name string, d job.Dispatch, author string) (job.Dispatched, error) {
+	d.ID = cmp.Or(d.ID, NewDispatchID())
+	return ask(ctx, t, func(c *core.Core) (job.Dispatched, error) { return c.Dispatch(name, d, author) })
+}
+
+// NewDispatchID returns a random job.Dispatch.ID.
+func NewDispatchID() string { return strings.ToLower(rand.Text()[:10]) }

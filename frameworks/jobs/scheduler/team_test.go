@@ -119,21 +119,6 @@ func TestDroppedListenersKeepNoEvents(t *testing.T) {
 	})
 }
 
-func TestLogHasOnlyTheFirstNames(t *testing.T) {
-	t.Parallel()
-	var log strings.Builder
-	team := &Team{Log: slog.New(slog.NewTextHandler(&log, nil))}
-	names, versions := strings.Split("abcdefg", ""), map[string]int{}
-	for _, name := range names {
-		versions[name] = 1
-	}
-	team.logSubmission(job.Submission{Stop: names, Kill: names[1:]}, job.Receipt{Versions: versions})
-	const want = `versions="a:1, b:1, c:1, d:1, e:1 and 2 more" stop="a, b, c, d, e and 2 more" kill="b, c, d, e, f and 1 more"`
-	if !strings.Contains(log.String(), want) {
-		t.Errorf("got %s, want %s", &log, want)
-	}
-}
-
 // Base64 can have any number of line breaks. Limits count only the decoded bytes, so those must not keep more memory.
 func TestLineBreaksInSecretsTakeNoMemory(t *testing.T) {
 	t.Parallel()
