@@ -28,6 +28,19 @@ func (c *call) apps(group string) []*job.Job {
 
 func noApp(id string) error { return refuse(http.StatusNotFound, "App '%s' does not exist", id) }
 
+// withJob returns a handler for the app or the pod in the URL, which must exist.
+func withJob(handle func(*call, *job.Job) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		if j := c.app(c.id); j != nil {
+			return handle(c, j)
+		}
+		if c.scope.noApps {
+			return nil, refuse(http.StatusNotFound, "Pod '%s' does not exist", c.id)
+		}
+		return nil, noApp(c.id)
+	}
+}
+
 // appVersion is a definition as it was at some time.
 type appVersion struct {
 	*definition
@@ -120,20 +133,12 @@ func (c *call) listApps() (any, error) {
 	return object{"apps": lazily(jobs, c.statusOf)}, nil
 }
 
-func (c *call) getApp() (any, error) {
-	j := c.app(c.id)
-	if j == nil {
-		return nil, noApp(c.id)
-	}
+func (c *call) getApp(j *job.Job) (any, error) {
 	return object{"app": c.statusOf(j)}, nil
 }
 
-func (c *call) getVersions() (any, error) {
-	j := c.app(c.id)
-	switch {
-	case j == nil:
-		return nil, noApp(c.id)
-	case c.item != "":
+func (c *call) getVersions(j *job.Job) (any, error) {
+	if c.item != "" {
 		return findVersion(j, c.item)
 	}
 	stamps := each(j.Versions, func(v *job.Version) string { return stamp(v.Time) })
@@ -226,21 +231,14 @@ func (c *call) update(ch *change, id string, fields object) error {
 	}
 }
 
-func (c *call) restartApp() (any, error) {
-	j := c.app(c.id)
-	if j == nil {
-		return nil, noApp(c.id)
-	}
+func (c *call) restartApp(j *job.Job) (any, error) {
 	ch := newChange(definitionOf(j.Current()))
 	ch.Restart = true
 	return c.commit(ch)
 }
 
-func (c *call) deleteApp() (any, error) {
-	if c.app(c.id) == nil {
-		return nil, noApp(c.id)
-	}
+func (c *call) deleteApp(j *job.Job) (any, error) {
 	ch := newChange()
-	ch.Stop = []string{c.id[1:]}
+	ch.Stop = []string{j.Name}
 	return c.commit(ch)
 }

@@ -14,11 +14,11 @@ func podRoutes() []route {
 	return []route{
 		at(`pods`, methods{"HEAD": func(*call) (any, error) { return "", nil }, "GET": (*call).listPods, "POST": (*call).createPod}),
 		at(`pods/?::status`, methods{"GET": func(c *call) (any, error) { return lazily(c.apps("/"), c.podStatus), nil }}),
-		at(`pods(/.+?)/?::status`, methods{"GET": withPod(func(c *call, j *job.Job) (any, error) { return c.podStatus(j), nil })}),
-		at(`pods(/.+?)/?::versions(?:/([^/]+))?`, methods{"GET": withPod((*call).getPodVersions)}),
-		at(`pods(/.+?)/?::instances(?:/([^/]+))?`, methods{"DELETE": withPod((*call).killPodInstances)}),
+		at(`pods(/.+?)/?::status`, methods{"GET": withJob(func(c *call, j *job.Job) (any, error) { return c.podStatus(j), nil })}),
+		at(`pods(/.+?)/?::versions(?:/([^/]+))?`, methods{"GET": withJob((*call).getPodVersions)}),
+		at(`pods(/.+?)/?::instances(?:/([^/]+))?`, methods{"DELETE": withJob((*call).killPodInstances)}),
 		at(`pods(/.+)`, methods{
-			"GET": withPod(func(_ *call, j *job.Job) (any, error) { return currentPod(j), nil }), "PUT": (*call).updatePod, "DELETE": withPod((*call).deletePod),
+			"GET": withJob(func(_ *call, j *job.Job) (any, error) { return currentPod(j), nil }), "PUT": (*call).updatePod, "DELETE": withJob((*call).deletePod),
 		}),
 	}
 }
@@ -33,15 +33,6 @@ func scopeOf(path string) scope {
 // has reports whether a job is an app or a pod in the scope. One that is deleted is gone at once, while its tasks may still be ending.
 func (s scope) has(j *job.Job) bool {
 	return isApp(j) && !j.Stopped && (isPod(j) && !s.noPods || !isPod(j) && !s.noApps)
-}
-
-func withPod(handle func(*call, *job.Job) (any, error)) func(*call) (any, error) {
-	return func(c *call) (any, error) {
-		if j := c.app(c.id); j != nil {
-			return handle(c, j)
-		}
-		return nil, refuse(http.StatusNotFound, "Pod '%s' does not exist", c.id)
-	}
 }
 
 func currentPod(j *job.Job) *pod { return podOf(j.Current()) }

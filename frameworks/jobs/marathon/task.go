@@ -136,12 +136,9 @@ func (c *call) endpoints(o *output, j *job.Job) {
 	}
 }
 
-func (c *call) killAppTasks() (any, error) {
-	if c.app(c.id) == nil {
-		return nil, noApp(c.id)
-	}
+func (c *call) killAppTasks(j *job.Job) (any, error) {
 	host := cmp.Or(c.query.Get("host"), "*")
-	chosen := slices.DeleteFunc(c.withSuspended(c.app(c.id)), func(i *job.Instance) bool {
+	chosen := slices.DeleteFunc(c.withSuspended(j), func(i *job.Instance) bool {
 		return c.item != "" && i.ID != c.item || host != "*" && i.Host != host
 	})
 	if c.item != "" && len(chosen) == 0 {
@@ -221,11 +218,8 @@ func (c *call) listQueue() (any, error) {
 	})}, nil
 }
 
-func (c *call) resetDelay() (any, error) {
-	if c.app(c.id) == nil {
-		return nil, noApp(c.id)
-	}
+func (c *call) resetDelay(j *job.Job) (any, error) {
 	c.status = http.StatusNoContent
-	rest.Audit(c.request.Context(), "RESET_DELAY", "job "+audit.ID(c.id[1:]))
-	return "", c.team.ResetDelay(c.request.Context(), c.id[1:])
+	rest.Audit(c.request.Context(), "RESET_DELAY", "job "+audit.ID(j.Name))
+	return "", c.team.ResetDelay(c.request.Context(), j.Name)
 }

@@ -94,8 +94,8 @@ func TestTasksOfAnAppAreWrittenOneByOne(t *testing.T) {
 		Tasks []task
 		App   struct{ Tasks, ReadinessCheckResults []object }
 	}
-	write(http.MethodGet, (*call).getApp, &got)
-	write(http.MethodDelete, (*call).killAppTasks, &got)
+	write(http.MethodGet, withJob((*call).getApp), &got)
+	write(http.MethodDelete, withJob((*call).killAppTasks), &got)
 	if len(got.App.Tasks) != n || len(got.App.ReadinessCheckResults) != n || len(got.Tasks) != n {
 		t.Errorf("%d tasks, %d results of checks, and %d killed tasks", len(got.App.Tasks), len(got.App.ReadinessCheckResults), len(got.Tasks))
 	}

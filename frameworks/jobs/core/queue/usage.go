@@ -98,14 +98,11 @@ func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allow
 // Present is like project, with all instances. Callers share it during a step, and must not modify it.
 func (q *Queue) Present() ([]*placement.Site, *placement.Allowance) {
 	if q.presentSites == nil {
-		q.presentSites, q.presentQuota = q.project(q.allOccupants())
+		var all []occupant
+		for _, e := range q.cache.Jobs {
+			all = append(all, Occupants(e)...)
+		}
+		q.presentSites, q.presentQuota = q.project(all)
 	}
 	return q.presentSites, q.presentQuota
-}
-
-func (q *Queue) allOccupants() (all []occupant) {
-	for _, e := range q.cache.Jobs {
-		all = append(all, Occupants(e)...)
-	}
-	return all
 }

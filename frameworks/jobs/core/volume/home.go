@@ -35,7 +35,10 @@ func New(s *step.State, fl *fleet.Fleet, homes map[string][]job.Home) *Volumes {
 		State: s, fleet: fl,
 		homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{}, strangers: map[string][]string{},
 	}
-	vs.loadHomes(homes)
+	for key, stored := range homes {
+		name, volume, _ := strings.Cut(key, " ") // see homeKey
+		vs.putHomes(name, volume, stored)
+	}
 	return vs
 }
 
@@ -69,13 +72,6 @@ const MaxHomes = 16 << 20
 
 // homeKey is the key of job.State.Homes. The name of a job has no spaces.
 func homeKey(name, volume string) string { return name + " " + volume }
-
-func (vs *Volumes) loadHomes(stored map[string][]job.Home) {
-	for key, homes := range stored {
-		name, volume, _ := strings.Cut(key, " ")
-		vs.putHomes(name, volume, homes)
-	}
-}
 
 func (vs *Volumes) putHomes(name, volume string, homes []job.Home) {
 	size := func(list []job.Home) int {
