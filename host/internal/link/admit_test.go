@@ -43,7 +43,7 @@ func greetFrom(s *Server, address net.Addr, data []byte) *receiver {
 // However long the state machine takes, the master has only a few registrations in memory, admits calls, and loses nothing.
 func TestThousandsOfAgentsReturnAtOnce(t *testing.T) {
 	t.Parallel()
-	const agents = 5000
+	const agents = returningAgents
 	tasks := slices.Repeat([]*linkv1.Task{{TaskInfo: make([]byte, 500)}}, 40)
 	data := append(framesOf(&linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{Tasks: tasks}}}), frameOf(1)...)
 	for name, address := range map[string]func(int) net.Addr{
