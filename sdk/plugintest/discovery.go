@@ -36,7 +36,7 @@ func checkReplaceFiles(p *ablePlugin) {
 	replace := func(path, signal string, as *isolatorv1.Identity) (unhandled string, err error) {
 		ctx, cancel := p.bench.call()
 		defer cancel()
-		response, err := p.runtime.ReplaceFiles(ctx, &isolatorv1.ReplaceFilesRequest{
+		response, err := isolatorv1.NewDiscoveryServiceClient(p.conn).ReplaceFiles(ctx, &isolatorv1.ReplaceFilesRequest{
 			OperationId: rand.Text(), Container: c.Container, Signals: []string{signal}, Identity: as,
 			Files: []*isolatorv1.File{{Path: path, Content: []byte(secret + "\n")}},
 		})

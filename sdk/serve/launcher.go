@@ -18,6 +18,7 @@ import (
 type launcherServer struct {
 	isolatorv1.UnimplementedLauncherServiceServer
 	isolatorv1.UnimplementedRuntimeServiceServer
+	isolatorv1.UnimplementedDiscoveryServiceServer
 	s *isolatorServer
 }
 
@@ -181,7 +182,7 @@ func (l launcherServer) ChangeMount(ctx context.Context, r *isolatorv1.ChangeMou
 	})
 }
 
-// ReplaceFiles implements isolatorv1.RuntimeServiceServer.
+// ReplaceFiles implements isolatorv1.DiscoveryServiceServer.
 func (l launcherServer) ReplaceFiles(ctx context.Context, r *isolatorv1.ReplaceFilesRequest) (*isolatorv1.ReplaceFilesResponse, error) {
 	replacer, err := able[isolator.FileReplacer](l.s)
 	if err != nil {

@@ -133,6 +133,7 @@ func Isolator[C any, T isolator.Isolator](name, version string, construct Constr
 		if launches {
 			isolatorv1.RegisterLauncherServiceServer(s, launcherServer{s: server})
 			isolatorv1.RegisterRuntimeServiceServer(s, launcherServer{s: server})
+			isolatorv1.RegisterDiscoveryServiceServer(s, launcherServer{s: server})
 		}
 	}
 	run(d)

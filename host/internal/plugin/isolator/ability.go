@@ -107,7 +107,8 @@ func (i *Isolator) ChangeMount(ctx context.Context, r contract.ChangeMountReques
 
 // ReplaceFiles replaces secret volumes of a running container, and signals it.
 func (i *Isolator) ReplaceFiles(ctx context.Context, r contract.ReplaceFilesRequest) (unhandled string, err error) {
-	response, err := i.runtime.ReplaceFiles(ctx, isolatorconv.ReplaceFilesRequestToProto(operation(), r))
+	discovery := isolatorv1.NewDiscoveryServiceClient(i.plugin.WaitingConn())
+	response, err := discovery.ReplaceFiles(ctx, isolatorconv.ReplaceFilesRequestToProto(operation(), r))
 	return display.Excerpt(response.GetUnhandled(), maxText), i.plugin.Wrap(err)
 }
 

@@ -8292,21 +8292,22 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\x06Signal\x12 .mezzo.isolator.v1.SignalRequest\x1a!.mezzo.isolator.v1.SignalResponse\x12G\n" +
 	"\x04Exec\x12\x1e.mezzo.isolator.v1.ExecRequest\x1a\x1f.mezzo.isolator.v1.ExecResponse\x12J\n" +
 	"\x05Input\x12\x1f.mezzo.isolator.v1.InputRequest\x1a .mezzo.isolator.v1.InputResponse\x12M\n" +
-	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponse2\xbd\b\n" +
+	"\x06Resize\x12 .mezzo.isolator.v1.ResizeRequest\x1a!.mezzo.isolator.v1.ResizeResponse2\xdc\a\n" +
 	"\x0eRuntimeService\x12L\n" +
 	"\x05Enter\x12\x1f.mezzo.isolator.v1.EnterRequest\x1a .mezzo.isolator.v1.EnterResponse0\x01\x12P\n" +
 	"\aInspect\x12!.mezzo.isolator.v1.InspectRequest\x1a\".mezzo.isolator.v1.InspectResponse\x12L\n" +
 	"\x05Check\x12\x1f.mezzo.isolator.v1.CheckRequest\x1a .mezzo.isolator.v1.CheckResponse0\x01\x12J\n" +
 	"\x05State\x12\x1f.mezzo.isolator.v1.StateRequest\x1a .mezzo.isolator.v1.StateResponse\x12\\\n" +
-	"\vChangeMount\x12%.mezzo.isolator.v1.ChangeMountRequest\x1a&.mezzo.isolator.v1.ChangeMountResponse\x12_\n" +
-	"\fReplaceFiles\x12&.mezzo.isolator.v1.ReplaceFilesRequest\x1a'.mezzo.isolator.v1.ReplaceFilesResponse\x12\\\n" +
+	"\vChangeMount\x12%.mezzo.isolator.v1.ChangeMountRequest\x1a&.mezzo.isolator.v1.ChangeMountResponse\x12\\\n" +
 	"\vOpenNetwork\x12%.mezzo.isolator.v1.OpenNetworkRequest\x1a&.mezzo.isolator.v1.OpenNetworkResponse\x12P\n" +
 	"\aMapsIDs\x12!.mezzo.isolator.v1.MapsIDsRequest\x1a\".mezzo.isolator.v1.MapsIDsResponse\x12[\n" +
 	"\n" +
 	"OpenImages\x12$.mezzo.isolator.v1.OpenImagesRequest\x1a%.mezzo.isolator.v1.OpenImagesResponse0\x01\x12a\n" +
 	"\fPrepareImage\x12&.mezzo.isolator.v1.PrepareImageRequest\x1a'.mezzo.isolator.v1.PrepareImageResponse0\x01\x12b\n" +
 	"\rReleaseImages\x12'.mezzo.isolator.v1.ReleaseImagesRequest\x1a(.mezzo.isolator.v1.ReleaseImagesResponse\x12^\n" +
-	"\vPruneImages\x12%.mezzo.isolator.v1.PruneImagesRequest\x1a&.mezzo.isolator.v1.PruneImagesResponse0\x01BGZEgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1;isolatorv1b\x06proto3"
+	"\vPruneImages\x12%.mezzo.isolator.v1.PruneImagesRequest\x1a&.mezzo.isolator.v1.PruneImagesResponse0\x012s\n" +
+	"\x10DiscoveryService\x12_\n" +
+	"\fReplaceFiles\x12&.mezzo.isolator.v1.ReplaceFilesRequest\x1a'.mezzo.isolator.v1.ReplaceFilesResponseBGZEgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1;isolatorv1b\x06proto3"
 
 var (
 	file_mezzo_isolator_v1_isolator_proto_rawDescOnce sync.Once
@@ -8582,13 +8583,13 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	74,  // 139: mezzo.isolator.v1.RuntimeService.Check:input_type -> mezzo.isolator.v1.CheckRequest
 	77,  // 140: mezzo.isolator.v1.RuntimeService.State:input_type -> mezzo.isolator.v1.StateRequest
 	80,  // 141: mezzo.isolator.v1.RuntimeService.ChangeMount:input_type -> mezzo.isolator.v1.ChangeMountRequest
-	82,  // 142: mezzo.isolator.v1.RuntimeService.ReplaceFiles:input_type -> mezzo.isolator.v1.ReplaceFilesRequest
-	85,  // 143: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
-	87,  // 144: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
-	89,  // 145: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
-	94,  // 146: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
-	99,  // 147: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
-	101, // 148: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
+	85,  // 142: mezzo.isolator.v1.RuntimeService.OpenNetwork:input_type -> mezzo.isolator.v1.OpenNetworkRequest
+	87,  // 143: mezzo.isolator.v1.RuntimeService.MapsIDs:input_type -> mezzo.isolator.v1.MapsIDsRequest
+	89,  // 144: mezzo.isolator.v1.RuntimeService.OpenImages:input_type -> mezzo.isolator.v1.OpenImagesRequest
+	94,  // 145: mezzo.isolator.v1.RuntimeService.PrepareImage:input_type -> mezzo.isolator.v1.PrepareImageRequest
+	99,  // 146: mezzo.isolator.v1.RuntimeService.ReleaseImages:input_type -> mezzo.isolator.v1.ReleaseImagesRequest
+	101, // 147: mezzo.isolator.v1.RuntimeService.PruneImages:input_type -> mezzo.isolator.v1.PruneImagesRequest
+	82,  // 148: mezzo.isolator.v1.DiscoveryService.ReplaceFiles:input_type -> mezzo.isolator.v1.ReplaceFilesRequest
 	16,  // 149: mezzo.isolator.v1.IsolatorService.Recover:output_type -> mezzo.isolator.v1.RecoverResponse
 	18,  // 150: mezzo.isolator.v1.IsolatorService.Prepare:output_type -> mezzo.isolator.v1.PrepareResponse
 	20,  // 151: mezzo.isolator.v1.IsolatorService.Isolate:output_type -> mezzo.isolator.v1.IsolateResponse
@@ -8610,13 +8611,13 @@ var file_mezzo_isolator_v1_isolator_proto_depIdxs = []int32{
 	75,  // 167: mezzo.isolator.v1.RuntimeService.Check:output_type -> mezzo.isolator.v1.CheckResponse
 	78,  // 168: mezzo.isolator.v1.RuntimeService.State:output_type -> mezzo.isolator.v1.StateResponse
 	81,  // 169: mezzo.isolator.v1.RuntimeService.ChangeMount:output_type -> mezzo.isolator.v1.ChangeMountResponse
-	84,  // 170: mezzo.isolator.v1.RuntimeService.ReplaceFiles:output_type -> mezzo.isolator.v1.ReplaceFilesResponse
-	86,  // 171: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
-	88,  // 172: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
-	93,  // 173: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
-	96,  // 174: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
-	100, // 175: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
-	102, // 176: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
+	86,  // 170: mezzo.isolator.v1.RuntimeService.OpenNetwork:output_type -> mezzo.isolator.v1.OpenNetworkResponse
+	88,  // 171: mezzo.isolator.v1.RuntimeService.MapsIDs:output_type -> mezzo.isolator.v1.MapsIDsResponse
+	93,  // 172: mezzo.isolator.v1.RuntimeService.OpenImages:output_type -> mezzo.isolator.v1.OpenImagesResponse
+	96,  // 173: mezzo.isolator.v1.RuntimeService.PrepareImage:output_type -> mezzo.isolator.v1.PrepareImageResponse
+	100, // 174: mezzo.isolator.v1.RuntimeService.ReleaseImages:output_type -> mezzo.isolator.v1.ReleaseImagesResponse
+	102, // 175: mezzo.isolator.v1.RuntimeService.PruneImages:output_type -> mezzo.isolator.v1.PruneImagesResponse
+	84,  // 176: mezzo.isolator.v1.DiscoveryService.ReplaceFiles:output_type -> mezzo.isolator.v1.ReplaceFilesResponse
 	149, // [149:177] is the sub-list for method output_type
 	121, // [121:149] is the sub-list for method input_type
 	121, // [121:121] is the sub-list for extension type_name
@@ -8655,7 +8656,7 @@ func file_mezzo_isolator_v1_isolator_proto_init() {
 			NumEnums:      0,
 			NumMessages:   112,
 			NumExtensions: 0,
-			NumServices:   4,
+			NumServices:   5,
 		},
 		GoTypes:           file_mezzo_isolator_v1_isolator_proto_goTypes,
 		DependencyIndexes: file_mezzo_isolator_v1_isolator_proto_depIdxs,

@@ -946,7 +946,6 @@ const (
 	RuntimeService_Check_FullMethodName         = "/mezzo.isolator.v1.RuntimeService/Check"
 	RuntimeService_State_FullMethodName         = "/mezzo.isolator.v1.RuntimeService/State"
 	RuntimeService_ChangeMount_FullMethodName   = "/mezzo.isolator.v1.RuntimeService/ChangeMount"
-	RuntimeService_ReplaceFiles_FullMethodName  = "/mezzo.isolator.v1.RuntimeService/ReplaceFiles"
 	RuntimeService_OpenNetwork_FullMethodName   = "/mezzo.isolator.v1.RuntimeService/OpenNetwork"
 	RuntimeService_MapsIDs_FullMethodName       = "/mezzo.isolator.v1.RuntimeService/MapsIDs"
 	RuntimeService_OpenImages_FullMethodName    = "/mezzo.isolator.v1.RuntimeService/OpenImages"
@@ -975,9 +974,6 @@ type RuntimeServiceClient interface {
 	State(ctx context.Context, in *StateRequest, opts ...grpc.CallOption) (*StateResponse, error)
 	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
 	ChangeMount(ctx context.Context, in *ChangeMountRequest, opts ...grpc.CallOption) (*ChangeMountResponse, error)
-	// ReplaceFiles gives secret volumes of a running container new contents, and then signals it (ability discovery). A reader sees the old
-	// or the new file, never a mixture. The call fails with FAILED_PRECONDITION, and sends no signal, if a file can't be replaced.
-	ReplaceFiles(ctx context.Context, in *ReplaceFilesRequest, opts ...grpc.CallOption) (*ReplaceFilesResponse, error)
 	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
 	OpenNetwork(ctx context.Context, in *OpenNetworkRequest, opts ...grpc.CallOption) (*OpenNetworkResponse, error)
 	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
@@ -1065,16 +1061,6 @@ func (c *runtimeServiceClient) ChangeMount(ctx context.Context, in *ChangeMountR
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ChangeMountResponse)
 	err := c.cc.Invoke(ctx, RuntimeService_ChangeMount_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *runtimeServiceClient) ReplaceFiles(ctx context.Context, in *ReplaceFilesRequest, opts ...grpc.CallOption) (*ReplaceFilesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReplaceFilesResponse)
-	err := c.cc.Invoke(ctx, RuntimeService_ReplaceFiles_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -1188,9 +1174,6 @@ type RuntimeServiceServer interface {
 	State(context.Context, *StateRequest) (*StateResponse, error)
 	// ChangeMount mounts a folder in the sandbox of a running container, or unmounts it (ability mounting). It succeeds if that is done already.
 	ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error)
-	// ReplaceFiles gives secret volumes of a running container new contents, and then signals it (ability discovery). A reader sees the old
-	// or the new file, never a mixture. The call fails with FAILED_PRECONDITION, and sends no signal, if a file can't be replaced.
-	ReplaceFiles(context.Context, *ReplaceFilesRequest) (*ReplaceFilesResponse, error)
 	// OpenNetwork lets the users in a container's own network namespace ping (ability networks). It's called between Isolate and Start.
 	OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error)
 	// MapsIDs says whether a folder can have an ID-mapped mount (ability user-namespaces).
@@ -1230,9 +1213,6 @@ func (UnimplementedRuntimeServiceServer) State(context.Context, *StateRequest) (
 }
 func (UnimplementedRuntimeServiceServer) ChangeMount(context.Context, *ChangeMountRequest) (*ChangeMountResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ChangeMount not implemented")
-}
-func (UnimplementedRuntimeServiceServer) ReplaceFiles(context.Context, *ReplaceFilesRequest) (*ReplaceFilesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReplaceFiles not implemented")
 }
 func (UnimplementedRuntimeServiceServer) OpenNetwork(context.Context, *OpenNetworkRequest) (*OpenNetworkResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method OpenNetwork not implemented")
@@ -1349,24 +1329,6 @@ func _RuntimeService_ChangeMount_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
-func _RuntimeService_ReplaceFiles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReplaceFilesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(RuntimeServiceServer).ReplaceFiles(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: RuntimeService_ReplaceFiles_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(RuntimeServiceServer).ReplaceFiles(ctx, req.(*ReplaceFilesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _RuntimeService_OpenNetwork_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(OpenNetworkRequest)
 	if err := dec(in); err != nil {
@@ -1474,10 +1436,6 @@ var RuntimeService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _RuntimeService_ChangeMount_Handler,
 		},
 		{
-			MethodName: "ReplaceFiles",
-			Handler:    _RuntimeService_ReplaceFiles_Handler,
-		},
-		{
 			MethodName: "OpenNetwork",
 			Handler:    _RuntimeService_OpenNetwork_Handler,
 		},
@@ -1517,5 +1475,117 @@ var RuntimeService_ServiceDesc = grpc.ServiceDesc{
 			ServerStreams: true,
 		},
 	},
+	Metadata: "mezzo/isolator/v1/isolator.proto",
+}
+
+const (
+	DiscoveryService_ReplaceFiles_FullMethodName = "/mezzo.isolator.v1.DiscoveryService/ReplaceFiles"
+)
+
+// DiscoveryServiceClient is the client API for DiscoveryService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// DiscoveryService has the call of the ability discovery. Like RuntimeService, a launcher doesn't list it. It's a service of its own
+// because another method in a released one would break Go programs that implement its client's interface.
+type DiscoveryServiceClient interface {
+	// ReplaceFiles gives secret volumes of a running container new contents, and then signals it (ability discovery). A reader sees the old
+	// or the new file, never a mixture. The call fails with FAILED_PRECONDITION, and sends no signal, if a file can't be replaced.
+	ReplaceFiles(ctx context.Context, in *ReplaceFilesRequest, opts ...grpc.CallOption) (*ReplaceFilesResponse, error)
+}
+
+type discoveryServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewDiscoveryServiceClient(cc grpc.ClientConnInterface) DiscoveryServiceClient {
+	return &discoveryServiceClient{cc}
+}
+
+func (c *discoveryServiceClient) ReplaceFiles(ctx context.Context, in *ReplaceFilesRequest, opts ...grpc.CallOption) (*ReplaceFilesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplaceFilesResponse)
+	err := c.cc.Invoke(ctx, DiscoveryService_ReplaceFiles_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// DiscoveryServiceServer is the server API for DiscoveryService service.
+// All implementations must embed UnimplementedDiscoveryServiceServer
+// for forward compatibility.
+//
+// DiscoveryService has the call of the ability discovery. Like RuntimeService, a launcher doesn't list it. It's a service of its own
+// because another method in a released one would break Go programs that implement its client's interface.
+type DiscoveryServiceServer interface {
+	// ReplaceFiles gives secret volumes of a running container new contents, and then signals it (ability discovery). A reader sees the old
+	// or the new file, never a mixture. The call fails with FAILED_PRECONDITION, and sends no signal, if a file can't be replaced.
+	ReplaceFiles(context.Context, *ReplaceFilesRequest) (*ReplaceFilesResponse, error)
+	mustEmbedUnimplementedDiscoveryServiceServer()
+}
+
+// UnimplementedDiscoveryServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedDiscoveryServiceServer struct{}
+
+func (UnimplementedDiscoveryServiceServer) ReplaceFiles(context.Context, *ReplaceFilesRequest) (*ReplaceFilesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReplaceFiles not implemented")
+}
+func (UnimplementedDiscoveryServiceServer) mustEmbedUnimplementedDiscoveryServiceServer() {}
+func (UnimplementedDiscoveryServiceServer) testEmbeddedByValue()                          {}
+
+// UnsafeDiscoveryServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to DiscoveryServiceServer will
+// result in compilation errors.
+type UnsafeDiscoveryServiceServer interface {
+	mustEmbedUnimplementedDiscoveryServiceServer()
+}
+
+func RegisterDiscoveryServiceServer(s grpc.ServiceRegistrar, srv DiscoveryServiceServer) {
+	// If the following call panics, it indicates UnimplementedDiscoveryServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&DiscoveryService_ServiceDesc, srv)
+}
+
+func _DiscoveryService_ReplaceFiles_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplaceFilesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiscoveryServiceServer).ReplaceFiles(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiscoveryService_ReplaceFiles_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiscoveryServiceServer).ReplaceFiles(ctx, req.(*ReplaceFilesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// DiscoveryService_ServiceDesc is the grpc.ServiceDesc for DiscoveryService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var DiscoveryService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "mezzo.isolator.v1.DiscoveryService",
+	HandlerType: (*DiscoveryServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "ReplaceFiles",
+			Handler:    _DiscoveryService_ReplaceFiles_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "mezzo/isolator/v1/isolator.proto",
 }
