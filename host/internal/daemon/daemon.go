@@ -20,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
@@ -37,6 +38,8 @@ type Options struct {
 	// Local is set if the daemon is one of several processes of `mezzo local`. Its plugins need no checksums, and tasks end with
 	// the agent.
 	Local bool
+	// documents is the daemon's copy of the shared documents. A master and an agent in one process share the master's.
+	documents *replica.Replica
 	// reload and leave are what a Windows service has in place of SIGHUP and SIGUSR1.
 	reload, leave chan os.Signal
 }
@@ -118,8 +121,12 @@ func control(h *plugin.Host, o Options) *auth.Control {
 	return auth.NewControl(nil)
 }
 
-// begin prepares the process, opens the log, and logs the warnings about the configuration. After it has succeeded, call end.
-func (o *Options) begin(ctx context.Context) error {
+// begin prepares the process, opens the log and the copy of the shared documents in dataDir, and logs the warnings about the
+// configuration. After it has succeeded, call end.
+func (o *Options) begin(ctx context.Context, dataDir string) (err error) {
+	if o.documents, err = replica.Open(filepath.Join(dataDir, "documents")); err != nil {
+		return err
+	}
 	if err := o.observe(ctx); err != nil {
 		return err
 	}
@@ -134,7 +141,7 @@ func (o *Options) begin(ctx context.Context) error {
 // RunMaster runs a master until ctx ends or it fails.
 func RunMaster(ctx context.Context, o Options) (err error) {
 	hangups := hangupSignal()
-	if err := o.begin(ctx); err != nil {
+	if err := o.begin(ctx, o.Settings.Master.DataDir); err != nil {
 		return err
 	}
 	defer func() { o.end(err) }()
@@ -174,7 +181,7 @@ func LoadAgent(path string, stderr io.Writer) (Options, error) {
 // work_dir may still be locked.
 func RunAgent(ctx context.Context, o Options) (err error) {
 	hangups := cmp.Or(o.reload, hangupSignal())
-	if err := o.begin(ctx); err != nil {
+	if err := o.begin(ctx, o.Settings.Agent.WorkDir); err != nil {
 		return err
 	}
 	defer func() { o.end(err) }()
@@ -210,7 +217,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 // the end, all tasks are killed.
 func RunLocal(ctx context.Context, o Options) (err error) {
 	hangups := hangupSignal()
-	if err := o.begin(ctx); err != nil {
+	if err := o.begin(ctx, o.Settings.Master.DataDir); err != nil {
 		return err
 	}
 	defer func() { o.end(err) }()

@@ -1,0 +1,113 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// Path is the masters' endpoint for documents. A GET lists them, a GET of Path/OWNER/NAME returns one, and a POST changes some.
+const Path = "/documents"
+
+// WriteRequest is the body of a POST to Path.
+type WriteRequest struct {
+	Changes []document.Change `json:"changes"`
+	// Note says what the changes do, for the audit log: "remove user alice".
+	Note string `json:"note,omitempty"`
+}
+
+// WriteResponse answers a WriteRequest.
+type WriteResponse struct {
+	Version uint64 `json:"version"`
+}
+
+// Summary describes a document in the list at Path.
+type Summary struct {
+	document.Key
+
+	Version  uint64            `json:"version"`
+	Audience document.Audience `json:"audience"`
+	Revision string            `json:"revision"`
+	Size     int               `json:"size"`
+}
+
+// Client reads and writes documents through the masters' API.
+type Client struct{ Masters *leader.Client }
+
+// List describes all documents.
+func (c Client) List(ctx context.Context) (all []Summary, err error) {
+	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: Path}, &all)
+	return all, err
+}
+
+// Get returns a document. Its version is 0 if it doesn't exist.
+func (c Client) Get(ctx context.Context, key document.Key) (d document.Document, err error) {
+	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: Path + "/" + key.String()}, &d)
+	return d, err
+}
+
+// Await is like Get, but while the document has the given revision, the master waits for a few seconds before it answers.
+func (c Client) Await(ctx context.Context, key document.Key, revision string) (d document.Document, err error) {
+	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: Path + "/" + key.String() + "?known=" + url.QueryEscape(revision)}, &d)
+	return d, err
+}
+
+// Write makes all of the changes or none. The error is document.ErrConflict if one of the documents has another version.
+func (c Client) Write(ctx context.Context, note string, changes ...document.Change) (version uint64, err error) {
+	body, _ := json.Marshal(WriteRequest{Changes: changes, Note: note}) // all changes can be encoded
+	var answer WriteResponse
+	err = c.call(ctx, leader.Request{Method: http.MethodPost, Path: Path, Body: body, Header: http.Header{"Content-Type": {"application/json"}}}, &answer)
+	if leader.IsStatus(err, http.StatusPreconditionFailed) {
+		return 0, document.ErrConflict
+	}
+	return answer.Version, err
+}
+
+// Edit reads a document in JSON, lets edit change the value, and writes it back. If somebody else was faster, it starts again.
+func Edit[T any](ctx context.Context, c Client, key document.Key, audience document.Audience, note string, edit func(*T) error) error {
+	for {
+		d, err := c.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		var value T
+		if err := json.Unmarshal(d.Data, &value); err != nil && d.Version > 0 {
+			return fmt.Errorf("decode document %s: %w", key, err)
+		}
+		if err := edit(&value); err != nil {
+			return err
+		}
+		data, err := json.Marshal(value)
+		if err != nil {
+			return fmt.Errorf("encode document %s: %w", key, err)
+		}
+		_, err = c.Write(ctx, note, document.Change{Key: key, Replaces: d.Version, Audience: audience, Data: data})
+		if !errors.Is(err, document.ErrConflict) {
+			return err
+		}
+	}
+}
+
+func (c Client) call(ctx context.Context, req leader.Request, answer any) error {
+	resp, err := c.Masters.Do(ctx, req)
+	if err != nil {
+		return err
+	}
+	body, err := leader.Read(resp)
+	if leader.IsStatus(err, http.StatusNotFound) {
+		return fmt.Errorf("the leading master has no shared documents, so upgrade the masters first: %w", err)
+	}
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("decode the answer from %s: %w", req.Path, err)
+	}
+	return nil
+}

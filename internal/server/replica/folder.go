@@ -1,0 +1,69 @@
+package replica
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// folder has a JSON file for each document. The empty folder stores nothing.
+type folder string
+
+// path uses a hash, because some file systems ignore the case of names.
+func (f folder) path(key document.Key) string {
+	sum := sha256.Sum256([]byte(key.String()))
+	return filepath.Join(string(f), fmt.Sprintf("%x.json", sum[:16]))
+}
+
+func (f folder) read() (map[document.Key]document.Document, error) {
+	documents := map[document.Key]document.Document{}
+	files, err := os.ReadDir(string(f))
+	if f == "" || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return documents, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the copy of the shared documents: %w", err)
+	}
+	for _, file := range files {
+		if filepath.Ext(file.Name()) != ".json" {
+			continue
+		}
+		var d document.Document
+		path := filepath.Join(string(f), file.Name())
+		data, err := os.ReadFile(path)
+		if err == nil {
+			err = json.Unmarshal(data, &d)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the copy of a shared document: %w; delete %s, and the masters send the document again", err, path)
+		}
+		documents[d.Key] = d
+	}
+	return documents, nil
+}
+
+func (f folder) write(u document.Update) error {
+	if f == "" {
+		return nil
+	}
+	errs := []error{os.MkdirAll(string(f), 0o700)}
+	for _, d := range u.Put {
+		data, _ := json.Marshal(d) // every document can be encoded
+		errs = append(errs, durable.Replace(f.path(d.Key), filepath.Join(string(f), "next"), data))
+	}
+	for _, key := range u.Removed {
+		errs = append(errs, os.RemoveAll(f.path(key)))
+	}
+	if err := errors.Join(append(errs, durable.SyncDir(string(f)))...); err != nil {
+		return fmt.Errorf("save the copy of the shared documents: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+// Package replica is a daemon's copy of the shared documents. The copy is on disk too, so a daemon starts with the last version while no
+// master answers. A master fills its copy from the registry, an agent from its link, and a job scheduler from the masters' API.
+//
+// It imports the SDK, and nothing of the host.
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// The documents that Mezzo itself interprets.
+var (
+	// Logins has the users, with the hashes of their secrets. It stays on the masters.
+	Logins = document.Key{Owner: document.Host, Name: "logins"}
+	// Teams has the administrators and the teams, for the masters, the job schedulers and all authorizers.
+	Teams = document.Key{Owner: document.Host, Name: "teams"}
+	// Schedulers has the addresses of the job schedulers, which form their Raft group from it.
+	Schedulers = document.Key{Owner: document.Host, Name: "schedulers"}
+)
+
+// ErrNoLeader means that a change can't reach the leading master now. It may succeed later.
+var ErrNoLeader = errors.New("no connection to the leading master")
+
+// remembered is how many changes a Replica remembers at least. A reader that is further behind gets all its documents again.
+const remembered = 4096
+
+// Replica is a copy of the documents. It is safe for concurrent use.
+type Replica struct {
+	// storing is held during a change, so that readers don't wait for the disk.
+	storing sync.Mutex
+	folder  folder
+
+	mu        sync.RWMutex
+	documents map[document.Key]document.Document
+	// recent has the keys of the latest changes. The last of them is the change that mark stands for.
+	recent  []document.Key
+	mark    Mark
+	changed chan struct{}
+	writer  document.Writer
+}
+
+// Mark stands for a state of a Replica. The zero Mark is that of a reader that has nothing.
+type Mark uint64
+
+// Open reads the copy in a folder, which is created with the first document. If dir is empty, the copy is only in memory.
+func Open(dir string) (*Replica, error) {
+	documents, err := folder(dir).read()
+	return &Replica{folder: folder(dir), documents: documents, mark: 1, changed: make(chan struct{})}, err
+}
+
+// Get returns a document, or the zero Document if there is none.
+func (r *Replica) Get(key document.Key) document.Document {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.documents[key]
+}
+
+// All returns all documents, sorted by key.
+func (r *Replica) All() []document.Document {
+	u, _, _ := r.Since(0, func(document.Key) bool { return true })
+	return u.Put
+}
+
+// Since returns what has changed after a mark among the documents that match, and the mark to pass next. The channel is closed at the
+// next change of any document.
+func (r *Replica) Since(mark Mark, match func(document.Key) bool) (_ document.Update, next Mark, changed <-chan struct{}) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	u := document.Update{Complete: mark == 0 || r.mark-mark > Mark(len(r.recent))}
+	keys := maps.Keys(r.documents)
+	if !u.Complete {
+		keys = slices.Values(r.recent[Mark(len(r.recent))-(r.mark-mark):])
+	}
+	var matching []document.Key
+	for key := range keys {
+		if match(key) {
+			matching = append(matching, key)
+		}
+	}
+	slices.SortFunc(matching, func(a, b document.Key) int { return strings.Compare(a.String(), b.String()) })
+	for _, key := range slices.Compact(matching) {
+		if d, found := r.documents[key]; found {
+			u.Put = append(u.Put, d)
+		} else {
+			u.Removed = append(u.Removed, key)
+		}
+	}
+	return u, r.mark, r.changed
+}
+
+// Watch calls each with all documents that match, and then with their changes, until ctx ends or each fails. A slow reader skips
+// versions, so nothing piles up for it.
+func (r *Replica) Watch(ctx context.Context, match func(document.Key) bool, each func(document.Update) error) error {
+	for mark := Mark(0); ; {
+		u, next, changed := r.Since(mark, match)
+		if !u.Empty() {
+			if err := each(u); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-changed:
+			mark = next
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Apply takes an update from the masters. It accepts any version, because versions go back when a backup is restored. If the disk
+// fails, Apply returns the error, and readers still get the update.
+func (r *Replica) Apply(u document.Update) error {
+	r.storing.Lock()
+	defer r.storing.Unlock()
+	u = r.difference(u)
+	if u.Empty() {
+		return nil
+	}
+	err := r.folder.write(u)
+	r.publish(u)
+	return err
+}
+
+// difference returns the part of an update that changes something. That part is never complete.
+func (r *Replica) difference(u document.Update) (changes document.Update) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	kept := map[document.Key]bool{}
+	for _, d := range u.Put {
+		kept[d.Key] = true
+		if old := r.documents[d.Key]; old.Version != d.Version || old.Audience != d.Audience || !bytes.Equal(old.Data, d.Data) {
+			changes.Put = append(changes.Put, d)
+		}
+	}
+	if u.Complete {
+		u.Removed = slices.Collect(maps.Keys(r.documents))
+	}
+	for _, key := range u.Removed {
+		if _, found := r.documents[key]; found && !kept[key] {
+			changes.Removed = append(changes.Removed, key)
+		}
+	}
+	return changes
+}
+
+func (r *Replica) publish(u document.Update) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.recent) > 2*remembered {
+		r.recent = slices.Clone(r.recent[len(r.recent)-remembered:])
+	}
+	for _, d := range u.Put {
+		r.documents[d.Key] = d
+		r.recent = append(r.recent, d.Key)
+	}
+	for _, key := range u.Removed {
+		delete(r.documents, key)
+		r.recent = append(r.recent, key)
+	}
+	r.mark += Mark(len(u.Put) + len(u.Removed))
+	close(r.changed)
+	r.changed = make(chan struct{})
+}
+
+// WriteTo names the way to the leading master. Until it's called, Write returns ErrNoLeader.
+func (r *Replica) WriteTo(w document.Writer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.writer = w
+}
+
+// Write implements document.Writer. It passes the changes on to the masters, from where they come back to this copy.
+func (r *Replica) Write(ctx context.Context, changes ...document.Change) (uint64, error) {
+	r.mu.RLock()
+	w := r.writer
+	r.mu.RUnlock()
+	if w == nil {
+		return 0, ErrNoLeader
+	}
+	return w.Write(ctx, changes...)
+}
