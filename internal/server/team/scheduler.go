@@ -1,0 +1,31 @@
+package team
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+)
+
+// Scheduler is the principal with which a job scheduler reads the teams and the list of schedulers.
+const Scheduler = "mezzo-jobs"
+
+// Secret returns the secret with which a job scheduler signs in as a team, or as Scheduler. The key is one of those that
+// listener.ReadSharedKeys finds in the cluster's key file: schedulers use the first, and masters accept all.
+func Secret(key []byte, principal string) string {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte("mezzo scheduler login v1\x00" + principal))
+	return hex.EncodeToString(mac.Sum(nil))
+}
+
+// Schedulers is the content of mezzo/schedulers, from which the job schedulers form their Raft group.
+type Schedulers struct {
+	Schedulers []Address `json:"schedulers"`
+}
+
+// Address says where one job scheduler is.
+type Address struct {
+	// Raft is the scheduler's raft_advertise, as host:port. It identifies the scheduler.
+	Raft string `json:"raft"`
+	// API is the host:port of its API.
+	API string `json:"api"`
+}

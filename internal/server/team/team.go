@@ -1,0 +1,87 @@
+// Package team describes the two shared documents that the job schedulers follow: the teams, and the schedulers themselves. It also
+// derives the secrets with which a scheduler signs in as a team, so that none has to be stored.
+//
+// It imports only the standard library.
+package team
+
+import (
+	"crypto/rand"
+	"errors"
+	"regexp"
+)
+
+// Document is the content of mezzo/teams. It has the shape of the shipped policies' data.json.
+type Document struct {
+	// Admins are the principals who may do everything.
+	Admins []string `json:"admins,omitempty"`
+	// AdminGroups are the groups whose members may do everything.
+	AdminGroups []string `json:"admin_groups,omitempty"`
+	// Monitors are the principals who may read the job scheduler's metrics of all teams.
+	Monitors []string `json:"monitors,omitempty"`
+	// Teams has the teams by their names. A team's name is also the principal of its framework.
+	Teams map[string]Team `json:"teams,omitempty"`
+}
+
+// Team says who belongs to a team, and what its tasks may do. configs/schemas/data.json describes the rights.
+type Team struct {
+	// ID tells the team from an earlier one of the same name, whose jobs and secrets it must not get.
+	ID string `json:"id,omitempty"`
+	// Members may use the team's jobs. They are principals, or groups as "group:NAME".
+	Members []string `json:"members,omitempty"`
+	// Balancers are like Members, but may only get endpoints.
+	Balancers []string `json:"balancers,omitempty"`
+	// DNS shows the addresses of the team's jobs to all teams.
+	DNS bool `json:"dns,omitempty"`
+	// Role is the role in which the job scheduler runs the team's jobs.
+	Role string `json:"role,omitempty"`
+	// User runs the tasks that name no user.
+	User string `json:"user,omitempty"`
+
+	// In the rights, a nil list is a missing key, which doesn't always mean the same as an empty list.
+
+	Roles           []string `json:"roles,omitzero"`
+	Users           []string `json:"users,omitzero"`
+	UserNamespaces  *bool    `json:"user_namespaces,omitempty"`
+	Volumes         []string `json:"volumes,omitzero"`
+	VolumeOptions   []string `json:"volume_options,omitzero"`
+	VolumeRoles     []string `json:"volume_roles,omitzero"`
+	HostPaths       []string `json:"host_paths,omitzero"`
+	Images          []string `json:"images,omitzero"`
+	Networks        []string `json:"networks,omitzero"`
+	Limits          []string `json:"limits,omitzero"`
+	Capabilities    []string `json:"capabilities,omitzero"`
+	SeccompProfiles []string `json:"seccomp_profiles,omitzero"`
+	ViewerGroups    []string `json:"viewer_groups,omitzero"`
+	GPUs            bool     `json:"gpus,omitempty"`
+	Reserve         bool     `json:"reserve,omitempty"`
+	Shrink          bool     `json:"shrink,omitempty"`
+}
+
+// Default is the name of a new cluster's first team.
+const Default = "default"
+
+// First returns the teams of a new cluster: one administrator, who is also the only member of the team Default.
+func First(admin string) Document {
+	return Document{Admins: []string{admin}, Teams: map[string]Team{Default: New(Default, admin)}}
+}
+
+// New returns a team with a new ID and the default rights.
+func New(name string, members ...string) Team {
+	return Team{
+		ID: rand.Text(), Members: members, Role: name,
+		Roles: []string{name}, Users: []string{"nobody"}, Volumes: []string{"local/" + name + "_"},
+	}
+}
+
+var nameFormat = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
+
+// ValidateName returns an error if no team can have the name.
+func ValidateName(name string) error {
+	switch {
+	case !nameFormat.MatchString(name):
+		return errors.New("a name has up to 63 lowercase letters, digits and dashes, and doesn't begin with a dash")
+	case name == Scheduler:
+		return errors.New("the job scheduler signs in with this name; choose another")
+	}
+	return nil
+}
