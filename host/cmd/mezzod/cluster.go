@@ -1,0 +1,18 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+)
+
+func newCluster(o *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "cluster", Short: "Create a secure cluster, and add or remove machines", GroupID: cli.DaemonGroup,
+		Example: "  mezzo cluster init --address 10.0.0.1\n  mezzo cluster join TOKEN --address 10.0.0.2",
+	}
+	for _, sub := range []func(*cli.Options) *cobra.Command{} {
+		cmd.AddCommand(sub(o))
+	}
+	return cmd
+}
