@@ -1,4 +1,4 @@
-# A configuration of Prometheus for the cluster in docs/cluster.md. List all masters, agents and job schedulers of a cluster in one job.
+# A configuration of Prometheus for the cluster in docs/manual-setup.md. List all masters, agents and job schedulers of a cluster in one job.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -165,17 +165,17 @@ func (m *machines) follow(steps []step) {
 	}
 }
 
-// setUpCluster follows docs/cluster.md on master1 and agent1.
+// setUpCluster follows docs/manual-setup.md on master1 and agent1.
 func (m *machines) setUpCluster() {
 	m.t.Helper()
 	for _, section := range []string{
 		"Install", "Create certificates and a login", "Configure the daemons", "Start it", "Run something", "Give a team access",
 	} {
-		m.follow(steps(m.t, "docs/cluster.md", section, "master1", "agent1"))
+		m.follow(steps(m.t, "docs/manual-setup.md", section, "master1", "agent1"))
 	}
 }
 
-// Two machines become a cluster with TLS and authentication, as docs/cluster.md says. Frameworks can log in, and tasks
+// Two machines become a cluster with TLS and authentication, as docs/manual-setup.md says. Frameworks can log in, and tasks
 // survive when the master is restored from a backup.
 func TestOperatorsGuide(t *testing.T) {
 	t.Parallel()
