@@ -1,0 +1,99 @@
+// Package policystore keeps an authorizer's policies and their history in shared documents. Only commands use it: the daemons don't
+// interpret these documents.
+//
+// It imports the SDK, the shipped policies, policyset and replica.
+package policystore
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// Kept is how many pushes the history has at most.
+const Kept = 20
+
+// Authorizer is the name of an authorizer in the configuration, which owns its documents.
+type Authorizer string
+
+// Key identifies the policies in force.
+func (a Authorizer) Key() document.Key {
+	return document.Key{Owner: string(a), Name: policyset.Document}
+}
+
+// historyKey identifies the list of pushes.
+func (a Authorizer) historyKey() document.Key {
+	return document.Key{Owner: string(a), Name: "history/index"}
+}
+
+// filesKey identifies the files of one push.
+func (a Authorizer) filesKey(p Push) document.Key {
+	return document.Key{Owner: string(a), Name: fmt.Sprintf("history/%d", p.Number)}
+}
+
+// Push is an entry of the history.
+type Push struct {
+	// Number counts the pushes, from 1.
+	Number   int       `json:"number"`
+	Revision string    `json:"revision"`
+	By       string    `json:"by"`
+	At       time.Time `json:"at"`
+	Message  string    `json:"message,omitempty"`
+}
+
+// history is the document with the list of pushes, newest first.
+type history struct {
+	Pushes []Push `json:"pushes"`
+}
+
+// State is what the masters had at one moment. A State with only an Authorizer is that of a cluster without shared policies.
+type State struct {
+	Authorizer Authorizer
+	// Files are the policies in force. It's nil if none have been pushed.
+	Files policyset.Set
+	// History has the latest pushes, newest first.
+	History []Push
+
+	// versions has those of the documents that exist.
+	versions map[document.Key]uint64
+}
+
+// Changes returns the changes that put files in force, record the push, and forget the oldest pushes. They conflict with any push
+// that the State doesn't know. Changes fills in the push's number and revision.
+func (s State) Changes(files policyset.Set, p Push) ([]document.Change, error) {
+	data, err := files.Encode()
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > document.MaxSize {
+		return nil, fmt.Errorf("the policies have %d KiB, and the masters keep at most %d; serve them as an OPA bundle instead", len(data)>>10, document.MaxSize>>10)
+	}
+	p.Number, p.Revision, p.At = 1, files.Revision(), p.At.UTC().Truncate(time.Second)
+	if len(s.History) > 0 {
+		p.Number = s.History[0].Number + 1
+	}
+	pushes := slices.Concat([]Push{p}, s.History)
+	kept := min(len(pushes), Kept)
+	index, err := json.Marshal(history{Pushes: pushes[:kept]})
+	if err != nil {
+		return nil, fmt.Errorf("encode the history: %w", err)
+	}
+	changes := []document.Change{
+		{Key: s.Authorizer.Key(), Audience: document.Cluster, Data: data},
+		{Key: s.Authorizer.historyKey(), Audience: document.Masters, Data: index},
+		{Key: s.Authorizer.filesKey(p), Audience: document.Masters, Data: data},
+	}
+	for _, old := range pushes[kept:] {
+		if key := s.Authorizer.filesKey(old); s.versions[key] > 0 {
+			changes = append(changes, document.Change{Key: key, Delete: true})
+		}
+	}
+	for i := range changes {
+		changes[i].Replaces = s.versions[changes[i].Key]
+	}
+	return changes, nil
+}

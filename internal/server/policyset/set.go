@@ -1,0 +1,91 @@
+// Package policyset is a folder of policies as a value, in the form that the masters share. `mezzo policy push` writes such a set to a
+// document, and authorizer-opa reads it. Both get their revisions from here, so a folder has the same one everywhere.
+//
+// It imports only the standard library.
+package policyset
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Document is the name of the document that has an authorizer's policies. Its owner is the authorizer's name.
+const Document = "policies"
+
+// TestSuffix ends the name of a file with tests.
+const TestSuffix = "_test.rego"
+
+// Set has the content of each policy, test and data file. The keys are relative paths with slashes.
+type Set map[string]string
+
+// encoded is a Set in a document. Later versions may add fields.
+type encoded struct {
+	Files Set `json:"files"`
+}
+
+// Decode returns the set in a document's data.
+func Decode(data []byte) (Set, error) {
+	var e encoded
+	if err := json.Unmarshal(data, &e); err != nil {
+		return nil, fmt.Errorf("decode the shared policies: %w", err)
+	}
+	for name := range e.Files {
+		if !fs.ValidPath(name) || strings.Contains(name, `\`) || strings.Contains("/"+name, "/.") || Ignored(name, false) {
+			return nil, fmt.Errorf("the shared policies have a file with the invalid name %q", name)
+		}
+	}
+	return e.Files, nil
+}
+
+// Encode returns the data of the set's document. Equal sets have equal data.
+func (s Set) Encode() ([]byte, error) {
+	for _, name := range s.Names() {
+		if strings.Contains(name, `\`) || !utf8.ValidString(name) {
+			return nil, fmt.Errorf("rename the file %q: not every machine can use this name", name)
+		}
+		if !utf8.ValidString(s[name]) {
+			return nil, fmt.Errorf("%s isn't valid UTF-8; save it in that encoding", name)
+		}
+	}
+	return json.Marshal(encoded{Files: s})
+}
+
+// Names returns the names of the files, in the order of a walk through their folder.
+func (s Set) Names() []string {
+	return slices.SortedFunc(maps.Keys(s), func(a, b string) int { return slices.Compare(strings.Split(a, "/"), strings.Split(b, "/")) })
+}
+
+// Revision identifies the policies and their data. Tests don't count, because they decide nothing.
+func (s Set) Revision() string { return Revision(s) }
+
+// Revision identifies the policies and data of several sets that are loaded together.
+func Revision(sets ...Set) string {
+	sum := sha256.New()
+	for _, s := range sets {
+		for _, name := range s.Names() {
+			if !strings.HasSuffix(name, TestSuffix) {
+				fmt.Fprintf(sum, "%s %d\n", name, len(s[name]))
+				_, _ = io.WriteString(sum, s[name]) // a hash never fails
+			}
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil))[:16]
+}
+
+// Ignored reports whether a file or folder is no part of a set: it's hidden, or it's neither a policy nor data.
+func Ignored(name string, isFolder bool) bool {
+	base := path.Base(name)
+	if strings.HasPrefix(base, ".") && base != "." && base != ".." {
+		return true
+	}
+	return !isFolder && !slices.Contains([]string{".rego", ".json", ".yaml", ".yml"}, path.Ext(base))
+}
