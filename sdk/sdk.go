@@ -2,13 +2,17 @@
 // errors that tell the host what to do. Packages allocator, authorizer, isolator and volume define what
 // each kind of plugin must implement. Package serve turns an implementation into a program.
 //
-// The package imports only the standard library.
+// The package imports only the standard library and package document.
 package sdk
 
-import "log/slog"
+import (
+	"log/slog"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
 
 // Host is what a plugin receives from the host in addition to its configuration. Plugins can't call the
-// host.
+// host, except to write shared documents.
 type Host struct {
 	// Logger writes to the host's log, under the plugin's name.
 	Logger *slog.Logger
@@ -23,6 +27,9 @@ type Host struct {
 	// Warned receives what Warn is called with. Package serve sets it. A test of New can set it to see the
 	// warnings.
 	Warned func(error)
+	// Documents writes the plugin's shared documents, as far as its document.Rights allow. It's nil if the plugin
+	// isn't a document.Reader, or if the host has no documents for it.
+	Documents document.Writer
 }
 
 // Warn tells the operator about a problem that doesn't prevent the plugin from starting, such as a

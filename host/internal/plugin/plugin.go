@@ -144,6 +144,7 @@ func (p *Plugin) install(i *instance, event lifeEvent) {
 	p.machine.Step(time.Now(), event)
 	p.mu.Unlock()
 	p.route.set(i)
+	p.options.sharing.announce()
 	go func() {
 		// Stop sending calls to a dead process immediately: the supervisor may be busy.
 		<-i.exited()

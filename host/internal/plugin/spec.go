@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
@@ -114,6 +115,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Seed seeds the random part of the back-off.
 	Seed uint64
+	// Documents is the daemon's copy of the shared documents. The default is an empty one.
+	Documents *replica.Replica
 
 	StartTimeout   time.Duration // until a process is configured; default 30 s
 	StopTimeout    time.Duration // for each step of stopping; default 5 s
@@ -122,7 +125,8 @@ type Options struct {
 	HealthInterval time.Duration // between health checks; default 5 s
 	HealthTimeout  time.Duration // for a health check; default 5 s. After two failures in a row the process is killed
 
-	users *dynamicUsers
+	users   *dynamicUsers
+	sharing *sharing
 }
 
 func (o Options) withDefaults() Options {
@@ -138,6 +142,10 @@ func (o Options) withDefaults() Options {
 		}
 	}
 	o.users = &dynamicUsers{ids: map[string]int{}}
+	o.sharing = &sharing{changed: make(chan struct{})}
+	if o.Documents == nil {
+		o.Documents, _ = replica.Open("") // without a folder, it can't fail
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -1,0 +1,54 @@
+package plugin
+
+import (
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+)
+
+// SetLeading says whether the daemon's master is the leader. While it is, the master's plugins may write their documents.
+func (h *Host) SetLeading(leading bool) {
+	h.options.sharing.change(func(r *document.Rights) { r.Leading = leading })
+}
+
+// SetAgentID tells the agent's plugins which document they may write.
+func (h *Host) SetAgentID(id string) {
+	h.options.sharing.change(func(r *document.Rights) { r.Entry = document.AgentEntry(id) })
+}
+
+// sharing holds the rights that a daemon has to the shared documents, and announces changes of the rights and of the readers.
+type sharing struct {
+	mu      sync.Mutex
+	rights  document.Rights
+	changed chan struct{}
+}
+
+// next returns a channel that is closed at the next change.
+func (s *sharing) next() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.changed
+}
+
+func (s *sharing) change(edit func(*document.Rights)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	edit(&s.rights)
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// announce wakes those who wait for a change, because a plugin has a new process.
+func (s *sharing) announce() { s.change(func(*document.Rights) {}) }
+
+// rightsOf returns the rights of a kind of plugin. They differ between kinds if a master and an agent share the host.
+func (s *sharing) rightsOf(k kind.Kind) (r document.Rights) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.Leading = k.Master && s.rights.Leading
+	if k.Agent {
+		r.Entry = s.rights.Entry
+	}
+	return r
+}
