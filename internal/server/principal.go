@@ -22,6 +22,9 @@ type Principal struct {
 	Revoked func(context.Context) bool `json:"-"`
 	// Executor is the container of an executor that has sent its token. Name is its framework's principal then.
 	Executor string `json:"-"`
+	// Scheduler is set if a job scheduler has signed in as itself, with the secret that it derives from the cluster's key. The name alone
+	// proves nothing, because any other way to sign in could give it.
+	Scheduler bool `json:"-"`
 }
 
 // IsAnonymous reports whether the request wasn't authenticated.

@@ -15,13 +15,16 @@ import (
 
 // Authentication is an authentication block. Its scheme determines which fields it has.
 type Authentication struct {
-	// Scheme is "basic", "jwt", "oidc", "certificate" or "plugin".
+	// Scheme is "shared" (masters only), "master" (agents only), "basic", "jwt", "oidc", "certificate" or "plugin".
 	Scheme string
 	// Prefix goes before the names of principals and groups, but not before claims. End it with a colon, as in "acme:".
 	Prefix string
 	// CredentialsFile is Mesos's JSON file: `{"credentials": [{"principal": "...", "secret": "..."}]}`. An entry can also have
 	// `"groups": ["ops"]`.
 	CredentialsFile string
+	// SchedulerKeyFile is the job schedulers' cluster_key_file. With it, "shared" also accepts the secrets that they derive from a key in
+	// this file, for themselves and for each shared team.
+	SchedulerKeyFile string
 	// KeyFile is a file with a shared key of at least 32 bytes for HS256, 48 for HS384, and 64 for HS512. A trailing newline is ignored.
 	// Set exactly one of key_file, jwks_file and jwks_url.
 	KeyFile string
@@ -55,10 +58,10 @@ type Authentication struct {
 
 // String returns the scheme and what it trusts, without secrets.
 func (a *Authentication) String() string {
-	return a.Scheme + ":" + cmp.Or(a.CredentialsFile, a.KeyFile, a.JWKSFile, a.Issuer, a.CAFile, a.Name)
+	return a.Scheme + ":" + cmp.Or(a.CredentialsFile, a.KeyFile, a.JWKSFile, a.Issuer, a.CAFile, a.Name, a.SchedulerKeyFile)
 }
 
-var schemes = []string{"basic", "jwt", "oidc", "certificate", "plugin"}
+var schemes = []string{"basic", "jwt", "oidc", "certificate", "plugin", "shared", "master"}
 
 func newAuthentication(scheme string) *Authentication {
 	return &Authentication{Scheme: scheme, PrincipalClaim: "sub", GroupsClaim: "groups", Scopes: []string{"openid", "profile", "email"}}
@@ -69,6 +72,10 @@ func (a *Authentication) fields() []field {
 	prefix, ca := text("prefix", &a.Prefix), path("ca_file", &a.CAFile)
 	tokens := []field{prefix, ca, filled("principal_claim", &a.PrincipalClaim), text("groups_claim", &a.GroupsClaim)}
 	switch a.Scheme {
+	case "shared":
+		return []field{path("scheduler_key_file", &a.SchedulerKeyFile)}
+	case "master":
+		return nil
 	case "jwt":
 		return append(tokens, path("key_file", &a.KeyFile), path("jwks_file", &a.JWKSFile), filled("jwks_url", &a.JWKSURL),
 			filled("issuer", &a.Issuer), filled("audience", &a.Audience))
@@ -158,15 +165,26 @@ func (r *reader) checkAuthentication() {
 	}
 	if m := r.settings.Master; m != nil {
 		check(m.TLS, m.Authentication)
+		r.checkPlace(m.Authentication, "master", `Only agents can ask the master. Use authentication "shared" here.`)
 		r.checkAnonymous("master", m.AllowAnonymous, m.Authentication)
 	}
 	if a := r.settings.Agent; a != nil {
 		check(a.TLS, a.Authentication)
+		r.checkPlace(a.Authentication, "shared", `The shared logins stay on the masters. Use authentication "master" {} here.`)
 		r.checkAnonymous("agent", a.AllowAnonymous, a.Authentication)
 	}
 	for _, p := range unused {
 		r.diags = append(r.diags, mistake(r.seen[fmt.Sprintf("plugin %q %q", p.Kind, p.Name)], "Unused authenticator",
 			"This plugin protects nothing. Add authentication \"plugin\" { name = %q } to the master or agent block.", p.Name))
+	}
+}
+
+// checkPlace rejects blocks with a scheme that is for the other daemon.
+func (r *reader) checkPlace(blocks []*Authentication, scheme, advice string) {
+	for _, a := range blocks {
+		if a.Scheme == scheme {
+			r.diags = append(r.diags, mistake(a.where.at, "Misplaced authentication", "%s", advice))
+		}
 	}
 }
 

@@ -21,6 +21,7 @@ func (s *Settings) secretWarnings() (warnings []string) {
 		for _, a := range blocks {
 			check("credentials_file", a.CredentialsFile)
 			check("key_file", a.KeyFile)
+			check("scheduler_key_file", a.SchedulerKeyFile)
 			check("client_secret_file", a.ClientSecretFile)
 		}
 	}

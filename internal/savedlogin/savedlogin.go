@@ -1,0 +1,171 @@
+// Package savedlogin keeps a user's logins to clusters in their configuration folder, and chooses the one that a command uses.
+//
+// All command lines import it, so it must stay small: it imports sdk/leader, and nothing of the host or of a framework.
+package savedlogin
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+)
+
+// FolderVariable names the environment variable that replaces the user's configuration folder for Mezzo.
+const FolderVariable = "MEZZO_CONFIG_DIR"
+
+const (
+	// Each login has its own file, so commands that save different logins at once need no lock.
+	extension = ".json"
+	// currentFile has the name of the login that commands use by default.
+	currentFile = "current"
+)
+
+// ErrNotSaved means that no saved login has a name.
+var ErrNotSaved = errors.New("no saved login")
+
+// Login is what a command needs to reach one cluster.
+type Login struct {
+	// Name tells the login from the user's others. See CheckName.
+	Name string `json:"-"`
+	// Masters are URLs, such as https://10.0.0.1:5050. Commands keep the list up to date.
+	Masters []string `json:"masters"`
+	// Schedulers are the job schedulers' addresses, if they aren't at the default port of the masters.
+	Schedulers []string `json:"schedulers,omitempty"`
+	// CA is the certificate of the cluster's CA, in PEM. It's empty if the machine's CAs vouch for the masters.
+	CA string `json:"ca,omitempty"`
+
+	Principal string `json:"principal,omitempty"`
+	Secret    string `json:"secret,omitempty"`
+	// SignOn replaces Secret after a single sign-on.
+	SignOn *SignOn `json:"sign_on,omitempty"`
+}
+
+// CheckName returns an error if no login can have a name.
+func CheckName(name string) error {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	if name == "" || len(name) > 100 || name[0] == '.' || name[0] == '-' || strings.Trim(name, allowed) != "" {
+		return fmt.Errorf("invalid name for a login, %q: use letters, digits, dots, dashes and underscores", name)
+	}
+	return nil
+}
+
+// Folder returns the folder with the logins. It may not exist.
+func Folder() (string, error) {
+	if dir := os.Getenv(FolderVariable); dir != "" {
+		return filepath.Join(dir, "logins"), nil
+	}
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return "", fmt.Errorf("find your configuration folder: %w; set %s", err, FolderVariable)
+	}
+	return filepath.Join(dir, "mezzo", "logins"), nil
+}
+
+// Save stores a login in place of any with the same name, and makes it the current one.
+func Save(l Login) error {
+	if err := l.Store(); err != nil {
+		return err
+	}
+	return write(currentFile, []byte(l.Name+"\n"))
+}
+
+// Store is like Save, but doesn't change which login is the current one.
+func (l Login) Store() error {
+	if err := CheckName(l.Name); err != nil {
+		return err
+	}
+	data, _ := json.MarshalIndent(l, "", "  ") // all logins can be encoded
+	return write(l.Name+extension, append(data, '\n'))
+}
+
+func write(file string, data []byte) error {
+	dir, err := Folder()
+	if err != nil {
+		return err
+	}
+	if err = os.MkdirAll(dir, 0o700); err == nil {
+		err = durable.SaveBackup(filepath.Join(dir, file), data)
+	}
+	if err != nil {
+		return fmt.Errorf("save the login: %w; to use another folder, set %s", err, FolderVariable)
+	}
+	return nil
+}
+
+// read returns a file's text without a byte order mark, which an editor may have added.
+func read(file string) (text, path string, _ error) {
+	dir, err := Folder()
+	if err != nil {
+		return "", "", err
+	}
+	path = filepath.Join(dir, file)
+	data, err := os.ReadFile(path)
+	return strings.TrimPrefix(string(data), "\ufeff"), path, err
+}
+
+// Load returns the login with a name. The error is ErrNotSaved if there is none.
+func Load(name string) (Login, error) {
+	l := Login{Name: name}
+	if err := CheckName(name); err != nil {
+		return l, err
+	}
+	text, path, err := read(name + extension)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return l, fmt.Errorf("%w is named %q; 'mezzo login list' shows yours", ErrNotSaved, name)
+	case err != nil:
+		return l, fmt.Errorf("read the saved login: %w", err)
+	case json.Unmarshal([]byte(text), &l) != nil || len(l.Masters) == 0: // the decoder's error could quote the secret
+		return l, fmt.Errorf("the saved login in %s is damaged; run 'mezzo logout %s', and log in again", path, name)
+	}
+	return l, nil
+}
+
+// Names returns the names of all saved logins, sorted.
+func Names() (names []string) {
+	dir, err := Folder()
+	if err != nil {
+		return nil
+	}
+	files, _ := os.ReadDir(dir) // a user without the folder has no logins
+	for _, f := range files {
+		if name, ok := strings.CutSuffix(f.Name(), extension); ok && CheckName(name) == nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Current returns the name of the login that commands use by default, or "" if there is none.
+func Current() string {
+	text, _, _ := read(currentFile) // programs that run without a home have no logins
+	return strings.TrimSpace(text)
+}
+
+// Use makes a saved login the current one.
+func Use(name string) error {
+	if _, err := Load(name); err != nil {
+		return err
+	}
+	return write(currentFile, []byte(name+"\n"))
+}
+
+// Remove deletes a login. If it was the current one, no other takes its place, so that no command reaches a cluster by surprise.
+func Remove(name string) error {
+	if _, err := Load(name); errors.Is(err, ErrNotSaved) || CheckName(name) != nil {
+		return err
+	}
+	dir, err := Folder()
+	if err == nil && Current() == name {
+		err = os.Remove(filepath.Join(dir, currentFile))
+	}
+	if err != nil {
+		return err
+	}
+	return os.Remove(filepath.Join(dir, name+extension))
+}
