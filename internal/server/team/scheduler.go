@@ -29,3 +29,7 @@ type Address struct {
 	// API is the host:port of its API.
 	API string `json:"api"`
 }
+
+// FounderFile is an empty file that `mezzo cluster init` leaves in the first scheduler's data_dir. That scheduler founds the Raft group,
+// and deletes the file. All others only join, so one that has lost its disk never founds a second group.
+const FounderFile = "found-group"

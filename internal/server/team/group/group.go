@@ -1,0 +1,193 @@
+// Package group asks the job schedulers about their Raft group: who belongs to it, who leads it, and which teams each member has.
+//
+// It imports nothing of the host or of the job scheduler, so the commands of both can use it.
+package group
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+const (
+	// DefaultPort is the port of a scheduler's API, unless its configuration has another.
+	DefaultPort = "5055"
+	// Path is a scheduler's endpoint that lists the members.
+	Path = "/v1/members"
+	// patience is how long one scheduler may take. It waits up to 3 seconds for the others.
+	patience = 6 * time.Second
+)
+
+// The roles of a Member.
+const (
+	Leader      = "leader"
+	Follower    = "follower"
+	Joining     = "joining"
+	Unavailable = "unavailable"
+)
+
+// Member describes a scheduler.
+type Member struct {
+	// Address is the scheduler's Raft address, or the URL of its API if it has none.
+	Address string `json:"address"`
+	Role    string `json:"role"`
+	Problem string `json:"problem,omitempty"`
+	// Leaving is set while the scheduler is still in the group, but no longer in the shared list of schedulers.
+	Leaving bool `json:"leaving,omitempty"`
+
+	About
+}
+
+// About is what a scheduler says about itself. It's empty for one that doesn't answer, or that runs release 0.1.0.
+type About struct {
+	// API is the URL of its API.
+	API     string `json:"api,omitempty"`
+	Version string `json:"version,omitempty"`
+	// SharedTeams is set if it follows the shared teams. Teams is then their revision, once it has them.
+	SharedTeams bool   `json:"shared_teams,omitempty"`
+	Teams       string `json:"teams,omitempty"`
+}
+
+// Client calls the schedulers. To list the members, Login must sign in as an administrator, or as team.Scheduler.
+type Client struct{ Login *leader.Client }
+
+// Listed returns the API addresses in the shared list of schedulers. There are none in a cluster without that list.
+func (c Client) Listed(ctx context.Context) ([]string, error) {
+	d, err := replica.Client{Masters: c.Login}.Get(ctx, replica.Schedulers)
+	if err != nil || d.Version == 0 {
+		return nil, err
+	}
+	var listed team.Schedulers
+	if err := json.Unmarshal(d.Data, &listed); err != nil {
+		return nil, fmt.Errorf("decode document %s: %w", d.Key, err)
+	}
+	return apisOf(listed), nil
+}
+
+// Find returns the addresses at which schedulers are expected: the listed ones, or else the default port of the masters' machines.
+func (c Client) Find(ctx context.Context) ([]string, error) {
+	if listed, _ := c.Listed(ctx); len(listed) > 0 { // earlier masters have no list
+		return listed, nil
+	}
+	masters, err := c.Login.Masters(ctx)
+	apis := make([]string, len(masters))
+	for n, u := range masters {
+		apis[n] = net.JoinHostPort(u.Hostname(), DefaultPort)
+	}
+	return apis, err
+}
+
+func apisOf(listed team.Schedulers) (apis []string) {
+	for _, s := range listed.Schedulers {
+		apis = append(apis, s.API)
+	}
+	return apis
+}
+
+// Members returns the members as the first of some schedulers sees them that knows a leader, or else as any of them does.
+func (c Client) Members(ctx context.Context, apis ...string) (members []Member, _ error) {
+	var failure error
+	for _, api := range apis {
+		var seen []Member
+		if err := c.Get(ctx, api, Path, &seen); err != nil {
+			failure = cmp.Or(failure, err)
+			continue
+		}
+		if members = seen; hasLeader(members) {
+			break
+		}
+	}
+	if members == nil {
+		return nil, cmp.Or(failure, errors.New("no job scheduler is known"))
+	}
+	return members, nil
+}
+
+// Get reads JSON from the API of one scheduler.
+func (c Client) Get(ctx context.Context, api, path string, into any) error {
+	u, err := c.Login.Parse(api)
+	if err != nil {
+		return fmt.Errorf("job scheduler's %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	answer, err := c.Login.Send(ctx, u, leader.Request{Method: http.MethodGet, Path: path})
+	if err != nil {
+		return fmt.Errorf("no job scheduler answers at %s: %w", u.Host, err)
+	}
+	body, err := leader.Read(answer)
+	if err == nil {
+		err = json.Unmarshal(body, into)
+	}
+	if err != nil {
+		return fmt.Errorf("ask the job scheduler at %s: %w", u.Host, err)
+	}
+	return nil
+}
+
+func hasLeader(members []Member) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.Role == Leader })
+}
+
+// AwaitJoined waits until the scheduler with a Raft address has a vote and the teams, and the group has a leader. If ctx ends first, the
+// error says what was missing.
+func (c Client) AwaitJoined(ctx context.Context, all team.Schedulers, raft string) error {
+	return c.await(ctx, all, raft, func(m *Member) error {
+		switch {
+		case m == nil:
+			return fmt.Errorf("the job schedulers don't list %s yet", raft)
+		case m.Role != Leader && m.Role != Follower:
+			return fmt.Errorf("the job scheduler at %s hasn't joined: %s", raft, cmp.Or(m.Problem, "it's still copying the jobs"))
+		case m.SharedTeams && m.Teams == "":
+			return fmt.Errorf("the job scheduler at %s doesn't have the teams yet; see its log", raft)
+		}
+		return nil
+	})
+}
+
+// AwaitLeft waits until the remaining schedulers have dropped the one with a Raft address, and have a leader. That one can then be stopped.
+func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft string) error {
+	return c.await(ctx, remaining, raft, func(m *Member) error {
+		if m != nil {
+			return fmt.Errorf("the job scheduler at %s is still a member: %s", raft, cmp.Or(m.Problem, "the others haven't removed it yet"))
+		}
+		return nil
+	})
+}
+
+// await asks until the group has a leader, and check accepts the member with a Raft address. That member is nil if there is none.
+func (c Client) await(ctx context.Context, ask team.Schedulers, raft string, check func(*Member) error) error {
+	for last := error(nil); ; {
+		members, err := c.Members(ctx, apisOf(ask)...)
+		if err == nil {
+			err = check(find(members, raft))
+		}
+		if err == nil && hasLeader(members) {
+			return nil
+		}
+		if ctx.Err() == nil {
+			last = cmp.Or(err, errors.New("the job schedulers have no leader; see `mezzo job scheduler members`"))
+		}
+		if err := backoff.Sleep(ctx, 200*time.Millisecond); err != nil {
+			return cmp.Or(last, err)
+		}
+	}
+}
+
+func find(members []Member, raft string) *Member {
+	if n := slices.IndexFunc(members, func(m Member) bool { return m.Address == raft }); n >= 0 {
+		return &members[n]
+	}
+	return nil
+}
