@@ -61,6 +61,9 @@ func (b *base) Configure(ctx context.Context, r *pluginv1.ConfigureRequest) (*pl
 	b.configured = true
 	warned := &warnings{log: b.log}
 	host := sdk.Host{Logger: b.log, Instance: r.GetInstance(), DataDir: r.GetDataDir(), ToolsOnly: r.GetToolsOnly(), Warned: warned.add}
+	if r.GetDocuments() && b.def.documents != nil {
+		host.Documents = b.def.documents
+	}
 	problems, err := b.def.build(ctx, host, config)
 	for _, e := range leaves(err) {
 		problems = append(problems, located(e))

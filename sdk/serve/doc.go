@@ -20,6 +20,8 @@
 // struct is the value of an attribute instead. A pointer is nil if the operator sets nothing. pattern:"..." is a
 // regular expression that must match the whole string.
 //
+// A plugin of any kind gets shared documents if its type implements document.Reader.
+//
 // The package does what all plugins need. It describes the plugin and checks its configuration. It rejects calls before
 // the plugin is configured and while it drains. It answers a repeated operation with the first answer, turns panics into
 // errors, passes the host's deadlines on, and ends the process when the host is gone. No other package of the SDK uses

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/allocatorconv"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
+	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
@@ -28,6 +29,9 @@ func run(d *definition) {
 		fmt.Fprintf(os.Stderr, "%s %s is a Mezzo %s plugin, which only mezzo can start. "+
 			"`mezzo plugin inspect %s` shows its configuration options.\n", d.name, d.version, d.kind, os.Args[0])
 		os.Exit(1)
+	}
+	if d.documents != nil {
+		d.services = append(d.services, documentv1.DocumentService_ServiceDesc.ServiceName)
 	}
 	log := newLogger(os.Stderr, os.Getenv(handshake.LogLevel))
 	p := &process{def: d, base: &base{def: d, gate: newGate(log), log: log}}
@@ -59,6 +63,9 @@ type process struct {
 func (p *process) GRPCServer(_ *goplugin.GRPCBroker, s *grpc.Server) error {
 	pluginv1.RegisterPluginServiceServer(s, p.base)
 	p.def.register(s, p.base)
+	if p.def.documents != nil {
+		documentv1.RegisterDocumentServiceServer(s, p.def.documents)
+	}
 	if os.Getenv(handshake.WatchStdin) == "1" {
 		go p.watchHost(os.Stdin, s)
 	}

@@ -45,17 +45,20 @@ type definition struct {
 	// register registers the services of the plugin's kind.
 	register func(s *grpc.Server, b *base)
 	atExit   func() // may be nil
+	// documents is nil unless the plugin is a document.Reader.
+	documents *documentServer
 }
 
 // Allocator runs an allocator that considers the whole cluster each time. It does not return.
 func Allocator[C any, T allocator.Cycler](name, version string, construct Constructor[C, T], opts ...Option) {
+	construct, documents := withDocuments(construct) // the adapter below hides the plugin's own methods
 	EventAllocator(name, version, func(ctx context.Context, h sdk.Host, c C) (allocator.Allocator, error) {
 		v, err := construct(ctx, h, c)
 		if err != nil {
 			return nil, err
 		}
 		return allocator.FromCycler(v, allocator.DefaultInterval), nil
-	}, opts...)
+	}, append(slices.Clip(opts), documents)...)
 }
 
 // EventAllocator runs an allocator that handles events. It does not return.
@@ -146,6 +149,8 @@ func implements[T, I any]() bool { return reflect.TypeFor[T]().Implements(reflec
 // error and ends the process.
 func define[C, T any](of, name, version string, construct Constructor[C, T], opts []Option, use func(T)) *definition {
 	d := &definition{kind: of, name: name, version: version}
+	construct, documents := withDocuments(construct)
+	documents(d)
 	for _, o := range opts {
 		o(d)
 	}

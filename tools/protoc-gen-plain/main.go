@@ -30,6 +30,7 @@ var byHand = map[string]bool{
 	"mezzo/resource/v1/resource.proto":     true,
 	"mezzo/allocator/v1/allocator.proto":   true,
 	"mezzo/authorizer/v1/authorizer.proto": true,
+	"mezzo/document/v1/document.proto":     true,
 }
 
 func main() {

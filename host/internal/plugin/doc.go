@@ -7,6 +7,8 @@
 // stop working, restarts use the last good program and configuration. The packages allocator, authorizer, isolator and
 // volume below this one implement the larger contracts, and files such as loggerv1.go the small ones.
 //
+// A process that reads shared documents gets them from [Options.Documents] before any other call, and then follows their changes.
+//
 // No other package of the host knows hashicorp/go-plugin, which is used only for the handshake and the connection.
 // Package process runs programs.
 package plugin

@@ -29,6 +29,7 @@ type instance struct {
 	started     time.Time
 	config      []byte   // as JSON
 	warnings    []string // the plugin's warnings about its configuration
+	documents   *documentFeed
 
 	// streams is canceled when streams must end, because the process has ended or was replaced.
 	streams    context.Context
@@ -176,8 +177,9 @@ func (i *instance) configure(ctx context.Context, o Options, s Spec) (err error)
 	if err != nil {
 		return err
 	}
+	i.documents = newDocumentFeed(o, s, i)
 	answer, err := pluginv1.NewPluginServiceClient(i.conn).Configure(ctx, &pluginv1.ConfigureRequest{
-		ConfigJson: i.config, Instance: s.Name, DataDir: dir, ToolsOnly: s.ToolsOnly,
+		ConfigJson: i.config, Instance: s.Name, DataDir: dir, ToolsOnly: s.ToolsOnly, Documents: i.documents != nil,
 	})
 	if err != nil {
 		return fmt.Errorf("configure %s: %w%s", s.Binary, plain(err), i.output.lastLines())

@@ -39,7 +39,7 @@ type Plugin struct {
 }
 
 // RecoverFunc is called with each new process of a plugin and its description, after the process was configured and
-// before it gets any other call. If it returns an error, the process isn't used.
+// has its shared documents, and before it gets any other call. If it returns an error, the process isn't used.
 type RecoverFunc func(ctx context.Context, conn grpc.ClientConnInterface, d *Description) error
 
 // reload asks the supervisor to replace the process.
@@ -108,7 +108,7 @@ func (p *Plugin) Warn(warning string) {
 func (p *Plugin) startAs(ctx context.Context, spec Spec) error {
 	i, err := newInstance(ctx, p.options, spec, newOutput(p.logger))
 	if err == nil {
-		if err = p.runOnStart(ctx, i); err != nil {
+		if err = p.prepare(ctx, i); err != nil {
 			i.endStreams()
 			i.stop(p.options)
 		}
@@ -120,7 +120,11 @@ func (p *Plugin) startAs(ctx context.Context, spec Spec) error {
 	return nil
 }
 
-func (p *Plugin) runOnStart(ctx context.Context, i *instance) error {
+// prepare gives a configured process its shared documents, and calls the function from OnStart.
+func (p *Plugin) prepare(ctx context.Context, i *instance) error {
+	if err := i.documents.catchUp(ctx); err != nil {
+		return err
+	}
 	p.mu.Lock()
 	f := p.onStart
 	p.mu.Unlock()
@@ -132,7 +136,7 @@ func (p *Plugin) runOnStart(ctx context.Context, i *instance) error {
 	if err := f(ctx, i.conn, &i.description); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
-	return nil
+	return i.documents.catchUp(ctx) // recovery can take a while
 }
 
 // install makes a configured process the current one.
@@ -145,6 +149,9 @@ func (p *Plugin) install(i *instance, event lifeEvent) {
 	p.mu.Unlock()
 	p.route.set(i)
 	p.options.sharing.announce()
+	if i.documents != nil {
+		go p.share(i)
+	}
 	go func() {
 		// Stop sending calls to a dead process immediately: the supervisor may be busy.
 		<-i.exited()

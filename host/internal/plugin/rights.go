@@ -12,9 +12,12 @@ func (h *Host) SetLeading(leading bool) {
 	h.options.sharing.change(func(r *document.Rights) { r.Leading = leading })
 }
 
-// SetAgentID tells the agent's plugins which document they may write.
+// SetAgentID tells the agent's plugins which document they may write. It's cheap if the ID is the same as before, or still empty.
 func (h *Host) SetAgentID(id string) {
-	h.options.sharing.change(func(r *document.Rights) { r.Entry = document.AgentEntry(id) })
+	entry := document.AgentEntry(id)
+	if id != "" && entry != h.options.sharing.rightsOf(kind.Kind{Agent: true}).Entry {
+		h.options.sharing.change(func(r *document.Rights) { r.Entry = entry })
+	}
 }
 
 // sharing holds the rights that a daemon has to the shared documents, and announces changes of the rights and of the readers.

@@ -117,12 +117,19 @@ func (p *Plugin) replace(ctx context.Context, s Spec) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: reload: %w", s, err)
 	}
+	defer func() {
+		if err != nil {
+			i.endStreams()
+			i.stop(p.options)
+		}
+	}()
+	if err := i.documents.catchUp(ctx); err != nil { // before calls are held, because the first update can be slow
+		return fmt.Errorf("%s: reload: %w; the current process keeps running", s, err)
+	}
 	p.route.hold()
 	defer func() {
 		if err != nil {
 			p.route.unhold()
-			i.endStreams()
-			i.stop(p.options)
 		}
 	}()
 	old, _ := p.running()
@@ -135,7 +142,7 @@ func (p *Plugin) replace(ctx context.Context, s Spec) (err error) {
 			return fmt.Errorf("%s: reload: %d calls to the current process didn't end in time; it keeps running", s, left)
 		}
 	}
-	if err := p.runOnStart(ctx, i); err != nil {
+	if err := p.prepare(ctx, i); err != nil {
 		return fmt.Errorf("%s: reload: %w; the current process keeps running", s, err)
 	}
 	p.mu.Lock()

@@ -721,7 +721,10 @@ type ConfigureRequest struct {
 	// If set, the host will call only the plugin's tool services, such as mezzo.authorizer.v1.PolicyToolsService,
 	// to help someone who writes policies. The data that the plugin's decisions depend on may be missing or
 	// invalid, and required attributes may be unset. All other calls may fail with FAILED_PRECONDITION.
-	ToolsOnly     bool `protobuf:"varint,4,opt,name=tools_only,json=toolsOnly,proto3" json:"tools_only,omitempty"`
+	ToolsOnly bool `protobuf:"varint,4,opt,name=tools_only,json=toolsOnly,proto3" json:"tools_only,omitempty"`
+	// The host has shared documents for the plugin, which lists mezzo.document.v1.DocumentService. If this isn't set, that service is
+	// never called, and a plugin that can't work without documents should report an error.
+	Documents     bool `protobuf:"varint,5,opt,name=documents,proto3" json:"documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -780,6 +783,13 @@ func (x *ConfigureRequest) GetDataDir() string {
 func (x *ConfigureRequest) GetToolsOnly() bool {
 	if x != nil {
 		return x.ToolsOnly
+	}
+	return false
+}
+
+func (x *ConfigureRequest) GetDocuments() bool {
+	if x != nil {
+		return x.Documents
 	}
 	return false
 }
@@ -1140,14 +1150,15 @@ const file_mezzo_plugin_v1_plugin_proto_rawDesc = "" +
 	"\tmin_items\x18\x04 \x01(\rR\bminItems\x12\x1b\n" +
 	"\tmax_items\x18\x05 \x01(\rR\bmaxItems\x12\x14\n" +
 	"\x05label\x18\x06 \x01(\tR\x05label\x12\x10\n" +
-	"\x03doc\x18\a \x01(\tR\x03doc\"\x89\x01\n" +
+	"\x03doc\x18\a \x01(\tR\x03doc\"\xa7\x01\n" +
 	"\x10ConfigureRequest\x12\x1f\n" +
 	"\vconfig_json\x18\x01 \x01(\fR\n" +
 	"configJson\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12\x19\n" +
 	"\bdata_dir\x18\x03 \x01(\tR\adataDir\x12\x1d\n" +
 	"\n" +
-	"tools_only\x18\x04 \x01(\bR\ttoolsOnly\"R\n" +
+	"tools_only\x18\x04 \x01(\bR\ttoolsOnly\x12\x1c\n" +
+	"\tdocuments\x18\x05 \x01(\bR\tdocuments\"R\n" +
 	"\x11ConfigureResponse\x12=\n" +
 	"\vdiagnostics\x18\x01 \x03(\v2\x1b.mezzo.plugin.v1.DiagnosticR\vdiagnostics\"\xa0\x01\n" +
 	"\n" +

@@ -1,0 +1,143 @@
+package plugin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/documentconv"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
+	documentv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/document/v1"
+)
+
+// documentFeed passes the shared documents to one process of a plugin, and carries out its writes. It's nil if the process gets none.
+type documentFeed struct {
+	options Options
+	process *instance
+	owner   string
+	kind    kind.Kind
+
+	// mark and rights are what the process has. Only one goroutine uses them at a time.
+	mark   replica.Mark
+	rights document.Rights
+}
+
+func newDocumentFeed(o Options, s Spec, i *instance) *documentFeed {
+	if s.Name == document.Host || !slices.Contains(i.description.Services, documentService) {
+		return nil
+	}
+	k, _ := kind.Find(s.Kind)
+	return &documentFeed{options: o, process: i, owner: s.Name, kind: k}
+}
+
+// catchUp brings a process that isn't the current one yet up to date. It gets no rights, because another may still be writing.
+func (f *documentFeed) catchUp(ctx context.Context) error {
+	if f == nil {
+		return nil
+	}
+	if _, err := f.update(ctx, document.Rights{}); err != nil {
+		return fmt.Errorf("pass the shared documents: %w%s", plain(err), f.process.output.lastLines())
+	}
+	return nil
+}
+
+// update sends what has changed, if anything has. The channel is closed at the next change of a document.
+func (f *documentFeed) update(ctx context.Context, rights document.Rights) (<-chan struct{}, error) {
+	u, mark, changed := f.options.Documents.Since(f.mark, f.reads)
+	if !f.kind.Master {
+		u = forAgents(u)
+	}
+	if !u.Empty() || rights != f.rights {
+		ctx, cancel := context.WithTimeout(ctx, f.options.StartTimeout)
+		defer cancel()
+		if err := documentconv.SendUpdate(ctx, f.process.conn, u, rights); err != nil {
+			return nil, err
+		}
+	}
+	f.mark, f.rights = mark, rights
+	return changed, nil
+}
+
+func (f *documentFeed) reads(key document.Key) bool {
+	return key.Owner == f.owner || key == document.Teams() && f.kind.Name == kind.Authorizer
+}
+
+// forAgents hides the documents that stay on the masters. An agent's copy has them only if it's shared with a master.
+func forAgents(u document.Update) document.Update {
+	visible := document.Update{Complete: u.Complete, Removed: u.Removed}
+	for _, d := range u.Put {
+		switch {
+		case d.Audience == document.Cluster:
+			visible.Put = append(visible.Put, d)
+		case !u.Complete: // its audience may have changed
+			visible.Removed = append(visible.Removed, d.Key)
+		}
+	}
+	return visible
+}
+
+// follow keeps the current process up to date until it ends or is replaced. It returns an error if the process has missed an update.
+func (f *documentFeed) follow(ctx context.Context) error {
+	for {
+		newRights := f.options.sharing.next()
+		newDocuments, err := f.update(ctx, f.options.sharing.rightsOf(f.kind))
+		if err != nil {
+			return err
+		}
+		select {
+		case <-newRights:
+		case <-newDocuments:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// serveWrites carries out the writes of one stream, in order, until the stream ends.
+func (f *documentFeed) serveWrites(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := documentv1.NewDocumentServiceClient(f.process.conn).Writes(ctx)
+	for err == nil {
+		var message *documentv1.WritesResponse
+		if message, err = stream.Recv(); err == nil {
+			err = stream.Send(documentconv.ResultToProto(f.write(ctx, documentconv.WriteFromProto(message))))
+		}
+	}
+	return err
+}
+
+func (f *documentFeed) write(ctx context.Context, changes []document.Change) (uint64, error) {
+	if err := f.options.sharing.rightsOf(f.kind).Check(f.owner, changes...); err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.options.StartTimeout)
+	defer cancel()
+	return f.options.Documents.Write(ctx, changes...)
+}
+
+// share serves the documents of the current process until that ends or is replaced. A process that misses an update is killed, so
+// that it doesn't go on with outdated documents.
+func (p *Plugin) share(i *instance) {
+	go func() {
+		_ = Follow(i.streams, func() (bool, error) { // it ends with the process, or if the plugin never writes
+			err := i.documents.serveWrites(i.streams)
+			return status.Code(err) == codes.Unimplemented, err
+		})
+	}()
+	err := i.documents.follow(i.streams)
+	if current, _ := p.running(); err == nil || current != i || i.streams.Err() != nil {
+		return
+	}
+	p.route.drop(i)
+	if status.Code(err) == codes.Unavailable && i.exitedWithin(p.options.StopTimeout) {
+		return // it was ending anyway
+	}
+	p.logger.Error("plugin didn't accept its shared documents; killing it", "error", plain(err).Error())
+	i.kill()
+}
