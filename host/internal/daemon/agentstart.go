@@ -298,6 +298,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	})
 	a.loop = effect.NewLoop(machine, effect.Now, func(ctx context.Context, effects []agent.Effect) error {
 		a.feed.Publish(machine.Changes())
+		a.plugins.SetAgentID(a.loop.State().AgentID)
 		return executor.Run(ctx, effects)
 	}, agent.EventName)
 	a.loop.Post(agent.Started{})

@@ -71,6 +71,7 @@ func startPlugins(ctx context.Context, o Options, p pluginSettings) (*plugin.Hos
 	h := plugin.New(plugin.Options{
 		RuntimeDir: p.sockets, DataDir: filepath.Join(p.dataDir, "plugins"), RequireChecksum: !p.local && !o.Local, Logger: o.Log,
 		UsersDir: filepath.Dir(p.sockets), Cgroup: "mezzo/" + filepath.Base(p.sockets), Seed: uint64(time.Now().UnixNano()),
+		Documents: o.documents,
 	})
 	mode := plugin.Strict
 	if p.recovering {

@@ -142,6 +142,7 @@ func (e *epoch) start() {
 		MasterId: e.id, Version: version.Mezzo(), MasterInfo: info, Capabilities: []string{linkv1.NewAddresses},
 		AnonymousClients: e.daemon.conf.Authentication == nil, NoRoot: !e.daemon.conf.RootSubmissions,
 	}, linkHandler{e})
+	e.daemon.plugins.SetLeading(true)
 	if len(e.daemon.hooks) > 0 {
 		e.done.Go(e.announceLeadership)
 	}
@@ -163,6 +164,7 @@ func (e *epoch) fail(err error) {
 
 // end stops the state machine, and closes all streams and connections.
 func (e *epoch) end() {
+	e.daemon.plugins.SetLeading(false)
 	e.loop.Post(master.EpochEnded{})
 	ctx, cancel := context.WithTimeout(context.Background(), drainTime)
 	defer cancel()
