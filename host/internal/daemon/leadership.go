@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"log/slog"
+	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
@@ -25,6 +26,12 @@ func RegistryOptions(c *config.Master, log *slog.Logger) (o raftstore.Options, e
 	return o, err
 }
 
+// RecoveryFile returns the file with a master's recovery token.
+func RecoveryFile(dataDir string) string { return raftstore.RecoveryFile(registryDir(dataDir)) }
+
+// DocumentDir returns the folder with a daemon's copy of the shared documents.
+func DocumentDir(dataDir string) string { return filepath.Join(dataDir, "documents") }
+
 // openRegistry starts this master's member of the Raft cluster.
 func (m *masterDaemon) openRegistry() error {
 	o, err := RegistryOptions(m.conf, m.Log)
@@ -32,6 +39,7 @@ func (m *masterDaemon) openRegistry() error {
 		return err
 	}
 	m.key, o.Problems = o.Key, m.plugins.Problems
+	o.Documents = m.documents
 	o.Member = registry.Member{HTTP: m.advertised, Hostname: m.hostname, Version: version.Mezzo(), Agents: transport.SocketPrefix + agentSocket(m.conf.DataDir)}
 	o.Member.Region = m.conf.Region
 	if m.conf.AgentListen != "" {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/about"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/documents"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
@@ -32,6 +33,7 @@ func (m *masterDaemon) routes() error {
 	m.members = &members.API{
 		Leadership: m, Conf: m.conf, Store: m.store, Control: m.control, Audit: m.audit, Advertised: m.advertised, Leading: m.leading,
 	}
+	shared := &documents.API{Leadership: m, Store: m.store, Replica: m.documents, Control: m.control, Audit: m.audit}
 	m.ui = m.newUI()
 	plugins := &admin.API{
 		Path: m.Path, Host: m.plugins, Dir: m.conf.PluginDir, Control: m.control, Audit: m.audit,
@@ -48,7 +50,7 @@ func (m *masterDaemon) routes() error {
 			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.members.Problems), Flags: about.Flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
-			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
+			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), shared.Routes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
 			}, endpoint.Route{
 				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ const Path = "/documents"
 // WriteRequest is the body of a POST to Path.
 type WriteRequest struct {
 	Changes []document.Change `json:"changes"`
+	// ID is random. If the request is sent again after a failover, the masters recognize it, and don't report a conflict.
+	ID string `json:"id,omitempty"`
 	// Note says what the changes do, for the audit log: "remove user alice".
 	Note string `json:"note,omitempty"`
 }
@@ -60,7 +63,7 @@ func (c Client) Await(ctx context.Context, key document.Key, revision string) (d
 
 // Write makes all of the changes or none. The error is document.ErrConflict if one of the documents has another version.
 func (c Client) Write(ctx context.Context, note string, changes ...document.Change) (version uint64, err error) {
-	body, _ := json.Marshal(WriteRequest{Changes: changes, Note: note}) // all changes can be encoded
+	body, _ := json.Marshal(WriteRequest{Changes: changes, ID: rand.Text(), Note: note}) // all changes can be encoded
 	var answer WriteResponse
 	err = c.call(ctx, leader.Request{Method: http.MethodPost, Path: Path, Body: body, Header: http.Header{"Content-Type": {"application/json"}}}, &answer)
 	if leader.IsStatus(err, http.StatusPreconditionFailed) {

@@ -21,6 +21,9 @@ import (
 // maxBody is the maximum length of a request body.
 const maxBody = server.MaxBody
 
+// ReadBody reads a request body that isn't a call.
+func ReadBody(r *http.Request) ([]byte, error) { return readBody(r) }
+
 // readBody reads a request body. If it's longer than Guard allows, the error is a 413 that names the limit.
 func readBody(r *http.Request) ([]byte, error) {
 	if r.ContentLength < 0 {

@@ -9,9 +9,20 @@ import (
 	"time"
 )
 
-// FormatVersion is the version of the registry's formats on disk, for operations and snapshots. Older versions can be
+// FormatVersion is the newest version of the registry's formats on disk, for operations and snapshots. Older versions can be
 // read; newer ones return ErrNewerFormat.
-const FormatVersion = 4
+const FormatVersion = 5
+
+// DocumentFormat has added shared documents. Whatever has none is written in plainFormat, so that release 0.1.0 can read it.
+const DocumentFormat, plainFormat = 5, 4
+
+// Format returns the oldest format that can hold the state. Deleting all documents doesn't lower it, because their counter stays.
+func (s *State) Format() int {
+	if s.Documents.Version > 0 {
+		return DocumentFormat
+	}
+	return plainFormat
+}
 
 // ErrNewerFormat means that a newer release wrote the data on disk.
 var ErrNewerFormat = errors.New("written by a newer release of mezzo")
@@ -38,7 +49,11 @@ func EncodeOp(op Op) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode registry operation %s: %w", op.name(), err)
 	}
-	return marshal(envelope{Version: FormatVersion, Op: op.name(), Fields: fields})
+	format := plainFormat
+	if _, ok := op.(WriteDocuments); ok {
+		format = DocumentFormat
+	}
+	return marshal(envelope{Version: format, Op: op.name(), Fields: fields})
 }
 
 // DecodeOp decodes an operation from the log. It returns ErrNewerFormat if this release doesn't know its version or
@@ -74,11 +89,21 @@ type Snapshot struct {
 	Epoch uint64    `json:"epoch,omitempty"`
 	Taken time.Time `json:"taken,omitzero"`
 	State *State    `json:"state"`
+	// Private stands for the private documents in a backup, whose State has none of them.
+	Private PrivateDocuments `json:"private,omitzero"`
+}
+
+// PrivateDocuments are the private documents in a backup.
+type PrivateDocuments struct {
+	// Names has the OWNER/NAME of each.
+	Names []string `json:"names"`
+	// Sealed is their list in JSON, encrypted with the masters' key. It's empty if the masters have no key.
+	Sealed []byte `json:"sealed,omitempty"`
 }
 
 // Encode encodes the snapshot.
 func (s Snapshot) Encode() ([]byte, error) {
-	s.Version = FormatVersion
+	s.Version = s.State.Format()
 	return marshal(s)
 }
 

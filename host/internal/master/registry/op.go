@@ -10,7 +10,7 @@ import (
 var operations = []Op{
 	AdmitAgent{}, UpdateAgent{}, MarkUnreachable{}, MarkReachable{}, MarkGone{}, RemoveAgent{},
 	DeactivateAgent{}, ReactivateAgent{}, ChangeSchedule{},
-	PutFramework{}, RemoveFramework{}, Prune{}, PutMember{}, PutSecret{}, PutRoles{},
+	PutFramework{}, RemoveFramework{}, Prune{}, PutMember{}, PutSecret{}, PutRoles{}, WriteDocuments{},
 }
 
 // Op is a change of the registry. Operations are idempotent, because a master repeats a commit if it doesn't learn the

@@ -1,9 +1,9 @@
-// Package registry has the state that must survive the loss of a master: the admitted, unreachable and gone agents, and
-// the owner of each framework ID. As in Mesos, it doesn't have what agents and frameworks report again when they
+// Package registry has the state that must survive the loss of a master: the admitted, unreachable and gone agents, the
+// owner of each framework ID, and the shared documents. As in Mesos, it doesn't have what agents and frameworks report again when they
 // reconnect, such as tasks (https://mesos.apache.org/documentation/latest/replicated-log-internals/).
 //
 // All masters apply the same operations in the same order. Package registry/raftstore agrees on the operations and
-// stores them. This package uses only the standard library, so that the master's state machine and the simulator can
+// stores them. This package uses only the standard library and sdk/document, so that the master's state machine and the simulator can
 // import it.
 package registry
 
@@ -39,6 +39,8 @@ type State struct {
 	Members map[string]Member `json:"members"`
 	// Secret is known only to masters. With it, they recognize the tasks that they have launched.
 	Secret []byte `json:"secret,omitempty"`
+	// Documents are left out of the state that the master's state machine gets.
+	Documents Documents `json:"documents,omitzero"`
 
 	size int // of the encoded entries, in bytes
 }
@@ -91,8 +93,15 @@ func (s *State) Clone() *State {
 		Quotas: maps.Clone(s.Quotas), Weights: maps.Clone(s.Weights),
 		Agents: maps.Clone(s.Agents), Unreachable: maps.Clone(s.Unreachable), Gone: maps.Clone(s.Gone),
 		Certificates: maps.Clone(s.Certificates), Frameworks: maps.Clone(s.Frameworks), Members: maps.Clone(s.Members),
-		Secret: s.Secret, size: s.size,
+		Secret: s.Secret, Documents: s.Documents.clone(), size: s.size,
 	}
+}
+
+// TakeDocuments removes the documents from s, and returns them.
+func (s *State) TakeDocuments() Documents {
+	taken := s.Documents
+	s.Documents, s.size = Documents{}, s.size-taken.size
+	return taken
 }
 
 // Apply applies op to s. If op isn't valid for the state, it returns an error and leaves s unchanged. For example, an
@@ -127,6 +136,8 @@ func (s *State) measure() {
 	s.size = sizeOf(s.Agents) + sizeOf(s.Unreachable) + sizeOf(s.Gone) + sizeOf(s.Certificates) + sizeOf(s.Frameworks) + sizeOf(s.Members)
 	s.size += sizeOf(s.Deactivated) + sizeOf(s.nextSchedule())
 	s.size += sizeOf(s.Quotas) + sizeOf(s.Weights)
+	s.Documents.size = sizeOf(s.Documents.All)
+	s.size += s.Documents.size
 	if len(s.Secret) > 0 {
 		s.size += entrySize("secret", s.Secret)
 	}

@@ -21,9 +21,13 @@ type Status struct {
 	Process string `json:"process"`
 	// Address is the host:port at which other masters reach it.
 	Address string `json:"address"`
-	// Format is the registry format that it writes, and the newest that it reads.
-	Format int             `json:"format"`
-	Member registry.Member `json:"member"`
+	// Format is the registry format that it writes now. A master that can't read that format refuses it as a leader or candidate.
+	Format int `json:"format"`
+	// Reads is the newest format that it reads. Release 0.1.0 doesn't send it, and reads only up to Format.
+	Reads int `json:"reads,omitempty"`
+	// Documents is the version of the shared documents in its registry.
+	Documents uint64          `json:"documents,omitempty"`
+	Member    registry.Member `json:"member"`
 	// Applied is the index of the latest change in its registry.
 	Applied uint64 `json:"applied"`
 	Leads   bool   `json:"leads"`
@@ -32,6 +36,9 @@ type Status struct {
 	Clock    time.Time `json:"clock"`
 	Problems []string  `json:"problems"`
 }
+
+// CanRead reports whether the master reads a registry format.
+func (s Status) CanRead(format int) bool { return format <= max(s.Format, s.Reads) }
 
 // Purpose is what a connection is for.
 type Purpose string

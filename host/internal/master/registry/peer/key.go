@@ -3,6 +3,7 @@
 package peer
 
 import (
+	"crypto/cipher"
 	"crypto/hkdf"
 	"crypto/sha256"
 	"crypto/tls"
@@ -15,6 +16,7 @@ import (
 type Key struct {
 	tls     *tls.Config
 	tickets [][]byte
+	backups []cipher.AEAD
 }
 
 // ReadKey reads a file with a key on each line. This master uses the first one and accepts all of them.
@@ -43,6 +45,11 @@ func NewKey(secrets ...string) (*Key, error) {
 			return nil, fmt.Errorf("derive key: %w", err)
 		}
 		key.tickets = append(key.tickets, derived)
+		backup, err := backupCipher(secret)
+		if err != nil {
+			return nil, err
+		}
+		key.backups = append(key.backups, backup)
 	}
 	return key, nil
 }

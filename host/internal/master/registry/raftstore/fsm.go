@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/internal/version"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
 // fsm applies committed operations to the registry's state. Raft calls Apply and Restore from one goroutine; the lock
@@ -22,6 +23,9 @@ type fsm struct {
 	// grown signals that a snapshot is due. logged is how many bytes the log has gained since the last signal.
 	logged int
 	grown  chan struct{}
+	// generation counts the changes of the documents and the secret, and shareable signals them.
+	generation uint64
+	shareable  chan struct{}
 }
 
 // A snapshot is due when the log has gained leastLogged bytes, and half as many as the snapshot will have. Each entry counts as
@@ -31,7 +35,9 @@ const leastLogged, entryOverhead = 2 << 20, 100
 // A snapshot with a draft would contain the maintenance schedule twice. So it waits for up to draftLogged bytes, enough for the rest of a large change.
 const draftLogged = 16 << 20
 
-func newFSM() *fsm { return &fsm{state: registry.NewState(), grown: make(chan struct{}, 1)} }
+func newFSM() *fsm {
+	return &fsm{state: registry.NewState(), grown: make(chan struct{}, 1), generation: 1, shareable: make(chan struct{}, 1)}
+}
 
 // applied is the result of an operation.
 type applied struct {
@@ -39,12 +45,14 @@ type applied struct {
 	term uint64
 	// err is the error of registry.State.Apply, which is the same on every master.
 	err error
+	// version is the version that a write has given its documents.
+	version uint64
 }
 
 // Apply implements raft.FSM. It returns an applied.
 func (f *fsm) Apply(l *raft.Log) any {
 	if epoch, _ := binary.Uvarint(l.Extensions); epoch != 0 && epoch != l.Term {
-		return applied{l.Term, ErrNotLeader}
+		return applied{term: l.Term, err: ErrNotLeader}
 	}
 	op, err := registry.DecodeOp(l.Data)
 	f.mu.Lock()
@@ -52,14 +60,29 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if err != nil {
 		// Without this operation, the state would differ from that of other masters.
 		f.broken = fmt.Errorf("registry entry %d: %w", l.Index, err)
-		return applied{l.Term, f.broken}
+		return applied{term: l.Term, err: f.broken}
 	}
-	err = f.state.Apply(op)
+	result := applied{term: l.Term, err: f.state.Apply(op)}
+	switch op := op.(type) {
+	case registry.WriteDocuments:
+		result.version = f.state.Documents.Written(op.ID)
+		f.signalSharing()
+	case registry.PutSecret:
+		f.signalSharing()
+	}
 	if f.logged += entryOverhead + len(l.Data); f.snapshotDue() && len(f.grown) == 0 {
 		f.logged = 0
 		f.grown <- struct{}{}
 	}
-	return applied{l.Term, err}
+	return result
+}
+
+// signalSharing notes that the documents or the secret may have changed. The caller holds the lock.
+func (f *fsm) signalSharing() {
+	f.generation++
+	if len(f.shareable) == 0 {
+		f.shareable <- struct{}{}
+	}
 }
 
 func (f *fsm) snapshotDue() bool {
@@ -90,6 +113,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return err
 	}
 	f.state = s.State
+	f.signalSharing()
 	return nil
 }
 
@@ -123,6 +147,44 @@ func (f *fsm) size() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.state.Size()
+}
+
+// format returns the format that the current state needs.
+func (f *fsm) format() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state.Format()
+}
+
+// documentVersion returns the version of the latest write.
+func (f *fsm) documentVersion() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state.Documents.Version
+}
+
+// check returns the error that a write would have now.
+func (f *fsm) check(op registry.WriteDocuments) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return op.Check(f.state)
+}
+
+// shared is the part of the state that every master passes on.
+type shared struct {
+	generation, version uint64
+	documents           []document.Document
+	secret              []byte
+}
+
+// sharedSince returns the documents and the secret, unless they're the same as in a generation, or the state is incomplete.
+func (f *fsm) sharedSince(generation uint64) (_ shared, changed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.generation == generation || f.broken != nil {
+		return shared{}, false
+	}
+	return shared{generation: f.generation, version: f.state.Documents.Version, documents: f.state.Documents.List(), secret: f.state.Secret}, true
 }
 
 type fsmSnapshot struct{ state *registry.State }

@@ -87,7 +87,7 @@ func (s *Store) describe(server raft.Server, r report) Member {
 	case r.err != nil:
 		r.Member, _ = s.fsm.member(m.ID)
 		m.Healthy, m.Problems = false, []string{r.err.Error()}
-	case r.Format < s.opts.format && s.raft.State() == raft.Leader:
+	case !r.CanRead(s.writes()) && s.raft.State() == raft.Leader:
 		m.Healthy, m.Problems = false, append(m.Problems, "its release can't read what the leader writes; upgrade it")
 	case r.skew > maxSkew:
 		m.Problems = append(m.Problems, fmt.Sprintf("its clock differs by %s", r.skew.Round(time.Minute)))
@@ -154,11 +154,14 @@ func checkIdentity(is peer.Status, id, cluster string) error {
 // status returns what this master tells others.
 func (s *Store) status() peer.Status {
 	return peer.Status{
-		ID: s.id, Cluster: s.cluster(), Process: s.process, Address: s.opts.Address, Format: s.opts.format, Member: s.opts.Member,
+		ID: s.id, Cluster: s.cluster(), Process: s.process, Address: s.opts.Address, Format: s.writes(), Member: s.opts.Member,
 		Applied: s.raft.AppliedIndex(), Leads: s.raft.State() == raft.Leader, Clock: s.opts.now(), Problems: s.opts.Problems(),
-		Released: s.released(),
+		Released: s.released(), Reads: s.opts.format, Documents: s.fsm.documentVersion(),
 	}
 }
+
+// writes returns the format that this master writes now.
+func (s *Store) writes() int { return min(s.opts.format, s.fsm.format()) }
 
 // greeted decides about a connection from another master.
 func (s *Store) greeted(h peer.Hello) (peer.Status, error) {
@@ -172,7 +175,7 @@ func (s *Store) greeted(h peer.Hello) (peer.Status, error) {
 		return self, nil
 	}
 	// So a release that writes a new format can't be elected until a majority can read it.
-	if h.From.Format > self.Format {
+	if !self.CanRead(h.From.Format) {
 		return self, fmt.Errorf("the master at %s runs %s, which can't read what %s writes; upgrade it", self.Address, self.Member.Version, h.From.Member.Version)
 	}
 	return self, checkIdentity(self, h.To, h.From.Cluster)
@@ -187,6 +190,9 @@ func (s *Store) acceptInvitation(leader peer.Status) error {
 	defer s.changing.Unlock()
 	if s.cluster() != "" {
 		return nil
+	}
+	if err := s.setLeastVersion(leader.Documents); err != nil {
+		return err
 	}
 	return s.setCluster(leader.Cluster)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
 // unseenTerms is more than the number of elections that a backup, or a master that was cut off, can have missed. Skipping them
@@ -66,7 +67,7 @@ func Resume(masters ...Options) error {
 	return nil
 }
 
-// Restore creates a cluster of one master from a backup. If the master has a registry, it returns ErrExists.
+// Restore creates a cluster of one master from a backup, and fills Options.Documents. If the master has a registry, it returns ErrExists.
 func Restore(o Options, backup registry.Snapshot) error {
 	f, err := openEmpty(o)
 	if err != nil {
@@ -75,6 +76,9 @@ func Restore(o Options, backup registry.Snapshot) error {
 	defer f.db.Close() //nolint:errcheck // every write is synced
 	// The snapshot comes last: until it is complete, the folder counts as empty.
 	if err := cmp.Or(f.setCluster(uuid.NewString()), f.skipTerms(backup.Epoch+unseenTerms)); err != nil {
+		return err
+	}
+	if err := o.withDefaults().Documents.Apply(document.Update{Complete: true, Put: backup.State.Documents.List()}); err != nil {
 		return err
 	}
 	sink, err := f.snaps.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{Servers: []raft.Server{f.self(o.Address)}}, 1, f.unconnected())
@@ -107,10 +111,23 @@ func Recover(ctx context.Context, o Options, confirm func(explanation string) er
 		return err
 	}
 	alone := raft.Configuration{Servers: []raft.Server{f.self(o.Address)}}
-	if err := raft.RecoverCluster(f.config(), newFSM(), f.db, f.db, f.snaps, f.unconnected(), alone); err != nil {
+	if err := raft.RecoverCluster(f.config(), recovered{newFSM()}, f.db, f.db, f.snaps, f.unconnected(), alone); err != nil {
 		return fmt.Errorf("recover registry: %w", err)
 	}
 	return nil
+}
+
+// recovered is the state of a master that may have missed the latest changes.
+type recovered struct{ *fsm }
+
+// Snapshot implements raft.FSM.
+func (r recovered) Snapshot() (raft.FSMSnapshot, error) {
+	state, err := r.copy()
+	if err != nil {
+		return nil, err
+	}
+	state.Documents.SkipVersions(time.Now())
+	return &fsmSnapshot{state: state}, nil
 }
 
 // planRecovery explains a recovery, or returns why it would do harm. Without a key, it can't ask the other masters.

@@ -1,5 +1,5 @@
 // Package raftstore stores the registry with Raft (hashicorp/raft and an embedded bbolt log), elects the leading master, and
-// changes the members. It may import the Raft library, internal/server/raftfix, internal/sys/durable, host/internal/bolt, host/internal/master/registry, host/internal/telemetry/timing and internal/version, and nothing else of
+// changes the members. It may import the Raft library, internal/server/raftfix and replica, sdk/document, internal/sys/durable, host/internal/bolt, host/internal/master/registry, host/internal/telemetry/timing and internal/version, and nothing else of
 // the host.
 package raftstore
 
@@ -13,6 +13,7 @@ import (
 	"maps"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -21,6 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
@@ -45,8 +47,10 @@ type Options struct {
 	ElectionTimeout, StoreTimeout time.Duration
 	// Problems returns why this master would be a bad leader. It may be nil.
 	Problems func() []string
+	// Documents is the master's copy of the shared documents. The store keeps it up to date, and becomes its writer. It may be nil.
+	Documents *replica.Replica
 
-	format int
+	format int // the newest that it reads
 	now    func() time.Time
 }
 
@@ -55,6 +59,9 @@ func (o Options) withDefaults() Options {
 	o.format = cmp.Or(o.format, registry.FormatVersion)
 	if o.Problems == nil {
 		o.Problems = func() []string { return nil }
+	}
+	if o.Documents == nil {
+		o.Documents, _ = replica.Open("") // it reads no files
 	}
 	if o.now == nil {
 		o.now = time.Now
@@ -67,7 +74,7 @@ type Epoch struct {
 	// Number is Raft's term. It grows with each epoch, and no other master has the same. It is 0 if this master is no
 	// longer the leader.
 	Number uint64
-	// State is a copy of the registry at the start of the epoch. It is nil if Number is 0.
+	// State is a copy of the registry at the start of the epoch, without the documents. It is nil if Number is 0.
 	State *registry.State
 }
 
@@ -82,6 +89,9 @@ type Store struct {
 	trans   raft.Transport
 	net     *transport // the same as trans, or nil without a listener
 	epochs  chan Epoch
+	// epoch is the number of the latest epoch that has begun.
+	epoch   atomic.Uint64
+	sharing sharing
 	// changing is held while members change.
 	changing sync.Mutex
 
@@ -107,6 +117,8 @@ func Open(o Options) (_ *Store, err error) {
 	close(s.started)
 	s.done.Go(s.watch)
 	s.done.Go(s.compact)
+	s.done.Go(s.keepSharing)
+	s.opts.Documents.WriteTo(s)
 	if s.net != nil {
 		s.done.Go(func() { s.net.listener.Serve(s.greeted) })
 		s.done.Go(func() { s.net.Receive(s.raft) })
@@ -172,19 +184,27 @@ func (s *Store) Commit(epoch uint64, op registry.Op, done func(error)) {
 // apply queues an operation. It has no effect in another epoch than the given one, unless that is 0: this master may have been
 // elected again before its old state machine has ended. wait returns the term in which the operation was added to the log.
 func (s *Store) apply(epoch uint64, op registry.Op) (wait func() (term uint64, err error)) {
+	result := s.propose(epoch, op)
+	return func() (uint64, error) {
+		a := result()
+		return a.term, a.err
+	}
+}
+
+// propose is like apply, and wait returns the whole result.
+func (s *Store) propose(epoch uint64, op registry.Op) (wait func() applied) {
 	data, err := registry.EncodeOp(op)
 	if err != nil {
-		return func() (uint64, error) { return 0, err }
+		return func() applied { return applied{err: err} }
 	}
 	measured := s.measures.begin()
 	future := s.raft.ApplyLog(raft.Log{Data: data, Extensions: binary.AppendUvarint(nil, epoch)}, 0)
-	return func() (uint64, error) {
+	return func() applied {
 		defer measured()
 		if err := s.await(future); err != nil {
-			return 0, err
+			return applied{err: err}
 		}
-		a := future.Response().(applied) //nolint:forcetypeassert // fsm.Apply returns nothing else
-		return a.term, a.err
+		return future.Response().(applied) //nolint:forcetypeassert // fsm.Apply returns nothing else
 	}
 }
 
@@ -203,13 +223,19 @@ func (s *Store) await(f raft.Future) error {
 // State returns a copy of this master's registry. It may lack the latest changes.
 func (s *Store) State() (*registry.State, error) { return s.fsm.copy() }
 
-// Backup returns a copy of the registry with all changes that were committed before the call, or ErrNotLeader.
+// Backup returns a copy of the registry with all changes that were committed before the call, or ErrNotLeader. Private documents are
+// encrypted with the masters' key. Without one, they're left out.
 func (s *Store) Backup() (registry.Snapshot, error) {
 	if err := s.await(s.raft.Barrier(0)); err != nil {
 		return registry.Snapshot{}, err
 	}
 	state, err := s.fsm.copy()
-	return registry.Snapshot{Version: registry.FormatVersion, Release: version.Mezzo(), Epoch: s.raft.CurrentTerm(), Taken: time.Now().UTC(), State: state}, err
+	if err != nil {
+		return registry.Snapshot{}, err
+	}
+	backup := registry.Snapshot{Version: state.Format(), Release: version.Mezzo(), Epoch: s.raft.CurrentTerm(), Taken: time.Now().UTC(), State: state}
+	backup.Private = sealPrivate(state.Documents.All, s.opts.Key)
+	return backup, nil
 }
 
 // watch sends epochs. If this master is elected but can't start an epoch, it fails: as long as it runs, no other is
@@ -267,6 +293,10 @@ func (s *Store) begin() (Epoch, error) {
 	if err != nil {
 		return Epoch{}, err
 	}
+	if err := s.shareAsLeader(state.TakeDocuments().Version); err != nil {
+		return Epoch{}, err
+	}
+	s.epoch.Store(term)
 	s.measures.fetch.Add(time.Since(began))
 	recorded := maps.Clone(state.Members)
 	s.done.Go(func() { s.recordMembers(term, recorded) })

@@ -1,0 +1,244 @@
+// Package documents serves the shared documents on the leading master. internal/server/replica has the client. It imports the registry,
+// host/internal/auth and other packages of host/internal/api.
+package documents
+
+import (
+	"bytes"
+	"context"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+const (
+	// longPoll is how long a read waits for a document to change.
+	longPoll = 20 * time.Second
+	// maxValues limits the JSON values in a write, because each takes far more memory than text. It's enough for 1,000 changes.
+	maxValues = 8192
+	// maxWriteID is the maximum length of a write's ID.
+	maxWriteID = 64
+	// recoveryName is the principal in the audit log for whoever has the recovery token.
+	recoveryName = "mezzo:recovery"
+)
+
+// API is one master's view of the documents.
+type API struct {
+	endpoint.Leadership
+
+	Store   *raftstore.Store
+	Replica *replica.Replica
+	Control *auth.Control
+	Audit   *auth.Auditor
+}
+
+// Routes returns the endpoint.
+func (a *API) Routes() []endpoint.Route {
+	return []endpoint.Route{{
+		Path: replica.Path, Methods: []string{http.MethodGet, http.MethodPost}, Realm: masterapi.RealmWrite, NoGuests: true,
+		Also: a.recoverer, Handler: endpoint.LeaderOnly(a, a.serve),
+	}}
+}
+
+// recoverer checks a recovery token.
+func (a *API) recoverer(r *http.Request) (auth.Principal, error) {
+	token, _ := auth.Bearer(r)
+	if !strings.HasPrefix(token, raftstore.RecoveryPrefix) {
+		return auth.Anonymous, auth.ErrNoCredentials
+	}
+	if subtle.ConstantTimeCompare([]byte(token), []byte(a.Store.RecoveryToken())) != 1 {
+		return auth.Anonymous, endpoint.Errorf(http.StatusForbidden, "The recovery token isn't that of this cluster; use the data_dir of a running master")
+	}
+	return auth.Principal{Name: recoveryName}, nil
+}
+
+// authorize asks the policies about a path, unless the request has the recovery token. Names prove nothing: a login can have any.
+func (a *API) authorize(r *http.Request, who auth.Principal, method, path string) (revision string, err error) {
+	if _, err := a.recoverer(r); err == nil {
+		return "", nil
+	}
+	revision, err = a.Control.Check(r.Context(), who, authorizer.GetEndpointWithPath, &auth.Endpoint{Path: path, Method: method})
+	return revision, endpoint.AccessError(err)
+}
+
+func pathOf(key document.Key) string { return replica.Path + "/" + key.String() }
+
+func (a *API) serve(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	_, rest, _ := strings.Cut(r.URL.Path, replica.Path)
+	owner, name, _ := strings.Cut(strings.Trim(rest, "/"), "/")
+	switch {
+	case r.Method == http.MethodPost && owner == "":
+		return a.write(w, r, who)
+	case r.Method == http.MethodPost:
+		return endpoint.BadRequest("Post changes to %s, and name the documents in the body", replica.Path)
+	case owner == "":
+		return a.list(w, r, who)
+	}
+	return a.get(w, r, who, document.Key{Owner: owner, Name: name})
+}
+
+func (a *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	if _, err := a.authorize(r, who, http.MethodGet, replica.Path); err != nil {
+		return err
+	}
+	all := []replica.Summary{}
+	for _, d := range a.Replica.All() {
+		if d.Audience != document.Private {
+			all = append(all, replica.Summary{Key: d.Key, Version: d.Version, Audience: d.Audience, Revision: d.Revision(), Size: len(d.Data)})
+		}
+	}
+	return respond(w, r, all)
+}
+
+func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, key document.Key) error {
+	if err := key.Validate(); err != nil {
+		return endpoint.BadRequest("%v", err)
+	}
+	d, err := a.read(r, who, key)
+	if query := r.URL.Query(); err == nil && query.Has("known") && query.Get("known") == d.Revision() {
+		if err := a.await(r.Context(), d); err != nil {
+			return err
+		}
+		d, err = a.read(r, who, key) // the caller's rights may have changed, too
+	}
+	if err != nil {
+		return err
+	}
+	if err := admit.From(r.Context()).Hold(2 * int64(len(d.Data))); err != nil { // for the encoded document
+		return err
+	}
+	return respond(w, r, d)
+}
+
+// read returns a document if the caller may have it. Policies usually let everybody GET, so for them, reading is a POST. The exception
+// is the list of schedulers, which all their clients need.
+func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d document.Document, err error) {
+	switch {
+	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers):
+	case key == replica.Schedulers:
+		_, err = a.authorize(r, who, http.MethodGet, pathOf(key))
+	default:
+		_, err = a.authorize(r, who, http.MethodPost, pathOf(key))
+	}
+	if err != nil {
+		return d, err
+	}
+	if d = a.Replica.Get(key); d.Audience == document.Private {
+		return document.Document{}, endpoint.Errorf(http.StatusForbidden, "Document %s is private, so it never leaves the masters", key)
+	}
+	d.Key = key
+	return d, nil
+}
+
+// await waits for up to longPoll while a document stays as it is. The request has no seat at the gate meanwhile.
+func (a *API) await(ctx context.Context, known document.Document) error {
+	ticket := admit.From(ctx)
+	ticket.Pause()
+	waiting, cancel := context.WithTimeout(ctx, longPoll)
+	defer cancel()
+	_ = a.Replica.Watch(waiting, func(key document.Key) bool { return key == known.Key }, func(document.Update) error {
+		if a.Replica.Get(known.Key).Version != known.Version {
+			cancel()
+		}
+		return nil
+	}) // it ends only with the context
+	if ctx.Err() != nil || !a.Leader().Ready {
+		return endpoint.NotLeading()
+	}
+	return ticket.Resume(admit.Reads)
+}
+
+// write authorizes a write, makes it, and records it in the audit log.
+func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	request, err := readRequest(r)
+	if err != nil {
+		return err
+	}
+	entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "WRITE_DOCUMENTS", Object: describe(request)}
+	for _, c := range request.Changes {
+		if entry.Revision, err = a.authorize(r, who, http.MethodPost, pathOf(c.Key)); err != nil {
+			break
+		}
+	}
+	var answer replica.WriteResponse
+	if err == nil {
+		answer.Version, err = a.Store.WriteOnce(r.Context(), request.ID, request.Changes...)
+		err = storeError(err)
+	}
+	if err != nil {
+		entry.Denied = err.Error()
+	}
+	a.Audit.Record(r.Context(), entry)
+	if err != nil {
+		return err
+	}
+	return respond(w, r, answer)
+}
+
+func readRequest(r *http.Request) (request replica.WriteRequest, err error) {
+	body, err := endpoint.ReadBody(r)
+	if err != nil {
+		return request, err
+	}
+	if bytes.Count(body, []byte(",")) > maxValues {
+		return request, endpoint.Errorf(http.StatusRequestEntityTooLarge, "The request has too many changes; send at most 1,000 at a time")
+	}
+	if err := admit.From(r.Context()).Hold(int64(len(body))); err != nil { // for the decoded documents
+		return request, err
+	}
+	if err := json.Unmarshal(body, &request); err != nil {
+		return request, endpoint.BadRequest("Failed to parse body into JSON: %v", err)
+	}
+	if len(request.ID) > maxWriteID {
+		return request, endpoint.BadRequest("The ID of a write can have at most %d bytes", maxWriteID)
+	}
+	if err := (registry.WriteDocuments{Changes: request.Changes}).Validate(); err != nil {
+		return request, endpoint.BadRequest("%v", err)
+	}
+	return request, nil
+}
+
+// describe returns the object of a write's audit record. The note comes last, because the caller has chosen it.
+func describe(request replica.WriteRequest) string {
+	var keys []string
+	for _, c := range request.Changes {
+		keys = append(keys, c.Key.String())
+	}
+	if request.Note == "" {
+		return strings.Join(keys, ", ")
+	}
+	return strings.Join(keys, ", ") + ": " + request.Note
+}
+
+// storeError gives an error of the store its HTTP status.
+func storeError(err error) error {
+	switch {
+	case errors.Is(err, replica.ErrNoLeader):
+		return endpoint.NotLeading()
+	case errors.Is(err, document.ErrConflict):
+		return endpoint.Errorf(http.StatusPreconditionFailed, "%v", err)
+	case errors.Is(err, raftstore.ErrOldMembers):
+		return endpoint.Errorf(http.StatusConflict, "%v", err)
+	case errors.Is(err, registry.ErrFull):
+		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "%v", err)
+	}
+	return err
+}
+
+func respond(w http.ResponseWriter, r *http.Request, v any) error {
+	w.Header().Set("Cache-Control", "no-store")
+	return endpoint.Respond(w, r, endpoint.TypeJSON, func(out io.Writer) error { return json.NewEncoder(out).Encode(v) })
+}

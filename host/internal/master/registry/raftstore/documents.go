@@ -1,0 +1,208 @@
+package raftstore
+
+import (
+	"cmp"
+	"context"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+const (
+	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is used, so they can't
+	// keep an operator from changing logins or policies.
+	maxDocuments = 64 << 20
+	// leastVersionKey names a value next to the log: the version of the documents that the registry must reach before it fills the replica.
+	// So the replica never goes back in time while a master replays its log, or copies that of the leader.
+	leastVersionKey = "MezzoDocuments"
+	// RecoveryPrefix begins each recovery token.
+	RecoveryPrefix = "mezzo-recovery."
+)
+
+// ErrOldMembers means that the first document can't be written yet.
+var ErrOldMembers = errors.New("shared documents need all masters to be upgraded and running")
+
+// sharing is what the store has passed on from the registry.
+type sharing struct {
+	mu sync.Mutex
+	// generation is the fsm's generation that the replica has.
+	generation uint64
+	token      atomic.Value // a string
+}
+
+// RecoveryFile returns the file with the recovery token in a registry's folder.
+func RecoveryFile(dir string) string { return filepath.Join(dir, "recovery-token") }
+
+// RecoveryToken returns the token that all masters of the cluster keep in their RecoveryFile, or "" if there is none yet.
+func (s *Store) RecoveryToken() string {
+	token, _ := s.sharing.token.Load().(string)
+	return token
+}
+
+// Write implements document.Writer. It returns replica.ErrNoLeader unless this master is the leader.
+func (s *Store) Write(ctx context.Context, changes ...document.Change) (uint64, error) {
+	return s.WriteOnce(ctx, "", changes...)
+}
+
+// WriteOnce is like Write. If a recent write had the same ID, it changes nothing and returns that write's version. It returns once this
+// master's replica has the changes.
+func (s *Store) WriteOnce(ctx context.Context, id string, changes ...document.Change) (uint64, error) {
+	op := registry.WriteDocuments{ID: cmp.Or(id, rand.Text()), Changes: changes, Limit: maxDocuments}
+	if op.OnlyAgentEntries() {
+		op.Limit /= 2
+	}
+	if err := op.Validate(); err != nil {
+		return 0, err
+	}
+	version, err := s.commitDocuments(ctx, op)
+	if errors.Is(err, ErrNotLeader) {
+		return 0, fmt.Errorf("%w: %w", replica.ErrNoLeader, err)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return version, s.share()
+}
+
+func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments) (uint64, error) {
+	epoch := s.epoch.Load()
+	if !s.elected(epoch) {
+		return 0, ErrNotLeader
+	}
+	// A write that fails would be in the log all the same, and in a format that older releases can't read.
+	if err := s.fsm.check(op); err != nil {
+		return 0, err
+	}
+	if s.fsm.format() < registry.DocumentFormat {
+		s.changing.Lock() // no older master may join meanwhile
+		defer s.changing.Unlock()
+		if err := s.checkAllRead(ctx, registry.DocumentFormat); err != nil {
+			return 0, err
+		}
+	}
+	done := s.propose(epoch, op)()
+	return done.version, done.err
+}
+
+// checkAllRead returns ErrOldMembers unless each member says that it reads a format.
+func (s *Store) checkAllRead(ctx context.Context, format int) error {
+	var todo []string
+	servers, reports := s.survey(ctx)
+	for i, r := range reports {
+		switch address := raftfix.HostPort(servers[i].Address); {
+		case r.err != nil:
+			todo = append(todo, fmt.Sprintf("start or remove the master at %s, which doesn't answer", address))
+		case !r.CanRead(format):
+			todo = append(todo, fmt.Sprintf("upgrade %s (%s), which runs %s", r.Member.Hostname, address, r.Member.Version))
+		}
+	}
+	if len(todo) > 0 {
+		return fmt.Errorf("%w: %s", ErrOldMembers, strings.Join(todo, "; "))
+	}
+	return nil
+}
+
+// keepSharing passes changes on to the replica. It has a goroutine of its own, so that Raft doesn't wait for the replica's files.
+func (s *Store) keepSharing() {
+	for {
+		_ = s.share() // an error stops the master
+		select {
+		case <-s.fsm.shareable:
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// share brings the replica and the recovery token up to date, unless the registry is still behind the replica. If the disk fails, it
+// stops the master, which would otherwise start with outdated logins next time.
+func (s *Store) share() error {
+	s.sharing.mu.Lock()
+	defer s.sharing.mu.Unlock()
+	now, changed := s.fsm.sharedSince(s.sharing.generation)
+	if !changed || s.cluster() == "" || now.version < s.leastVersion() {
+		return nil
+	}
+	err := s.setLeastVersion(now.version)
+	if err == nil {
+		err = errors.Join(s.opts.Documents.Apply(document.Update{Complete: true, Put: now.documents}), s.saveRecoveryToken(now.secret))
+	}
+	if err != nil {
+		s.db.fail(fmt.Errorf("%w; fix this and restart the master", err))
+		return err
+	}
+	s.sharing.generation = now.generation
+	return nil
+}
+
+// shareAsLeader is like share, for a registry that has all committed changes. It overrides whatever the replica has.
+func (s *Store) shareAsLeader(version uint64) error {
+	if version < s.leastVersion() { // the master was recovered before it had copied the whole registry
+		if err := s.setLeastVersion(version); err != nil {
+			return err
+		}
+	}
+	return s.share()
+}
+
+func (f *folder) leastVersion() uint64 {
+	version, _ := f.db.GetUint64([]byte(leastVersionKey)) // it is missing at first
+	return version
+}
+
+func (f *folder) setLeastVersion(version uint64) error {
+	if version == f.leastVersion() {
+		return nil
+	}
+	return f.db.write(func() error { return f.db.BoltStore.SetUint64([]byte(leastVersionKey), version) })
+}
+
+// saveRecoveryToken derives the token from the registry's secret and the cluster's ID. A backup lacks that ID, so it doesn't give away the token.
+func (s *Store) saveRecoveryToken(secret []byte) error {
+	if len(secret) == 0 || s.RecoveryToken() != "" {
+		return nil
+	}
+	key, err := hkdf.Key(sha256.New, secret, []byte(s.cluster()), "mezzo recovery v1", sha256.Size)
+	if err != nil {
+		return fmt.Errorf("derive the recovery token: %w", err)
+	}
+	token, path := RecoveryPrefix+hex.EncodeToString(key), RecoveryFile(s.dir)
+	s.sharing.token.Store(token)
+	if err := durable.Replace(path, path+".new", []byte(token+"\n")); err != nil {
+		return fmt.Errorf("save the recovery token: %w", err)
+	}
+	return nil
+}
+
+// sealPrivate removes the private documents from all, and returns them for a backup. The key may be nil.
+func sealPrivate(all map[string]document.Document, key *peer.Key) (private registry.PrivateDocuments) {
+	var taken []document.Document
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if all[name].Audience == document.Private {
+			private.Names, taken = append(private.Names, name), append(taken, all[name])
+			delete(all, name)
+		}
+	}
+	if key != nil && len(taken) > 0 {
+		data, _ := json.Marshal(taken) // every document can be encoded
+		private.Sealed = key.Seal(data)
+	}
+	return private
+}
