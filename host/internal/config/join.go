@@ -70,10 +70,15 @@ func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) 
 	case file != nil || a.TLS != nil:
 		return hcl.Diagnostics{mistake(at.NameRange, "Conflicting settings", "Use only one of join_token, join_token_file and a tls block.")}
 	}
-	own := filepath.Join(a.WorkDir, "joined.pem")
-	a.TLS = &TLS{CertFile: own, KeyFile: own, CAFile: filepath.Join(a.WorkDir, "joined-ca.pem"), joined: true}
+	a.TLS = JoinedTLS(a.WorkDir)
 	a.TLS.where = where{at: content.Attributes["work_dir"].Range, sources: sources} // an error at the token would quote it
 	return nil
+}
+
+// JoinedTLS returns the files in which an agent keeps what it gets for a token.
+func JoinedTLS(workDir string) *TLS {
+	own := filepath.Join(workDir, "joined.pem")
+	return &TLS{CertFile: own, KeyFile: own, CAFile: filepath.Join(workDir, "joined-ca.pem"), joined: true}
 }
 
 // Joined reports whether the files are those that an agent gets for a join token, and may not exist yet. t may be nil.

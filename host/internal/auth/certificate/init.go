@@ -60,7 +60,7 @@ type authority struct {
 // it returns an error and writes nothing.
 func Init(dir string, machines []Machine, now time.Time) (*Written, error) {
 	for i, m := range machines {
-		if err := m.check(); err != nil {
+		if err := m.Check(); err != nil {
 			return nil, err
 		}
 		folder := filepath.Join(dir, m[0])
@@ -92,7 +92,8 @@ func Init(dir string, machines []Machine, now time.Time) (*Written, error) {
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?)*$`)
 
-func (m Machine) check() error {
+// Check returns an error unless a certificate can have the names.
+func (m Machine) Check() error {
 	if len(m) == 0 {
 		return errors.New("a machine has no name")
 	}
@@ -176,18 +177,7 @@ func (ca *authority) sign(template *x509.Certificate) (key *ecdsa.PrivateKey, de
 // write creates a machine's folder. The certificate is valid only for the listed hosts: with localhost in every one, any agent's key could pose
 // as the daemons on another machine's loopback address.
 func (ca *authority) write(dir string, m Machine, now, expires time.Time) error {
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: m[0]}, NotBefore: now.Add(-clockSkew), NotAfter: expires,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	for _, host := range m {
-		if ip := net.ParseIP(host); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, host)
-		}
-	}
-	key, der, err := ca.sign(template)
+	key, der, err := ca.sign(m.template(now, expires))
 	if err != nil {
 		return err
 	}
@@ -198,6 +188,25 @@ func (ca *authority) write(dir string, m Machine, now, expires time.Time) error 
 		writeKey(filepath.Join(dir, KeyFile), key),
 		writePEM(filepath.Join(dir, CertFile), "CERTIFICATE", der, 0o644),
 		writePEM(filepath.Join(dir, CAFile), "CERTIFICATE", ca.cert.Raw, 0o644))
+}
+
+// template describes the machine's certificate.
+func (m Machine) template(now, expires time.Time) *x509.Certificate {
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: m[0]}, NotBefore: now.Add(-clockSkew), NotAfter: expires,
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
+	for _, host := range m {
+		ip := net.ParseIP(host)
+		switch {
+		case slices.Contains(template.DNSNames, host), slices.ContainsFunc(template.IPAddresses, ip.Equal):
+		case ip != nil:
+			template.IPAddresses = append(template.IPAddresses, ip)
+		default:
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	return template
 }
 
 func writeKey(path string, key *ecdsa.PrivateKey) error {

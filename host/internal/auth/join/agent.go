@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -35,7 +36,11 @@ type Agent struct {
 	Token, TokenFile string
 	// Masters are the host:port addresses of the masters' HTTP APIs.
 	Masters []string
-	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	// Current returns the addresses in place of Masters, if they can change. It may be nil.
+	Current func() []string
+	// Enrolled is set if the agent has no token, because `mezzo cluster join` has stored its first certificate.
+	Enrolled bool
+	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // temporaryError is a failure that may pass without an operator's help.
@@ -44,6 +49,9 @@ type temporaryError struct{ error }
 func (e temporaryError) Unwrap() error { return e.error }
 
 func (a *Agent) token() (*Token, error) {
+	if a.Enrolled {
+		return nil, errors.New("the agent is enrolled, but has no valid certificate in work_dir: " + joinAgain)
+	}
 	if a.TokenFile == "" {
 		return parseToken(a.Token)
 	}
@@ -61,7 +69,7 @@ func (a *Agent) token() (*Token, error) {
 // Check returns an error if the agent has neither a valid certificate nor a token that could get it one. It contacts nobody.
 func (a *Agent) Check() error {
 	id, err := a.Store.load()
-	if err != nil || id.cert != nil && time.Now().Before(id.cert.NotAfter) {
+	if err != nil || id.cert != nil && time.Now().Before(renewableUntil(id.cert)) {
 		return err
 	}
 	t, err := a.token()
@@ -138,14 +146,22 @@ func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
 		return nil, err
 	}
 	var errs []error
-	for _, master := range a.Masters {
+	masters := a.Masters
+	if a.Current != nil {
+		masters = a.Current()
+	}
+	for _, master := range masters {
 		var resp response
 		if _, err = a.ask(ctx, master, id.cas, req, &resp); err == nil {
-			return a.Store.save(id.key, resp)
+			return a.Store.Save(id.key, resp.Certificate, resp.CAs)
 		}
 		errs = append(errs, fmt.Errorf("master %s: %w", master, err))
 	}
-	return nil, errors.Join(errs...)
+	err = errors.Join(errs...)
+	if a.Enrolled && slices.ContainsFunc(errs, func(err error) bool { return !errors.As(err, &temporaryError{}) }) {
+		err = fmt.Errorf("%w: %s", err, joinAgain)
+	}
+	return nil, err
 }
 
 // prepare returns a request, and the identity that it's for. An agent that has joined also sends its token, in case its certificate is no longer

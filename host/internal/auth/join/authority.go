@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
@@ -31,6 +32,8 @@ type Config struct {
 	KeyFile string
 	// ClusterCAs are what agents verify masters with.
 	ClusterCAs []*x509.Certificate
+	// ReadCAs returns them in place of ClusterCAs, if the master itself writes their file. It may be nil.
+	ReadCAs func() []*x509.Certificate
 	// Lifetime is how long a certificate is valid.
 	Lifetime time.Duration
 	// RevokedTokens are the IDs of tokens that no agent can join with.
@@ -43,6 +46,11 @@ type Config struct {
 type Authority struct {
 	conf Config
 	keys []key
+
+	// These are nil until Follow.
+	documents *replica.Replica
+	tokens    *replica.Decoded[Tokens]
+	revoked   *replica.Decoded[Revocations]
 }
 
 // key is what is derived from a join key.
@@ -117,7 +125,11 @@ func (a *Authority) NewToken(expires time.Time) (*Token, error) {
 }
 
 func (a *Authority) clusterCAs() (der []byte) {
-	for _, ca := range a.conf.ClusterCAs {
+	cas := a.conf.ClusterCAs
+	if a.conf.ReadCAs != nil {
+		cas = a.conf.ReadCAs()
+	}
+	for _, ca := range cas {
 		der = append(der, ca.Raw...)
 	}
 	return der
@@ -132,6 +144,9 @@ func (a *Authority) checkAgent(name, token string) error {
 	if slices.Contains(a.conf.RevokedAgents, name) || slices.Contains(a.conf.RevokedAgents, token) {
 		return fmt.Errorf("%s, with join token %s, has been revoked by revoked_agents", name, token)
 	}
+	if a.Revoked(name) {
+		return fmt.Errorf("%s has left the cluster, or has been revoked", name)
+	}
 	return nil
 }
 
@@ -143,10 +158,10 @@ func nameFor(csr *x509.CertificateRequest) string {
 
 // issue signs a certificate. It takes only the key from the request. The subject's serial number is the ID of the token that the agent
 // joined with.
-func (a *Authority) issue(csr *x509.CertificateRequest, token string) ([]byte, error) {
+func (a *Authority) issue(csr *x509.CertificateRequest, token string, units ...string) ([]byte, error) {
 	name, now := nameFor(csr), time.Now()
 	return x509.CreateCertificate(rand.Reader, &x509.Certificate{
-		Subject: pkix.Name{CommonName: name, SerialNumber: token}, DNSNames: []string{name},
+		Subject: pkix.Name{CommonName: name, SerialNumber: token, OrganizationalUnit: units}, DNSNames: []string{name},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(a.conf.Lifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, a.keys[0].ca, csr.PublicKey, a.keys[0].signer)

@@ -59,7 +59,7 @@ func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Au
 	}
 	var resp response
 	if !req.DryRun {
-		if resp.Certificate, err = a.issue(csr, token); err != nil {
+		if resp.Certificate, err = a.issue(csr, token, a.units(req, csr)...); err != nil {
 			return fmt.Errorf("sign certificate: %w", err)
 		}
 		resp.CAs = a.clusterCAs()
@@ -67,6 +67,14 @@ func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Au
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(resp) // the agent asks again
+	return nil
+}
+
+// units returns the organizational units that a renewed certificate keeps.
+func (a *Authority) units(req request, csr *x509.CertificateRequest) []string {
+	if old, err := a.authentic(req.Certificate, csr); err == nil {
+		return old.Subject.OrganizationalUnit
+	}
 	return nil
 }
 
@@ -101,15 +109,24 @@ func (a *Authority) decide(req request, csr *x509.CertificateRequest) (action, t
 
 // previous checks an agent's certificate for renewal. It returns the ID of the agent's token if the certificate is authentic.
 func (a *Authority) previous(der []byte, csr *x509.CertificateRequest) (token string, err error) {
-	cert, err := x509.ParseCertificate(der)
-	if err != nil || !bytes.Equal(cert.RawSubjectPublicKeyInfo, csr.RawSubjectPublicKeyInfo) ||
-		!slices.ContainsFunc(a.keys, func(k key) bool { return cert.CheckSignatureFrom(k.ca) == nil }) {
-		return "", errors.New("no key in the master's join_key_file has signed a certificate for this agent")
+	cert, err := a.authentic(der, csr)
+	if err != nil {
+		return "", err
 	}
-	if time.Now().After(cert.NotAfter) {
+	if time.Now().After(renewableUntil(cert)) {
 		return cert.Subject.SerialNumber, fmt.Errorf("the agent's certificate expired at %s", cert.NotAfter.Format(time.RFC3339))
 	}
 	return cert.Subject.SerialNumber, a.CheckRevoked(cert)
+}
+
+// authentic parses a certificate, if the authority has issued it for the key in the request.
+func (a *Authority) authentic(der []byte, csr *x509.CertificateRequest) (*x509.Certificate, error) {
+	cert, err := x509.ParseCertificate(der)
+	if err != nil || !bytes.Equal(cert.RawSubjectPublicKeyInfo, csr.RawSubjectPublicKeyInfo) ||
+		!slices.ContainsFunc(a.keys, func(k key) bool { return cert.CheckSignatureFrom(k.ca) == nil }) {
+		return nil, errors.New("no key in the master's join_key_file has signed a certificate for this agent")
+	}
+	return cert, nil
 }
 
 // checkToken checks a token for joining. It returns the token's ID if the token is authentic.

@@ -74,15 +74,15 @@ func (s Store) load() (id identity, err error) {
 	return id, nil
 }
 
-// save checks a master's response and stores it. It writes File last: with that, the agent has joined.
-func (s Store) save(key any, resp response) (*x509.Certificate, error) {
+// Save checks a certificate and the cluster's CAs, in DER, and stores them. It writes File last: with that, the agent has joined.
+func (s Store) Save(key any, cert, clusterCAs []byte) (*x509.Certificate, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("encode key: %w", err)
 	}
-	own := append(encode("CERTIFICATE", resp.Certificate), encode("PRIVATE KEY", der)...)
+	own := append(encode("CERTIFICATE", cert), encode("PRIVATE KEY", der)...)
 	pair, pairErr := tls.X509KeyPair(own, own)
-	cas, err := x509.ParseCertificates(resp.CAs)
+	cas, err := x509.ParseCertificates(clusterCAs)
 	if err = cmp.Or(pairErr, err); err != nil || len(cas) == 0 {
 		return nil, fmt.Errorf("check the master's response: %w", cmp.Or(err, errors.New("it has no CA")))
 	}

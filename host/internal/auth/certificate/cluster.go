@@ -1,0 +1,142 @@
+package certificate
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+)
+
+// CA is the CA of a cluster that renews its masters' certificates by itself. Both parts are in DER.
+type CA struct {
+	Certificate []byte `json:"certificate"`
+	Key         []byte `json:"key"`
+}
+
+// Issue returns a master's certificate in PEM. The CA's own follows it, so that clients get the CA in the handshake.
+func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Duration) ([]byte, error) {
+	if err := hosts.Check(); err != nil {
+		return nil, err
+	}
+	cert, certErr := x509.ParseCertificate(ca.Certificate)
+	key, keyErr := x509.ParsePKCS8PrivateKey(ca.Key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return nil, fmt.Errorf("read the cluster's CA: %w", err)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, hosts.template(now, now.Add(lifetime)), cert, public, key)
+	if err != nil {
+		return nil, fmt.Errorf("sign certificate: %w", err)
+	}
+	return append(Encode(der), Encode(ca.Certificate)...), nil
+}
+
+// Renew issues a master's certificate again if half of its lifetime is over, or if it lacks one of the hosts. The new one keeps the
+// hosts of the old. Renew also creates files that are missing. It keeps the key, so readers never see files that don't match.
+func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration) (renewed bool, err error) {
+	if err := ca.addTo(f.CA); err != nil {
+		return false, err
+	}
+	if pair, err := tls.LoadX509KeyPair(f.Cert, f.Key); err == nil {
+		ours := bytes.Equal(pair.Certificate[len(pair.Certificate)-1], ca.Certificate)
+		if ours && fresh(pair.Leaf, now, lifetime) && checkHosts(pair.Leaf, hosts) == nil {
+			return false, nil
+		}
+		hosts = slices.Concat(hosts, hostsIn(pair.Leaf))
+	}
+	key, err := OpenKey(f.Key)
+	if err != nil {
+		return false, err
+	}
+	chain, err := ca.Issue(key.Public(), hosts, now, lifetime)
+	if err != nil {
+		return false, err
+	}
+	return true, Save(f.Cert, chain)
+}
+
+// fresh reports whether a certificate is in the first half of a lifetime. It isn't after the lifetime was shortened, or the clock set back.
+func fresh(c *x509.Certificate, now time.Time, lifetime time.Duration) bool {
+	left := c.NotAfter.Sub(now)
+	return left > lifetime/2 && left <= lifetime
+}
+
+func hostsIn(c *x509.Certificate) Machine {
+	hosts := slices.Clone(c.DNSNames)
+	for _, ip := range c.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
+}
+
+// addTo adds the CA's certificate to a file, unless it's there.
+func (ca CA) addTo(path string) error {
+	others, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	own := Encode(ca.Certificate)
+	if bytes.Contains(others, own) {
+		return nil
+	}
+	return Save(path, append(own, others...))
+}
+
+// OpenKey reads the ECDSA key in a file. If there is no such file, it creates one with a new key.
+func OpenKey(path string) (*ecdsa.PrivateKey, error) {
+	if key, err := ReadKey(path); !errors.Is(err, fs.ErrNotExist) {
+		return key, err
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, fmt.Errorf("create key: %w", err)
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("encode key: %w", err)
+	}
+	return key, Save(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+}
+
+// ReadKey reads the ECDSA key in a file, which can have certificates too.
+func ReadKey(path string) (*ecdsa.PrivateKey, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes) // other blocks aren't keys
+		if key, ok := parsed.(*ecdsa.PrivateKey); ok {
+			return key, nil
+		}
+	}
+	return nil, fmt.Errorf("%s holds no ECDSA key; to get a new one, remove the file", path)
+}
+
+// Encode returns a certificate in PEM.
+func Encode(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+}
+
+// Save writes a private file completely or not at all, and creates its folder.
+func Save(path string, data []byte) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := durable.SaveBackup(path, data); err != nil {
+		return err
+	}
+	return durable.SyncDir(dir)
+}

@@ -1,0 +1,118 @@
+package enroll
+
+import (
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+const (
+	// caYears is how long a cluster's CA is valid. Every login and agent depends on it, so it must outlast the cluster.
+	caYears = 100
+	// firstLifetime is that of the first certificates. The daemons renew them with the lifetime in the master's configuration.
+	firstLifetime = 30 * 24 * time.Hour
+	// clusterKeySize is the size of a cluster key, in bytes.
+	clusterKeySize = 32
+)
+
+// Cluster is a cluster that Found has created.
+type Cluster struct {
+	// Fingerprint is that of the cluster's CA.
+	Fingerprint string
+	// CA creates the document with the CA's key. The key is nowhere else, so the change must get into the registry.
+	CA document.Change
+}
+
+// Found creates a CA, and the certificates for the master and the agent on a cluster's first machine. It creates the cluster key unless
+// the file exists. Each call makes a new CA, so call it again only if the previous CA hasn't reached the registry.
+func Found(m Machine) (Cluster, error) {
+	if err := certificate.Machine(m.Hosts).Check(); err != nil {
+		return Cluster{}, err
+	}
+	ca, cert, err := newCA(time.Now())
+	if err != nil {
+		return Cluster{}, fmt.Errorf("create the cluster's CA: %w", err)
+	}
+	if err := m.foundMaster(ca); err != nil {
+		return Cluster{}, fmt.Errorf("create the master's certificate: %w", err)
+	}
+	if err := m.foundAgent(ca); err != nil {
+		return Cluster{}, fmt.Errorf("create the agent's certificate: %w", err)
+	}
+	data, err := json.Marshal(ca) //nolint:gosec // the document is private
+	return Cluster{Fingerprint: clusterca.Fingerprint(cert), CA: document.Change{Key: join.CAKey, Audience: document.Private, Data: data}}, err
+}
+
+func newCA(now time.Time) (ca certificate.CA, cert *x509.Certificate, err error) {
+	key, err := newKey()
+	if err != nil {
+		return ca, nil, err
+	}
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: fmt.Sprintf("Mezzo cluster CA %x", random(4))}, // browsers tell CAs apart by their names
+		IsCA:    true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+		NotBefore: now.AddDate(-1, 0, 0), NotAfter: now.AddDate(caYears, 0, 0), // it stays valid if a clock that is ahead is corrected
+	}
+	if ca.Certificate, err = x509.CreateCertificate(rand.Reader, template, template, key.Public(), key); err != nil {
+		return ca, nil, err
+	}
+	if ca.Key, err = x509.MarshalPKCS8PrivateKey(key); err != nil {
+		return ca, nil, err
+	}
+	cert, err = x509.ParseCertificate(ca.Certificate)
+	return ca, cert, err
+}
+
+func (m Machine) foundMaster(ca certificate.CA) error {
+	if err := m.makeMasterFolders(); err != nil {
+		return err
+	}
+	_, err := os.Lstat(m.KeyFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = certificate.Save(m.KeyFile, fmt.Appendf(nil, "%x\n", random(clusterKeySize)))
+	}
+	if err != nil {
+		return err
+	}
+	f := m.files()
+	if err := errors.Join(os.RemoveAll(f.CA), os.RemoveAll(f.Cert)); err != nil { // they're from an attempt that didn't finish
+		return err
+	}
+	_, err = ca.Renew(f, m.Hosts, time.Now(), firstLifetime)
+	return err
+}
+
+func (m Machine) foundAgent(ca certificate.CA) error {
+	authority, err := join.Open(join.Config{KeyFile: m.KeyFile, Lifetime: firstLifetime})
+	if err != nil {
+		return err
+	}
+	key, err := m.openAgentKey()
+	if err != nil {
+		return err
+	}
+	der, err := request(key)
+	if err != nil {
+		return err
+	}
+	csr, err := x509.ParseCertificateRequest(der)
+	if err != nil {
+		return err
+	}
+	cert, err := authority.Enroll(csr, "")
+	if err != nil {
+		return err
+	}
+	return m.saveAgent(key, cert, ca.Certificate)
+}

@@ -1,0 +1,150 @@
+package enroll
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
+	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+)
+
+// Joined describes the cluster that a machine has joined, or would join.
+type Joined struct {
+	// Name is the name in the agent's certificate. It's empty after a dry run.
+	Name string
+	// Masters are the current addresses of the masters' HTTP APIs.
+	Masters []string
+	// CA has the cluster's CAs, in PEM.
+	CA []byte
+}
+
+// Try returns the error that Join would, but it writes nothing and takes up no use of the token.
+func Try(ctx context.Context, t *Token, m Machine) (Joined, error) {
+	s, err := m.connect(ctx, t)
+	if err != nil {
+		return Joined{}, err
+	}
+	key, err := m.peekAgentKey()
+	if err != nil {
+		return Joined{}, err
+	}
+	app, err := m.application(t, key, key)
+	if err != nil {
+		return Joined{}, err
+	}
+	app.DryRun = true
+	var e join.Enrollment
+	if err := s.post(ctx, join.EnrollPath, app, &e); err != nil {
+		return Joined{}, err
+	}
+	return joinedTo(e.Cluster, "")
+}
+
+// Join trades a token for the certificate of the machine's agent. With a master's token, it also stores the cluster key and the master's
+// certificate. It doesn't store the token. Repeating it with the same folders takes up no further use of the token.
+func Join(ctx context.Context, t *Token, m Machine) (Joined, error) {
+	s, err := m.connect(ctx, t)
+	if err != nil {
+		return Joined{}, err
+	}
+	agentKey, masterKey, err := m.openKeys(t.Role)
+	if err != nil {
+		return Joined{}, err
+	}
+	app, err := m.application(t, agentKey, masterKey)
+	if err != nil {
+		return Joined{}, err
+	}
+	var e join.Enrollment
+	if err := s.post(ctx, join.EnrollPath, app, &e); err != nil {
+		return Joined{}, err
+	}
+	joined, err := joinedTo(e.Cluster, nameOf(agentKey))
+	if err == nil && t.Role == join.MasterRole {
+		err = m.saveMaster(e, joined.CA)
+	}
+	if err != nil {
+		return Joined{}, err
+	}
+	return joined, m.saveAgent(agentKey, e.Certificate, e.CAs)
+}
+
+// connect checks that the machine can use the token, and finds the token's cluster.
+func (m Machine) connect(ctx context.Context, t *Token) (*session, error) {
+	if t.Role == join.MasterRole {
+		if err := certificate.Machine(m.Hosts).Check(); err != nil {
+			return nil, err
+		}
+	}
+	if s := store(m.WorkDir); s.Exists() {
+		cas, _ := tlsconfig.ReadCAs(s.CAFile) // without them, the certificate is of no use
+		if len(cas) > 0 && !slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, t.Fingerprint) }) {
+			return nil, fmt.Errorf("this machine belongs to another cluster, as %s shows: run `mezzo cluster leave` first", s.File)
+		}
+	}
+	return discover(ctx, t)
+}
+
+// openKeys returns the machine's keys, once they're on disk. masterKey is nil for an agent.
+func (m Machine) openKeys(role join.Role) (agentKey, masterKey *ecdsa.PrivateKey, err error) {
+	if agentKey, err = m.openAgentKey(); err != nil || role != join.MasterRole {
+		return agentKey, nil, err
+	}
+	if err := m.makeMasterFolders(); err != nil {
+		return nil, nil, err
+	}
+	masterKey, err = certificate.OpenKey(m.files().Key)
+	return agentKey, masterKey, err
+}
+
+func (m Machine) application(t *Token, agentKey, masterKey *ecdsa.PrivateKey) (app join.Application, err error) {
+	app = join.Application{Token: t.ID, Secret: t.secret}
+	if app.CSR, err = request(agentKey); err != nil || t.Role != join.MasterRole {
+		return app, err
+	}
+	app.Hosts = m.Hosts
+	app.MasterCSR, err = request(masterKey)
+	return app, err
+}
+
+func joinedTo(c join.Cluster, name string) (Joined, error) {
+	cas, err := x509.ParseCertificates(c.CAs)
+	if err != nil {
+		return Joined{}, fmt.Errorf("read the cluster's CA: %w", err)
+	}
+	j := Joined{Name: name, Masters: c.Masters}
+	for _, ca := range cas {
+		j.CA = append(j.CA, certificate.Encode(ca.Raw)...)
+	}
+	return j, nil
+}
+
+// Leave revokes the certificate of the agent in a work_dir. It needs no login, because it proves that it has the agent's key. It can be
+// repeated, and leaves the files where they are.
+func Leave(ctx context.Context, workDir string, masters []string) error {
+	files := store(workDir)
+	pair, err := tls.LoadX509KeyPair(files.File, files.File)
+	if err != nil {
+		return fmt.Errorf("read the agent's certificate: %w", err)
+	}
+	key, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
+	if !ok {
+		return errors.New("read the agent's certificate: it isn't from a token")
+	}
+	cas, err := tlsconfig.ReadCAs(files.CAFile)
+	if err != nil {
+		return fmt.Errorf("read the cluster's CA: %w", err)
+	}
+	csr, err := request(key)
+	if err != nil {
+		return err
+	}
+	return newSession(masters, cas).post(ctx, join.LeavePath, join.Departure{Certificate: pair.Leaf.Raw, CSR: csr}, &struct{}{})
+}

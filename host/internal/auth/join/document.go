@@ -1,0 +1,132 @@
+package join
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// The shared documents of a cluster that machines enroll in.
+var (
+	// CAKey names the private document with a certificate.CA.
+	CAKey = document.Key{Owner: document.Host, Name: "ca"}
+	// TokensKey names the masters' document with the Tokens.
+	TokensKey = document.Key{Owner: document.Host, Name: "tokens"}
+	// RevokedKey names the masters' document with the Revocations.
+	RevokedKey = document.Key{Owner: document.Host, Name: "revoked"}
+)
+
+// Role says what a machine becomes with a token.
+type Role string
+
+const (
+	// AgentRole gets a certificate for an agent.
+	AgentRole Role = "agent"
+	// MasterRole also gets the cluster key, and a certificate for a master.
+	MasterRole Role = "master"
+)
+
+// Unlimited is the number of uses of a token that any number of machines can use.
+const Unlimited = 0
+
+// Tokens has the tokens from `mezzo cluster token`.
+type Tokens struct {
+	ByID map[string]Grant `json:"tokens"`
+}
+
+// Grant is what the masters know of a token.
+type Grant struct {
+	Role Role `json:"role"`
+	// Hash is the SHA-256 of the secret. The secret is random, so it needs no slow hash.
+	Hash    []byte    `json:"hash"`
+	Expires time.Time `json:"expires"`
+	Uses    int       `json:"uses"`
+	// UsedBy has the names of the agents that have used the token, unless it's Unlimited.
+	UsedBy  []string `json:"used_by,omitempty"`
+	Revoked bool     `json:"revoked,omitempty"`
+}
+
+// refusal is an error that trying again won't change.
+type refusal struct{ error }
+
+const anotherToken = "create another with `mezzo cluster token`"
+
+// find returns the grant of a token, if the secret is right.
+func (t Tokens) find(id string, secret []byte) (Grant, error) {
+	g, hash := t.ByID[id], sha256.Sum256(secret)
+	if subtle.ConstantTimeCompare(g.Hash, hash[:]) != 1 {
+		return Grant{}, refusal{errors.New("the cluster doesn't know this token; it's wrong, or it expired long ago: " + anotherToken)}
+	}
+	return g, nil
+}
+
+// admits returns an error unless the agent of that name can use the token now.
+func (g Grant) admits(id, name string) error {
+	switch {
+	case g.Revoked:
+		return refusal{fmt.Errorf("token %s has been revoked: %s", id, anotherToken)}
+	case time.Now().After(g.Expires):
+		return refusal{fmt.Errorf("token %s expired at %s: %s", id, g.Expires.Format(time.RFC3339), anotherToken)}
+	case g.counts(name) && len(g.UsedBy) >= g.Uses:
+		return refusal{fmt.Errorf("token %s is used up (uses: %d): %s", id, g.Uses, anotherToken)}
+	}
+	return nil
+}
+
+// counts reports whether the agent of that name would take up a use.
+func (g Grant) counts(name string) bool {
+	return g.Uses != Unlimited && !slices.Contains(g.UsedBy, name)
+}
+
+// Revocations has the agents whose certificates no master accepts.
+type Revocations struct {
+	// Agents says when each name was revoked.
+	Agents map[string]time.Time `json:"agents"`
+}
+
+// Add revokes a name. It forgets those whose certificates can't be renewed anymore, even with the longest lifetime.
+func (r *Revocations) Add(name string, now time.Time) {
+	const remembered = 366*24*time.Hour + renewalGrace
+	if r.Agents == nil {
+		r.Agents = map[string]time.Time{}
+	}
+	maps.DeleteFunc(r.Agents, func(_ string, at time.Time) bool { return now.Sub(at) > remembered })
+	r.Agents[name] = now.UTC().Truncate(time.Second)
+}
+
+// edit changes a document of the masters by compare-and-swap. It writes nothing if the value stays the same.
+func edit[T any](ctx context.Context, documents *replica.Replica, key document.Key, change func(*T) error) error {
+	for {
+		_, _, changed := documents.Since(0, func(document.Key) bool { return false })
+		d := documents.Get(key)
+		var value T
+		if err := json.Unmarshal(d.Data, &value); err != nil && d.Version > 0 {
+			return fmt.Errorf("decode document %s: %w", key, err)
+		}
+		if err := change(&value); err != nil {
+			return err
+		}
+		data, err := json.Marshal(value)
+		if err != nil || slices.Equal(data, d.Data) {
+			return err
+		}
+		_, err = documents.Write(ctx, document.Change{Key: key, Replaces: d.Version, Audience: document.Masters, Data: data})
+		if !errors.Is(err, document.ErrConflict) {
+			return err
+		}
+		select {
+		case <-changed: // the other writer's version has arrived
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,221 @@
+package join
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+)
+
+// The endpoints of a Registrar.
+const (
+	// ClusterPath answers a GET with a Cluster.
+	ClusterPath = "/enroll/cluster"
+	// EnrollPath answers an Application with an Enrollment.
+	EnrollPath = "/enroll/join"
+	// LeavePath takes a Departure.
+	LeavePath = "/enroll/leave"
+)
+
+// Cluster is what anybody may know about a cluster.
+type Cluster struct {
+	// CAs are the cluster's CAs, in DER.
+	CAs []byte `json:"cas"`
+	// Masters are the addresses of the masters' HTTP APIs.
+	Masters []string `json:"masters"`
+}
+
+// Application asks to enroll a machine with a token from `mezzo cluster token`. Certificate requests are in DER.
+type Application struct {
+	Token  string `json:"token"` // the ID
+	Secret []byte `json:"secret"`
+	// CSR is for the agent's key, which identifies the machine.
+	CSR []byte `json:"csr"`
+	// MasterCSR and Hosts are for the certificate of a master.
+	MasterCSR []byte   `json:"master_csr,omitempty"`
+	Hosts     []string `json:"hosts,omitempty"`
+	// DryRun asks only whether the master would accept the machine.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// Enrollment is what a machine gets. After a dry run, it has only the Cluster.
+type Enrollment struct {
+	Cluster
+
+	// Certificate is the agent's, in DER.
+	Certificate []byte `json:"certificate,omitempty"`
+	// MasterChain and ClusterKey are the contents of a master's files.
+	MasterChain []byte `json:"master_chain,omitempty"`
+	ClusterKey  []byte `json:"cluster_key,omitempty"`
+}
+
+// Departure asks to revoke an agent's certificate. The certificate request proves that the sender has its key.
+type Departure struct {
+	Certificate []byte `json:"certificate"`
+	CSR         []byte `json:"csr"`
+}
+
+// Registrar enrolls machines, and lets them leave. Only the leader may serve its Enroll and Leave.
+type Registrar struct {
+	// Authority must follow the documents.
+	Authority *Authority
+	Audit     *auth.Auditor
+	// Masters returns the addresses of the masters' HTTP APIs.
+	Masters func() []string
+	// ClusterKeyFile has the key that new masters get. It's empty if the masters have several keys for different purposes.
+	ClusterKeyFile string
+
+	// counting is held while a use is counted, so that concurrent machines don't conflict with each other.
+	counting sync.Mutex
+}
+
+// Describe answers a request to ClusterPath.
+func (g *Registrar) Describe(w http.ResponseWriter, _ *http.Request, _ auth.Principal) error {
+	answer(w, g.cluster(), nil)
+	return nil
+}
+
+func (g *Registrar) cluster() Cluster {
+	return Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters()}
+}
+
+// Enroll answers a request to EnrollPath. A stranger's request costs one hash, and isn't logged.
+func (g *Registrar) Enroll(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
+	var app Application
+	if !decode(w, r, &app) {
+		return nil
+	}
+	tokens, _ := g.Authority.tokens.Get() // a damaged document has no tokens
+	grant, err := tokens.find(app.Token, app.Secret)
+	if err != nil {
+		answer(w, nil, err)
+		return nil
+	}
+	entry := auth.Entry{Principal: auth.Principal{Name: "join-token:" + app.Token}, Address: r.RemoteAddr, Action: "JOIN_AGENT"}
+	if grant.Role == MasterRole {
+		entry.Action = "JOIN_MASTER"
+	}
+	var result Enrollment
+	if entry.Object, result, err = g.enroll(r.Context(), app, grant); err != nil {
+		entry.Denied = err.Error()
+	}
+	if err != nil || !app.DryRun {
+		g.Audit.Record(r.Context(), entry)
+	}
+	answer(w, result, err)
+	return nil
+}
+
+// enroll counts the use last, so that an application that fails takes up none.
+func (g *Registrar) enroll(ctx context.Context, app Application, grant Grant) (name string, e Enrollment, err error) {
+	csr, err := parseCSR(app.CSR)
+	if err != nil {
+		return "", e, refusal{fmt.Errorf("read the certificate request: %w", err)}
+	}
+	name, e.Cluster = nameFor(csr), g.cluster()
+	if err := grant.admits(app.Token, name); err != nil {
+		return name, e, err
+	}
+	if err := g.Authority.checkAgent(name, app.Token); err != nil {
+		return name, e, refusal{err}
+	}
+	if grant.Role == MasterRole {
+		if e.MasterChain, e.ClusterKey, err = g.equipMaster(app); err != nil {
+			return name, e, refusal{err}
+		}
+	}
+	if app.DryRun {
+		return name, Enrollment{Cluster: e.Cluster}, nil
+	}
+	if e.Certificate, err = g.Authority.Enroll(csr, app.Token); err != nil || !grant.counts(name) {
+		return name, e, err
+	}
+	return name, e, g.count(ctx, app.Token, name)
+}
+
+func (g *Registrar) equipMaster(app Application) (chain, key []byte, err error) {
+	ca, _ := replica.Decode[certificate.CA](g.Authority.documents, CAKey).Get() // a damaged document has no key
+	if ca.Key == nil || g.ClusterKeyFile == "" {
+		return nil, nil, errors.New("this cluster wasn't set up by `mezzo cluster init`, so add masters by hand: see docs/masters.md")
+	}
+	csr, err := parseCSR(app.MasterCSR)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the master's certificate request: %w", err)
+	}
+	if chain, err = ca.Issue(csr.PublicKey, app.Hosts, time.Now(), g.Authority.conf.Lifetime); err != nil {
+		return nil, nil, err
+	}
+	key, err = os.ReadFile(g.ClusterKeyFile)
+	return chain, key, err
+}
+
+func (g *Registrar) count(ctx context.Context, id, name string) error {
+	g.counting.Lock()
+	defer g.counting.Unlock()
+	return edit(ctx, g.Authority.documents, TokensKey, func(t *Tokens) error {
+		grant := t.ByID[id] // if it's gone, it counts as expired
+		if err := grant.admits(id, name); err != nil || !grant.counts(name) {
+			return err
+		}
+		grant.UsedBy = append(grant.UsedBy, name)
+		t.ByID[id] = grant
+		return nil
+	})
+}
+
+// Leave answers a request to LeavePath.
+func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
+	var d Departure
+	if !decode(w, r, &d) {
+		return nil
+	}
+	var cert *x509.Certificate
+	csr, err := parseCSR(d.CSR)
+	if err == nil {
+		cert, err = g.Authority.authentic(d.Certificate, csr)
+	}
+	if err != nil {
+		answer(w, nil, refusal{err})
+		return nil
+	}
+	name := cert.Subject.CommonName
+	if !g.Authority.Revoked(name) {
+		err = edit(r.Context(), g.Authority.documents, RevokedKey, func(all *Revocations) error { all.Add(name, time.Now()); return nil })
+		if err == nil {
+			g.Audit.Record(r.Context(), auth.Entry{Principal: auth.Principal{Name: name}, Address: r.RemoteAddr, Action: "REVOKE_AGENT", Object: name})
+		}
+	}
+	answer(w, struct{}{}, err)
+	return nil
+}
+
+// decode reads a request's body. If it returns false, it has answered.
+func decode(w http.ResponseWriter, r *http.Request, into any) bool {
+	err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxMessage)).Decode(into)
+	if err != nil {
+		http.Error(w, fmt.Sprintf("the request must be JSON of at most %d bytes", maxMessage), http.StatusBadRequest)
+	}
+	return err == nil
+}
+
+// answer responds with the result, or with the error. Clients repeat a request after any error that isn't a refusal.
+func answer(w http.ResponseWriter, result any, err error) {
+	switch {
+	case errors.As(err, &refusal{}):
+		http.Error(w, err.Error(), http.StatusForbidden)
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	default:
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(result) // the client asks again
+	}
+}
