@@ -13,7 +13,8 @@ type Authorizer interface {
 	// Filter says on which objects the subject can perform the action.
 	Filter(ctx context.Context, r FilterRequest) (FilterAnswer, error)
 	// Revisions calls emit with the policy's current revision, and again each time it changes, until ctx is
-	// done or emit returns an error. The host drops what it cached under other revisions.
+	// done or emit returns an error. The host drops what it cached under other revisions. If decisions change with
+	// the shared teams, emit the same revision again: a host that has shared documents then drops everything.
 	Revisions(ctx context.Context, r RevisionsRequest, emit func(Revision) error) error
 }
 
@@ -109,4 +110,11 @@ type Revision struct {
 	// LogProblem says why decisions aren't reaching the plugin's decision log. It's empty if they are, or if it has none.
 	// Emit the same revision again when this changes.
 	LogProblem string
+	// SharedPolicies is set if the plugin takes its policies from its shared document "policies", which `mezzo policy push` writes.
+	SharedPolicies bool
+	// SharedTeams is set if its decisions use the shared teams, which `mezzo team apply` writes.
+	SharedTeams bool
 }
+
+// NoPolicy is the ID of a Revision while the plugin has no policy and can't decide anything. The Problem then says why.
+const NoPolicy = "none"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -17,6 +18,9 @@ const maxCached = 4096
 // example because the authorizer is down, it is empty, so that reads fail closed.
 type cache struct {
 	now func() time.Time
+	// generation counts how often the cache was emptied. A change of the shared teams keeps the revision, so only the generation
+	// in which a question was asked shows that its answer is out of date.
+	generation atomic.Uint64
 
 	mu       sync.Mutex
 	revision string
@@ -30,17 +34,16 @@ func newCache() *cache {
 	return &cache{now: time.Now, filters: map[string]authorizer.FilterAnswer{}}
 }
 
-// setRevision sets the current revision. An empty revision means that it is unknown.
+// setRevision sets the current revision, and empties the cache. An empty revision means that it is unknown.
 func (c *cache) setRevision(revision string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.launches, c.dependsOn = nil, nil; revision != "" {
 		c.launches = map[launchKey]launch{}
 	}
-	if revision != c.revision {
-		clear(c.filters)
-		c.revision = revision
-	}
+	clear(c.filters)
+	c.revision = revision
+	c.generation.Add(1)
 }
 
 func (c *cache) filter(who Principal, action authorizer.Action) (authorizer.FilterAnswer, bool) {
@@ -50,10 +53,10 @@ func (c *cache) filter(who Principal, action authorizer.Action) (authorizer.Filt
 	return answer, ok && c.now().Before(answer.ValidUntil)
 }
 
-func (c *cache) put(who Principal, action authorizer.Action, answer authorizer.FilterAnswer) {
+func (c *cache) put(asked uint64, who Principal, action authorizer.Action, answer authorizer.FilterAnswer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.revision == "" || answer.Revision != c.revision || !c.now().Before(answer.ValidUntil) {
+	if c.revision == "" || asked != c.generation.Load() || answer.Revision != c.revision || !c.now().Before(answer.ValidUntil) {
 		return
 	}
 	if len(c.filters) >= maxCached {
@@ -99,6 +102,9 @@ func (c *Control) Run(ctx context.Context, changed func(authorizer.Revision)) {
 		_ = pause.Wait(ctx)
 	}
 }
+
+// Generation returns a number that changes whenever the authorizer's decisions may have changed.
+func (c *Control) Generation() uint64 { return c.cache.generation.Load() }
 
 // Revision returns the revision of the policies that Run has seen last. It is zero while that is unknown.
 func (c *Control) Revision() authorizer.Revision {

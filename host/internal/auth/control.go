@@ -249,7 +249,7 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 		return authorizer.Answer{}, err
 	}
 	defer release()
-	request := nextRequest(who, action, objects)
+	request, asked := nextRequest(who, action, objects), c.Generation()
 	answer, err := c.auth.Authorize(ctx, request)
 	if err != nil {
 		return answer, unavailable(ctx, err)
@@ -258,7 +258,7 @@ func (c *Control) askNext(ctx context.Context, who Principal, action authorizer.
 		return answer, &UnavailableError{Err: fmt.Errorf("it returned %d decisions for %d objects", len(answer.Decisions), len(request.Objects))}
 	}
 	if action == authorizer.RunTask && !request.Filtering {
-		c.cache.putLaunches(who, objects, answer)
+		c.cache.putLaunches(asked, who, objects, answer)
 	}
 	return answer, nil
 }

@@ -61,14 +61,14 @@ func (c *cache) repeat(who Principal, objects []Object) (Verdict, bool) {
 }
 
 // putLaunches caches an answer about the first objects, if the authorizer allows that.
-func (c *cache) putLaunches(who Principal, objects []Object, answer authorizer.Answer) {
+func (c *cache) putLaunches(asked uint64, who Principal, objects []Object, answer authorizer.Answer) {
 	if len(answer.DependsOn) == 0 || len(objects) > many {
 		return
 	}
 	keys := launchKeys(who, objects[:len(answer.Decisions)], answer.DependsOn)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.launches == nil || answer.Revision != c.revision {
+	if c.launches == nil || asked != c.generation.Load() || answer.Revision != c.revision {
 		clear(c.launches) // they may be from older policies
 		return
 	}

@@ -32,10 +32,11 @@ func (c *Control) View(ctx context.Context, who Principal, action authorizer.Act
 	answer, ok := c.cache.filter(who, action)
 	if !ok {
 		var err error
+		asked := c.Generation()
 		if answer, err = c.filter(ctx, who, action); err != nil {
 			return nil, err
 		}
-		c.cache.put(who, action, answer)
+		c.cache.put(asked, who, action, answer)
 	}
 	v.fields, v.revision = answer.Fields, answer.Revision
 	if !answer.NeedsBatch {

@@ -39,6 +39,15 @@ type Status struct {
 	RPCs        []RPC     `json:"rpcs"`
 	// Bugs counts answers that break the contract.
 	Bugs uint64 `json:"bugs"`
+	// Policies is set for an authorizer, in the API's list.
+	Policies *Policies `json:"policies,omitempty"`
+}
+
+// Policies describes what an authorizer decides with. The fields are those of its latest authorizer.Revision.
+type Policies struct {
+	Revision    string `json:"revision"`
+	Shared      bool   `json:"shared"`
+	SharedTeams bool   `json:"shared_teams"`
 }
 
 // List returns the status of all plugins, in the order in which Start got them.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -14,11 +15,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/decisionlog"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
 // Config is the plugin's config {} block.
 type Config struct {
-	Policies string `config:"policies" doc:"Directory with .rego policies and .json or .yaml data files, or a single .rego file. It's loaded again when a file changes. Set this or bundle."`
+	Policies string `config:"policies" doc:"Directory with .rego policies and .json or .yaml data files, or a single .rego file. It's loaded again when a file changes. Set this, bundle or shared."`
+	Shared   bool   `config:"shared" doc:"Uses the policies that 'mezzo policy push' stores in the masters, and adds the administrators and teams of 'mezzo team apply' to their data. If policies is set too, that folder applies until the first push. With a bundle, only the teams are shared."`
 	Package  string `config:"package" default:"mezzo.authz" doc:"The Rego package that defines allow, deny and reason."`
 
 	ShadowPolicies string `config:"shadow_policies" doc:"Directory or file with policies to try out. They decide nothing: they run in a process of their own, with one core and 512 MiB at most, and their differences go to the log and, for the master, to the web UI. They're loaded again when a file changes. Launch decisions aren't cached while this is set."`
@@ -32,19 +35,30 @@ const cacheTime = 5 * time.Minute
 
 // Authorizer implements authorizer.Authorizer and authorizer.PolicyTools.
 type Authorizer struct {
-	config  Config
-	log     *slog.Logger
-	current atomic.Pointer[policy]
-	stop    context.CancelFunc
-	done    chan struct{}
-	// newest reads and compiles the newest version of the policies.
+	config Config
+	// name is the plugin's name in the configuration, which owns its documents.
+	name      string
+	toolsOnly bool
+	log       *slog.Logger
+	current   atomic.Pointer[policy]
+	stop      context.CancelFunc
+	done      chan struct{}
+	// newest reads and compiles the newest version of the folder or the bundle.
 	newest    func(context.Context) (*policy, error)
 	decisions *decisionlog.Log
 	shadow    *shadow
 	replaying atomic.Pointer[comparer]
 
+	// switching is held while the active policy is chosen and compiled.
+	switching sync.Mutex
+	// local is the folder or the bundle. pushed is nil until shared policies have arrived.
+	local  candidate
+	pushed *candidate
+	// documents is nil until the first update.
+	documents document.Set
+
 	mu sync.Mutex
-	// problem is why the newest version of the files isn't active.
+	// problem is why the newest version of the policies isn't active.
 	problem string
 	// changed is closed and replaced when the policy or the problem changes.
 	changed chan struct{}
@@ -58,16 +72,20 @@ func New(ctx context.Context, h sdk.Host, c Config) (_ *Authorizer, err error) {
 			return nil, sdk.ConfigError(err, "policies")
 		}
 	}
-	a := &Authorizer{config: c, log: h.Logger, done: make(chan struct{}), changed: make(chan struct{})}
+	a := &Authorizer{config: c, name: h.Instance, toolsOnly: h.ToolsOnly, log: h.Logger, done: make(chan struct{}), changed: make(chan struct{})}
 	start, source := a.startFiles, "policies"
 	switch {
 	case h.ToolsOnly:
 		a.stop = sync.OnceFunc(func() { close(a.done) })
 		return a, nil
-	case (c.Policies == "") == (c.Bundle == nil):
-		return nil, sdk.ConfigError(errors.New("set either policies or a bundle block"), source)
+	case c.Shared && h.Documents == nil:
+		return nil, sdk.ConfigError(errors.New("this daemon has no shared documents for the plugin; upgrade the daemon, and don't name the plugin mezzo"), "shared")
+	case c.Policies != "" && c.Bundle != nil, c.Policies == "" && c.Bundle == nil && !c.Shared:
+		return nil, sdk.ConfigError(errors.New("set either policies or a bundle block, or set shared = true"), source)
 	case c.Bundle != nil:
 		start, source = a.startBundle, "bundle"
+	case c.Policies == "":
+		start = a.startWithoutPolicies
 	}
 	if a.decisions, err = decisionlog.New(c.DecisionLog, h); err != nil {
 		return nil, err
@@ -77,11 +95,7 @@ func New(ctx context.Context, h sdk.Host, c Config) (_ *Authorizer, err error) {
 		_ = a.decisions.Close() // it's empty
 		return nil, err
 	}
-	p := a.current.Load()
-	for _, w := range p.warnings() {
-		h.Warn(errors.New(w), source)
-	}
-	a.log.Info("policies loaded", "policies", cmp.Or(c.Policies, source), "revision", p.revision)
+	a.announce(h, source)
 	following, stop := context.WithCancel(context.Background())
 	a.stop, a.shadow = stop, startShadow(c, h)
 	go func() {
@@ -91,16 +105,34 @@ func New(ctx context.Context, h sdk.Host, c Config) (_ *Authorizer, err error) {
 	return a, nil
 }
 
-// startFiles activates the policies in the files. The function that it returns watches them.
-func (a *Authorizer) startFiles(ctx context.Context, _ sdk.Host) (follow func(context.Context), _ error) {
+// announce shows the warnings about the folder or the bundle, and activates it. A shared authorizer waits for its documents instead.
+func (a *Authorizer) announce(h sdk.Host, source string) {
+	p := a.local.policy
+	if p == nil {
+		return
+	}
+	for _, w := range p.warnings() {
+		h.Warn(errors.New(w), source)
+	}
+	if a.config.Shared {
+		return
+	}
+	a.publish(p, errorText(a.local.problem))
+	a.log.Info("policies loaded", "policies", cmp.Or(a.config.Policies, source), "revision", p.revision)
+}
+
+// startFiles loads the policies in the files. The function that it returns watches them.
+func (a *Authorizer) startFiles(ctx context.Context, h sdk.Host) (follow func(context.Context), _ error) {
 	a.newest = func(ctx context.Context) (*policy, error) {
 		return load(ctx, []string{a.config.Policies}, a.config.Package, time.Now())
 	}
-	p, err := a.newest(ctx)
-	if err != nil {
+	a.local.offer(a.newest(ctx))
+	switch err := a.local.problem; {
+	case err != nil && a.config.Shared: // pushed policies may have replaced the folder
+		h.Warn(fmt.Errorf("%w; if the policies have been pushed, remove this setting", err), "policies")
+	case err != nil:
 		return nil, sdk.ConfigError(err, "policies")
 	}
-	a.current.Store(p)
 	w, err := newWatcher(a.config.Policies)
 	if err != nil {
 		return nil, sdk.ConfigError(err, "policies")
@@ -111,6 +143,12 @@ func (a *Authorizer) startFiles(ctx context.Context, _ sdk.Host) (follow func(co
 	}, nil
 }
 
+// startWithoutPolicies is for an authorizer that has only shared policies, which UpdateDocuments brings.
+func (a *Authorizer) startWithoutPolicies(context.Context, sdk.Host) (follow func(context.Context), _ error) {
+	a.local.problem = errNotPushed
+	return func(ctx context.Context) { <-ctx.Done() }, nil
+}
+
 // Close stops looking for changes, and completes the decision log.
 func (a *Authorizer) Close() error {
 	a.stop()
@@ -119,58 +157,23 @@ func (a *Authorizer) Close() error {
 	return a.decisions.Close()
 }
 
-// reload activates the newest version of the policies if it compiles.
-func (a *Authorizer) reload(ctx context.Context) {
-	p, err := a.newest(ctx)
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return
-	case err != nil:
-		if a.setProblem(err.Error()) {
-			a.log.Error("new policies rejected; still using the previous ones", "error", err, "revision", a.current.Load().revision)
-		}
-	case p.revision == a.current.Load().revision:
-		a.setProblem("")
-	default:
-		a.current.Store(p)
-		a.replaceProblem("")
-		for _, w := range p.warnings() {
-			a.log.Warn("warning about the policies", "warning", w)
-		}
-		a.log.Info("policies reloaded", "revision", p.revision)
-	}
-}
-
-// setProblem records the problem and reports whether it has changed.
-func (a *Authorizer) setProblem(problem string) bool {
-	a.mu.Lock()
-	same := a.problem == problem
-	a.mu.Unlock()
-	if !same {
-		a.replaceProblem(problem)
-	}
-	return !same
-}
-
-func (a *Authorizer) replaceProblem(problem string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.problem = problem
-	close(a.changed)
-	a.changed = make(chan struct{})
-}
-
 // Revisions implements authorizer.Authorizer.
 func (a *Authorizer) Revisions(ctx context.Context, _ authorizer.RevisionsRequest, emit func(authorizer.Revision) error) error {
-	if _, err := a.active(); err != nil {
-		return err
+	if a.toolsOnly {
+		return errToolsOnly
 	}
 	for {
 		a.mu.Lock()
 		p, problem, changed := a.current.Load(), a.problem, a.changed
 		a.mu.Unlock()
 		logProblem, logChanged := a.decisions.Problem()
-		if err := emit(authorizer.Revision{ID: p.revision, Loaded: p.loaded, Problem: problem, LogProblem: logProblem}); err != nil {
+		r := authorizer.Revision{
+			ID: authorizer.NoPolicy, Problem: problem, LogProblem: logProblem, SharedPolicies: a.config.takesPushes(), SharedTeams: a.config.Shared,
+		}
+		if p != nil {
+			r.ID, r.Loaded = p.revision, p.loaded
+		}
+		if err := emit(r); err != nil {
 			return err
 		}
 		select {
@@ -202,13 +205,20 @@ func (a *Authorizer) Authorize(ctx context.Context, r authorizer.Request) (autho
 	return answer, err
 }
 
+var errToolsOnly = sdk.Errorf(sdk.FailedPrecondition, "the plugin was started only for its tools and can't make decisions")
+
 // active returns the policy that makes decisions. There is none if the plugin was started only for its
-// tools.
+// tools, or if it waits for shared policies.
 func (a *Authorizer) active() (*policy, error) {
 	if p := a.current.Load(); p != nil {
 		return p, nil
 	}
-	return nil, sdk.Errorf(sdk.FailedPrecondition, "the plugin was started only for its tools and can't make decisions")
+	if a.toolsOnly {
+		return nil, errToolsOnly
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return nil, sdk.Errorf(sdk.Unavailable, "%s", cmp.Or(a.problem, errNotPushed.Error()))
 }
 
 func (p *policy) validUntil() time.Time {

@@ -10,14 +10,13 @@ import (
 	"time"
 
 	"github.com/open-policy-agent/opa/v1/ast"
-	"github.com/open-policy-agent/opa/v1/storage/inmem"
 
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/bundles"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// startBundle activates the newest bundle, or else the last good one. The function that it returns looks for newer ones.
+// startBundle loads the newest bundle, or else the last good one. The function that it returns looks for newer ones.
 func (a *Authorizer) startBundle(ctx context.Context, h sdk.Host) (follow func(context.Context), _ error) {
 	source, err := bundles.New(*a.config.Bundle, h.DataDir)
 	if err != nil {
@@ -33,10 +32,9 @@ func (a *Authorizer) startBundle(ctx context.Context, h sdk.Host) (follow func(c
 		if err != nil {
 			return nil, sdk.ConfigError(problem, "bundle")
 		}
-		a.problem = problem.Error()
 		h.Warn(fmt.Errorf("using the last good bundle: %w", problem), "bundle")
 	}
-	a.current.Store(p)
+	a.local = candidate{policy: p, problem: problem}
 	return func(ctx context.Context) {
 		for backoff.Sleep(ctx, a.config.Bundle.Interval) == nil {
 			a.reload(ctx)
@@ -45,11 +43,12 @@ func (a *Authorizer) startBundle(ctx context.Context, h sdk.Host) (follow func(c
 }
 
 func (a *Authorizer) newestBundle(source *bundles.Source) func(context.Context) (*policy, error) {
-	etag := "" // of the active bundle
+	var last *policy
+	etag := "" // of the last bundle that compiled
 	return func(ctx context.Context) (*policy, error) {
 		b, err := source.Read(ctx, etag)
 		if errors.Is(err, bundles.ErrUnchanged) {
-			return a.current.Load(), nil
+			return last, nil
 		}
 		if err != nil {
 			return nil, err
@@ -58,7 +57,7 @@ func (a *Authorizer) newestBundle(source *bundles.Source) func(context.Context) 
 		if err != nil {
 			return nil, err
 		}
-		if etag = b.ETag; p != a.current.Load() {
+		if last, etag = p, b.ETag; p != a.current.Load() {
 			if err := source.Keep(b); err != nil {
 				a.log.Warn("bundle not saved for the next start", "error", err)
 			}
@@ -84,6 +83,6 @@ func (a *Authorizer) compileBundle(ctx context.Context, b *bundles.Bundle) (*pol
 	if p := a.current.Load(); p != nil && p.revision == revision {
 		return p, nil
 	}
-	p := &policy{revision: revision, loaded: time.Now(), entry: a.config.Package, store: inmem.NewFromObject(b.Data)}
+	p := &policy{revision: revision, loaded: time.Now(), entry: a.config.Package, data: b.Data}
 	return p, p.compile(ctx, modules)
 }

@@ -15,8 +15,11 @@
 // When a file changes, the directory is loaded again. If the new policies don't compile, the previous ones
 // stay active and the host reports the problem. Tests (*_test.rego) aren't loaded.
 //
+// With the setting shared, the policies come from the plugin's document "policies" once that exists, and the shared teams are laid
+// over their data. A revision identifies the policies' own files, so it stays the same when only the teams change.
+//
 // The package also implements authorizer.PolicyTools, which run tests, check policies, measure test
 // coverage and explain decisions. Each call loads the policies it needs.
 //
-// The package imports OPA, fsnotify, the SDK and policyschema.
+// The package imports OPA, fsnotify, the SDK, policyset and policyschema.
 package opa

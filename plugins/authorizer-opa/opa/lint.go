@@ -66,7 +66,7 @@ func (p *policy) lint(ctx context.Context, c *ast.Compiler) {
 		}
 	}
 	d := &dataChecker{linter: l, roots: p.paths}
-	d.check(root, l.data, nil)
+	d.check(p.data, l.data, nil) // `mezzo team apply` checks the shared teams
 	p.findings = sorted(append(p.findings, d.findings...))
 }
 

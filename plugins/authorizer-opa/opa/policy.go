@@ -14,6 +14,7 @@ import (
 	"github.com/open-policy-agent/opa/v1/ast"
 	"github.com/open-policy-agent/opa/v1/rego"
 	"github.com/open-policy-agent/opa/v1/storage"
+	"github.com/open-policy-agent/opa/v1/storage/inmem"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -27,8 +28,12 @@ type policy struct {
 	entry         string
 	// findings are problems that don't keep the policy from compiling.
 	findings []authorizer.Finding
-	// paths are the files and folders that it was read from. A bundle has none.
+	// paths are the files and folders that it was read from. Bundles and pushed policies have none.
 	paths []string
+	// modules and data are the policy's own. The store has that data with the shared teams laid over it.
+	modules map[string]*ast.Module
+	data    map[string]any
+	teams   teams
 	// inexact explains why partial evaluation could allow something that the policy denies. It's nil if that can't happen.
 	inexact  error
 	store    storage.Store
@@ -56,22 +61,23 @@ func load(ctx context.Context, paths []string, entry string, now time.Time) (*po
 	if err != nil {
 		return nil, err
 	}
-	store, err := files.Store()
-	if err != nil {
-		return nil, fmt.Errorf("read policy data: %w", err)
-	}
-	p := &policy{revision: revision, loaded: now, entry: entry, store: store, paths: paths}
+	p := &policy{revision: revision, loaded: now, entry: entry, data: files.Documents, paths: paths}
 	if err := p.compile(ctx, files.ParsedModules()); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
 
-// compile completes a policy that has its entry and its data.
+// compile completes a policy that has its entry, its data and its teams.
 func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (err error) {
 	if err := checkEntry(modules, p.entry); err != nil {
 		return err
 	}
+	data, err := p.teams.over(p.data)
+	if err != nil {
+		return err
+	}
+	p.modules, p.store, modules = modules, inmem.NewFromObject(data), maps.Clone(modules)
 	p.deterministic = len(nondeterministic(modules)) == 0
 	p.inexact = cmp.Or(ambiguous(modules, p.entry), usesWith(modules))
 	if p.deterministic && p.inexact == nil && len(rules(modules, p.entry, "reason")) == 0 {

@@ -1,6 +1,7 @@
 package opa
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -35,6 +36,7 @@ type shadow struct {
 	path, entry string
 	log         *slog.Logger
 	process     *shadowProcess // only work uses it; nil from its end until the next load
+	teams       teams          // those that the process has; only work uses them
 	changed     chan struct{}
 	queue       chan shadowed
 	queuedBytes atomic.Int64
@@ -108,7 +110,7 @@ func (s *shadow) load(ctx context.Context) {
 			return
 		}
 	}
-	r, ok := s.do(ctx, shadowJob{Path: s.path, Package: s.entry})
+	r, ok := s.do(ctx, shadowJob{Path: s.path, Package: s.entry, Teams: s.teams})
 	if !ok {
 		return
 	}
@@ -222,6 +224,10 @@ func (s *shadow) work(ctx context.Context) {
 }
 
 func (s *shadow) compare(ctx context.Context, x shadowed) {
+	if !bytes.Equal(s.teams, x.by.teams) { // both sides must see the same teams
+		s.teams = x.by.teams
+		s.load(ctx)
+	}
 	job := shadowJob{Request: x.request, Decisions: x.decisions, Revision: x.by.revision, At: x.at}
 	if x.decisions == nil {
 		job.Filter = decisionlog.ResultOf(x.filter)

@@ -35,6 +35,7 @@ const (
 // shadowJob asks a shadow process to load the policies at Path, or else to compare a request.
 type shadowJob struct {
 	Path, Package string
+	Teams         teams
 
 	Request authorizer.Request
 	// Decisions, or else Filter, is what the policies in force answered.
@@ -143,13 +144,26 @@ func ServeShadow() {
 // shadowEvaluator has the last policies that compiled, if any.
 type shadowEvaluator struct{ *comparer }
 
+// load reads the files. If they don't compile, the previous policies still get the job's teams.
+func (s *shadowEvaluator) load(ctx context.Context, job shadowJob) (r shadowResult) {
+	p, err := load(ctx, []string{job.Path}, job.Package, time.Now())
+	switch r.Problem = errorText(err); {
+	case s.comparer != nil && (err != nil || p.revision == s.revision):
+		p = s.policy
+	case err != nil:
+		return r
+	}
+	if p, err = p.withTeams(ctx, job.Teams); err != nil {
+		r.Problem = err.Error()
+	} else if s.comparer == nil || p != s.policy {
+		s.comparer, r.Warnings = newComparer(p, maxShortcuts), p.warnings()
+	}
+	return r
+}
+
 func (s *shadowEvaluator) run(ctx context.Context, job shadowJob) (r shadowResult) {
 	if job.Path != "" {
-		if p, err := load(ctx, []string{job.Path}, job.Package, time.Now()); err != nil {
-			r.Problem = err.Error()
-		} else if s.comparer == nil || p.revision != s.revision {
-			s.comparer, r.Warnings = newComparer(p, maxShortcuts), p.warnings()
-		}
+		r = s.load(ctx, job)
 	} else if s.comparer != nil {
 		r.Differences = s.differences(ctx, job)
 	}

@@ -1,8 +1,6 @@
 package opa
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,10 +11,11 @@ import (
 
 	"github.com/open-policy-agent/opa/v1/loader"
 
+	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-const testSuffix = "_test.rego"
+const testSuffix = policyset.TestSuffix
 
 // read parses the policies and data in the given files and directories. If files are invalid, the error
 // contains a loader.Errors.
@@ -38,12 +37,8 @@ func ignored(path string, info fs.FileInfo, depth int) bool {
 }
 
 // ignoredByTests is like ignored, but doesn't skip tests.
-func ignoredByTests(path string, info fs.FileInfo, _ int) bool {
-	name := info.Name()
-	if strings.HasPrefix(name, ".") && name != "." && name != ".." {
-		return true
-	}
-	return !info.IsDir() && !slices.Contains([]string{".rego", ".json", ".yaml", ".yml"}, filepath.Ext(path))
+func ignoredByTests(_ string, info fs.FileInfo, _ int) bool {
+	return policyset.Ignored(info.Name(), info.IsDir())
 }
 
 // withTests adds the test file NAME_test.rego for each policy file NAME.rego. Directories already include
@@ -78,12 +73,10 @@ func checkPaths(paths []string) error {
 // fingerprint returns an ID for the content of the paths. It's the same after a restart, and changes with
 // the content.
 func fingerprint(paths []string) (string, error) {
-	sum := sha256.New()
-	for _, root := range paths {
-		err := walk(root, func(rel string, data []byte) {
-			fmt.Fprintf(sum, "%s %d\n", rel, len(data))
-			sum.Write(data)
-		})
+	sets := make([]policyset.Set, len(paths))
+	for i, root := range paths {
+		sets[i] = policyset.Set{}
+		err := walk(root, func(rel string, data []byte) { sets[i][filepath.ToSlash(rel)] = string(data) })
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", fmt.Errorf("%s does not exist", root)
 		}
@@ -91,7 +84,7 @@ func fingerprint(paths []string) (string, error) {
 			return "", fmt.Errorf("read policies: %w", err)
 		}
 	}
-	return hex.EncodeToString(sum.Sum(nil))[:16], nil
+	return policyset.Revision(sets...), nil
 }
 
 // walk reads every file below root that isn't ignored.

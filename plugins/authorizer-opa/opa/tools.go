@@ -27,7 +27,7 @@ func (a *Authorizer) paths(given []string) ([]string, error) {
 	return given, checkPaths(given)
 }
 
-// policyAt returns the active policy, or loads the one at the given paths.
+// policyAt returns the active policy, or loads the one at the given paths. Both have the shared teams.
 func (a *Authorizer) policyAt(ctx context.Context, given []string) (*policy, error) {
 	if p := a.current.Load(); p != nil && len(given) == 0 {
 		return p, nil
@@ -37,6 +37,9 @@ func (a *Authorizer) policyAt(ctx context.Context, given []string) (*policy, err
 		return nil, err
 	}
 	p, err := load(ctx, paths, a.config.Package, time.Now())
+	if err == nil {
+		p, err = p.withTeams(ctx, a.sharedTeams())
+	}
 	return p, failedPrecondition(err)
 }
 

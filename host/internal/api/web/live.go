@@ -33,11 +33,11 @@ type stream struct {
 	principal string // all that policies know about who
 	slots     []*slot
 
-	sight    *census.Sight
-	refusal  *frame // why there is no sight
-	revision string
-	checked  time.Time
-	written  time.Time
+	sight      *census.Sight
+	refusal    *frame // why there is no sight
+	generation uint64 // of the policies
+	checked    time.Time
+	written    time.Time
 }
 
 // slot is one of a stream's views.
@@ -159,22 +159,22 @@ func (s *stream) update(ctx context.Context, c *census.Census) error {
 }
 
 func (s *stream) checkPermissions(ctx context.Context) {
-	revision := s.Control.Revision().ID
-	if revision == s.revision && time.Since(s.checked) < recheck && (s.sight == nil || !s.sight.Behind()) {
+	generation := s.Control.Generation()
+	if generation == s.generation && time.Since(s.checked) < recheck && (s.sight == nil || !s.sight.Behind()) {
 		return
 	}
 	var err error
 	if s.sight, err = s.index.Sight(ctx, s.who); err != nil {
 		s.refusal = failed(err)
 	}
-	s.revision, s.checked = revision, time.Now()
+	s.generation, s.checked = generation, time.Now()
 }
 
 // latest returns the latest frame of a slot. If the viewer's permissions have changed, it moves the slot to another view.
 func (s *stream) latest(ctx context.Context, one *slot, c *census.Census) *frame {
 	key := viewKey{address: one.address, sight: s.sight}
 	if one.kind.ask != nil {
-		key = viewKey{address: one.address, principal: s.principal, revision: s.revision}
+		key = viewKey{address: one.address, principal: s.principal, generation: s.generation}
 	} else if s.sight == nil {
 		return s.refusal
 	}

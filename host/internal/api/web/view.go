@@ -40,11 +40,12 @@ func (u *UI) table() map[string]kind {
 	}
 }
 
-// viewKey identifies a view and who may watch it: everybody with a sight, or one principal under one revision.
+// viewKey identifies a view and who may watch it: everybody with a sight, or one principal under one generation of the policies.
 type viewKey struct {
-	address             string
-	sight               *census.Sight
-	principal, revision string
+	address    string
+	sight      *census.Sight
+	principal  string
+	generation uint64
 }
 
 // sharedView is a view that is rendered once for all who watch it.

@@ -37,8 +37,14 @@ func (p *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	if err := p.Control.CheckRead(r.Context(), who, "/plugins"); err != nil {
 		return endpoint.AccessError(err)
 	}
+	all, revision := p.Host.List(), p.Control.Revision()
+	for i := range all {
+		if all[i].Kind == "authorizer" && revision.ID != "" {
+			all[i].Policies = &plugin.Policies{Revision: revision.ID, Shared: revision.SharedPolicies, SharedTeams: revision.SharedTeams}
+		}
+	}
 	w.Header().Set("Content-Type", "application/json")
-	return json.NewEncoder(w).Encode(p.Host.List())
+	return json.NewEncoder(w).Encode(all)
 }
 
 // reload reads the configuration again and restarts a plugin with it. The parameters are the plugin's kind and name. It

@@ -130,8 +130,8 @@ func (a *Authorizer) report(r contract.Revision) {
 		warning = "decisions aren't reaching the decision log: " + display.Excerpt(r.LogProblem, maxProblem)
 	}
 	a.plugin.Warn(warning)
-	if r.Problem == "" {
-		a.plugin.Report("")
+	if r.Problem == "" || r.ID == contract.NoPolicy {
+		a.plugin.Report(r.Problem)
 		return
 	}
 	a.plugin.Report(fmt.Sprintf("new policies rejected; still using revision %s: %s", r.ID, r.Problem))

@@ -132,12 +132,16 @@ func AnswerFromProto(p *authorizerv1.AuthorizeResponse) authorizer.Answer {
 
 // RevisionToProto encodes a revision.
 func RevisionToProto(r authorizer.Revision) *authorizerv1.RevisionsResponse {
-	return &authorizerv1.RevisionsResponse{Revision: r.ID, Loaded: convert.TimeToProto(r.Loaded), Problem: r.Problem, LogProblem: r.LogProblem}
+	return &authorizerv1.RevisionsResponse{
+		Revision: r.ID, Loaded: convert.TimeToProto(r.Loaded), Problem: r.Problem, LogProblem: r.LogProblem,
+		SharedPolicies: r.SharedPolicies, SharedTeams: r.SharedTeams,
+	}
 }
 
 // RevisionFromProto decodes a revision.
 func RevisionFromProto(p *authorizerv1.RevisionsResponse) authorizer.Revision {
 	return authorizer.Revision{
 		ID: p.GetRevision(), Loaded: convert.TimeFromProto(p.GetLoaded()), Problem: p.GetProblem(), LogProblem: p.GetLogProblem(),
+		SharedPolicies: p.GetSharedPolicies(), SharedTeams: p.GetSharedTeams(),
 	}
 }

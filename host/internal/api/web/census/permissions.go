@@ -31,7 +31,7 @@ const (
 )
 
 func permissionsOf(ctx context.Context, control *auth.Control, who auth.Principal) (*permissions, error) {
-	key, revision := "", control.Revision().ID
+	key, generation := "", control.Generation()
 	var views []*auth.View
 	for _, action := range []authorizer.Action{authorizer.ViewFramework, authorizer.ViewTask, authorizer.ViewRole} {
 		v, err := control.View(ctx, who, action)
@@ -40,7 +40,7 @@ func permissionsOf(ctx context.Context, control *auth.Control, who auth.Principa
 		}
 		condition, ok := v.Condition()
 		if !ok {
-			condition = fmt.Sprintf("%q %q %q %q %d", who.Name, who.Groups, who.Claims, revision, time.Now().Truncate(keepDecisions).Unix())
+			condition = fmt.Sprintf("%q %q %q %d %d", who.Name, who.Groups, who.Claims, generation, time.Now().Truncate(keepDecisions).Unix())
 		}
 		key, views = key+condition+"\n", append(views, v)
 	}

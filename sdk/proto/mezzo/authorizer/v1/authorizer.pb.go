@@ -895,12 +895,18 @@ func (*RevisionsRequest) Descriptor() ([]byte, []int) {
 type RevisionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Different policies have different revisions. The same policy keeps its revision after a restart.
+	// It's "none" while the plugin has no policy, and the problem then says why.
+	// If decisions change with the shared teams, send the same revision again: the host then drops what it has cached.
 	Revision string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	Loaded   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=loaded,proto3" json:"loaded,omitempty"`
 	// Why a newer policy was rejected. Empty if there is no problem.
 	Problem string `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"`
 	// Why decisions aren't reaching the plugin's decision log. Empty if they are, or if it has none.
-	LogProblem    string `protobuf:"bytes,4,opt,name=log_problem,json=logProblem,proto3" json:"log_problem,omitempty"`
+	LogProblem string `protobuf:"bytes,4,opt,name=log_problem,json=logProblem,proto3" json:"log_problem,omitempty"`
+	// Set if the plugin takes its policies from its shared document "policies", which `mezzo policy push` writes.
+	SharedPolicies bool `protobuf:"varint,5,opt,name=shared_policies,json=sharedPolicies,proto3" json:"shared_policies,omitempty"`
+	// Set if its decisions use the shared teams, which `mezzo team apply` writes.
+	SharedTeams   bool `protobuf:"varint,6,opt,name=shared_teams,json=sharedTeams,proto3" json:"shared_teams,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -963,6 +969,20 @@ func (x *RevisionsResponse) GetLogProblem() string {
 	return ""
 }
 
+func (x *RevisionsResponse) GetSharedPolicies() bool {
+	if x != nil {
+		return x.SharedPolicies
+	}
+	return false
+}
+
+func (x *RevisionsResponse) GetSharedTeams() bool {
+	if x != nil {
+		return x.SharedTeams
+	}
+	return false
+}
+
 var File_mezzo_authorizer_v1_authorizer_proto protoreflect.FileDescriptor
 
 const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
@@ -1019,13 +1039,15 @@ const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
 	"\x04Path\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\tR\x05steps\x12\x0e\n" +
 	"\x02up\x18\x02 \x01(\rR\x02up\"\x12\n" +
-	"\x10RevisionsRequest\"\x9e\x01\n" +
+	"\x10RevisionsRequest\"\xea\x01\n" +
 	"\x11RevisionsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\tR\brevision\x122\n" +
 	"\x06loaded\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06loaded\x12\x18\n" +
 	"\aproblem\x18\x03 \x01(\tR\aproblem\x12\x1f\n" +
 	"\vlog_problem\x18\x04 \x01(\tR\n" +
-	"logProblem*\xed\x01\n" +
+	"logProblem\x12'\n" +
+	"\x0fshared_policies\x18\x05 \x01(\bR\x0esharedPolicies\x12!\n" +
+	"\fshared_teams\x18\x06 \x01(\bR\vsharedTeams*\xed\x01\n" +
 	"\x02Op\x12\x12\n" +
 	"\x0eOP_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aOP_TRUE\x10\x01\x12\f\n" +

@@ -1,0 +1,99 @@
+package opa
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// candidate is what one source of policies has to offer.
+type candidate struct {
+	// policy is the last version that compiled, or nil.
+	policy *policy
+	// problem is why a newer version was rejected, or why there is none.
+	problem error
+}
+
+// offer takes the outcome of loading the newest version.
+func (c *candidate) offer(p *policy, err error) {
+	if c.problem = err; err == nil {
+		c.policy = p
+	}
+}
+
+// reload activates the newest version of the folder or the bundle if it compiles, unless pushed policies have replaced them.
+func (a *Authorizer) reload(ctx context.Context) {
+	p, err := a.newest(ctx)
+	if err != nil && ctx.Err() != nil {
+		return
+	}
+	a.switching.Lock()
+	defer a.switching.Unlock()
+	a.local.offer(p, err)
+	if a.documents != nil || !a.config.Shared { // the first documents may say that the folder no longer applies
+		a.activate(ctx)
+	}
+}
+
+// activate puts the pushed policies in force, or else the local ones, with the shared teams. The caller holds switching.
+func (a *Authorizer) activate(ctx context.Context) {
+	c := cmp.Or(a.pushed, &a.local)
+	next, err := a.complete(ctx, c.policy)
+	if err = cmp.Or(err, c.problem); ctx.Err() != nil {
+		return
+	}
+	previous := a.current.Load()
+	if !a.publish(next, errorText(err)) {
+		return
+	}
+	switch {
+	case next == nil:
+		a.log.Warn("no policies; refusing all decisions", "error", err)
+	case err != nil:
+		a.log.Error("new policies rejected; still using the previous ones", "error", err, "revision", next.revision)
+	case next != previous:
+		for _, w := range next.warnings() {
+			a.log.Warn("warning about the policies", "warning", w)
+		}
+		a.log.Info("policies reloaded", "revision", next.revision, "pushed", a.pushed != nil, "teams", a.documents[document.Teams()].Revision())
+	}
+}
+
+// complete lays the shared teams over a policy. It returns the active policy if that is the same, or if the teams are invalid.
+func (a *Authorizer) complete(ctx context.Context, p *policy) (*policy, error) {
+	active, t := a.current.Load(), a.documents[document.Teams()].Data
+	switch {
+	case p == nil:
+		return nil, nil
+	case active != nil && active.revision == p.revision && bytes.Equal(active.teams, t):
+		return active, nil
+	}
+	next, err := p.withTeams(ctx, t)
+	if err != nil {
+		return active, err
+	}
+	return next, nil
+}
+
+// publish sets the active policy and the problem, and reports whether one of them has changed.
+func (a *Authorizer) publish(p *policy, problem string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if p == a.current.Load() && problem == a.problem {
+		return false
+	}
+	a.current.Store(p)
+	a.problem = problem
+	close(a.changed)
+	a.changed = make(chan struct{})
+	return true
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

@@ -1,0 +1,78 @@
+package opa
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing/fstest"
+	"time"
+
+	"github.com/open-policy-agent/opa/v1/loader"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+var _ document.Reader = (*Authorizer)(nil)
+
+// errNotPushed is the problem of an authorizer that waits for its first shared policies.
+var errNotPushed = errors.New("no shared policies have arrived from the masters yet; " +
+	"if nobody has pushed any, run `mezzo policy push --recover /etc/mezzo/master.hcl FOLDER` on a master's machine")
+
+// takesPushes reports whether pushed policies apply. They never replace a bundle, or a push would get around the bundle's signature.
+func (c Config) takesPushes() bool { return c.Shared && c.Bundle == nil }
+
+// UpdateDocuments implements document.Reader. The tools use the teams whatever the configuration says, because their caller decides
+// whether to pass any.
+func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) error {
+	if !a.config.Shared && !a.toolsOnly {
+		return nil
+	}
+	a.switching.Lock()
+	defer a.switching.Unlock()
+	key := document.Key{Owner: a.name, Name: policyset.Document}
+	before := a.documents[key]
+	a.documents.Apply(u)
+	if a.toolsOnly {
+		return nil
+	}
+	switch now := a.documents[key]; {
+	case now.Version == 0 || !a.config.takesPushes():
+		a.pushed = nil
+	case now.Revision() != before.Revision():
+		if a.pushed == nil {
+			a.pushed = &candidate{policy: a.current.Load()} // it stays in force if the first push is rejected
+		}
+		a.pushed.offer(compilePushed(ctx, now.Data, a.config.Package))
+	}
+	a.activate(ctx)
+	return ctx.Err() // an update that was cut short must be repeated
+}
+
+// sharedTeams returns the teams that the host has passed last.
+func (a *Authorizer) sharedTeams() teams {
+	a.switching.Lock()
+	defer a.switching.Unlock()
+	return a.documents[document.Teams()].Data
+}
+
+// compilePushed compiles the policies in a document.
+func compilePushed(ctx context.Context, data []byte, entry string) (*policy, error) {
+	set, err := policyset.Decode(data)
+	if err != nil {
+		return nil, err
+	}
+	folder := fstest.MapFS{}
+	for name, content := range set {
+		folder[name] = &fstest.MapFile{Data: []byte(content)}
+	}
+	files, err := loader.NewFileLoader().WithFS(folder).Filtered([]string{"."}, ignored)
+	if err != nil {
+		return nil, fmt.Errorf("read policies: %w", err)
+	}
+	p := &policy{revision: set.Revision(), loaded: time.Now(), entry: entry, data: files.Documents}
+	if err := p.compile(ctx, files.ParsedModules()); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
