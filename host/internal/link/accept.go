@@ -95,7 +95,7 @@ func (s *Server) welcome(r *receiver, who identity, hello *linkv1.Hello, quiet t
 	c := newConn(who.peer)
 	c.omits = slices.Contains(hello.GetCapabilities(), linkv1.OmittedDescriptions)
 	out := &sender{conn: r.conn, next: c.next, fail: c.cancel, quiet: quiet}
-	c.control.wake, c.data.wake = out.wake, out.wake
+	c.control.wake, c.data.wake, c.feed.wake, c.documents = out.wake, out.wake, out.wake, s.documents
 	out.start()
 	t, err := s.open(c)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -62,6 +63,8 @@ type Client struct {
 	dial    Dial
 	agent   Agent
 	log     *slog.Logger
+	// subscriber is nil without Subscribe.
+	subscriber *Subscriber
 
 	mu      sync.Mutex
 	live    *connection
@@ -74,6 +77,10 @@ type connection struct {
 	control, data queue[*linkv1.ToMaster]
 	cancel        context.CancelCauseFunc
 	over          chan struct{} // closed when the connection has ended
+	// written gets the answer to WriteDocuments.
+	written chan *linkv1.DocumentsWritten
+	// subscriber is nil unless both ends have documents.
+	subscriber *Subscriber
 }
 
 // next returns the next message to send, errEmpty or errFinished.
@@ -98,6 +105,11 @@ func NewClient(masters []string, dial Dial, a Agent, log *slog.Logger) *Client {
 
 // Run keeps the agent connected until ctx ends.
 func (c *Client) Run(ctx context.Context) {
+	if c.subscriber != nil {
+		var saving sync.WaitGroup
+		saving.Go(func() { c.subscriber.run(ctx) })
+		defer saving.Wait()
+	}
 	wait := backoff.Backoff{First: minRedial, Last: maxRedial}
 	logged := map[string]string{} // the last error of each address, so that it's logged only once
 	for next, lost := 0, false; ctx.Err() == nil; next++ {
@@ -244,6 +256,10 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 		return false, err
 	}
 	s := &connection{id: first.GetWelcome().GetConnection(), master: addr, cancel: cancel, over: make(chan struct{})}
+	if c.subscriber != nil && slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Documents) {
+		s.subscriber, s.written = c.subscriber, make(chan *linkv1.DocumentsWritten, 1)
+		defer c.subscriber.use(nil)
+	}
 	out := &sender{conn: conn, next: s.next, fail: cancel, quiet: heartbeat}
 	s.control.wake, s.data.wake = out.wake, out.wake
 	out.start()
@@ -340,6 +356,9 @@ func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error 
 		}
 		if open := msg.GetOpenTunnel(); open != nil {
 			go c.tunnel(ctx, s.master, open.GetTicket())
+			continue
+		}
+		if s.subscriber != nil && s.subscriber.receive(s, msg) {
 			continue
 		}
 		described.restore(msg)

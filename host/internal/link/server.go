@@ -26,8 +26,8 @@ import (
 type Handler interface {
 	// Connected reports a new agent. principal is its authenticated name, or empty.
 	Connected(conn, principal, address string, hello *linkv1.Hello)
-	// Queue reports any message other than Hello and CreditRequest. It returns how much memory the message takes until
-	// the handler is done with it.
+	// Queue reports any message other than Hello, CreditRequest and those about documents. It returns how much memory the message
+	// takes until the handler is done with it.
 	Queue(conn string, msg *linkv1.ToMaster) (bytes int)
 	// Settle waits until the handler is done with the messages that it has received so far. Agents that send much wait for it.
 	Settle()
@@ -46,6 +46,7 @@ type Server struct {
 	handshake Handshake
 	peers     peers
 	log       *slog.Logger
+	documents *publisher // nil without Publish
 	stopped   context.Context //nolint:containedctx // ends with the server
 	stop      context.CancelFunc
 	// tickets has the awaited tunnels.
@@ -77,6 +78,14 @@ type conn struct {
 	// omits is set if the agent has linkv1.OmittedDescriptions. Only next uses described.
 	omits     bool
 	described lastDescription
+
+	documents *publisher // nil without Publish
+	feed      feed
+	// sentData is set if it's the feed's turn. Only pop uses it.
+	sentData bool
+	// writing is set from a WriteDocuments until its answer, and written is when the last one began to commit.
+	writing atomic.Bool
+	written time.Time
 
 	mu sync.Mutex
 	// updates are the queued descriptions of frameworks, by the framework's id. It's nil while there are none, because maps don't shrink.
@@ -160,6 +169,9 @@ func (s *Server) Send(id string, msg *linkv1.ToAgent) {
 	if removed := msg.GetShutdownFramework(); removed != nil {
 		c.dropDescription(removed.GetFrameworkId())
 	}
+	if msg.GetRegistered() != nil || msg.GetRefused() != nil {
+		c.feed.accept(msg.GetRegistered().GetAgentId())
+	}
 	switch {
 	case size > linkv1.MaxMessage:
 		s.log.Error("dropped a message that is too long for an agent", "conn", id, "type", fmt.Sprintf("%T", msg.Body), "bytes", size)
@@ -203,7 +215,8 @@ func (s *Server) sendToExecutor(c *conn, msg *linkv1.ToAgent, bytes int) {
 // isReaction reports whether an agent can make the master send any number of such messages.
 func isReaction(m *linkv1.ToAgent) bool {
 	switch body := m.Body.(type) {
-	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused, *linkv1.ToAgent_Credit:
+	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused, *linkv1.ToAgent_Credit,
+		*linkv1.ToAgent_DocumentsWritten:
 		return true
 	case *linkv1.ToAgent_KillTask:
 		return body.KillTask.GetKilledBy() == linkv1.ByMaster
@@ -240,10 +253,7 @@ func (c *conn) dropDescription(framework string) {
 // next returns the next message to send, or errEmpty.
 func (c *conn) next() (proto.Message, error) {
 	for {
-		msg, err := c.control.pop()
-		if err != nil {
-			msg, err = c.data.pop()
-		}
+		msg, err := c.pop()
 		c.dequeued(msg)
 		if err != nil {
 			c.described = nil // an idle connection must not keep it in memory
@@ -285,6 +295,7 @@ func isLosable(m *linkv1.ToAgent) bool { return m.GetMessage() != nil || m.GetAc
 // Close ends a connection after a second, in which queued messages can still be sent.
 func (s *Server) Close(id string) {
 	if _, c := s.find(id); c != nil {
+		c.feed.accept("")
 		time.AfterFunc(time.Second, func() { c.cancel(errClosedByMaster) })
 	}
 }
@@ -302,6 +313,9 @@ func (s *Server) open(c *conn) (*term, error) {
 		MasterInfo: s.term.welcome.MasterInfo, Connection: c.id, AnonymousClients: s.term.welcome.AnonymousClients, NoRoot: s.term.welcome.NoRoot,
 	}
 	w.Capabilities = append(slices.Clone(w.Capabilities), linkv1.Credits)
+	if s.documents != nil {
+		w.Capabilities = append(w.Capabilities, linkv1.Documents)
+	}
 	c.control.push(&linkv1.ToAgent{Epoch: s.term.epoch, Body: &linkv1.ToAgent_Welcome{Welcome: w}}, 0, maxQueuedBytes)
 	return s.term, nil
 }
@@ -334,6 +348,10 @@ func (c *conn) receive(s *Server, h Handler, r *receiver) bool {
 	if request := msg.GetCreditRequest(); request != nil {
 		s.Send(c.id, &linkv1.ToAgent{Body: &linkv1.ToAgent_Credit{Credit: &linkv1.Credit{Account: request.GetAccount()}}})
 		return true
+	}
+	switch msg.Body.(type) {
+	case *linkv1.ToMaster_ReadDocuments, *linkv1.ToMaster_WriteDocuments, *linkv1.ToMaster_Revisions:
+		return c.receiveShared(s, msg)
 	}
 	// Costly messages keep their seats until they're handled. That limits their memory, and how long calls wait behind them.
 	costly := length > shortMessage || msg.GetRegister() != nil

@@ -17,5 +17,8 @@ const Credits = "credits"
 // NewAddresses is the capability in Welcome of masters that let an agent return with another address. Others tell it to end its tasks.
 const NewAddresses = "new-addresses"
 
+// Documents is the capability in Welcome of masters that accept ReadDocuments, WriteDocuments and Revisions.
+const Documents = "documents"
+
 // ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.
 const ByMaster = "the master"

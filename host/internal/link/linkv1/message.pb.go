@@ -44,6 +44,9 @@ type ToMaster struct {
 	//	*ToMaster_RefusalChanged
 	//	*ToMaster_OperationUpdate
 	//	*ToMaster_CreditRequest
+	//	*ToMaster_ReadDocuments
+	//	*ToMaster_WriteDocuments
+	//	*ToMaster_Revisions
 	Body          isToMaster_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -185,6 +188,33 @@ func (x *ToMaster) GetCreditRequest() *CreditRequest {
 	return nil
 }
 
+func (x *ToMaster) GetReadDocuments() *ReadDocuments {
+	if x != nil {
+		if x, ok := x.Body.(*ToMaster_ReadDocuments); ok {
+			return x.ReadDocuments
+		}
+	}
+	return nil
+}
+
+func (x *ToMaster) GetWriteDocuments() *WriteDocuments {
+	if x != nil {
+		if x, ok := x.Body.(*ToMaster_WriteDocuments); ok {
+			return x.WriteDocuments
+		}
+	}
+	return nil
+}
+
+func (x *ToMaster) GetRevisions() *Revisions {
+	if x != nil {
+		if x, ok := x.Body.(*ToMaster_Revisions); ok {
+			return x.Revisions
+		}
+	}
+	return nil
+}
+
 type isToMaster_Body interface {
 	isToMaster_Body()
 }
@@ -233,6 +263,18 @@ type ToMaster_CreditRequest struct {
 	CreditRequest *CreditRequest `protobuf:"bytes,30,opt,name=credit_request,json=creditRequest,proto3,oneof"`
 }
 
+type ToMaster_ReadDocuments struct {
+	ReadDocuments *ReadDocuments `protobuf:"bytes,40,opt,name=read_documents,json=readDocuments,proto3,oneof"`
+}
+
+type ToMaster_WriteDocuments struct {
+	WriteDocuments *WriteDocuments `protobuf:"bytes,41,opt,name=write_documents,json=writeDocuments,proto3,oneof"`
+}
+
+type ToMaster_Revisions struct {
+	Revisions *Revisions `protobuf:"bytes,42,opt,name=revisions,proto3,oneof"`
+}
+
 func (*ToMaster_Hello) isToMaster_Body() {}
 
 func (*ToMaster_Register) isToMaster_Body() {}
@@ -254,6 +296,12 @@ func (*ToMaster_RefusalChanged) isToMaster_Body() {}
 func (*ToMaster_OperationUpdate) isToMaster_Body() {}
 
 func (*ToMaster_CreditRequest) isToMaster_Body() {}
+
+func (*ToMaster_ReadDocuments) isToMaster_Body() {}
+
+func (*ToMaster_WriteDocuments) isToMaster_Body() {}
+
+func (*ToMaster_Revisions) isToMaster_Body() {}
 
 // ToAgent is a message from the leading master. It carries the epoch, which is the master's term of leadership. An
 // agent ignores messages whose epoch is older than the latest it has seen.
@@ -280,6 +328,8 @@ type ToAgent struct {
 	//	*ToAgent_AcknowledgeOperation
 	//	*ToAgent_OpenTunnel
 	//	*ToAgent_Credit
+	//	*ToAgent_DocumentUpdate
+	//	*ToAgent_DocumentsWritten
 	Body isToAgent_Body `protobuf_oneof:"body"`
 	// The W3C trace context of the call that caused the message. Empty unless it is traced.
 	Traceparent   string `protobuf:"bytes,100,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -493,6 +543,24 @@ func (x *ToAgent) GetCredit() *Credit {
 	return nil
 }
 
+func (x *ToAgent) GetDocumentUpdate() *DocumentUpdate {
+	if x != nil {
+		if x, ok := x.Body.(*ToAgent_DocumentUpdate); ok {
+			return x.DocumentUpdate
+		}
+	}
+	return nil
+}
+
+func (x *ToAgent) GetDocumentsWritten() *DocumentsWritten {
+	if x != nil {
+		if x, ok := x.Body.(*ToAgent_DocumentsWritten); ok {
+			return x.DocumentsWritten
+		}
+	}
+	return nil
+}
+
 func (x *ToAgent) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
@@ -576,6 +644,14 @@ type ToAgent_Credit struct {
 	Credit *Credit `protobuf:"bytes,31,opt,name=credit,proto3,oneof"`
 }
 
+type ToAgent_DocumentUpdate struct {
+	DocumentUpdate *DocumentUpdate `protobuf:"bytes,40,opt,name=document_update,json=documentUpdate,proto3,oneof"`
+}
+
+type ToAgent_DocumentsWritten struct {
+	DocumentsWritten *DocumentsWritten `protobuf:"bytes,41,opt,name=documents_written,json=documentsWritten,proto3,oneof"`
+}
+
 func (*ToAgent_Welcome) isToAgent_Body() {}
 
 func (*ToAgent_Registered) isToAgent_Body() {}
@@ -611,6 +687,10 @@ func (*ToAgent_AcknowledgeOperation) isToAgent_Body() {}
 func (*ToAgent_OpenTunnel) isToAgent_Body() {}
 
 func (*ToAgent_Credit) isToAgent_Body() {}
+
+func (*ToAgent_DocumentUpdate) isToAgent_Body() {}
+
+func (*ToAgent_DocumentsWritten) isToAgent_Body() {}
 
 // Hello is the first message on a new connection.
 type Hello struct {
@@ -2788,11 +2868,483 @@ func (x *Credit) GetAccount() []byte {
 	return nil
 }
 
+// ReadDocuments subscribes a registered agent to shared documents, and replaces its previous subscription. The master answers with what
+// differs, and then sends changes. This message and the following ones are only for masters with the capability Documents.
+type ReadDocuments struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Greater than that of all earlier subscriptions on this connection.
+	Number uint64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The owners whose documents the agent reads. An item such as "mezzo/teams" stands for one of the documents of Mezzo itself.
+	Owners []string `protobuf:"bytes,2,rep,name=owners,proto3" json:"owners,omitempty"`
+	// The documents in the agent's copy. If it lists none, the master sends a complete update.
+	Known         []*KnownDocument `protobuf:"bytes,3,rep,name=known,proto3" json:"known,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadDocuments) Reset() {
+	*x = ReadDocuments{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadDocuments) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadDocuments) ProtoMessage() {}
+
+func (x *ReadDocuments) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadDocuments.ProtoReflect.Descriptor instead.
+func (*ReadDocuments) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *ReadDocuments) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *ReadDocuments) GetOwners() []string {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
+func (x *ReadDocuments) GetKnown() []*KnownDocument {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
+// KnownDocument describes a document that an agent has.
+type KnownDocument struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Owner   string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Version uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// A hash of the data. Versions are used again after a backup has been restored.
+	Revision      string `protobuf:"bytes,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KnownDocument) Reset() {
+	*x = KnownDocument{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KnownDocument) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KnownDocument) ProtoMessage() {}
+
+func (x *KnownDocument) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KnownDocument.ProtoReflect.Descriptor instead.
+func (*KnownDocument) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *KnownDocument) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *KnownDocument) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KnownDocument) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *KnownDocument) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
+// DocumentUpdate is a piece of an update of the agent's copy. The agent applies all pieces together, after the one with `last`. They have
+// no epoch, because only a master that has registered the agent on this connection sends them.
+type DocumentUpdate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the first piece after a ReadDocuments, the number of that subscription. Until it arrives, the agent drops all pieces.
+	Subscription uint64          `protobuf:"varint,1,opt,name=subscription,proto3" json:"subscription,omitempty"`
+	Parts        []*DocumentPart `protobuf:"bytes,2,rep,name=parts,proto3" json:"parts,omitempty"`
+	Last         bool            `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	// Set with `last` if the update has all of the agent's documents. The agent then deletes the others.
+	Complete      bool `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentUpdate) Reset() {
+	*x = DocumentUpdate{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentUpdate) ProtoMessage() {}
+
+func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentUpdate.ProtoReflect.Descriptor instead.
+func (*DocumentUpdate) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *DocumentUpdate) GetSubscription() uint64 {
+	if x != nil {
+		return x.Subscription
+	}
+	return 0
+}
+
+func (x *DocumentUpdate) GetParts() []*DocumentPart {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *DocumentUpdate) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *DocumentUpdate) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+// DocumentPart is a document, a part of a large one, or its deletion. The audience is always the cluster.
+type DocumentPart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Owner string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// In a DocumentUpdate, the document's version. In WriteDocuments, the version that it replaces.
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Data    []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	// Set if data continues that of the previous part.
+	Continues     bool `protobuf:"varint,5,opt,name=continues,proto3" json:"continues,omitempty"`
+	Deleted       bool `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentPart) Reset() {
+	*x = DocumentPart{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentPart) ProtoMessage() {}
+
+func (x *DocumentPart) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentPart.ProtoReflect.Descriptor instead.
+func (*DocumentPart) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *DocumentPart) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *DocumentPart) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DocumentPart) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *DocumentPart) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *DocumentPart) GetContinues() bool {
+	if x != nil {
+		return x.Continues
+	}
+	return false
+}
+
+func (x *DocumentPart) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+// WriteDocuments changes the agent's own entries: all of them, or none. The agent sends the next one only after the answer.
+type WriteDocuments struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*DocumentPart        `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteDocuments) Reset() {
+	*x = WriteDocuments{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteDocuments) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteDocuments) ProtoMessage() {}
+
+func (x *WriteDocuments) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteDocuments.ProtoReflect.Descriptor instead.
+func (*WriteDocuments) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *WriteDocuments) GetChanges() []*DocumentPart {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+// DocumentsWritten answers WriteDocuments.
+type DocumentsWritten struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Version uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// Why nothing was written. Empty after a success.
+	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// Set if a document has another version than the change replaces.
+	Conflict bool `protobuf:"varint,3,opt,name=conflict,proto3" json:"conflict,omitempty"`
+	// Set if this master can't write now, because it's no longer the leader.
+	NoLeader      bool `protobuf:"varint,4,opt,name=no_leader,json=noLeader,proto3" json:"no_leader,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentsWritten) Reset() {
+	*x = DocumentsWritten{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentsWritten) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentsWritten) ProtoMessage() {}
+
+func (x *DocumentsWritten) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentsWritten.ProtoReflect.Descriptor instead.
+func (*DocumentsWritten) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *DocumentsWritten) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *DocumentsWritten) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *DocumentsWritten) GetConflict() bool {
+	if x != nil {
+		return x.Conflict
+	}
+	return false
+}
+
+func (x *DocumentsWritten) GetNoLeader() bool {
+	if x != nil {
+		return x.NoLeader
+	}
+	return false
+}
+
+// Revisions says what a registered agent uses now. Each field is empty if the agent has no such thing.
+type Revisions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Policies      string                 `protobuf:"bytes,1,opt,name=policies,proto3" json:"policies,omitempty"`
+	Teams         string                 `protobuf:"bytes,2,opt,name=teams,proto3" json:"teams,omitempty"`
+	Logins        string                 `protobuf:"bytes,3,opt,name=logins,proto3" json:"logins,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revisions) Reset() {
+	*x = Revisions{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revisions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revisions) ProtoMessage() {}
+
+func (x *Revisions) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revisions.ProtoReflect.Descriptor instead.
+func (*Revisions) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Revisions) GetPolicies() string {
+	if x != nil {
+		return x.Policies
+	}
+	return ""
+}
+
+func (x *Revisions) GetTeams() string {
+	if x != nil {
+		return x.Teams
+	}
+	return ""
+}
+
+func (x *Revisions) GetLogins() string {
+	if x != nil {
+		return x.Logins
+	}
+	return ""
+}
+
 var File_mezzo_link_v1_message_proto protoreflect.FileDescriptor
 
 const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\xcb\x05\n" +
+	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\x96\a\n" +
 	"\bToMaster\x12,\n" +
 	"\x05hello\x18\x01 \x01(\v2\x14.mezzo.link.v1.HelloH\x00R\x05hello\x125\n" +
 	"\bregister\x18\x02 \x01(\v2\x17.mezzo.link.v1.RegisterH\x00R\bregister\x12;\n" +
@@ -2806,8 +3358,12 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x11resources_changed\x18\b \x01(\v2\x1f.mezzo.link.v1.ResourcesChangedH\x00R\x10resourcesChanged\x12H\n" +
 	"\x0frefusal_changed\x18\t \x01(\v2\x1d.mezzo.link.v1.RefusalChangedH\x00R\x0erefusalChanged\x12K\n" +
 	"\x10operation_update\x18\x14 \x01(\v2\x1e.mezzo.link.v1.OperationUpdateH\x00R\x0foperationUpdate\x12E\n" +
-	"\x0ecredit_request\x18\x1e \x01(\v2\x1c.mezzo.link.v1.CreditRequestH\x00R\rcreditRequestB\x06\n" +
-	"\x04body\"\xa5\t\n" +
+	"\x0ecredit_request\x18\x1e \x01(\v2\x1c.mezzo.link.v1.CreditRequestH\x00R\rcreditRequest\x12E\n" +
+	"\x0eread_documents\x18( \x01(\v2\x1c.mezzo.link.v1.ReadDocumentsH\x00R\rreadDocuments\x12H\n" +
+	"\x0fwrite_documents\x18) \x01(\v2\x1d.mezzo.link.v1.WriteDocumentsH\x00R\x0ewriteDocuments\x128\n" +
+	"\trevisions\x18* \x01(\v2\x18.mezzo.link.v1.RevisionsH\x00R\trevisionsB\x06\n" +
+	"\x04body\"\xbf\n" +
+	"\n" +
 	"\aToAgent\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x122\n" +
 	"\awelcome\x18\x02 \x01(\v2\x16.mezzo.link.v1.WelcomeH\x00R\awelcome\x12;\n" +
@@ -2831,7 +3387,9 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x15acknowledge_operation\x18\x15 \x01(\v2#.mezzo.link.v1.AcknowledgeOperationH\x00R\x14acknowledgeOperation\x12<\n" +
 	"\vopen_tunnel\x18\x1e \x01(\v2\x19.mezzo.link.v1.OpenTunnelH\x00R\n" +
 	"openTunnel\x12/\n" +
-	"\x06credit\x18\x1f \x01(\v2\x15.mezzo.link.v1.CreditH\x00R\x06credit\x12 \n" +
+	"\x06credit\x18\x1f \x01(\v2\x15.mezzo.link.v1.CreditH\x00R\x06credit\x12H\n" +
+	"\x0fdocument_update\x18( \x01(\v2\x1d.mezzo.link.v1.DocumentUpdateH\x00R\x0edocumentUpdate\x12N\n" +
+	"\x11documents_written\x18) \x01(\v2\x1f.mezzo.link.v1.DocumentsWrittenH\x00R\x10documentsWritten\x12 \n" +
 	"\vtraceparent\x18d \x01(\tR\vtraceparentB\x06\n" +
 	"\x04body\"\x92\x01\n" +
 	"\x05Hello\x12\x18\n" +
@@ -2999,7 +3557,39 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\"\n" +
 	"\x06Credit\x12\x18\n" +
-	"\aaccount\x18\x01 \x01(\fR\aaccountBAZ?github.com/mezzo-cluster/mezzo/host/internal/link/linkv1;linkv1b\x06proto3"
+	"\aaccount\x18\x01 \x01(\fR\aaccount\"s\n" +
+	"\rReadDocuments\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
+	"\x06owners\x18\x02 \x03(\tR\x06owners\x122\n" +
+	"\x05known\x18\x03 \x03(\v2\x1c.mezzo.link.v1.KnownDocumentR\x05known\"o\n" +
+	"\rKnownDocument\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\tR\brevision\"\x97\x01\n" +
+	"\x0eDocumentUpdate\x12\"\n" +
+	"\fsubscription\x18\x01 \x01(\x04R\fsubscription\x121\n" +
+	"\x05parts\x18\x02 \x03(\v2\x1b.mezzo.link.v1.DocumentPartR\x05parts\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\bR\x04last\x12\x1a\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"\x9e\x01\n" +
+	"\fDocumentPart\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x12\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\x12\x1c\n" +
+	"\tcontinues\x18\x05 \x01(\bR\tcontinues\x12\x18\n" +
+	"\adeleted\x18\x06 \x01(\bR\adeleted\"G\n" +
+	"\x0eWriteDocuments\x125\n" +
+	"\achanges\x18\x01 \x03(\v2\x1b.mezzo.link.v1.DocumentPartR\achanges\"{\n" +
+	"\x10DocumentsWritten\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
+	"\bconflict\x18\x03 \x01(\bR\bconflict\x12\x1b\n" +
+	"\tno_leader\x18\x04 \x01(\bR\bnoLeader\"U\n" +
+	"\tRevisions\x12\x1a\n" +
+	"\bpolicies\x18\x01 \x01(\tR\bpolicies\x12\x14\n" +
+	"\x05teams\x18\x02 \x01(\tR\x05teams\x12\x16\n" +
+	"\x06logins\x18\x03 \x01(\tR\x06loginsBAZ?github.com/mezzo-cluster/mezzo/host/internal/link/linkv1;linkv1b\x06proto3"
 
 var (
 	file_mezzo_link_v1_message_proto_rawDescOnce sync.Once
@@ -3013,7 +3603,7 @@ func file_mezzo_link_v1_message_proto_rawDescGZIP() []byte {
 	return file_mezzo_link_v1_message_proto_rawDescData
 }
 
-var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*ToMaster)(nil),             // 0: mezzo.link.v1.ToMaster
 	(*ToAgent)(nil),              // 1: mezzo.link.v1.ToAgent
@@ -3049,6 +3639,13 @@ var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*OpenTunnel)(nil),           // 31: mezzo.link.v1.OpenTunnel
 	(*CreditRequest)(nil),        // 32: mezzo.link.v1.CreditRequest
 	(*Credit)(nil),               // 33: mezzo.link.v1.Credit
+	(*ReadDocuments)(nil),        // 34: mezzo.link.v1.ReadDocuments
+	(*KnownDocument)(nil),        // 35: mezzo.link.v1.KnownDocument
+	(*DocumentUpdate)(nil),       // 36: mezzo.link.v1.DocumentUpdate
+	(*DocumentPart)(nil),         // 37: mezzo.link.v1.DocumentPart
+	(*WriteDocuments)(nil),       // 38: mezzo.link.v1.WriteDocuments
+	(*DocumentsWritten)(nil),     // 39: mezzo.link.v1.DocumentsWritten
+	(*Revisions)(nil),            // 40: mezzo.link.v1.Revisions
 }
 var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	2,  // 0: mezzo.link.v1.ToMaster.hello:type_name -> mezzo.link.v1.Hello
@@ -3062,36 +3659,44 @@ var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	13, // 8: mezzo.link.v1.ToMaster.refusal_changed:type_name -> mezzo.link.v1.RefusalChanged
 	17, // 9: mezzo.link.v1.ToMaster.operation_update:type_name -> mezzo.link.v1.OperationUpdate
 	32, // 10: mezzo.link.v1.ToMaster.credit_request:type_name -> mezzo.link.v1.CreditRequest
-	3,  // 11: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
-	7,  // 12: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
-	8,  // 13: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
-	10, // 14: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
-	20, // 15: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
-	22, // 16: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
-	23, // 17: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
-	24, // 18: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
-	25, // 19: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
-	26, // 20: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
-	27, // 21: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
-	30, // 22: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
-	29, // 23: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
-	21, // 24: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
-	16, // 25: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
-	18, // 26: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
-	31, // 27: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
-	33, // 28: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
-	5,  // 29: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
-	6,  // 30: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
-	14, // 31: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
-	15, // 32: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
-	14, // 33: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
-	15, // 34: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
-	20, // 35: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	34, // 11: mezzo.link.v1.ToMaster.read_documents:type_name -> mezzo.link.v1.ReadDocuments
+	38, // 12: mezzo.link.v1.ToMaster.write_documents:type_name -> mezzo.link.v1.WriteDocuments
+	40, // 13: mezzo.link.v1.ToMaster.revisions:type_name -> mezzo.link.v1.Revisions
+	3,  // 14: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
+	7,  // 15: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
+	8,  // 16: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
+	10, // 17: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
+	20, // 18: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
+	22, // 19: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
+	23, // 20: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
+	24, // 21: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
+	25, // 22: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
+	26, // 23: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
+	27, // 24: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
+	30, // 25: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
+	29, // 26: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
+	21, // 27: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
+	16, // 28: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
+	18, // 29: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
+	31, // 30: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
+	33, // 31: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
+	36, // 32: mezzo.link.v1.ToAgent.document_update:type_name -> mezzo.link.v1.DocumentUpdate
+	39, // 33: mezzo.link.v1.ToAgent.documents_written:type_name -> mezzo.link.v1.DocumentsWritten
+	5,  // 34: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
+	6,  // 35: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
+	14, // 36: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
+	15, // 37: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
+	14, // 38: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
+	15, // 39: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
+	20, // 40: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
+	35, // 41: mezzo.link.v1.ReadDocuments.known:type_name -> mezzo.link.v1.KnownDocument
+	37, // 42: mezzo.link.v1.DocumentUpdate.parts:type_name -> mezzo.link.v1.DocumentPart
+	37, // 43: mezzo.link.v1.WriteDocuments.changes:type_name -> mezzo.link.v1.DocumentPart
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_link_v1_message_proto_init() }
@@ -3111,6 +3716,9 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToMaster_RefusalChanged)(nil),
 		(*ToMaster_OperationUpdate)(nil),
 		(*ToMaster_CreditRequest)(nil),
+		(*ToMaster_ReadDocuments)(nil),
+		(*ToMaster_WriteDocuments)(nil),
+		(*ToMaster_Revisions)(nil),
 	}
 	file_mezzo_link_v1_message_proto_msgTypes[1].OneofWrappers = []any{
 		(*ToAgent_Welcome)(nil),
@@ -3131,6 +3739,8 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToAgent_AcknowledgeOperation)(nil),
 		(*ToAgent_OpenTunnel)(nil),
 		(*ToAgent_Credit)(nil),
+		(*ToAgent_DocumentUpdate)(nil),
+		(*ToAgent_DocumentsWritten)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3138,7 +3748,7 @@ func file_mezzo_link_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_link_v1_message_proto_rawDesc), len(file_mezzo_link_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

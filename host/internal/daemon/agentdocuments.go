@@ -1,0 +1,62 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// subscribe connects the agent's copy of the documents to its link, and follows what its plugins read until ctx ends. Call it before the
+// link's client runs.
+func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
+	if a.besideMaster {
+		return a.client.Subscribe(nil)
+	}
+	s := a.client.Subscribe(a.documents)
+	a.documents.WriteTo(s)
+	read := func() <-chan struct{} {
+		owners, changed := a.plugins.DocumentOwners()
+		if i := slices.Index(owners, document.Host); i >= 0 {
+			owners[i] = replica.Teams.String()
+		}
+		s.Read(append(owners, document.Host+"/masters")) // every agent needs the masters' addresses
+		return changed
+	}
+	go func(changed <-chan struct{}) {
+		for {
+			select {
+			case <-changed:
+				changed = read()
+			case <-ctx.Done():
+				return
+			}
+		}
+	}(read())
+	return s
+}
+
+// sweepInterval is how often the leader looks for the entries of agents that have left.
+const sweepInterval = 2 * time.Second
+
+// sweepEntries deletes the entries of agents that the registry no longer has, until the epoch ends. Unreachable agents keep theirs. It doesn't
+// act on the removal itself, because a leader can die between the two commits, and a last write can overtake the removal.
+func (e *epoch) sweepEntries() {
+	members := func() (func(string) bool, error) {
+		state, err := e.daemon.store.State()
+		return func(agent string) bool {
+			_, admitted := state.Agents[agent]
+			_, unreachable := state.Unreachable[agent]
+			return admitted || unreachable
+		}, err
+	}
+	for backoff.Sleep(e.ctx, sweepInterval) == nil {
+		if err := link.DeleteEntries(e.ctx, e.daemon.documents, members); err != nil {
+			e.daemon.Log.Debug("entries of former agents not deleted yet", "error", err)
+		}
+	}
+}

@@ -1,0 +1,142 @@
+package link
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+)
+
+// maxOwners limits the size of the owners in a subscription, and maxRevisions that of Revisions, in bytes. The master keeps both.
+const maxOwners, maxRevisions = 4 << 10, 1 << 10
+
+// feed is the master's end of a connection's subscription to documents. It has no queue: it holds one update, and asks for the next when
+// that has been sent. So a slow agent skips versions.
+type feed struct {
+	// wake tells the connection's sender that there are pieces.
+	wake func()
+
+	mu sync.Mutex
+	// agent is the ID under which the master has accepted the agent. While it's empty, the agent gets nothing.
+	agent string
+	// at is where the agent will be after pieces. It's zero without a subscription.
+	at     position
+	pieces []*linkv1.ToAgent
+	// revisions is the agent's last report, or nil.
+	revisions *linkv1.Revisions
+}
+
+// accept notes the ID of a registered agent. The empty ID ends the subscription.
+func (f *feed) accept(agent string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.agent = agent; agent == "" {
+		f.at, f.pieces = position{}, nil
+	}
+}
+
+// accepted returns the agent's ID, or "" if it isn't registered.
+func (f *feed) accepted() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.agent
+}
+
+// subscribe replaces the subscription of a registered agent.
+func (f *feed) subscribe(p *publisher, r *linkv1.ReadDocuments) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.agent != "" {
+		f.pieces, f.at = p.answer(r)
+		f.wake()
+	}
+}
+
+// advance fetches the next update, unless one is still being sent.
+func (f *feed) advance(p *publisher) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.pieces) > 0 || f.at.mark == 0 {
+		return
+	}
+	if f.pieces, f.at = p.since(f.at); len(f.pieces) > 0 {
+		f.wake()
+	}
+}
+
+// pop returns the next piece, or nil.
+func (f *feed) pop(p *publisher) *linkv1.ToAgent {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.pieces) == 0 {
+		return nil
+	}
+	first := f.pieces[0]
+	if f.pieces = f.pieces[1:]; len(f.pieces) == 0 {
+		f.pieces, f.at = p.since(f.at)
+	}
+	return first
+}
+
+// pop returns the next message, or errEmpty. Control messages go first. Documents and other data alternate, so that neither holds up the other.
+func (c *conn) pop() (*linkv1.ToAgent, error) {
+	if msg, err := c.control.pop(); err == nil {
+		return msg, nil
+	}
+	if c.sentData || c.data.len() == 0 {
+		if piece := c.feed.pop(c.documents); piece != nil {
+			c.sentData = false
+			return piece, nil
+		}
+	}
+	c.sentData = true
+	return c.data.pop()
+}
+
+// receiveShared handles a message about documents or revisions. It returns false if the agent has broken the protocol.
+func (c *conn) receiveShared(s *Server, msg *linkv1.ToMaster) bool {
+	if c.documents == nil {
+		return false
+	}
+	switch body := msg.Body.(type) {
+	case *linkv1.ToMaster_ReadDocuments:
+		if proto.Size(&linkv1.ReadDocuments{Owners: body.ReadDocuments.GetOwners()}) > maxOwners {
+			return false
+		}
+		c.feed.subscribe(c.documents, body.ReadDocuments)
+	case *linkv1.ToMaster_WriteDocuments:
+		return c.write(s, body.WriteDocuments)
+	case *linkv1.ToMaster_Revisions:
+		if proto.Size(body.Revisions) > maxRevisions {
+			return false
+		}
+		c.feed.mu.Lock()
+		defer c.feed.mu.Unlock()
+		c.feed.revisions = body.Revisions
+	}
+	return true
+}
+
+// Revisions returns what the agent at the other end of a connection has reported last, or nil.
+func (s *Server) Revisions(id string) *linkv1.Revisions {
+	_, c := s.find(id)
+	if c == nil {
+		return nil
+	}
+	c.feed.mu.Lock()
+	defer c.feed.mu.Unlock()
+	return c.feed.revisions
+}
+
+// connections returns those of the current term.
+func (s *Server) connections() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.term == nil {
+		return nil
+	}
+	return slices.Collect(maps.Values(s.term.conns))
+}

@@ -1,0 +1,182 @@
+package link
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// publisher turns the changes of a master's documents into updates for agents. It is safe for concurrent use.
+type publisher struct {
+	source *replica.Replica
+
+	mu sync.Mutex
+	// visible has the documents that agents may get, as of the source's mark copied. latest is the mark of visible.
+	visible        *replica.Replica
+	copied, latest replica.Mark
+	// revisions has the revision of each visible document, so that it isn't hashed again for each agent.
+	revisions map[document.Key]string
+	// updates lead to latest. Agents that are equally far and read the same share one.
+	updates map[position][]*linkv1.ToAgent
+}
+
+// position is what an agent reads, and how far it has got.
+type position struct {
+	// owners is ReadDocuments.Owners, separated by spaces.
+	owners string
+	mark   replica.Mark
+}
+
+// match returns a function that reports whether the agent reads a document.
+func (at position) match() func(document.Key) bool {
+	owners := strings.Fields(at.owners)
+	return func(key document.Key) bool {
+		return slices.Contains(owners, key.Owner) || key.Owner == document.Host && slices.Contains(owners, key.String())
+	}
+}
+
+func anyDocument(document.Key) bool { return true }
+func noDocument(document.Key) bool  { return false }
+
+// Publish makes the server send documents to the agents that subscribe, until Stop. It also passes their writes on to source. Call it
+// before Serve.
+func (s *Server) Publish(source *replica.Replica) {
+	visible, _ := replica.Open("") // it reads no files
+	s.documents = &publisher{source: source, visible: visible, revisions: map[document.Key]string{}}
+	go func() {
+		for s.stopped.Err() == nil {
+			changed := s.documents.refresh()
+			for _, c := range s.connections() {
+				c.feed.advance(s.documents)
+			}
+			select {
+			case <-changed:
+			case <-s.stopped.Done():
+			}
+		}
+	}()
+}
+
+// refresh catches up with the source. The channel is closed when that changes again.
+func (p *publisher) refresh() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all, copied, changed := p.source.Since(p.copied, anyDocument)
+	if all.Empty() {
+		return changed
+	}
+	if all.Complete {
+		clear(p.revisions)
+	}
+	u := document.Update{Complete: all.Complete, Removed: all.Removed}
+	for _, d := range all.Put {
+		if d.Audience == document.Cluster {
+			u.Put, p.revisions[d.Key] = append(u.Put, d), d.Revision()
+		} else {
+			u.Removed = append(u.Removed, d.Key) // in case its audience has changed
+		}
+	}
+	for _, key := range u.Removed {
+		delete(p.revisions, key)
+	}
+	_ = p.visible.Apply(u) // only a disk can fail
+	_, p.latest, _ = p.visible.Since(p.latest, noDocument)
+	p.copied, p.updates = copied, map[position][]*linkv1.ToAgent{}
+	return changed
+}
+
+// answer returns the first update of a subscription, which has what differs from the agent's copy, and the position after it.
+func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position) {
+	p.refresh() // an agent must not go back to versions that the source has already replaced
+	known := make(map[document.Key]*linkv1.KnownDocument, len(r.GetKnown()))
+	for _, d := range r.GetKnown() {
+		known[document.Key{Owner: d.GetOwner(), Name: d.GetName()}] = d
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at := position{owners: strings.Join(r.GetOwners(), " "), mark: p.latest}
+	u, _, _ := p.visible.Since(0, at.match())
+	u.Complete = len(known) == 0
+	u.Put = slices.DeleteFunc(u.Put, func(d document.Document) bool {
+		has := known[d.Key]
+		delete(known, d.Key)
+		return has.GetVersion() == d.Version && has.GetRevision() == p.revisions[d.Key]
+	})
+	for key := range known {
+		u.Removed = append(u.Removed, key)
+	}
+	pieces := split(u)
+	pieces[0].GetDocumentUpdate().Subscription = r.GetNumber()
+	return pieces, at
+}
+
+// since returns the update from a position to the latest one, or nil if the agent needs none. Callers must not modify it.
+func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	pieces, found := p.updates[at]
+	if !found && at.mark != p.latest {
+		if u, _, _ := p.visible.Since(at.mark, at.match()); !u.Empty() {
+			pieces = split(u)
+		}
+		p.updates[at] = pieces
+	}
+	return pieces, position{at.owners, p.latest}
+}
+
+const (
+	// documentPiece is the most data in a part, and about the most that a DocumentUpdate has before its last part. So each piece fits into
+	// the sender's buffer, and no connection needs a copy of a large document.
+	documentPiece = 12 << 10
+	// partOverhead is about the size of a part without its key and its data.
+	partOverhead = 24
+)
+
+// split returns the pieces of an update. They share the documents' data.
+func split(u document.Update) (pieces []*linkv1.ToAgent) {
+	piece, size := &linkv1.DocumentUpdate{}, 0
+	end := func() {
+		pieces = append(pieces, &linkv1.ToAgent{Body: &linkv1.ToAgent_DocumentUpdate{DocumentUpdate: piece}})
+		piece, size = &linkv1.DocumentUpdate{}, 0
+	}
+	add := func(part *linkv1.DocumentPart) {
+		if size > documentPiece {
+			end()
+		}
+		piece.Parts = append(piece.Parts, part)
+		size += partOverhead + len(part.Owner) + len(part.Name) + len(part.Data)
+	}
+	for _, d := range u.Put {
+		first := min(len(d.Data), documentPiece)
+		add(&linkv1.DocumentPart{Owner: d.Owner, Name: d.Name, Version: d.Version, Data: d.Data[:first]})
+		for data := range slices.Chunk(d.Data[first:], documentPiece) {
+			add(&linkv1.DocumentPart{Data: data, Continues: true})
+		}
+	}
+	for _, key := range u.Removed {
+		add(&linkv1.DocumentPart{Owner: key.Owner, Name: key.Name, Deleted: true})
+	}
+	piece.Last, piece.Complete = true, u.Complete
+	end()
+	return pieces
+}
+
+// assemble undoes split for one piece.
+func assemble(u *document.Update, piece *linkv1.DocumentUpdate) {
+	u.Complete = piece.GetComplete()
+	for _, part := range piece.GetParts() {
+		switch key := (document.Key{Owner: part.GetOwner(), Name: part.GetName()}); {
+		case part.GetDeleted():
+			u.Removed = append(u.Removed, key)
+		case part.GetContinues() && len(u.Put) > 0:
+			last := &u.Put[len(u.Put)-1]
+			last.Data = append(last.Data, part.GetData()...)
+		default:
+			u.Put = append(u.Put, document.Document{Key: key, Version: part.GetVersion(), Audience: document.Cluster, Data: part.GetData()})
+		}
+	}
+}

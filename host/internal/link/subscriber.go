@@ -1,0 +1,260 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// maxKnown is how many documents a subscription can list within linkv1.MaxMessage. An agent with more gets all of them again.
+const maxKnown = 30_000
+
+// Subscriber keeps an agent's copy of the documents up to date, sends its writes to the master, and reports its revisions. While the
+// master has no documents, it leaves the copy alone. Its methods are safe for concurrent use.
+type Subscriber struct {
+	documents *replica.Replica
+	log       *slog.Logger
+	// due wakes run, which does all that waits for the disk. So the disk never delays the connection's other messages.
+	due chan struct{}
+	// writing has a value from a write until its answer.
+	writing chan struct{}
+
+	mu        sync.Mutex
+	owners    []string
+	revisions *linkv1.Revisions
+	// conn is the connection on which a master with documents has registered the agent, or nil.
+	conn *connection
+	// wanted is the number of the latest subscription, sent that of the last one that was sent, and answered that of the last one that
+	// the master has begun to answer.
+	wanted, sent, answered uint64
+	// arriving has the pieces of an update until its last one.
+	arriving document.Update
+	// unsaved is the sum of the updates that run hasn't applied.
+	unsaved backlog
+}
+
+// backlog is several updates in one. A document that was removed has the version 0.
+type backlog struct {
+	complete  bool
+	documents map[document.Key]document.Document
+}
+
+func (b *backlog) add(u document.Update) {
+	if u.Complete || b.documents == nil {
+		*b = backlog{complete: u.Complete, documents: map[document.Key]document.Document{}}
+	}
+	for _, d := range u.Put {
+		b.documents[d.Key] = d
+	}
+	for _, key := range u.Removed {
+		b.documents[key] = document.Document{Key: key}
+	}
+}
+
+func (b *backlog) update() document.Update {
+	u := document.Update{Complete: b.complete}
+	for _, d := range b.documents {
+		if d.Version == 0 {
+			u.Removed = append(u.Removed, d.Key)
+		} else {
+			u.Put = append(u.Put, d)
+		}
+	}
+	return u
+}
+
+// Subscribe makes the client fill a copy of the documents. If documents is nil, the Subscriber only reports revisions. Call Subscribe, and
+// then the result's Read, before Run.
+func (c *Client) Subscribe(documents *replica.Replica) *Subscriber {
+	c.subscriber = &Subscriber{documents: documents, log: c.log, due: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
+	return c.subscriber
+}
+
+// Read says which documents the agent needs; see linkv1.ReadDocuments. All others are deleted from the copy.
+func (s *Subscriber) Read(owners []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Equal(owners, s.owners) {
+		s.owners = owners
+		s.resubscribe()
+	}
+}
+
+// Report tells this master and later ones what the agent uses, if that has changed.
+func (s *Subscriber) Report(r *linkv1.Revisions) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !proto.Equal(r, s.revisions) {
+		s.revisions = r
+		s.report()
+	}
+}
+
+// report needs s.mu.
+func (s *Subscriber) report() {
+	if s.conn != nil && s.revisions != nil {
+		s.conn.push(&linkv1.ToMaster{Body: &linkv1.ToMaster_Revisions{Revisions: s.revisions}})
+	}
+}
+
+// resubscribe needs s.mu. From now on, pieces are dropped until the master answers, so the copy stays as the subscription describes it.
+func (s *Subscriber) resubscribe() {
+	s.wanted++
+	s.arriving = document.Update{}
+	s.wake()
+}
+
+func (s *Subscriber) wake() {
+	select {
+	case s.due <- struct{}{}:
+	default: // run has been told already
+	}
+}
+
+// use begins to use a connection on which the agent is registered. With nil, it stops.
+func (s *Subscriber) use(conn *connection) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conn = conn
+	s.resubscribe()
+	s.report()
+}
+
+// receive looks at each message from a master with documents, and reports whether it was only for the Subscriber.
+func (s *Subscriber) receive(conn *connection, msg *linkv1.ToAgent) bool {
+	switch body := msg.Body.(type) {
+	case *linkv1.ToAgent_Registered:
+		s.use(conn)
+	case *linkv1.ToAgent_DocumentUpdate:
+		s.collect(body.DocumentUpdate)
+		return true
+	case *linkv1.ToAgent_DocumentsWritten:
+		select {
+		case conn.written <- body.DocumentsWritten:
+		default: // nobody has asked
+		}
+		return true
+	}
+	return false
+}
+
+func (s *Subscriber) collect(piece *linkv1.DocumentUpdate) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.answered = max(s.answered, piece.GetSubscription()); s.answered != s.wanted {
+		return
+	}
+	if assemble(&s.arriving, piece); piece.GetLast() {
+		s.unsaved.add(s.arriving)
+		s.arriving = document.Update{}
+		s.wake()
+	}
+}
+
+// run applies updates and sends subscriptions until ctx ends.
+func (s *Subscriber) run(ctx context.Context) {
+	for s.documents != nil {
+		select {
+		case <-s.due:
+		case <-ctx.Done():
+			return
+		}
+		s.mu.Lock()
+		unsaved, conn, request := s.unsaved, s.conn, &linkv1.ReadDocuments{Number: s.wanted, Owners: s.owners}
+		subscribe := conn != nil && s.sent != s.wanted
+		s.unsaved, s.sent = backlog{}, s.wanted
+		s.mu.Unlock()
+		if err := s.documents.Apply(unsaved.update()); err != nil {
+			s.log.Error("shared documents are in use, but not on disk", "error", err)
+		}
+		if subscribe {
+			request.Known = describe(s.documents.All())
+			conn.push(&linkv1.ToMaster{Body: &linkv1.ToMaster_ReadDocuments{ReadDocuments: request}})
+		}
+	}
+}
+
+func describe(all []document.Document) (known []*linkv1.KnownDocument) {
+	if len(all) > maxKnown {
+		return nil
+	}
+	for _, d := range all {
+		known = append(known, &linkv1.KnownDocument{Owner: d.Owner, Name: d.Name, Version: d.Version, Revision: d.Revision()})
+	}
+	return known
+}
+
+// Write implements document.Writer for the agent's own entries. After replica.ErrNoLeader or the end of ctx, the changes may still have been made.
+func (s *Subscriber) Write(ctx context.Context, changes ...document.Change) (uint64, error) {
+	request, err := writeRequest(changes)
+	if err != nil {
+		return 0, err
+	}
+	select {
+	case s.writing <- struct{}{}:
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+	result := make(chan *linkv1.DocumentsWritten, 1)
+	go func() { // the next write has to wait for the answer, even if this caller doesn't
+		result <- s.exchange(request)
+		<-s.writing
+	}()
+	select {
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	case answer := <-result:
+		return answer.GetVersion(), writeError(answer)
+	}
+}
+
+func writeRequest(changes []document.Change) (*linkv1.ToMaster, error) {
+	w := &linkv1.WriteDocuments{}
+	for _, c := range changes {
+		if !c.Delete && c.Audience != document.Cluster {
+			return nil, errors.New("the audience of an agent's entry must be the cluster")
+		}
+		w.Changes = append(w.Changes, &linkv1.DocumentPart{Owner: c.Owner, Name: c.Name, Version: c.Replaces, Data: c.Data, Deleted: c.Delete})
+	}
+	if proto.Size(w) > linkv1.MaxPrompt {
+		return nil, fmt.Errorf("the changes are too large: the limit for an agent's entry is %d bytes", maxEntry)
+	}
+	return &linkv1.ToMaster{Body: &linkv1.ToMaster_WriteDocuments{WriteDocuments: w}}, nil
+}
+
+// exchange sends a write, and returns the answer.
+func (s *Subscriber) exchange(request *linkv1.ToMaster) *linkv1.DocumentsWritten {
+	s.mu.Lock()
+	conn := s.conn
+	s.mu.Unlock()
+	if conn != nil {
+		conn.push(request)
+		select {
+		case answer := <-conn.written:
+			return answer
+		case <-conn.over:
+		}
+	}
+	return &linkv1.DocumentsWritten{NoLeader: true}
+}
+
+func writeError(answer *linkv1.DocumentsWritten) error {
+	switch {
+	case answer.GetConflict():
+		return document.ErrConflict
+	case answer.GetNoLeader():
+		return replica.ErrNoLeader
+	case answer.GetError() != "":
+		return errors.New(answer.GetError())
+	}
+	return nil
+}
