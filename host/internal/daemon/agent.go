@@ -97,6 +97,8 @@ type agentDaemon struct {
 	failed    chan error
 	last      bool // no other agent will continue its work
 	leftOpen  bool // closeState has left the stores open
+	// besideMaster is set if a master in this process fills the copy of the documents.
+	besideMaster bool
 }
 
 // ending is what happens to the agent's containers when the agent stops.

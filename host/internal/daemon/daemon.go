@@ -245,6 +245,7 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return errors.Join(err, a.close())
 	}
+	a.besideMaster = true
 	if len(a.conf.Masters) == 0 {
 		a.local = m.agents
 	}

@@ -143,6 +143,7 @@ func (e *epoch) start() {
 		AnonymousClients: e.daemon.conf.Authentication == nil, NoRoot: !e.daemon.conf.RootSubmissions,
 	}, linkHandler{e})
 	e.daemon.plugins.SetLeading(true)
+	e.done.Go(e.sweepEntries)
 	if len(e.daemon.hooks) > 0 {
 		e.done.Go(e.announceLeadership)
 	}

@@ -132,6 +132,7 @@ func (m *masterDaemon) openLink() error {
 	// Twice as many connections, because a broken one can take a while to end.
 	m.link = link.NewServer(handshake, 2*m.conf.MaxAgentsPerCertificate, m.Log)
 	m.link.Gate = m.gate
+	m.link.Publish(m.documents)
 	go func() { m.linkErr <- m.link.Serve(l) }()
 	return nil
 }

@@ -107,7 +107,10 @@ const deleteAtOnce = 100
 // reports whether an agent is. That happens after it has read the entries, so an agent that has just joined keeps its own.
 func DeleteEntries(ctx context.Context, documents *replica.Replica, members func() (func(agent string) bool, error)) error {
 	prefix := document.AgentEntry("")
-	entries, _, _ := documents.Since(0, func(key document.Key) bool { return strings.HasPrefix(key.Name, prefix) })
+	entries, _, _ := documents.Since(0, func(key document.Key) bool {
+		agent, found := strings.CutPrefix(key.Name, prefix)
+		return found && key.Owner != document.Host && !strings.Contains(agent, "/")
+	})
 	if len(entries.Put) == 0 {
 		return nil
 	}

@@ -46,7 +46,7 @@ type Server struct {
 	handshake Handshake
 	peers     peers
 	log       *slog.Logger
-	documents *publisher // nil without Publish
+	documents *publisher      // nil without Publish
 	stopped   context.Context //nolint:containedctx // ends with the server
 	stop      context.CancelFunc
 	// tickets has the awaited tunnels.
