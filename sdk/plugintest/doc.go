@@ -10,4 +10,6 @@
 //
 // The plugin runs as the current user. Isolators get containers with real processes, so most isolators need root. Names of
 // containers, volumes and agents start with "kit-".
+//
+// For the unit tests of a plugin that reads or writes shared documents, [Store] takes the place of the host.
 package plugintest

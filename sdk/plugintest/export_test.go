@@ -8,7 +8,7 @@ import (
 // Checks returns the names of a kind's checks: those for plugins of any kind, and the kind's own.
 func Checks(kind string) (common, own []string) {
 	s, _ := suiteOf(kind)
-	for _, c := range slices.Concat(startChecks(), endChecks(s)) {
+	for _, c := range slices.Concat(startChecks(), documentChecks(), endChecks(s)) {
 		common = append(common, c.name)
 	}
 	for _, c := range s.checks {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
 // Options say which plugin to test, and how.
@@ -28,6 +30,8 @@ type Options struct {
 	Networks []string
 	// Env are additional environment variables for the plugin, as NAME=VALUE. It doesn't inherit any.
 	Env []string
+	// Documents are the shared documents that a plugin starts with, if it reads any. The owner of its own documents is [Owner].
+	Documents []document.Document
 	// Plain means that the plugin doesn't support TLS. Its operators have to set tls = "off".
 	Plain bool
 	// Timeout is how long one call, the start or the end of the plugin may take. 0 means 10 s.
@@ -152,7 +156,7 @@ func checksOf(kind string) ([]check, error) {
 	if !ok {
 		return nil, fmt.Errorf("unknown kind of plugin %q", kind)
 	}
-	return slices.Concat(startChecks(), own.checks, endChecks(own)), nil
+	return slices.Concat(startChecks(), own.checks, documentChecks(), endChecks(own)), nil
 }
 
 // bench runs one check. It collects problems, and cleans up afterwards.

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -183,10 +184,21 @@ func (p *plugin) configure(dataDir string) {
 	}
 }
 
+// tryConfigure configures the process, and gives it its shared documents if it reads any.
 func (p *plugin) tryConfigure(config, dataDir string) error {
+	r := &pluginv1.ConfigureRequest{ConfigJson: []byte(config), Instance: Owner, DataDir: dataDir, Documents: p.readsDocuments()}
+	err := p.request(r)
+	if err == nil && r.GetDocuments() {
+		p.update("the first documents", document.Update{Complete: true, Put: p.bench.Documents}, document.Rights{})
+	}
+	return err
+}
+
+// request calls Configure, and returns the first diagnostic that isn't a warning as an error.
+func (p *plugin) request(r *pluginv1.ConfigureRequest) error {
 	ctx, cancel := p.bench.call()
 	defer cancel()
-	answer, err := p.Configure(ctx, &pluginv1.ConfigureRequest{ConfigJson: []byte(config), Instance: "kit", DataDir: dataDir})
+	answer, err := p.Configure(ctx, r)
 	if err != nil {
 		return err
 	}

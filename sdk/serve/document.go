@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"sync"
 	"sync/atomic"
 
@@ -26,8 +25,6 @@ func withDocuments[C, T any](construct Constructor[C, T]) (Constructor[C, T], Op
 		server.rights.Store(&document.Rights{})
 	}
 	wrapped := func(ctx context.Context, h sdk.Host, config C) (T, error) {
-		warnOfMethod[T, document.Reader](h, "UpdateDocuments")
-		warnOfMethod[T, document.Author](h, "UpdateRights")
 		v, err := construct(ctx, h, config)
 		if server != nil && err == nil {
 			server.owner, server.reader = h.Instance, any(v).(document.Reader)
@@ -38,14 +35,6 @@ func withDocuments[C, T any](construct Constructor[C, T]) (Constructor[C, T], Op
 		if server != nil {
 			d.documents = server
 		}
-	}
-}
-
-// warnOfMethod warns if T has a method of the interface I, but doesn't implement I. A wrong parameter type would otherwise go unnoticed.
-func warnOfMethod[T, I any](h sdk.Host, name string) {
-	if _, has := reflect.TypeFor[T]().MethodByName(name); has && !implements[T, I]() {
-		h.Warn(fmt.Errorf("%s has the method %s, but doesn't implement %s, so the method is never called",
-			reflect.TypeFor[T](), name, reflect.TypeFor[I]()))
 	}
 }
 

@@ -88,6 +88,13 @@
 //	hoards      deletes nothing
 //	careless    doesn't validate requests
 //
+// Plugins that read shared documents:
+//
+//	reads       follows the contract (allocators, authorizers, isolators)
+//	picky       rejects documents that it doesn't know (authorizers)
+//	needy       exits if the host has no documents (authorizers)
+//	trespasses  writes the documents of others (authorizers)
+//
 // Other kinds:
 //
 //	forgets     refuses output that doesn't begin at offset 0 (loggers)
@@ -239,6 +246,10 @@ func misbehaveEarly(kind, mode string) {
 		serveClean(true)
 	case "careless":
 		serveCareless()
+	case "reads", "picky", "needy":
+		serveReader(kind, mode)
+	case "trespasses":
+		serveTrespasser(kind)
 	case "stays":
 		signal.Ignore(syscall.SIGTERM)
 		_ = os.Unsetenv(handshake.WatchStdin)

@@ -20,6 +20,7 @@ type rawPlugin struct {
 	pluginv1.UnimplementedPluginServiceServer
 	kind    string
 	service string
+	more    []string // other services
 	add     func(*grpc.Server)
 	heed    grpc.UnaryServerInterceptor // called for every call; may be nil
 }
@@ -52,7 +53,7 @@ func (p *rawPlugin) GRPCClient(_ context.Context, _ *goplugin.GRPCBroker, c *grp
 }
 
 func (p *rawPlugin) Describe(context.Context, *pluginv1.DescribeRequest) (*pluginv1.DescribeResponse, error) {
-	return &pluginv1.DescribeResponse{Name: "test", Version: version, Kinds: []string{p.kind}, Services: []string{p.service}}, nil
+	return &pluginv1.DescribeResponse{Name: "test", Version: version, Kinds: []string{p.kind}, Services: append([]string{p.service}, p.more...)}, nil
 }
 
 func (p *rawPlugin) Configure(context.Context, *pluginv1.ConfigureRequest) (*pluginv1.ConfigureResponse, error) {
