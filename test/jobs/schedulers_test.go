@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -40,10 +40,10 @@ func startGroup(c *cluster.Cluster, n int, settings string) (all []*cluster.Jobs
 func (u *user) leader() (n int) {
 	u.t.Helper()
 	cluster.Eventually(u.t, "all schedulers vote", func() error {
-		var members []store.Member
+		var members []group.Member
 		err := u.client.Get(u.t.Context(), "/v1/members", &members)
-		n = slices.IndexFunc(members, func(m store.Member) bool { return m.Role == "leader" })
-		if n < 0 || slices.ContainsFunc(members, func(m store.Member) bool { return m.Role != "leader" && m.Role != "follower" }) {
+		n = slices.IndexFunc(members, func(m group.Member) bool { return m.Role == "leader" })
+		if n < 0 || slices.ContainsFunc(members, func(m group.Member) bool { return m.Role != "leader" && m.Role != "follower" }) {
 			return fmt.Errorf("%v %v", members, err)
 		}
 		return nil

@@ -88,7 +88,7 @@ var jobRoutes = []route{
 	},
 	{pattern: "GET /v1/secrets", id: "listSecrets", summary: "List the names of the team's secrets", response: "[]string"},
 	{pattern: "GET /v1/teams", id: "listTeams", summary: "List the teams that you may use", audience: signedIn, response: "api.viewer"},
-	{pattern: "GET /v1/members", id: "listSchedulers", summary: "List the schedulers. Only admins may", audience: signedIn, response: "[]store.Member"},
+	{pattern: "GET /v1/members", id: "listSchedulers", summary: "List the schedulers. Only admins may", audience: signedIn, response: "[]group.Member"},
 	{
 		pattern: "GET /v1/backup", id: "getBackup", summary: "Get a backup, which includes all secrets. Only admins may",
 		audience: signedIn, response: "map[string]any",

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,19 +17,26 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// electionTime is how long a client waits for a leader.
-const electionTime = 15 * time.Second
+const (
+	// electionTime is how long a client waits for a leader.
+	electionTime = 15 * time.Second
+	// lookUpTime is how long it waits for the masters' list of schedulers. That is enough to get past one dead master.
+	lookUpTime = 5 * time.Second
+)
 
 // Client calls the schedulers. It's safe for concurrent use.
 type Client struct {
 	login *leader.Client
 	// schedulers returns at least one address.
 	schedulers func(context.Context) ([]*url.URL, error)
-	team       string
+	// moved has the schedulers in the masters' shared list, once the usual addresses have failed. It's nil if the user has named some.
+	moved *atomic.Pointer[[]*url.URL]
+	team  string
 	// turn selects the scheduler. It moves on when one fails.
 	turn atomic.Uint32
 	// reached is set once a scheduler has answered. From then on, it's worth waiting for one.
@@ -48,15 +56,42 @@ func NewClient(login *leader.Client, schedulers []string, team string) (*Client,
 	return &Client{login: login, team: team, schedulers: func(context.Context) ([]*url.URL, error) { return all, nil }}, nil
 }
 
-// NewClientAtMasters is like NewClient, for schedulers at a port of the masters' machines.
+// NewClientAtMasters is like NewClient, for schedulers at a port of the masters' machines. If none of those can serve a request, the client
+// asks the masters for their list of schedulers.
 func NewClientAtMasters(login *leader.Client, port, team string) *Client {
-	return &Client{login: login, team: team, schedulers: func(ctx context.Context) ([]*url.URL, error) {
+	moved := new(atomic.Pointer[[]*url.URL])
+	return &Client{login: login, team: team, moved: moved, schedulers: func(ctx context.Context) ([]*url.URL, error) {
+		if listed := moved.Load(); listed != nil {
+			return *listed, nil
+		}
 		all, err := login.Masters(ctx)
 		for i, u := range all {
 			all[i] = &url.URL{Scheme: u.Scheme, Host: net.JoinHostPort(u.Hostname(), port)}
 		}
 		return all, err
 	}}
+}
+
+// lookUp asks the masters where the schedulers are. It returns nil unless there are others than the known ones.
+func (c *Client) lookUp(ctx context.Context, known []*url.URL) (listed []*url.URL) {
+	if c.moved == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookUpTime)
+	defer cancel()
+	addresses, _ := group.Client{Login: c.login}.Listed(ctx) // the schedulers' error says more
+	var others bool
+	for _, address := range addresses {
+		if u, err := c.login.Parse(address); err == nil {
+			listed = append(listed, u)
+			others = others || !slices.ContainsFunc(known, func(k *url.URL) bool { return k.Host == u.Host })
+		}
+	}
+	if !others {
+		return nil
+	}
+	c.moved.Store(&listed)
+	return listed
 }
 
 // Get reads a document. Like Post, it tries all schedulers, and waits for an election.
@@ -86,7 +121,7 @@ func (c *Client) call(ctx context.Context, r leader.Request, patience time.Durat
 	if err != nil {
 		return err
 	}
-	for began, attempt := time.Now(), 1; ; attempt++ {
+	for began, attempt, lookedUp := time.Now(), 1, false; ; attempt++ {
 		u := schedulers[int(c.turn.Load())%len(schedulers)]
 		body, err := c.send(ctx, u, r, patience)
 		status, answered := errors.AsType[*leader.StatusError](err)
@@ -101,6 +136,12 @@ func (c *Client) call(ctx context.Context, r leader.Request, patience time.Durat
 			return plainError{status}
 		}
 		c.turn.Add(1)
+		if attempt == len(schedulers) && !lookedUp {
+			lookedUp = true
+			if listed := c.lookUp(ctx, schedulers); listed != nil {
+				schedulers, attempt = listed, 0
+			}
+		}
 		over := time.Since(began) > electionTime || !c.reached.Load() && time.Since(began) > time.Second
 		if attempt >= len(schedulers) && (over || backoff.Sleep(ctx, 100*time.Millisecond) != nil) {
 			return err

@@ -34,7 +34,8 @@ func TestUserGoesAheadOfAStrangersFlood(t *testing.T) {
 			time.Sleep(checkTime)
 			_, _ = io.WriteString(w, `{"required": true, "problem": "wrong"}`)
 		})
-		s := &Server{Masters: masters, Admins: []string{"alice"}, Gate: NewGate(0)}
+		s := &Server{Masters: masters, Gate: NewGate(0)}
+		s.SetRoster(&Roster{Admins: []string{"alice"}})
 		s.Handler()
 		var flooding sync.WaitGroup
 		defer flooding.Wait()

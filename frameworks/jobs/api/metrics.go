@@ -16,17 +16,18 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	all := who.In(s.Admins) || who.In(s.Monitors)
+	roster := s.Roster()
+	all := who.In(roster.Admins) || who.In(roster.Monitors)
 	var teams []*Team
-	for _, t := range s.Teams {
-		if all || t.admits(who) {
+	for _, t := range roster.Teams {
+		if all || t.admits(who) && t.CheckOwner() == nil {
 			teams = append(teams, t)
 		}
 	}
-	if len(teams) == 0 {
+	if len(teams) == 0 && !all {
 		return rest.NewError(http.StatusForbidden, "to read metrics, you must be among the monitors, the admins or a team's members in the scheduler's configuration")
 	}
-	if all || who.Principal == "" && len(teams) == len(s.Teams) {
+	if all || who.Principal == "" && len(teams) == len(roster.Teams) {
 		return s.admitted(admins, s.scrape(teams, true))(w, r)
 	}
 	return s.admitted(teams[0].Name, s.scrape(teams, false))(w, r)

@@ -58,8 +58,9 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	v := viewer{Principal: who.Principal, Master: s.Masters.Last().String(), Teams: []listedTeam{}}
-	for _, t := range s.Teams {
-		if t.admits(who) || who.In(s.Admins) {
+	roster := s.Roster()
+	for _, t := range roster.Teams {
+		if t.admits(who) || who.In(roster.Admins) {
 			v.Teams = append(v.Teams, listedTeam{t.Name, t.State().Framework, who.Principal == t.Principal})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,6 +27,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -52,12 +54,9 @@ func (t *Team) admits(who signin.Identity) bool {
 
 // Server has the settings of the API.
 type Server struct {
-	Teams []*Team
 	Store *store.Store
-	// Admins are members of all teams, and may take backups.
-	Admins []string
-	// Monitors may read all metrics.
-	Monitors []string
+	// AwaitsTeams reports whether the shared teams have yet to arrive. It's nil if the scheduler has only team blocks.
+	AwaitsTeams func() bool
 	// Metrics has those that concern all teams, which only admins and monitors get. It can be nil.
 	Metrics *prometheus.Registry
 	// Masters must have no credentials of its own.
@@ -72,27 +71,19 @@ type Server struct {
 	Audit *audit.Auditor
 
 	signIn *signin.Checker
-}
-
-// lists reports whether the configuration gives somebody any rights.
-func (s *Server) lists(who signin.Identity) bool {
-	return who.In(s.Admins) || who.In(s.Monitors) || slices.ContainsFunc(s.Teams, func(t *Team) bool { return t.admits(who) || who.In(t.Balancers) })
+	roster atomic.Pointer[Roster]
 }
 
 // Handler returns the API. Call it once.
 func (s *Server) Handler() http.Handler {
 	s.signIn = signin.New(signin.Config{
-		Masters: s.Masters, Transport: s.Peers, Gate: s.Gate, Insecure: s.Insecure, Remember: s.lists, Unavailable: job.ErrUnavailable,
+		Masters: s.Masters, Transport: s.Peers, Gate: s.Gate, Insecure: s.Insecure, Unavailable: job.ErrUnavailable,
+		Remember: func(who signin.Identity) bool { return s.Roster().lists(who) },
 	})
-	for _, t := range s.Teams {
-		t.addRoutes()
-	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /health", handler(s.health))
 	mux.Handle("GET /metrics", handler(s.serveMetrics))
-	mux.Handle("GET /v1/members", s.forAdmins(func(w http.ResponseWriter, r *http.Request) error {
-		return rest.Reply(w, s.Store.Members(r.Context()), nil)
-	}))
+	mux.Handle("GET /v1/members", s.forAdmins(s.members, team.Scheduler)) // `mezzo cluster join` has only the cluster's key
 	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(s.backup)))
 	mux.Handle("GET /v1/teams", handler(s.listTeams))
 	mux.Handle(signin.SessionPath, s.forStrangers(s.signIn.Serve))
@@ -117,7 +108,14 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
 	if api == "" || !s.Store.CaughtUp() {
 		return errNoLeader
 	}
+	if s.lacksTeams() {
+		return errNoTeams
+	}
 	return rest.Reply(w, map[string]bool{"leader": self}, nil)
+}
+
+func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
+	return rest.Reply(w, s.Store.Members(r.Context()), nil)
 }
 
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
@@ -125,14 +123,19 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	return s.Store.Backup(w)
 }
 
-func (s *Server) forAdmins(next handler) handler {
+// forAdmins serves the admins, and some other principals.
+func (s *Server) forAdmins(next handler, others ...string) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		who, err := s.signIn.Authenticate(r)
 		if err != nil {
 			return err
 		}
-		open := who.Principal == "" && !slices.ContainsFunc(s.Teams, func(t *Team) bool { return !t.admits(who) })
-		if !open && !who.In(s.Admins) {
+		roster := s.Roster()
+		open := who.Principal == "" && len(roster.Teams) > 0 && !slices.ContainsFunc(roster.Teams, func(t *Team) bool { return !t.admits(who) })
+		if !open && !who.In(roster.Admins) && !who.In(others) {
+			if s.lacksTeams() {
+				return errNoTeams
+			}
 			return s.deny(r, who, rest.NewError(http.StatusForbidden, "only the admins in the scheduler's configuration may do this"))
 		}
 		return s.admitted(admins, next)(w, s.from(r, who, ""))
@@ -143,8 +146,9 @@ func (s *Server) forAdmins(next handler) handler {
 // read the sender's jobs and secrets, and whoever manages a team's group can add the sender to it.
 func (s *Server) teamOf(r *http.Request, who signin.Identity, endpoints bool) (*Team, error) {
 	name := cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
+	roster := s.Roster()
 	var joined, others []*Team
-	for _, t := range s.Teams {
+	for _, t := range roster.Teams {
 		switch {
 		case name != "" && name != t.Name:
 		case who.Principal == t.Principal:
@@ -155,7 +159,7 @@ func (s *Server) teamOf(r *http.Request, who signin.Identity, endpoints bool) (*
 			others = append(others, t)
 		}
 	}
-	if len(joined) == 0 && who.In(s.Admins) {
+	if len(joined) == 0 && who.In(roster.Admins) {
 		joined = others
 	}
 	if len(joined) == 1 {
@@ -165,11 +169,18 @@ func (s *Server) teamOf(r *http.Request, who signin.Identity, endpoints bool) (*
 		return nil, rest.NewError(http.StatusBadRequest, fmt.Sprintf("%s may use several teams, such as %s and %s; choose one with --team, MEZZO_TEAM or the header %s",
 			who.Principal, joined[0].Name, joined[1].Name, teamHeader))
 	}
+	if s.lacksTeams() {
+		return nil, errNoTeams
+	}
 	which := "any team"
 	if name != "" {
 		which = fmt.Sprintf("a team %.64q", name)
 	}
-	return nil, rest.NewError(http.StatusForbidden, fmt.Sprintf("%s isn't a member of %s in the scheduler's configuration", cmp.Or(who.Principal, "an anonymous client"), which))
+	where := " in the scheduler's configuration"
+	if s.AwaitsTeams != nil {
+		where = "; an administrator can see the teams with `mezzo team list`, and change them with `mezzo team apply`"
+	}
+	return nil, rest.NewError(http.StatusForbidden, fmt.Sprintf("%s isn't a member of %s%s", cmp.Or(who.Principal, "an anonymous client"), which, where))
 }
 
 func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
@@ -182,6 +193,9 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return s.deny(r, who, err)
 	}
+	if err := t.CheckOwner(); err != nil {
+		return err
+	}
 	if r = s.from(r, who, t.Name); endpoints {
 		return s.admitted(t.Name, t.serve)(w, r)
 	}
@@ -189,10 +203,10 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	remote, credentials := r.RemoteAddr, r.Header.Get("Authorization")
 	ctx, cancel := rest.While(r.Context(), time.Second, func(ctx context.Context) error {
 		who, err := s.signIn.Identify(ctx, remote, credentials)
-		if err == nil && !t.admits(who) && !who.In(s.Admins) {
-			return rest.NewError(http.StatusForbidden, "you are no longer a member of this team")
+		if err != nil {
+			return err
 		}
-		return err
+		return s.Roster().checkStillMember(who, t)
 	})
 	defer cancel()
 	return s.admitted(t.Name, s.onLeader(t.serve))(w, r.WithContext(ctx))

@@ -52,7 +52,8 @@ func TestWhichTeamGetsARequest(t *testing.T) {
 		"a balancer that asks for other paths": {signin.Identity{Principal: "envoy"}, 2, "", false, "403"},
 		"an anonymous client":                  {signin.Identity{}, 2, "", false, "403"},
 	} {
-		s, got := &Server{Teams: both[:c.teams], Admins: []string{"operator", "alice", "root"}}, ""
+		s, got := &Server{}, ""
+		s.roster.Store(&Roster{Teams: both[:c.teams], Admins: []string{"operator", "alice", "root"}})
 		team, err := s.teamOf(httptest.NewRequest(http.MethodGet, "/?team="+c.named, nil), c.who, c.endpoints)
 		if refused, ok := errors.AsType[rest.Error](err); ok {
 			got = strconv.Itoa(refused.Status)
@@ -87,7 +88,8 @@ func TestWaitingRequestEndsWithItsCredentials(t *testing.T) {
 			}
 			_ = rest.Reply(w, who, nil)
 		})
-		s := &Server{Masters: masters, Store: data, Teams: []*Team{team}, Gate: admit.New(admit.Config{Memory: 1 << 20})}
+		s := &Server{Masters: masters, Store: data, Gate: admit.New(admit.Config{Memory: 1 << 20})}
+		s.SetRoster(&Roster{Teams: []*Team{team}})
 		api := s.Handler()
 		ahead, _ := s.Gate.Admit(t.Context(), admit.Changes, "web", 0) // takes the only seat
 		defer time.AfterFunc(admit.MaxWait-time.Second, ahead.Done).Stop()
@@ -143,9 +145,10 @@ func TestFormerMemberLosesForwardedResponse(t *testing.T) {
 // Somebody from the same identity provider, but in no team, must not push out the credentials that teams need during an outage.
 func TestOnlyListedPrincipalsAreRemembered(t *testing.T) {
 	t.Parallel()
-	s := &Server{Admins: []string{"operator"}, Teams: []*Team{
+	s := &Server{}
+	s.SetRoster(&Roster{Admins: []string{"operator"}, Teams: []*Team{
 		{Team: &scheduler.Team{Principal: "web"}, Members: []string{"alice"}, Balancers: []string{"proxy"}},
-	}}
+	}})
 	s.Handler()
 	for principal, want := range map[string]bool{"operator": true, "web": true, "alice": true, "proxy": true, "mallory": false} {
 		if got := s.signIn.Remember(signin.Identity{Principal: principal}); got != want {

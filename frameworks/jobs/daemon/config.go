@@ -21,6 +21,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/version"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -49,6 +52,9 @@ type Config struct {
 	KeyFile string `hcl:"key_file,optional"`
 	// Insecure allows other addresses than loopback without TLS or authentication.
 	Insecure bool `hcl:"insecure,optional"`
+	// ClusterKeyFile is the file with the key in the masters' scheduler_key_file. With it, the scheduler also gets teams, admins and monitors
+	// from `mezzo team apply`, without a restart. Whoever has the key can sign in as any of those teams.
+	ClusterKeyFile string `hcl:"cluster_key_file,optional"`
 	// Admins may use all teams, list the schedulers, and take backups.
 	Admins []string `hcl:"admins,optional"`
 	// Monitors may read the metrics of all teams, which name their jobs, and do nothing else. List Prometheus's principal here.
@@ -67,12 +73,13 @@ type Config struct {
 	RaftListen string `hcl:"raft_listen,optional"`
 	// RaftAdvertise is the host:port that other schedulers should connect to. By default, it's raft_listen.
 	RaftAdvertise string `hcl:"raft_advertise,optional"`
-	// RaftPeers are those addresses of all schedulers, including this one.
+	// RaftPeers are those addresses of all schedulers, including this one. Without it, a scheduler with cluster_key_file follows the list that
+	// `mezzo cluster` keeps on the masters.
 	RaftPeers []string `hcl:"raft_peers,optional"`
 	// RaftKeyFile is the file with the key that all schedulers share. Whoever has it can change every team's jobs.
 	RaftKeyFile string `hcl:"raft_key_file,optional"`
 
-	// Teams each get their own framework, jobs and secrets. There must be at least one.
+	// Teams each get their own framework, jobs and secrets. Without cluster_key_file, there must be at least one.
 	Teams []Team `hcl:"team,block"`
 }
 
@@ -159,16 +166,25 @@ func (c *Config) Normalize() error {
 		return fmt.Errorf("other machines can reach %s: set cert_file and key_file, or insecure = true", c.Listen)
 	case !c.Insecure && slices.ContainsFunc(strings.Split(masters, ","), exposed):
 		return errors.New("credentials and secrets would travel to the masters unencrypted: set ca_file, or insecure = true")
-	case len(c.Teams) == 0:
-		return errors.New(`there is no team; add: team "default" {}`)
+	case len(c.Teams) == 0 && c.ClusterKeyFile == "":
+		return errors.New(`there is no team; set cluster_key_file, or add: team "default" {}`)
 	}
 	return cmp.Or(c.checkRaft(), c.normalizeTeams())
+}
+
+// followsList reports whether the Raft group follows the shared list of schedulers.
+func (c *Config) followsList() bool {
+	return c.ClusterKeyFile != "" && c.RaftListen != "" && len(c.RaftPeers) == 0
 }
 
 func (c *Config) checkRaft() error {
 	switch host, _, _ := net.SplitHostPort(c.Advertise); {
 	case len(c.RaftPeers) == 0 && c.RaftAdvertise+c.RaftKeyFile == "":
-	case c.RaftListen == "" || c.RaftKeyFile == "" || !slices.Contains(c.RaftPeers, c.RaftAdvertise):
+	case c.followsList() && c.RaftKeyFile == "":
+		return errors.New("raft_listen needs raft_key_file, which can be the same file as cluster_key_file")
+	case c.followsList() && net.ParseIP(hostOf(c.RaftAdvertise)).IsUnspecified():
+		return fmt.Errorf("the other schedulers can't reach %s: set raft_advertise to an address of this machine", c.RaftAdvertise)
+	case !c.followsList() && (c.RaftListen == "" || c.RaftKeyFile == "" || !slices.Contains(c.RaftPeers, c.RaftAdvertise)):
 		return errors.New("several schedulers need raft_listen, raft_key_file, and raft_peers that include this one's raft_listen or raft_advertise")
 	case len(slices.Compact(slices.Sorted(slices.Values(c.RaftPeers)))) != len(c.RaftPeers):
 		return errors.New("raft_peers has an address twice")
@@ -202,7 +218,22 @@ func (c *Config) normalizeTeams() error {
 
 // StoreOptions returns the settings of the store.
 func (c *Config) StoreOptions(log *slog.Logger) (store.Options, error) {
+	shared, err := c.openDocuments()
+	if err != nil {
+		return store.Options{}, err
+	}
+	return c.storeOptions(shared, log)
+}
+
+func (c *Config) storeOptions(shared *documents, log *slog.Logger) (store.Options, error) {
 	o := store.Options{Dir: c.DataDir, API: "http://" + c.Advertise, Peers: c.RaftPeers, Listen: c.RaftListen, Address: c.RaftAdvertise, Log: log}
+	blocks := c.teamBlocksRevision()
+	o.About = func() group.About {
+		return group.About{Version: version.Mezzo(), SharedTeams: shared.key != nil, Teams: shared.teamsRevision(), TeamBlocks: blocks}
+	}
+	if c.followsList() {
+		o.List = shared.list
+	}
 	if c.CertFile != "" {
 		o.API = "https://" + c.Advertise
 	}
@@ -218,6 +249,19 @@ func (c *Config) StoreOptions(log *slog.Logger) (store.Options, error) {
 		return o, fmt.Errorf("read raft_key_file: %w", err)
 	}
 	return o, nil
+}
+
+// teamBlocksRevision returns a hash of the settings about teams, which should be the same on all schedulers. It ignores their order.
+func (c *Config) teamBlocksRevision() string {
+	if len(c.Teams)+len(c.Admins)+len(c.Monitors) == 0 {
+		return ""
+	}
+	sorted := func(list []string) []string { return slices.Sorted(slices.Values(list)) }
+	lines := []string{fmt.Sprintf("%q %q", sorted(c.Admins), sorted(c.Monitors))}
+	for _, t := range c.Teams {
+		lines = append(lines, fmt.Sprintf("%q %q %q %q %q %q %t", t.Name, t.Principal, t.Role, t.User, sorted(t.Members), sorted(t.Balancers), t.DNS))
+	}
+	return document.Document{Version: 1, Data: []byte(strings.Join(sorted(lines), "\n"))}.Revision()
 }
 
 // trust returns the TLS settings for calls to masters and peers. They have no certificate, which would sign in all clients as the

@@ -10,24 +10,21 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
-	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -36,40 +33,75 @@ import (
 // maxConnections is for each listener. Clients must not use up the descriptors that the store needs.
 const maxConnections = 4000
 
-// quotaShare says what part of the machine's memory a team can fill. With 4 GiB, that's enough for 200,000 instances with a port.
-const quotaShare = 8
-
 // Run runs a scheduler until ctx ends. Its tasks keep running.
-func Run(ctx context.Context, c *Config, log *slog.Logger) (err error) {
+func Run(ctx context.Context, c *Config, log *slog.Logger) error {
 	ram.LimitHeap()
 	c.warn(log)
-	options, err := c.StoreOptions(log)
+	shared, err := c.openDocuments()
 	if err != nil {
 		return err
 	}
+	options, err := c.storeOptions(shared, log)
+	if err != nil {
+		return err
+	}
+	for {
+		err := c.serve(ctx, options, shared, log)
+		if !errors.Is(err, store.ErrLastMember) {
+			return err
+		}
+		log.Warn("continuing as the only scheduler", "reason", err)
+		if err := store.Recover(ctx, options); err != nil {
+			return err
+		}
+	}
+}
+
+// serve opens the store, and serves it until ctx ends or a part fails.
+func (c *Config) serve(ctx context.Context, options store.Options, shared *documents, log *slog.Logger) (err error) {
 	s, err := store.Open(options)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	server, err := c.newServer(s, log)
+	t, err := c.newServer(s, shared, log)
 	if err != nil {
 		return err
 	}
 	group, running := errgroup.WithContext(ctx)
 	// Listen first: a second scheduler that was started by mistake must end before it subscribes.
-	if err := errors.Join(c.serveAPI(running, group, server, log), c.serveDNS(running, group, server, log)); err != nil {
+	if err := errors.Join(c.serveAPI(running, group, t, log), c.serveDNS(running, group, t, log)); err != nil {
 		group.Go(func() error { return err })
 	} else {
 		log.Info("job scheduler started", "api", options.API, "dns", c.DNSListen)
-		group.Go(func() error {
-			return s.Lead(running, func(ctx context.Context, commit store.Commit) { lead(ctx, server.Teams, commit) })
-		})
+		group.Go(func() error { return s.Lead(running, t.lead) })
+		group.Go(func() error { return c.followDocuments(running, t) })
 	}
 	if err := group.Wait(); ctx.Err() == nil {
 		return err
 	}
 	return nil
+}
+
+// followDocuments keeps the teams and the list of schedulers up to date, if the scheduler has the cluster's key.
+func (c *Config) followDocuments(ctx context.Context, t *teams) error {
+	shared := t.documents
+	if shared.key == nil {
+		return nil
+	}
+	masters, err := leader.New(shared.signIn(t.login, team.Scheduler))
+	if err != nil {
+		return err
+	}
+	defer masters.Close()
+	var following sync.WaitGroup
+	defer following.Wait()
+	client := replica.Client{Masters: masters}
+	following.Go(func() { shared.follow(ctx, client, replica.Teams, &shared.teamsCurrent, t.log) })
+	if c.followsList() {
+		following.Go(func() { shared.follow(ctx, client, replica.Schedulers, &shared.listCurrent, t.log) })
+	}
+	return t.follow(ctx)
 }
 
 // warn logs what the configuration leaves unprotected.
@@ -87,41 +119,28 @@ func (c *Config) warn(log *slog.Logger) {
 	}
 }
 
-func lead(ctx context.Context, teams []*api.Team, commit store.Commit) {
-	var leading sync.WaitGroup
-	for _, t := range teams {
-		leading.Go(func() { t.Lead(ctx, commit) })
-	}
-	leading.Wait()
-}
-
-func (c *Config) newServer(s *store.Store, log *slog.Logger) (*api.Server, error) {
+// newServer returns the teams, with the API that will serve them.
+func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) (*teams, error) {
 	trust, err := c.trust()
 	if err != nil {
 		return nil, err
 	}
 	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
 	exposed := c.Insecure && !signin.IsLoopback(c.Listen)
-	server := &api.Server{Store: s, Admins: c.Admins, Insecure: exposed, Gate: api.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
+	server := &api.Server{Store: s, Insecure: exposed, Gate: api.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
 		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}
-	server.Monitors, server.Metrics = c.Monitors, metrics.NewRegistry()
+	server.Metrics = metrics.NewRegistry()
 	server.Audit = audit.NewAuditor(log)
 	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
 	if server.Masters, err = leader.New(login); err != nil {
 		return nil, err
 	}
-	for _, t := range c.Teams {
-		team, err := t.open(login, s, log.With("team", t.Name))
-		if err != nil {
-			return nil, fmt.Errorf("team %q: %w", t.Name, err)
-		}
-		team.Domain = t.Name + "." + strings.TrimSuffix(c.DNSDomain, ".")
-		team.WebUI = c.pagesOf(t.Name)
-		server.Teams = append(server.Teams, team)
+	if shared.key != nil {
+		server.AwaitsTeams = func() bool { return shared.teamsRevision() == "" && !shared.teamsCurrent.Load() }
 	}
-	return server, nil
+	return c.newTeams(server, shared, login, log)
 }
 
 // dial returns a connection that is reset when it's closed. Otherwise, it would keep its port for a minute, and a client that has 500
@@ -132,28 +151,6 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 		_ = tcp.SetLinger(0) // fails only if the connection is gone
 	}
 	return conn, err
-}
-
-func (t Team) open(login leader.Config, s *store.Store, log *slog.Logger) (*api.Team, error) {
-	if t.Principal != "" {
-		secret, err := reread.Secret(log, t.SecretFile)
-		if err != nil {
-			return nil, fmt.Errorf("read secret_file: %w", err)
-		}
-		login.Principal, login.CurrentSecret = t.Principal, secret.Get
-	}
-	masters, err := leader.New(login)
-	team := &api.Team{
-		Team: &scheduler.Team{
-			Name: t.Name, Role: t.Role, User: t.User, LocalUser: t.LocalUser, Principal: t.Principal, Masters: masters, Store: s, Log: log,
-			Quota: ram.Usable() / quotaShare,
-		},
-		Members: t.Members, Balancers: t.Balancers, Directory: &discovery.Directory{Store: s, Team: t.Name},
-	}
-	apps := marathon.New(team.Team)
-	team.Routes.Handle("/v2/", apps)
-	team.Routes.Handle("GET /ping", apps)
-	return team, err
 }
 
 // listen returns a listener that is closed when ctx ends.
@@ -167,7 +164,7 @@ func listen(ctx context.Context, address string, log *slog.Logger) (net.Listener
 	return l, nil
 }
 
-func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {
+func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, t *teams, log *slog.Logger) error {
 	l, err := listen(ctx, c.Listen, log)
 	if err != nil {
 		return err
@@ -176,7 +173,10 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		context.AfterFunc(ctx, func() { port.Close() })
 		return nil
 	})
-	if l, err = c.serveTaskDNS(ctx, group, s, l, log); err != nil {
+	if l, err = c.serveTaskDNS(ctx, group, t, l, log); err != nil {
+		return err
+	}
+	if err := t.update(); err != nil {
 		return err
 	}
 	if c.CertFile != "" {
@@ -189,7 +189,7 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 		}
 		l = secure.Listener(l)
 	}
-	requests := measure.NewHTTP()
+	s, requests := t.server, measure.NewHTTP()
 	s.Metrics.MustRegister(requests, measure.Whole(s.Gate))
 	web := server.New(context.WithoutCancel(ctx), requests.Wrap(s.Handler()), server.DefaultLimits(), log)
 	web.ConnState = listener.ConnState
@@ -197,11 +197,11 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, s *api.Ser
 	return nil
 }
 
-func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, s *api.Server, log *slog.Logger) error {
+func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, t *teams, log *slog.Logger) error {
 	if c.DNSListen == "" {
 		return nil
 	}
-	handler := c.publicDNS(s)
+	handler := t.publicDNS()
 	streams, err := listen(ctx, c.DNSListen, log)
 	if err != nil {
 		return err

@@ -9,9 +9,6 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -28,16 +25,21 @@ func fakeMaster(t *testing.T) string {
 	return master.URL
 }
 
-// oneTeam returns an API that passes the requests for endpoints to h.
-func oneTeam(t *testing.T, master string, h http.Handler) *api.Server {
-	masters, err := leader.New(leader.Config{Masters: []string{master}})
+// teamsOf returns the teams of a configuration, without a store.
+func teamsOf(t *testing.T, c *Config) *teams {
+	t.Helper()
+	shared, err := c.openDocuments()
 	if err != nil {
 		t.Fatal(err)
 	}
-	team := &api.Team{Team: &scheduler.Team{Name: "team", Principal: "alice"}}
-	team.Routes.Handle("GET /v1/endpoints/web/", h)
-	team.Routes.Handle("GET /v1/endpoints/web", h)
-	return &api.Server{Masters: masters, Teams: []*api.Team{team}, Metrics: metrics.NewRegistry()}
+	all, err := c.newServer(nil, shared, slog.New(slog.DiscardHandler))
+	if err == nil {
+		err = all.update()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
 }
 
 // Teams decide how many connections the scheduler closes. None of them may keep its port, or all teams would run out of ports.
@@ -48,14 +50,11 @@ func TestClosedConnectionsAreReset(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	s, err := (&Config{Masters: []string{l.Addr().String()}, Teams: []Team{{Name: "a"}}}).newServer(nil, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := teamsOf(t, &Config{Masters: []string{l.Addr().String()}, Teams: []Team{{Name: "a"}}}).server
 	get := leader.Request{Method: http.MethodGet, Path: "/"}
 	for name, send := range map[string]func(context.Context) (*http.Response, error){
 		"sign-in": func(ctx context.Context) (*http.Response, error) { return s.Masters.Do(ctx, get) },
-		"team":    func(ctx context.Context) (*http.Response, error) { return s.Teams[0].Masters.Do(ctx, get) },
+		"team":    func(ctx context.Context) (*http.Response, error) { return s.Roster().Teams[0].Masters.Do(ctx, get) },
 		"leader": func(ctx context.Context) (*http.Response, error) {
 			r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+l.Addr().String(), nil)
 			return s.Peers.RoundTrip(r)
@@ -91,11 +90,8 @@ func TestLoopbackRefusesOtherHosts(t *testing.T) {
 		{":5055", "jobs.example:5055", http.StatusOK},
 	} {
 		c := &Config{Masters: []string{master.URL}, Listen: tt.listen, Insecure: true, Teams: []Team{{Name: "a"}}}
-		s, err := c.newServer(nil, slog.New(slog.DiscardHandler))
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Teams[0].Routes.HandleFunc("GET /v1/endpoints/web", func(http.ResponseWriter, *http.Request) {})
+		s := teamsOf(t, c).server
+		s.Roster().Teams[0].Routes.HandleFunc("GET /v1/endpoints/web", func(http.ResponseWriter, *http.Request) {})
 		r, w := httptest.NewRequest(http.MethodGet, "http://"+tt.host+"/v1/endpoints/web", nil), httptest.NewRecorder()
 		r.RemoteAddr = "127.0.0.1:1"
 		if s.Handler().ServeHTTP(w, r); w.Code != tt.want {

@@ -10,24 +10,16 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
 // publicDNS returns a server for the teams that have dns = true.
-func (c *Config) publicDNS(s *api.Server) *discovery.DNS {
-	public := &discovery.DNS{Domain: c.DNSDomain, Teams: map[string]*discovery.Directory{}}
-	for n, t := range c.Teams {
-		if t.DNS {
-			public.Teams[t.Name] = s.Teams[n].Directory
-		}
-	}
-	return public
+func (t *teams) publicDNS() *discovery.DNS {
+	return &discovery.DNS{Domain: t.config.DNSDomain, Public: &t.public}
 }
 
-// serveTaskDNS lets the teams' tasks resolve names. Call it before the teams lead. It returns the API's listener, which it may share.
-func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, s *api.Server, l net.Listener, log *slog.Logger) (net.Listener, error) {
+// serveTaskDNS lets the teams' tasks resolve names. Call it before the teams' first update. It returns the API's listener, which it may share.
+func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, t *teams, l net.Listener, log *slog.Logger) (net.Listener, error) {
 	if c.TaskDNSListen == "off" {
 		return l, nil
 	}
@@ -39,20 +31,8 @@ func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, s *api
 		return nil, fmt.Errorf("open task_dns_listen: %w", err)
 	}
 	context.AfterFunc(ctx, func() { packets.Close() })
-	var teams []*discovery.Directory
-	for _, t := range s.Teams {
-		teams = append(teams, t.Directory)
-	}
-	var peers []string
-	for _, peer := range c.RaftPeers {
-		if peer != c.RaftAdvertise {
-			peers = append(peers, hostOf(peer))
-		}
-	}
-	server := discovery.NewTaskDNS(packets, c.publicDNS(s), teams, hostOf(c.Advertise), peers)
-	for n, t := range s.Teams {
-		t.Names = scheduler.Names{Servers: server.Servers, Public: c.Teams[n].DNS}
-	}
+	server := discovery.NewTaskDNS(packets, t.publicDNS(), hostOf(c.Advertise))
+	t.tasks = server
 	group.Go(server.Serve)
 	shared, own := streamAddresses(addrPort(packets.LocalAddr()), addrPort(l.Addr()))
 	for _, address := range own {

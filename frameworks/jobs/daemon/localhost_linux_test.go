@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"net/http"
 	"strconv"
 	"testing"
 
@@ -25,7 +24,8 @@ func TestOthersCantListenOnTheOtherLocalhost(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer func() { stop(); _ = group.Wait() }()
 	c := &Config{TaskDNSListen: "off", Listen: "127.0.57.1:" + port} // at 127.0.0.1, another test could have taken the port by now
-	if err := c.serveAPI(ctx, &group, oneTeam(t, fakeMaster(t), http.NotFoundHandler()), slog.New(slog.DiscardHandler)); err != nil {
+	c.Masters, c.Teams = []string{fakeMaster(t)}, []Team{{Name: "a"}}
+	if err := c.serveAPI(ctx, &group, teamsOf(t, c), slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	thief, err := net.Listen("tcp", "[::1]:"+port)

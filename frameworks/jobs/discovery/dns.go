@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"net"
@@ -34,7 +35,9 @@ const errLongDatagram = syscall.Errno(10040)
 type DNS struct {
 	// Domain is in lowercase, and ends with a dot.
 	Domain string
+	// Teams are visible in addition to those of Public, which can be nil.
 	Teams  map[string]*Directory
+	Public *Public
 
 	// forTasks is set if the clients are tasks' resolvers. They must tell a missing job from one without instances, and cache nothing.
 	forTasks bool
@@ -122,7 +125,8 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
 		}
 		return dns.RcodeSuccess
 	}
-	team := d.Teams[labels[len(labels)-1]]
+	name := labels[len(labels)-1]
+	team := cmp.Or(d.Teams[name], d.Public.find(name))
 	if team == nil {
 		return dns.RcodeNameError
 	}

@@ -37,7 +37,8 @@ func withTaskDNS(t *testing.T, test func(r resolverOf)) {
 		}
 		defer packets.Close()
 		defer streams.Close()
-		server := NewTaskDNS(packets, &DNS{Domain: "mezzo."}, []*Directory{d}, "127.0.0.1", nil)
+		server := NewTaskDNS(packets, &DNS{Domain: "mezzo."}, "127.0.0.1")
+		server.SetTeams([]*Directory{d})
 		server.teams["other.mezzo."] = taskView{&DNS{Domain: "mezzo.", Teams: map[string]*Directory{"other": d}}, &Directory{Store: d.Store, Team: "other"}}
 		go server.Serve()
 		go http.Serve(server.Share(streams), http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "API") }))

@@ -1,7 +1,6 @@
 package discovery
 
 import (
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -16,10 +15,15 @@ import (
 // TaskDNS is the DNS server for the resolvers of tasks; see package taskdns. It answers only queries that a team has signed.
 type TaskDNS struct {
 	packets net.PacketConn
+	public  *DNS
+	// self is the host that this scheduler advertises.
+	self string
+
+	mu sync.RWMutex
 	// teams has what each team sees, by the name of its key.
 	teams map[string]taskView
-	// others has the host that this scheduler advertises, followed by those of the other schedulers.
-	others []string
+	// peers has the hosts of the other schedulers.
+	peers []string
 
 	hosts hosts
 	// sources has this machine's address toward each agent, by the agent's address.
@@ -32,17 +36,47 @@ type taskView struct {
 	own *Directory
 }
 
-// NewTaskDNS returns a server on a UDP socket. Each team sees its own jobs, and those that public has. self is the host that this
-// scheduler advertises, and peers are those of the others, which must use the same port.
-func NewTaskDNS(packets net.PacketConn, public *DNS, teams []*Directory, self string, peers []string) *TaskDNS {
-	d := &TaskDNS{packets: packets, teams: map[string]taskView{}, others: append([]string{self}, peers...)}
+// NewTaskDNS returns a server on a UDP socket. Each team sees its own jobs, and those in public.Public. self is the host that this
+// scheduler advertises.
+func NewTaskDNS(packets net.PacketConn, public *DNS, self string) *TaskDNS {
+	return &TaskDNS{packets: packets, public: public, self: self}
+}
+
+// SetTeams replaces the teams that may ask.
+func (d *TaskDNS) SetTeams(teams []*Directory) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	views := map[string]taskView{}
 	for _, own := range teams {
-		view := &DNS{Domain: public.Domain, Teams: map[string]*Directory{own.Team: own}, forTasks: true}
-		maps.Copy(view.Teams, public.Teams)
-		d.teams[own.Team+"."+public.Domain] = taskView{view, own}
+		key := own.Team + "." + d.public.Domain
+		if views[key] = d.teams[key]; views[key].own != own { // a view has a cache, so keep it if possible
+			views[key] = taskView{&DNS{Domain: d.public.Domain, Teams: map[string]*Directory{own.Team: own}, Public: d.public.Public, forTasks: true}, own}
+		}
 	}
-	d.hosts.resolve(len(d.others), func(n int) string { return d.others[n] }) // so that they're known by the first launch
-	return d
+	d.teams = views
+}
+
+// SetPeers replaces the hosts of the other schedulers, which must use the same port.
+func (d *TaskDNS) SetPeers(peers []string) {
+	d.mu.Lock()
+	d.peers = peers
+	d.mu.Unlock()
+	all := d.schedulers()
+	d.hosts.resolve(len(all), func(n int) string { return all[n] }) // so that they're known by the first launch
+}
+
+// schedulers returns the hosts of all schedulers, this one's first.
+func (d *TaskDNS) schedulers() []string {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return append([]string{d.self}, d.peers...)
+}
+
+func (d *TaskDNS) view(key string) (_ taskView, found bool) {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	view, found := d.teams[strings.ToLower(key)]
+	return view, found
 }
 
 // Serve answers queries until the socket is closed.
@@ -53,7 +87,7 @@ func (d *TaskDNS) Serve() error {
 }
 
 func (d *TaskDNS) key(name string) string {
-	view, found := d.teams[strings.ToLower(name)]
+	view, found := d.view(name)
 	if !found {
 		return ""
 	}
@@ -72,7 +106,11 @@ func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	if signature == nil || !valid {
 		return new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	}
-	m := d.teams[strings.ToLower(signature.Hdr.Name)].untruncated(query)
+	view, found := d.view(signature.Hdr.Name)
+	if !found { // the team has just been removed
+		return new(dns.Msg).SetRcode(query, dns.RcodeRefused)
+	}
+	m := view.untruncated(query)
 	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // ours is as long
 	m.Compress = true
 	taskdns.Sign(m, signature.Hdr.Name)
@@ -82,7 +120,7 @@ func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 // Servers returns the addresses at which an agent reaches the schedulers, this one's first.
 func (d *TaskDNS) Servers(agent string) (all []netip.AddrPort) {
 	own, _ := netip.ParseAddrPort(d.packets.LocalAddr().String())
-	names := append([]string{agent}, d.others...)
+	names := append([]string{agent}, d.schedulers()...)
 	found, _ := d.hosts.resolve(len(names), func(n int) string { return names[n] })
 	at, servers := found[0], found[1:]
 	switch advertised := servers[0]; {

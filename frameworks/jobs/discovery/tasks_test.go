@@ -31,7 +31,8 @@ func TestServersOfAnAgent(t *testing.T) {
 		{"[::]:5055", "198.51.100.1", nil, "192.0.2.9", "[198.51.100.1:5055]"},
 		{"192.0.2.1:53", "192.0.2.1", []string{"192.0.2.2", "192.0.2.1"}, "192.0.2.9", "[192.0.2.1:53 192.0.2.2:53]"},
 	} {
-		d := NewTaskDNS(boundTo{address: c.listen}, &DNS{}, nil, c.self, c.peers)
+		d := NewTaskDNS(boundTo{address: c.listen}, &DNS{}, c.self)
+		d.SetPeers(c.peers)
 		d.sources.Store(netip.MustParseAddr("192.0.2.9"), netip.MustParseAddr("192.0.2.1"))
 		if got := fmt.Sprint(d.Servers(c.agent)); got != c.want {
 			t.Errorf("%+v: got %s", c, got)

@@ -22,6 +22,8 @@ type State struct {
 	Clones map[string]string
 	// Choice is what the master's policies have last given the team, where its configuration is silent.
 	Choice Choice
+	// Owner is the ID of the shared team that the state belongs to. It's empty if only a team block has used it.
+	Owner string
 
 	jobs *iradix.Tree[*Job]
 	// instances has a sorted list for each job. It's read much more often than it changes.
@@ -40,6 +42,7 @@ type Choice struct {
 type Change struct {
 	Framework *string `json:"framework,omitempty"`
 	Choice    *Choice `json:"choice,omitempty"`
+	Owner     *string `json:"owner,omitempty"`
 	// Empty values delete secrets, notes and homes.
 	Homes   map[string][]Home `json:"homes,omitempty"`
 	Clones  map[string]string `json:"twins,omitempty"`
@@ -76,13 +79,17 @@ func extend[T any](old []T, s Span, more []T) []T {
 
 // IsEmpty reports whether nothing has changed.
 func (c Change) IsEmpty() bool {
-	return c.Framework == nil && c.Choice == nil && len(c.Homes)+len(c.Clones)+len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
+	return c.Framework == nil && c.Choice == nil && c.Owner == nil &&
+		len(c.Homes)+len(c.Clones)+len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
 }
 
 // NewState returns a state without jobs.
 func NewState() *State {
 	return &State{jobs: iradix.New[*Job](), instances: iradix.New[[]*Instance](), names: iradix.New[string]()}
 }
+
+// HasData reports whether there are any jobs or secrets.
+func (s *State) HasData() bool { return s.jobs.Len()+len(s.Secrets) > 0 }
 
 // Job returns the job with a name, or nil.
 func (s *State) Job(name string) *Job {
@@ -135,6 +142,9 @@ func (s *State) Export() Change {
 	if s.Choice != (Choice{}) {
 		c.Choice = &s.Choice
 	}
+	if s.Owner != "" {
+		c.Owner = &s.Owner
+	}
 	return c
 }
 
@@ -166,11 +176,14 @@ func (s *State) Apply(c Change) *State {
 		}
 	}
 	next := &State{
-		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), Merge(s.Clones, c.Clones), s.Choice,
+		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), Merge(s.Clones, c.Clones), s.Choice, s.Owner,
 		jobs.Commit(), instances.Commit(), names.Commit(),
 	}
 	if c.Choice != nil {
 		next.Choice = *c.Choice
+	}
+	if c.Owner != nil {
+		next.Owner = *c.Owner
 	}
 	if c.Framework != nil {
 		next.Framework = *c.Framework

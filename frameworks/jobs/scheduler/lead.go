@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -22,15 +23,14 @@ func (t *Team) Lead(ctx context.Context, commit store.Commit) {
 	defer t.problem.Store(nil)
 	var ousted time.Time
 	for pause := (backoff.Backoff{First: 200 * time.Millisecond, Last: 10 * time.Second}); ; {
-		t.makeDNSKey(commit)
-		err := newSession(t, commit).run(ctx)
+		err := t.runSession(ctx, commit)
 		if ctx.Err() != nil {
 			return
 		}
 		if errors.Is(err, errChosen) {
 			continue
 		}
-		t.report(err.Error())
+		t.report(t.explain(err))
 		switch refusal, refused := errors.AsType[*framework.RefusedError](err); {
 		case !refused:
 		case strings.Contains(refusal.Message, "has been removed"):
@@ -47,6 +47,22 @@ func (t *Team) Lead(ctx context.Context, commit store.Commit) {
 			return
 		}
 	}
+}
+
+func (t *Team) runSession(ctx context.Context, commit store.Commit) error {
+	if err := t.takeOwnership(ctx, commit); err != nil {
+		return err
+	}
+	t.makeDNSKey(commit)
+	return newSession(t, commit).run(ctx)
+}
+
+// explain adds what to do to the error that has ended a session, if the master doesn't say it.
+func (t *Team) explain(err error) string {
+	if strings.Contains(err.Error(), "FrameworkInfo.principal") {
+		return fmt.Sprintf("%s; to run the team as %q, an administrator can run `mezzo teardown jobs-%s`, which restarts all its instances", err, t.Principal, t.Name)
+	}
+	return err.Error()
 }
 
 func (t *Team) report(problem string) {

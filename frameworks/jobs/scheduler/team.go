@@ -36,6 +36,8 @@ const (
 
 // Team has the jobs of some people. Set its fields before the first call. It's then safe for concurrent use.
 type Team struct {
+	// ID tells a shared team from an earlier one of the same name. It's empty for a team block.
+	ID string
 	// User runs the tasks that name no user, whatever their images say. It and Role can be empty; see FrameworkRole and DefaultUser.
 	Name, Role, User string
 	// LocalUser, if set, runs the tasks that get no user from their job, User or their image.

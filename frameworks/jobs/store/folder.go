@@ -149,12 +149,12 @@ func Recover(ctx context.Context, o Options) error {
 		return fmt.Errorf("%s is empty: use another scheduler, or restore a backup", o.Dir)
 	}
 	last, _ := f.db.LastIndex() // RecoverCluster reports errors
-	left := 1
-	for _, p := range f.survey(ctx, o.Peers) {
+	left, peers := 1, o.peers()
+	for _, p := range f.survey(ctx, peers) {
 		if p.Group != f.group() {
 			continue
 		}
-		if left++; left > len(o.Peers)/2 {
+		if left++; left > len(peers)/2 {
 			return errors.New("the majority isn't lost: start this scheduler again")
 		}
 		if p.Applied > max(last, f.snapshots.Index()) {

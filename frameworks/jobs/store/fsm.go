@@ -120,6 +120,9 @@ func (f *fsm) State(team string) (*job.State, <-chan struct{}) {
 	return c.state(team), c.outdated
 }
 
+// States returns the states of all teams that have ever stored something, by their names. Callers must not modify the map.
+func (f *fsm) States() map[string]*job.State { return f.current.Load().teams }
+
 // Apply implements raft.FSM. It returns nil or an error.
 func (f *fsm) Apply(l *raft.Log) any {
 	r, err := f.read(l.Data)

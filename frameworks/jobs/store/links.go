@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
 )
 
 const greetingTime = 3 * time.Second
@@ -22,6 +23,8 @@ type greeting struct {
 	Applied uint64 `json:"applied"`
 	// Address is the answering scheduler's own Raft address. Earlier releases leave it out.
 	Address string `json:"address"`
+	// About is only in answers.
+	About group.About `json:"about,omitzero"`
 }
 
 func (f *folder) dial(ctx context.Context, id, address string) (conn net.Conn, answer greeting, err error) {
@@ -67,7 +70,7 @@ func (l *links) greet(conn net.Conn) {
 	var call greeting
 	if s := l.store; raftfix.ReadGreeting(conn, &call) == nil {
 		welcome := call.ID == s.id && l.join(call.Group)
-		answer := greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address}
+		answer := greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address, s.options.about()}
 		if raftfix.WriteGreeting(conn, answer) == nil && welcome && l.Deliver(conn) {
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -52,7 +53,7 @@ func (s *Store) watchPeers(ctx context.Context) {
 		case s.raft.State() == raft.Leader:
 			err = s.adjustMembers(ctx)
 		case len(s.servers()) == 0 && o.Peers[0] == o.Address:
-			if !slices.ContainsFunc(s.survey(ctx, o.Peers), func(p peer) bool { return p.err != nil || p.Group != "" && p.Group != s.id }) {
+			if !s.mayHaveGroup(ctx, o.Peers) {
 				err = s.found()
 			}
 		}
@@ -62,16 +63,17 @@ func (s *Store) watchPeers(ctx context.Context) {
 	}
 }
 
+// mayHaveGroup reports whether any of some schedulers belongs to another's group, or doesn't answer.
+func (s *Store) mayHaveGroup(ctx context.Context, addresses []string) bool {
+	return slices.ContainsFunc(s.survey(ctx, addresses), func(p peer) bool { return p.err != nil || p.Group != "" && p.Group != s.id })
+}
+
 // adjustMembers adds the peers that answer. It removes members that have lost their data, or are neither peers nor running.
 func (s *Store) adjustMembers(ctx context.Context) error {
 	applied := s.raft.AppliedIndex()
 	peers := s.survey(ctx, s.options.Peers)
-	for _, p := range peers {
-		if change := s.admit(p, applied); change != nil {
-			if err := raftfix.Await(ctx, change); err != nil {
-				return err
-			}
-		}
+	if err := s.admitAll(ctx, peers, applied); err != nil {
+		return err
 	}
 	for _, m := range s.servers() {
 		address := raftfix.HostPort(m.Address)
@@ -80,6 +82,17 @@ func (s *Store) adjustMembers(ctx context.Context) error {
 		if gone && string(m.ID) != s.id {
 			s.options.Log.Info("removing a scheduler", "address", address)
 			return raftfix.Await(ctx, s.raft.RemoveServer(m.ID, 0, 0))
+		}
+	}
+	return nil
+}
+
+func (s *Store) admitAll(ctx context.Context, peers []peer, applied uint64) error {
+	for _, p := range peers {
+		if change := s.admit(p, applied); change != nil {
+			if err := raftfix.Await(ctx, change); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -111,35 +124,37 @@ func (s *Store) problem(p peer) string {
 		return p.err.Error()
 	case p.Group != "" && s.group() != "" && p.Group != s.group():
 		return "it has the data of other schedulers; start it with an empty data_dir"
-	case known && raftfix.HostPort(m.Address) != p.address && slices.Contains(s.options.Peers, raftfix.HostPort(m.Address)):
+	case known && raftfix.HostPort(m.Address) != p.address && slices.Contains(s.options.peers(), raftfix.HostPort(m.Address)):
 		return "its data_dir is a copy; start it with an empty one"
 	}
 	return ""
 }
 
-// Member describes a scheduler.
-type Member struct {
-	Address string `json:"address"`
-	// Role is leader, follower, joining or unavailable.
-	Role    string `json:"role"`
-	Problem string `json:"problem,omitempty"`
-}
-
-// Members asks the peers how they are.
-func (s *Store) Members(ctx context.Context) (members []Member) {
-	if len(s.options.Peers) == 0 {
-		return []Member{{Address: s.options.API, Role: "leader"}}
+// Members asks the peers how they are. With a shared list, that includes the members that are no longer in it.
+func (s *Store) Members(ctx context.Context) []group.Member {
+	if s.transport == nil {
+		return []group.Member{{Address: s.options.API, Role: group.Leader, About: s.options.about()}}
 	}
+	listed := s.options.peers()
+	addresses := listed
+	if s.options.List != nil {
+		addresses = s.withMembers(listed)
+	}
+	members, peers := []group.Member{}, s.survey(ctx, addresses)
 	_, leading := s.raft.LeaderWithID()
-	for _, p := range s.survey(ctx, s.options.Peers) {
-		m := Member{p.address, "joining", s.problem(p)}
+	for _, p := range peers {
+		m := group.Member{Address: p.address, Role: group.Joining, Problem: s.problem(p), About: p.About}
+		m.Leaving = len(listed) > 0 && !slices.Contains(listed, p.address)
 		switch server, known := s.member(p.ID); {
 		case m.Problem != "":
-			m.Role = "unavailable"
+			m.Role = group.Unavailable
 		case string(leading) == p.ID:
-			m.Role = "leader"
+			m.Role = group.Leader
 		case known && server.Suffrage == raft.Voter:
-			m.Role = "follower"
+			m.Role = group.Follower
+		}
+		if m.Leaving && m.Problem == "" && !s.canSpare(raft.ServerID(p.ID), peers, List{Peers: listed}) {
+			m.Problem = "it can't leave until a majority of the other schedulers is running"
 		}
 		members = append(members, m)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
 )
 
 // ErrNotLeader means that this scheduler doesn't lead, or no longer does. A change may have been committed anyway.
@@ -29,13 +30,33 @@ type Options struct {
 	Dir string
 	// API is the URL at which the others reach this scheduler's API.
 	API string
-	// Peers has the addresses of all schedulers, including this one's Address. Without them, it's the only one.
-	Peers           []string
+	// Peers has the addresses of all schedulers, including this one's Address. Without them and List, it's the only one.
+	Peers []string
+	// List returns the shared list of schedulers, which the members then follow in place of Peers. It can be nil.
+	List func() List
+	// About returns what this scheduler tells the others about itself. It can be nil.
+	About           func() group.About
 	Listen, Address string
 	TLS             *tls.Config
 	Log             *slog.Logger
 	// Keys encrypt Dir and backups. They can differ between schedulers.
 	Keys Keys
+}
+
+// peers returns the addresses of all schedulers that should be members.
+func (o Options) peers() []string {
+	if o.List != nil {
+		return o.List().Peers
+	}
+	return o.Peers
+}
+
+func (o Options) about() (a group.About) {
+	if o.About != nil {
+		a = o.About()
+	}
+	a.API = o.API
+	return a
 }
 
 // Store is one scheduler's copy. It's safe for concurrent use.
@@ -48,6 +69,8 @@ type Store struct {
 	stop      context.CancelFunc
 	running   sync.WaitGroup
 	caughtUp  atomic.Bool
+	// abandoned is closed when Lead should return ErrLastMember.
+	abandoned chan struct{}
 }
 
 // Open starts to take part in elections and replication.
@@ -60,9 +83,9 @@ func Open(o Options) (*Store, error) {
 		return nil, errors.Join(err, f.close())
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Store{folder: f, fsm: newFSM(), stop: stop}
+	s := &Store{folder: f, fsm: newFSM(), stop: stop, abandoned: make(chan struct{})}
 	s.snapshotSize = f.snapshots.Size
-	if len(o.Peers) == 0 {
+	if len(o.Peers) == 0 && o.List == nil {
 		err = s.startAlone()
 	} else {
 		err = s.startWithPeers(ctx)
@@ -103,7 +126,11 @@ func (s *Store) startWithPeers(ctx context.Context) error {
 	greet := func(conn net.Conn) { s.running.Go(func() { links.greet(conn) }) }
 	s.running.Go(func() { links.Receive(greet) })
 	s.running.Go(func() { transport.Receive(s.raft) })
-	s.running.Go(func() { s.watchPeers(ctx) })
+	if s.options.List != nil {
+		s.running.Go(func() { s.followList(ctx) })
+	} else {
+		s.running.Go(func() { s.watchPeers(ctx) })
+	}
 	return nil
 }
 
@@ -152,6 +179,8 @@ func (s *Store) Lead(ctx context.Context, lead func(context.Context, Commit)) er
 		select {
 		case leads = <-s.raft.LeaderCh():
 		case err = <-s.failed:
+		case <-s.abandoned:
+			err = ErrLastMember
 		case <-ctx.Done():
 		}
 		end()

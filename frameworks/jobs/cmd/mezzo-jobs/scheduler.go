@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/journal"
+	schedulers "github.com/mezzo-cluster/mezzo/internal/server/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
@@ -151,7 +152,12 @@ func (a *app) backup(ctx context.Context, args []string) error {
 }
 
 func (a *app) members(ctx context.Context, _ []string) error {
-	return fetch(ctx, a, "/v1/members", func(all []store.Member) {
-		table("ADDRESS ROLE PROBLEM", all, func(m store.Member) []any { return []any{m.Address, m.Role, m.Problem} })
+	return fetch(ctx, a, "/v1/members", func(all []schedulers.Member) {
+		table("ADDRESS ROLE PROBLEM", all, func(m schedulers.Member) []any {
+			if m.Leaving {
+				m.Role += ", leaving"
+			}
+			return []any{m.Address, m.Role, m.Problem}
+		})
 	})
 }

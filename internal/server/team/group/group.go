@@ -57,6 +57,8 @@ type About struct {
 	// SharedTeams is set if it follows the shared teams. Teams is then their revision, once it has them.
 	SharedTeams bool   `json:"shared_teams,omitempty"`
 	Teams       string `json:"teams,omitempty"`
+	// TeamBlocks is a revision of the team blocks, admins and monitors in its configuration. It's empty if that has none.
+	TeamBlocks string `json:"team_blocks,omitempty"`
 }
 
 // Client calls the schedulers. To list the members, Login must sign in as an administrator, or as team.Scheduler.

@@ -1,0 +1,264 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// quotaShare says what part of the machine's memory a team can fill. With 4 GiB, that's enough for 200,000 instances with a port.
+const quotaShare = 8
+
+// teams gives the API, the DNS servers and the leader the teams of the configuration and of the shared document.
+type teams struct {
+	config    *Config
+	documents *documents
+	server    *api.Server
+	log       *slog.Logger
+	// login has no credentials. secrets has those of the team blocks, by their names.
+	login   leader.Config
+	secrets map[string]func() string
+	public  discovery.Public
+	// tasks is nil if tasks can't ask for names. Set it before the first update.
+	tasks *discovery.TaskDNS
+
+	mu sync.Mutex
+	// open has the teams by their names. The map is replaced, never modified.
+	open map[string]*openTeam
+	// changed is closed when open is replaced.
+	changed chan struct{}
+}
+
+// wanted is a team as the configuration or the document has it.
+type wanted struct {
+	Team
+
+	// id is empty for a team block.
+	id string
+}
+
+// sameFramework reports whether two teams differ only in who may use them.
+func (w wanted) sameFramework(o wanted) bool {
+	return w.id == o.id && w.Role == o.Role && w.User == o.User && w.DNS == o.DNS
+}
+
+// openTeam is a team's framework, and what serves it.
+type openTeam struct {
+	wanted    wanted
+	team      *scheduler.Team
+	directory *discovery.Directory
+	marathon  http.Handler
+}
+
+func (c *Config) newTeams(server *api.Server, shared *documents, login leader.Config, log *slog.Logger) (*teams, error) {
+	t := &teams{config: c, documents: shared, server: server, log: log, login: login, secrets: map[string]func() string{}, changed: make(chan struct{})}
+	for _, block := range c.Teams {
+		if block.Principal == "" {
+			continue
+		}
+		secret, err := reread.Secret(log.With("team", block.Name), block.SecretFile)
+		if err != nil {
+			return nil, fmt.Errorf("team %q: read secret_file: %w", block.Name, err)
+		}
+		t.secrets[block.Name] = secret.Get
+	}
+	return t, nil
+}
+
+// follow updates the teams at each change of a document, until ctx ends.
+func (t *teams) follow(ctx context.Context) error {
+	return t.documents.replica.Watch(ctx, func(document.Key) bool { return true }, func(document.Update) error {
+		if err := t.update(); err != nil {
+			t.log.Error("cannot apply the shared teams", "error", err)
+		}
+		return nil
+	})
+}
+
+// update applies the current document. A team keeps its connection to the master, unless its role, user or dns has changed.
+// After an error, the teams are as before.
+func (t *teams) update() error {
+	shared, err := t.documents.teams.Get()
+	if err != nil && t.open != nil {
+		return err
+	}
+	open := map[string]*openTeam{}
+	roster := &api.Roster{Admins: slices.Concat(t.config.Admins, shared.Admins), Monitors: slices.Concat(t.config.Monitors, shared.Monitors)}
+	for _, group := range shared.AdminGroups {
+		roster.Admins = append(roster.Admins, "group:"+group)
+	}
+	for _, w := range merge(t.config.Teams, shared, t.log) {
+		o, err := t.openTeam(w)
+		if err != nil {
+			return fmt.Errorf("team %q: %w", w.Name, err)
+		}
+		open[w.Name] = o
+		served := &api.Team{Team: o.team, Members: w.Members, Balancers: w.Balancers, Directory: o.directory}
+		served.Routes.Handle("/v2/", o.marathon)
+		served.Routes.Handle("GET /ping", o.marathon)
+		roster.Teams = append(roster.Teams, served)
+	}
+	t.server.SetRoster(roster)
+	t.updateDNS(open)
+	t.publish(open)
+	return nil
+}
+
+// merge returns the team blocks and the shared teams. A shared team replaces the block of its name if both have the same principal.
+// Otherwise, the block stays, because a framework can't change its principal without losing its tasks.
+func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted) {
+	for _, block := range blocks {
+		all = append(all, wanted{Team: block})
+	}
+	for _, name := range slices.Sorted(maps.Keys(shared.Teams)) {
+		s := shared.Teams[name]
+		w := wanted{Team{Name: name, Principal: name, Role: s.Role, User: s.User, Members: s.Members, Balancers: s.Balancers, DNS: s.DNS}, cmp.Or(s.ID, name)}
+		at := slices.IndexFunc(blocks, func(b Team) bool { return b.Name == name || b.Principal == name })
+		switch err := team.ValidateName(name); {
+		case err != nil:
+			log.Warn("shared team ignored", "team", name, "error", err)
+		case at < 0:
+			all = append(all, w)
+		case blocks[at].Name == blocks[at].Principal:
+			all[at] = w
+		default:
+			log.Warn("shared team ignored until its team block is removed, because the block's name and principal differ",
+				"team", name, "block", blocks[at].Name, "principal", blocks[at].Principal)
+		}
+	}
+	return all
+}
+
+// openTeam returns the open team if it still fits, or else a new one.
+func (t *teams) openTeam(w wanted) (*openTeam, error) {
+	if old := t.open[w.Name]; old != nil && old.wanted.sameFramework(w) {
+		return old, nil
+	}
+	login := t.login
+	if w.id != "" {
+		login = t.documents.signIn(login, w.Principal)
+	} else {
+		login.Principal, login.CurrentSecret = w.Principal, t.secrets[w.Name]
+	}
+	masters, err := leader.New(login)
+	if err != nil {
+		return nil, err
+	}
+	s := &scheduler.Team{
+		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters,
+		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name),
+		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: ram.Usable() / quotaShare,
+	}
+	if t.tasks != nil {
+		s.Names = scheduler.Names{Servers: t.tasks.Servers, Public: w.DNS}
+	}
+	return &openTeam{w, s, &discovery.Directory{Store: t.server.Store, Team: w.Name}, marathon.New(s)}, nil
+}
+
+func (t *teams) updateDNS(open map[string]*openTeam) {
+	var all, public []*discovery.Directory
+	for _, o := range open {
+		if all = append(all, o.directory); o.wanted.DNS {
+			public = append(public, o.directory)
+		}
+	}
+	t.public.Set(public)
+	if t.tasks != nil {
+		t.tasks.SetTeams(all)
+		t.tasks.SetPeers(t.peerHosts())
+	}
+}
+
+// peerHosts returns the hosts of the other schedulers.
+func (t *teams) peerHosts() (hosts []string) {
+	peers := t.config.RaftPeers
+	if t.config.followsList() {
+		peers = t.documents.list().Peers
+	}
+	for _, peer := range peers {
+		if peer != t.config.RaftAdvertise {
+			hosts = append(hosts, hostOf(peer))
+		}
+	}
+	return hosts
+}
+
+func (t *teams) publish(open map[string]*openTeam) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.open = open
+	close(t.changed)
+	t.changed = make(chan struct{})
+}
+
+func (t *teams) current() (map[string]*openTeam, <-chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.open, t.changed
+}
+
+// lead runs the teams' frameworks until ctx ends. It starts and stops them as the teams change. Their tasks keep running.
+func (t *teams) lead(ctx context.Context, commit store.Commit) {
+	stops := map[*scheduler.Team]func(){}
+	for ctx.Err() == nil {
+		open, changed := t.current()
+		for running, stop := range stops {
+			if o := open[running.Name]; o == nil || o.team != running {
+				stop()
+				delete(stops, running)
+			}
+		}
+		for _, o := range open {
+			if stops[o.team] == nil {
+				stops[o.team] = start(ctx, o.team, commit)
+			}
+		}
+		t.warnOfLeftovers(open)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	for _, stop := range stops {
+		stop()
+	}
+}
+
+// start runs a team's framework. The returned function ends it, and waits for that.
+func start(ctx context.Context, t *scheduler.Team, commit store.Commit) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var leading sync.WaitGroup
+	leading.Go(func() { t.Lead(ctx, commit) })
+	return func() {
+		cancel()
+		leading.Wait()
+		t.Masters.Close()
+	}
+}
+
+// warnOfLeftovers logs the jobs and secrets that belong to no team. The scheduler never deletes them.
+func (t *teams) warnOfLeftovers(open map[string]*openTeam) {
+	for name, state := range t.server.Store.States() {
+		if open[name] == nil && state.HasData() {
+			t.log.Warn("a team that no longer exists has jobs or secrets; they are kept, but nobody looks after its tasks until the team is added again",
+				"team", name, "id", state.Owner, "jobs", len(state.Jobs()), "secrets", len(state.Secrets))
+		}
+	}
+}
