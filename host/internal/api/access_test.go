@@ -107,7 +107,7 @@ func TestDeniedSubscription(t *testing.T) {
 		return ""
 	}}})
 	s := c.open(t, `{"user": "root", "name": "x", "roles": ["open", "secret"], "capabilities": [{"type": "MULTI_ROLE"}]}`)
-	if got := dig(s.next(), "error", "message"); got != "Not authorized to use role 'secret': rule roles.rego:7" {
+	if got := dig(s.next(), "error", "message"); got != "Not authorized to use role 'secret': rule roles.rego:7 (refused by the master)" {
 		t.Errorf("got error %v", got)
 	}
 	c.subscribe(t, `{"user": "root", "name": "x", "roles": ["open"], "capabilities": [{"type": "MULTI_ROLE"}]}`)

@@ -28,6 +28,9 @@ const RetryAfter = 2 * time.Second
 // Control decides what principals may do and see, by asking the authorizer. If the authorizer doesn't answer, nothing
 // is allowed. If none is configured, everything is allowed, as in Mesos. It is safe for concurrent use.
 type Control struct {
+	// Daemon is what denials call the daemon: TheMaster, or "agent NAME". Set it before the first decision.
+	Daemon string
+
 	auth  authorizer.Authorizer
 	cache *cache
 	// latest is nil while the revision of the policies is unknown.
@@ -52,15 +55,33 @@ type DeniedError struct {
 	Action    authorizer.Action
 	// Reason is the authorizer's reason. It may be empty.
 	Reason string
+	// Daemon is the one that refused. Its policies may differ from those of the others.
+	Daemon string
 }
 
-// Error returns the principal, the action and the reason.
+// TheMaster is what denials call the master.
+const TheMaster = "the master"
+
+// Deny returns the error for a request that this daemon refuses.
+func (c *Control) Deny(who Principal, action authorizer.Action, reason string) *DeniedError {
+	return &DeniedError{Principal: who, Action: action, Reason: reason, Daemon: c.Daemon}
+}
+
+// RefusedBy adds the daemon to the text of a denial. It goes last, because programs match how the text begins.
+func RefusedBy(daemon, text string) string {
+	if daemon == "" {
+		return text
+	}
+	return text + " (refused by " + daemon + ")"
+}
+
+// Error returns the principal, the action, the reason and the daemon.
 func (e *DeniedError) Error() string {
 	text := fmt.Sprintf("Principal '%s' is not authorized to %s", e.Principal, e.Action)
 	if e.Reason != "" {
 		text += ": " + e.Reason
 	}
-	return text
+	return RefusedBy(e.Daemon, text)
 }
 
 // UnavailableError means that the authorizer doesn't answer, so nothing can be allowed.
@@ -80,6 +101,8 @@ type Verdict struct {
 	Decisions []authorizer.Decision
 	// Revision is the revision of the policies. It is empty without an authorizer.
 	Revision string
+	// overruled is set if the master has denied an object that this daemon allows.
+	overruled bool
 }
 
 // Denied returns the index of the first denied object and the reason. If all are allowed, the index is -1.
@@ -206,10 +229,15 @@ func (c *Control) Check(ctx context.Context, who Principal, action authorizer.Ac
 	if err != nil {
 		return "", err
 	}
-	if i, reason := v.Denied(); i >= 0 {
-		return v.Revision, &DeniedError{Principal: who, Action: action, Reason: reason}
+	i, reason := v.Denied()
+	if i < 0 {
+		return v.Revision, nil
 	}
-	return v.Revision, nil
+	denied := c.Deny(who, action, reason)
+	if v.overruled {
+		denied.Daemon = TheMaster
+	}
+	return v.Revision, denied
 }
 
 // CheckRead checks whether somebody may read an endpoint without an action of its own. The same data can often be read

@@ -58,6 +58,7 @@ func (s Second) confirm(ctx context.Context, v Verdict, action authorizer.Action
 		}
 		if !o.Allowed {
 			v.Decisions[i] = authorizer.Decision{Reason: cmp.Or(o.Reason, "the master's policies don't allow it")}
+			v.overruled = true
 		}
 	}
 	return v, nil

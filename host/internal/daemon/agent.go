@@ -191,6 +191,8 @@ func (a *agentDaemon) run(ctx context.Context, h *plugin.Host, end ending) (err 
 		return a.unlessStopped(err)
 	}
 	a.control = control(h, a.Options)
+	name, _ := inventory.Hostname(a.conf.Hostname) // if it fails, so does the agent's start
+	a.control.Daemon = "agent " + name
 	a.providers, err = provider.Open(provider.Config{
 		Agent: a, WorkDir: a.conf.WorkDir, ConfigDir: a.conf.ResourceProviderConfigDir, Disks: a.disksOf, Log: a.Log,
 		Vacate: func(ctx context.Context, disk string) error { return a.folders.Vacate(ctx, disk) }, // providers start after recovery

@@ -93,6 +93,7 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	}
 	m.Log = o.Log.With("daemon", "master")
 	m.control = control(h, m.Options)
+	m.control.Daemon = auth.TheMaster
 	m.tracer, m.measured.Answered = o.newTracer("mezzo-master", m.conf.Hostname), m.logRequest
 	m.hooks = pluginhook.New(h.Of(kind.Hook))
 	defer func() {

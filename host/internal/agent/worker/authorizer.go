@@ -105,7 +105,7 @@ func (p *Authorizer) askOnce(ctx context.Context, q agent.Authorize) (runas.Trus
 	}
 	allowed, reason := auth.Allowed(q.Trusts, task, v.Decisions)
 	if allowed == 0 {
-		return 0, &auth.DeniedError{Principal: who, Action: authorizer.RunTask, Reason: reason}
+		return 0, p.Control.Deny(who, authorizer.RunTask, reason)
 	}
 	return allowed, nil
 }

@@ -22,9 +22,7 @@ func (e *Endpoints) checkRoute(r *http.Request, who auth.Principal, action autho
 		} else if info.Object == authorizer.PluginKind {
 			path = r.URL.Path
 		}
-		return &auth.DeniedError{
-			Principal: who, Action: action, Reason: "this agent lacks authentication or an authorizer; send the call to /agents/ID" + path + " on the master",
-		}
+		return e.Control.Deny(who, action, "this agent lacks authentication or an authorizer; send the call to /agents/ID"+path+" on the master")
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (e *Endpoints) permit(r *http.Request, who auth.Principal, call *agent.Call
 // authorizer mustn't be a way around the master's.
 func (e *Endpoints) decide(ctx context.Context, who auth.Principal, q question) (revision string, err error) {
 	deny := func(reason string) (string, error) {
-		return "", &auth.DeniedError{Principal: who, Action: q.action(), Reason: reason}
+		return "", e.Control.Deny(who, q.action(), reason)
 	}
 	own := q.container.Owner == who.Name && q.container.Executor != nil
 	var executorUser string

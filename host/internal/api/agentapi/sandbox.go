@@ -197,5 +197,7 @@ func (e *Endpoints) mayRead(ctx context.Context, who auth.Principal, s *agent.St
 			return cmp.Or(err, errNoFile)
 		}
 	}
-	return &auth.DeniedError{Principal: who, Action: authorizer.AccessSandbox}
+	// A view doesn't say who refused, or why.
+	_, err = e.Control.Check(ctx, who, authorizer.AccessSandbox, object)
+	return cmp.Or[error](err, e.Control.Deny(who, authorizer.AccessSandbox, ""))
 }

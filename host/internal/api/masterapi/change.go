@@ -146,7 +146,7 @@ func (e *Endpoints) check(ctx context.Context, who auth.Principal, action author
 		}
 		revision = v.Revision
 		if i, reason := v.Denied(); i >= 0 {
-			return revision, &auth.DeniedError{Principal: who, Action: need.Action, Reason: reason}
+			return revision, e.Control.Deny(who, need.Action, reason)
 		}
 	}
 	return revision, nil

@@ -68,7 +68,7 @@ func (e *Endpoint) mayRegister(ctx context.Context, who auth.Principal, info *me
 		if roles[i] == "" {
 			text = "Not authorized to subscribe without a role"
 		}
-		return withReason(text, reason), v.Revision, nil
+		return denial(text, reason), v.Revision, nil
 	}
 	return "", v.Revision, nil
 }
@@ -153,7 +153,7 @@ func (q question) denials(v auth.Verdict) (denied []master.Denial) {
 		}
 		place := q.places[i]
 		if len(denied) == 0 || denied[len(denied)-1].Operation != place.Operation {
-			place.Reason = withReason(place.Reason, d.Reason)
+			place.Reason = denial(place.Reason, d.Reason)
 		}
 		denied = append(denied, place)
 	}
@@ -190,6 +190,11 @@ func heldOffer(state *master.State, c caller, accept *scheduler.Call_Accept) *ma
 		}
 	}
 	return nil
+}
+
+// denial returns the message for something that the master's policies deny.
+func denial(text, reason string) string {
+	return auth.RefusedBy(auth.TheMaster, withReason(text, reason))
 }
 
 func withReason(text, reason string) string {

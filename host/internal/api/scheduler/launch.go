@@ -105,7 +105,7 @@ func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Ca
 		} else if p.group != nil {
 			explained = p.op
 		}
-		event.Denied = append(event.Denied, master.Denial{Operation: p.op, Task: p.index, Reason: withReason(p.refusal(), reason)})
+		event.Denied = append(event.Denied, master.Denial{Operation: p.op, Task: p.index, Reason: denial(p.refusal(), reason)})
 	}
 }
 
