@@ -13,7 +13,7 @@ func main() { cli.Main(newRoot()) }
 func newRoot() *cobra.Command {
 	return addVariableFlags(cli.NewRoot(
 		newPod, newStatus, newWait,
-		newLocal, newCluster, newMaster, newRegistry, newAgent,
+		newLocal, newCluster, newMaster, newRegistry, newDocument, newAgent,
 		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newLogLevel, newProfile, newMigrate,
 	))
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -105,17 +104,14 @@ func memberChange(o *cli.Options, verb, done string, cmd *cobra.Command) *cobra.
 
 // registryOf returns the settings of the registry in a master's configuration.
 func registryOf(cmd *cobra.Command, path string) (raftstore.Options, error) {
-	settings, err := config.Load(path)
+	conf, err := loadMaster(path)
 	if err != nil {
 		return raftstore.Options{}, err
 	}
-	if settings.Master == nil {
-		return raftstore.Options{}, fmt.Errorf("%s has no master block", path)
-	}
-	if err := daemon.MakeDataDir(settings.Master.DataDir); err != nil {
+	if err := daemon.MakeDataDir(conf.DataDir); err != nil {
 		return raftstore.Options{}, err
 	}
-	return daemon.RegistryOptions(settings.Master, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
+	return daemon.RegistryOptions(conf, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
 }
 
 func newMasterInit() *cobra.Command {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
-	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -41,7 +39,8 @@ func fetchRegistry(ctx context.Context, o *cli.Options) (data json.RawMessage, _
 func newRegistryBackup(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "backup BACKUP", Short: "Save the registry of a running cluster to a file", Args: cli.Args(cobra.ExactArgs(1)),
-		Long:    "Saves the registry. The file contains a secret, so only you can read it. An existing file is replaced once the new one is complete.",
+		Long: `Saves the registry, including the users, teams and policies. The file contains a secret, so only you can read it. An existing file is
+replaced once the new one is complete. Private keys are encrypted with the masters' raft_key_file, and left out if there is none.`,
 		Example: "  mezzo registry backup registry.json",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			data, err := fetchRegistry(cmd.Context(), o)
@@ -51,9 +50,23 @@ func newRegistryBackup(o *cli.Options) *cobra.Command {
 			if err := saveBackup(a[0], data); err != nil {
 				return fmt.Errorf("save backup: %w", err)
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Saved the registry to %s.\n", a[0])
+			fmt.Fprintf(cmd.OutOrStdout(), "Saved the registry to %s.\n%s", a[0], privateNote(data))
 			return nil
 		},
+	}
+}
+
+// privateNote returns a line about the private documents of a backup, or "" if the cluster has none.
+func privateNote(data []byte) string {
+	var backup struct{ Private registry.PrivateDocuments }
+	_ = json.Unmarshal(data, &backup) // a later release may describe them in another way
+	switch names := strings.Join(backup.Private.Names, ", "); {
+	case names == "":
+		return ""
+	case len(backup.Private.Sealed) == 0:
+		return "These private documents are left out, because the masters have no raft_key_file to encrypt them with: " + names + ".\n"
+	default:
+		return "These private documents are encrypted, so keep a copy of the masters' raft_key_file in another place: " + names + ".\n"
 	}
 }
 
@@ -72,36 +85,10 @@ func decodeBackup(data []byte, err error) (registry.Snapshot, error) {
 	return registry.DecodeSnapshot(data)
 }
 
-func newRegistryRestore() *cobra.Command {
-	return &cobra.Command{
-		Use: "restore FILE BACKUP", Short: "Create a cluster from a backup", Args: cli.Args(cobra.ExactArgs(2)),
-		Long: `Fills the empty data_dir of a stopped master from a backup. FILE is the master's configuration. The master becomes the only
-one of a new cluster, so stop all others first. They can join it with an empty data_dir.`,
-		Example: "  mezzo registry restore /etc/mezzo/master.hcl registry.json",
-		RunE: func(cmd *cobra.Command, a []string) error {
-			o, err := registryOf(cmd, a[0])
-			if err != nil {
-				return err
-			}
-			backup, err := decodeBackup(os.ReadFile(a[1]))
-			if err != nil {
-				return fmt.Errorf("read backup %s: %w", a[1], err)
-			}
-			if err := raftstore.Restore(o, backup); errors.Is(err, raftstore.ErrExists) {
-				return fmt.Errorf("%w; to replace it, move that folder away first", err)
-			} else if err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Restored the cluster as of %s.\n%s\n", backup.Taken.Format(time.RFC3339), onlyMaster)
-			return nil
-		},
-	}
-}
-
 func newRegistryShow(o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use: "show [BACKUP]", Short: "List the entries of the registry or of a backup", Args: cli.Args(cobra.MaximumNArgs(1)),
-		Long:    "Lists the agents, drains, maintenance, frameworks, quotas, weights and masters in the registry of the running cluster, or in a backup. It leaves out the masters' secret.",
+		Long:    "Lists the agents, drains, maintenance, frameworks, quotas, weights, documents and masters in the registry of the running cluster, or in a backup. It leaves out the masters' secret, and the content of documents.",
 		Example: "  mezzo registry show\n  mezzo registry show registry.json -o json",
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			var s registry.Snapshot
@@ -113,16 +100,36 @@ func newRegistryShow(o *cli.Options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s.State.Secret = nil
+			hideSecrets(&s)
 			if o.Output != "json" {
 				fmt.Fprintf(cmd.OutOrStdout(), "The registry as of %s. Release %q and later ones can read it.\n\n", s.Taken.Format(time.RFC3339), s.Release)
 			}
-			return o.Print(cmd.OutOrStdout(), cli.Rows{Header: []string{"kind", "id", "details"}, Cells: registryCells(s.State), Value: s})
+			return o.Print(cmd.OutOrStdout(), cli.Rows{Header: []string{"kind", "id", "details"}, Cells: registryCells(s), Value: s})
 		},
 	}
 }
 
-func registryCells(s *registry.State) (cells [][]string) {
+// hideSecrets removes the masters' secret, and the content of the documents, which includes the hashes of the users' secrets.
+func hideSecrets(s *registry.Snapshot) {
+	s.State.Secret, s.Private.Sealed = nil, nil
+	for name, d := range s.State.Documents.All {
+		d.Data = nil
+		s.State.Documents.All[name] = d
+	}
+}
+
+func documentCells(s registry.Snapshot) (cells [][]string) {
+	for name, d := range s.State.Documents.All {
+		cells = append(cells, []string{"document", name, fmt.Sprint("version ", d.Version)})
+	}
+	for _, name := range s.Private.Names {
+		cells = append(cells, []string{"document", name, "private"})
+	}
+	return cells
+}
+
+func registryCells(snapshot registry.Snapshot) [][]string {
+	s, cells := snapshot.State, documentCells(snapshot)
 	for id, a := range s.Agents {
 		info := &mesos.AgentInfo{}
 		_ = proto.Unmarshal(a.Info, info) // at worst, the host name is missing

@@ -1,0 +1,130 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// reverted describes what changes if the restored documents replace the current ones, in a line for each change.
+func reverted(current, restored []document.Document) (lines []string) {
+	now, then := documentsByName(current), documentsByName(restored)
+	for _, name := range keysOfBoth(now, then) {
+		if now[name].Revision() != then[name].Revision() {
+			lines = append(lines, revertedDocument(now[name], then[name])...)
+		}
+	}
+	return lines
+}
+
+func documentsByName(all []document.Document) map[string]document.Document {
+	named := map[string]document.Document{}
+	for _, d := range all {
+		named[d.Key.String()] = d
+	}
+	return named
+}
+
+func keysOfBoth[T any](a, b map[string]T) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// revertedDocument describes a document that differs. One of the two may be missing.
+func revertedDocument(now, then document.Document) (lines []string) {
+	key := now.Key
+	if now.Version == 0 {
+		key = then.Key
+	}
+	switch {
+	case key == replica.Logins:
+		lines = revertedUsers(decodedOrZero[user.Logins](now), decodedOrZero[user.Logins](then))
+	case key == replica.Teams:
+		lines = revertedTeams(decodedOrZero[team.Document](now), decodedOrZero[team.Document](then))
+	case key.Name == policyset.Document && then.Version > 0:
+		lines = []string{fmt.Sprintf("the policies of the authorizer %s go back to those in the backup", key.Owner)}
+	}
+	switch {
+	case len(lines) > 0:
+		return lines
+	case now.Version == 0:
+		return []string{fmt.Sprintf("document %s was deleted, and comes back", key)}
+	case then.Version == 0:
+		return []string{fmt.Sprintf("document %s is newer than the backup, and is lost", key)}
+	}
+	return []string{fmt.Sprintf("document %s goes back from version %d to %d", key, now.Version, then.Version)}
+}
+
+// decodedOrZero decodes a document. One that is missing or invalid has no users and no teams.
+func decodedOrZero[T any](d document.Document) T {
+	var value, zero T
+	if json.Unmarshal(d.Data, &value) != nil {
+		return zero
+	}
+	return value
+}
+
+func revertedUsers(now, then user.Logins) (lines []string) {
+	for _, name := range keysOfBoth(now.Users, then.Users) {
+		is, exists := now.Users[name]
+		was, existed := then.Users[name]
+		switch {
+		case !exists:
+			lines = append(lines, fmt.Sprintf("user %s was removed, and can sign in again", name))
+		case !existed:
+			lines = append(lines, fmt.Sprintf("user %s is newer than the backup, and is lost", name))
+		default:
+			if !reflect.DeepEqual(is.Hash, was.Hash) {
+				lines = append(lines, fmt.Sprintf("user %s gets the earlier secret back", name))
+			}
+			lines = append(lines, revertedNames("the groups of user "+name, is.Groups, was.Groups)...)
+		}
+	}
+	return lines
+}
+
+func revertedTeams(now, then team.Document) []string {
+	lines := slices.Concat(revertedNames("the administrators", now.Admins, then.Admins),
+		revertedNames("the administrators' groups", now.AdminGroups, then.AdminGroups), revertedNames("the monitors", now.Monitors, then.Monitors))
+	for _, name := range keysOfBoth(now.Teams, then.Teams) {
+		is, exists := now.Teams[name]
+		was, existed := then.Teams[name]
+		switch {
+		case !exists:
+			lines = append(lines, fmt.Sprintf("team %s was removed, and comes back", name))
+		case !existed:
+			lines = append(lines, fmt.Sprintf("team %s is newer than the backup, and is lost", name))
+		default:
+			lines = append(lines, revertedNames("the members of team "+name, is.Members, was.Members)...)
+			is.Members, was.Members = nil, nil
+			if !reflect.DeepEqual(is, was) {
+				lines = append(lines, fmt.Sprintf("team %s gets its earlier rights and settings back", name))
+			}
+		}
+	}
+	return lines
+}
+
+// revertedNames describes how a list of names changes.
+func revertedNames(list string, now, then []string) (lines []string) {
+	without := func(all, some []string) string {
+		return strings.Join(slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(some, name) }), ", ")
+	}
+	if back := without(then, now); back != "" {
+		lines = append(lines, fmt.Sprintf("%s include %s again", list, back))
+	}
+	if lost := without(now, then); lost != "" {
+		lines = append(lines, fmt.Sprintf("%s no longer include %s", list, lost))
+	}
+	return lines
+}
