@@ -11,7 +11,7 @@ import (
 )
 
 // maxOwners limits the size of the owners in a subscription, and maxRevisions that of Revisions, in bytes. The master keeps both.
-const maxOwners, maxRevisions = 4 << 10, 1 << 10
+const maxOwners, maxRevisions = 4 << 10, 4 << 10
 
 // feed is the master's end of a connection's subscription to documents. It has no queue: it holds one update, and asks for the next when
 // that has been sent. So a slow agent skips versions.
