@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 )
 
 // Status is what a master says about itself. Fields may be added, but never changed.
@@ -35,6 +36,8 @@ type Status struct {
 	Released bool      `json:"released"`
 	Clock    time.Time `json:"clock"`
 	Problems []string  `json:"problems"`
+	// Revisions is only in the answer to Ask, and may be nil there, too.
+	Revisions *replica.Revisions `json:"revisions,omitempty"`
 }
 
 // CanRead reports whether the master reads a registry format.

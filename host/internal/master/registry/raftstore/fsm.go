@@ -142,6 +142,12 @@ func (f *fsm) member(id string) (m registry.Member, known bool) {
 	return m, known
 }
 
+func (f *fsm) secret() []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.state.Secret
+}
+
 // size returns the encoded size of the current state.
 func (f *fsm) size() int {
 	f.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 )
 
 // The roles of members.
@@ -37,6 +38,8 @@ type Member struct {
 	// Applied is the index of the latest change in its registry.
 	Applied  uint64   `json:"applied"`
 	Problems []string `json:"problems,omitempty"`
+	// Revisions is nil if the master doesn't answer, or runs release 0.1.0.
+	Revisions *replica.Revisions `json:"revisions,omitempty"`
 }
 
 func majority(voters int) int { return voters/2 + 1 }
@@ -93,6 +96,7 @@ func (s *Store) describe(server raft.Server, r report) Member {
 		m.Problems = append(m.Problems, fmt.Sprintf("its clock differs by %s", r.skew.Round(time.Minute)))
 	}
 	m.Hostname, m.HTTP, m.Version = r.Member.Hostname, r.Member.HTTP, r.Member.Version
+	m.Revisions = r.Revisions
 	if r.Leads {
 		m.Role = Leader
 	} else if server.Suffrage != raft.Voter {
@@ -119,7 +123,7 @@ func (s *Store) survey(ctx context.Context) ([]raft.Server, []report) {
 		return servers, askAll(ctx, s.opts.Key, s.cluster(), servers)
 	}
 	others := askAll(ctx, s.opts.Key, s.cluster(), slices.Concat(servers[:self], servers[self+1:]))
-	return servers, slices.Insert(others, self, report{Status: s.status()})
+	return servers, slices.Insert(others, self, report{Status: s.withRevisions(s.status())})
 }
 
 func askAll(ctx context.Context, key *peer.Key, cluster string, servers []raft.Server) []report {
@@ -163,6 +167,14 @@ func (s *Store) status() peer.Status {
 // writes returns the format that this master writes now.
 func (s *Store) writes() int { return min(s.opts.format, s.fsm.format()) }
 
+// withRevisions adds what this master uses to its status.
+func (s *Store) withRevisions(status peer.Status) peer.Status {
+	if s.opts.Revisions != nil {
+		status.Revisions = s.opts.Revisions(s.fsm.secret())
+	}
+	return status
+}
+
 // greeted decides about a connection from another master.
 func (s *Store) greeted(h peer.Hello) (peer.Status, error) {
 	if h.Purpose == peer.Invite && h.To == s.id {
@@ -172,7 +184,7 @@ func (s *Store) greeted(h peer.Hello) (peer.Status, error) {
 	}
 	self := s.status()
 	if h.Purpose == peer.Ask {
-		return self, nil
+		return s.withRevisions(self), nil
 	}
 	// So a release that writes a new format can't be elected until a majority can read it.
 	if !self.CanRead(h.From.Format) {

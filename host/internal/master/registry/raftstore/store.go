@@ -47,6 +47,8 @@ type Options struct {
 	ElectionTimeout, StoreTimeout time.Duration
 	// Problems returns why this master would be a bad leader. It may be nil.
 	Problems func() []string
+	// Revisions returns what this master uses. It gets the masters' secret, which is empty until the first leader has stored it. It may be nil.
+	Revisions func(secret []byte) *replica.Revisions
 	// Documents is the master's copy of the shared documents. The store keeps it up to date, and becomes its writer. It may be nil.
 	Documents *replica.Replica
 
