@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/signal"
 	"runtime"
@@ -16,6 +17,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // Exit codes that scripts can rely on, besides 0 for success. `mezzo run` exits with the exit code of its task.
@@ -72,6 +75,9 @@ func Main(root *cobra.Command) {
 		os.Exit(exitInterrupted)
 	case errors.Is(err, syscall.EPIPE):
 		os.Exit(exitNotRead)
+	case leader.IsStatus(err, http.StatusUnauthorized) && !daemon:
+		fmt.Fprintf(os.Stderr, "mezzo: %s; or run 'mezzo login'\n", escapeLines(err.Error()))
+		os.Exit(ExitFailed)
 	default:
 		fmt.Fprintf(os.Stderr, "mezzo: %s\n", escapeLines(err.Error()))
 		os.Exit(ExitFailed)

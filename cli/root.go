@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -30,7 +31,11 @@ To try it out on one machine:
   mezzo wait
   mezzo run -- 'echo hello from a container'
 
-Commands connect to the master at 127.0.0.1:5050. To use another cluster, set these variables:
+Commands connect to the master at 127.0.0.1:5050. To use another cluster, log in to it:
+
+  mezzo login master1.example.com
+
+Flags and variables win over a saved login, which suits scripts:
 
   export MEZZO_MASTER=master1:5050 MEZZO_CA_FILE=ca.pem
   export MEZZO_PRINCIPAL=alice MEZZO_SECRET_FILE=~/.mezzo-secret
@@ -43,7 +48,9 @@ const DaemonGroup = "daemon"
 
 // Options are the flags that all commands share.
 type Options struct {
-	Login  *leader.Login
+	Login *leader.Login
+	// Logins combines Login with the saved logins.
+	Logins *savedlogin.Flags
 	Output string
 	byID   bool
 }
@@ -95,7 +102,7 @@ func newRoot(commands []func(*Options) *cobra.Command) (*cobra.Command, *Options
 	}
 	root.SetFlagErrorFunc(flagError)
 	f := root.PersistentFlags()
-	o.Login.AddFlags(f)
+	o.Logins = savedlogin.AddFlags(f, o.Login)
 	f.StringVarP(&o.Output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide (more columns, full IDs) or json (env MEZZO_OUTPUT)")
 	f.BoolVar(&o.byID, "by-id", false, "find tasks, frameworks and agents only by their whole ID")
 	root.AddGroup(&cobra.Group{ID: "work", Title: "Use a cluster:"}, &cobra.Group{ID: DaemonGroup, Title: "Run a cluster:"}, &cobra.Group{ID: "check", Title: "Prepare and check:"})
@@ -194,11 +201,11 @@ func (o *Options) check() error {
 	return nil
 }
 
-// Client returns a client for the cluster that the flags select.
+// Client returns a client for the cluster that the flags or the saved logins select.
 func (o *Options) Client() (*client.Client, error) {
 	log.SetOutput(io.Discard) // net/http logs unexpected responses, which our errors describe already
-	c, err := o.Login.Client()
-	if errors.As(err, &leader.UsageError{}) {
+	c, err := o.Logins.Client()
+	if errors.As(err, &leader.UsageError{}) || errors.As(err, &savedlogin.UsageError{}) {
 		return nil, UsageError{err}
 	}
 	return &client.Client{Client: c, ByID: o.byID}, err

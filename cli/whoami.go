@@ -45,7 +45,7 @@ func (o *Options) identity(ctx context.Context) (client.Identity, error) {
 // ownName returns the principal that the master knows the user as. If it can't find out, it returns --principal, and leaves
 // errors to the command's next request.
 func (o *Options) ownName(ctx context.Context) string {
-	if o.Login.Principal+o.Login.TokenFile+o.Login.CertFile != "" {
+	if _, saved, _ := o.Logins.Saved(); saved || o.Login.Principal+o.Login.TokenFile+o.Login.CertFile != "" {
 		if who, err := o.identity(ctx); err == nil && who.Principal != "" {
 			return who.Principal
 		}

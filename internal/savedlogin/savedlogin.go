@@ -1,6 +1,6 @@
 // Package savedlogin keeps a user's logins to clusters in their configuration folder, and chooses the one that a command uses.
 //
-// All command lines import it, so it must stay small: it imports sdk/leader, and nothing of the host or of a framework.
+// All command lines import it, so it must stay small: it imports sdk/leader and internal/server/user, and nothing of the host or of a framework.
 package savedlogin
 
 import (
@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
 	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 )
 
@@ -23,6 +24,9 @@ const (
 	extension = ".json"
 	// currentFile has the name of the login that commands use by default.
 	currentFile = "current"
+
+	maxName        = 100
+	nameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 )
 
 // ErrNotSaved means that no saved login has a name.
@@ -34,6 +38,8 @@ type Login struct {
 	Name string `json:"-"`
 	// Masters are URLs, such as https://10.0.0.1:5050. Commands keep the list up to date.
 	Masters []string `json:"masters"`
+	// Address is the URL that the user has logged in at, which may be a load balancer's. It stays among Masters.
+	Address string `json:"address,omitempty"`
 	// Schedulers are the job schedulers' addresses, if they aren't at the default port of the masters.
 	Schedulers []string `json:"schedulers,omitempty"`
 	// CA is the certificate of the cluster's CA, in PEM. It's empty if the machine's CAs vouch for the masters.
@@ -42,13 +48,12 @@ type Login struct {
 	Principal string `json:"principal,omitempty"`
 	Secret    string `json:"secret,omitempty"`
 	// SignOn replaces Secret after a single sign-on.
-	SignOn *SignOn `json:"sign_on,omitempty"`
+	SignOn *user.SignOn `json:"sign_on,omitempty"`
 }
 
 // CheckName returns an error if no login can have a name.
 func CheckName(name string) error {
-	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-	if name == "" || len(name) > 100 || name[0] == '.' || name[0] == '-' || strings.Trim(name, allowed) != "" {
+	if name == "" || len(name) > maxName || name[0] == '.' || name[0] == '-' || strings.Trim(name, nameCharacters) != "" {
 		return fmt.Errorf("invalid name for a login, %q: use letters, digits, dots, dashes and underscores", name)
 	}
 	return nil

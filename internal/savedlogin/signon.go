@@ -1,13 +1,85 @@
 package savedlogin
 
-import "time"
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
 
-// SignOn has the tokens from a single sign-on.
-type SignOn struct {
-	// Provider is the number of the master's oidc block.
-	Provider int       `json:"provider"`
-	Token    string    `json:"token"`
-	Expires  time.Time `json:"expires"`
-	// RefreshToken gets the next token. Not every provider issues one.
-	RefreshToken string `json:"refresh_token,omitempty"`
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+const (
+	// renewBefore is how long before its end a token is replaced.
+	renewBefore = time.Minute
+	// renewTime is how long that may take, and renewPause how long a command waits before it tries again.
+	renewTime, renewPause = 20 * time.Second, 10 * time.Second
+)
+
+// token is a login's ID token, which it renews if the provider allows that. It is safe for concurrent use.
+type token struct {
+	mu    sync.Mutex
+	login Login
+	tried time.Time
+}
+
+// get returns the token, and an error if it has expired.
+func (t *token) get() (string, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var failure error
+	if time.Until(t.login.SignOn.Expires) < renewBefore && time.Since(t.tried) > renewPause {
+		failure, t.tried = t.renew(), time.Now()
+	}
+	if time.Now().Before(t.login.SignOn.Expires) {
+		return t.login.SignOn.Token, nil
+	}
+	return t.login.SignOn.Token, fmt.Errorf("your login %q has expired (%w); run 'mezzo login --name %[1]s'", t.login.Name,
+		cmp.Or(failure, errors.New("it couldn't be renewed")))
+}
+
+func (t *token) renew() error {
+	if saved, ok := t.login.reload(); ok && saved.SignOn != nil { // another command may have used up the refresh token
+		t.login = saved
+	}
+	old := *t.login.SignOn
+	switch {
+	case time.Until(old.Expires) >= renewBefore:
+		return nil
+	case old.RefreshToken == "":
+		return errors.New("the provider has issued no refresh token")
+	}
+	next, err := t.login.refresh(old)
+	if err != nil {
+		return err
+	}
+	t.login.SignOn = next
+	t.login.update(func(saved *Login) { saved.SignOn = next })
+	return nil
+}
+
+func (l Login) refresh(old user.SignOn) (next *user.SignOn, _ error) {
+	masters, err := l.Anonymous()
+	if err != nil {
+		return nil, err
+	}
+	defer masters.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), renewTime)
+	defer cancel()
+	step, _ := json.Marshal(user.SignOnRequest{Provider: old.Provider, RefreshToken: old.RefreshToken}) // it can be encoded
+	resp, err := masters.Do(ctx, leader.Request{Method: http.MethodPost, Path: user.TokenPath, Body: step})
+	if err != nil {
+		return nil, err
+	}
+	body, err := leader.Read(resp)
+	if err != nil {
+		return nil, err
+	}
+	next = &user.SignOn{}
+	return next, json.Unmarshal(body, next)
 }

@@ -54,6 +54,12 @@ type Config struct {
 	TLS *tls.Config
 	// Dial connects to a master. It should give up after a few seconds, so that the client tries the next. It may be nil.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Transport sends the requests, in place of a transport with TLS and Dial. It may be nil.
+	Transport http.RoundTripper
+	// Announced is called whenever a master answers and names the others. The list begins with that master. It may be nil.
+	Announced func(masters []*url.URL)
+	// CheckAddress returns an error if [Client.Parse] must refuse an address, because the credentials aren't for it. It may be nil.
+	CheckAddress func(*url.URL) error
 }
 
 // Client connects to the leading master of a cluster. It is safe for concurrent use.
@@ -64,6 +70,8 @@ type Client struct {
 	secret, bearer func() string
 	masters        []*url.URL
 	zooKeeper      *zookeeper.URL // in place of masters
+	onAnnounced    func([]*url.URL)
+	checkAddress   func(*url.URL) error
 
 	mu        sync.Mutex
 	leader    *url.URL
@@ -90,6 +98,10 @@ func New(c Config) (*Client, error) {
 		http:      &http.Client{Transport: transport, CheckRedirect: stay},
 		scheme:    "http",
 		principal: c.Principal, secret: c.CurrentSecret, bearer: c.Token,
+		onAnnounced: c.Announced, checkAddress: c.CheckAddress,
+	}
+	if c.Transport != nil {
+		client.http.Transport = c.Transport
 	}
 	if c.TLS != nil {
 		client.scheme = "https"
@@ -218,7 +230,13 @@ func Post(path string, m proto.Message) (Request, error) {
 }
 
 // Parse parses the address of a daemon, host:port or a URL. The scheme defaults to the one for the masters.
-func (c *Client) Parse(text string) (*url.URL, error) { return address.Parse(text, c.scheme) }
+func (c *Client) Parse(text string) (*url.URL, error) {
+	u, err := address.Parse(text, c.scheme)
+	if err == nil && c.checkAddress != nil {
+		err = c.checkAddress(u)
+	}
+	return u, err
+}
 
 // Send sends a request with the client's credentials to one address. The caller closes the body.
 func (c *Client) Send(ctx context.Context, u *url.URL, req Request) (*http.Response, error) {

@@ -125,6 +125,7 @@ func (c *Client) follow(ctx context.Context, u *url.URL, req Request) (_ *http.R
 		}
 		if resp.StatusCode != http.StatusTemporaryRedirect {
 			c.remember(u, resp.Header.Values(mastersHeader))
+			c.report(u, resp.Header.Values(mastersHeader))
 			return resp, redirected, nil
 		}
 		if u, err = location(u, resp); err != nil {
@@ -293,6 +294,29 @@ func (c *Client) remember(leader *url.URL, masters []string) {
 	}
 	for _, host := range masters {
 		c.announced = append(c.announced, &url.URL{Scheme: leader.Scheme, Host: host})
+	}
+}
+
+// report tells Config.Announced about the masters that one of them has named.
+func (c *Client) report(from *url.URL, masters []string) {
+	if c.onAnnounced == nil || len(masters) == 0 {
+		return
+	}
+	all := []*url.URL{from}
+	for _, host := range masters {
+		all = append(all, &url.URL{Scheme: from.Scheme, Host: host})
+	}
+	c.onAnnounced(all)
+}
+
+// Learn adds the host:port of masters that the caller has heard of. They're tried after the configured ones.
+func (c *Client) Learn(masters []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, host := range masters {
+		if !slices.ContainsFunc(c.announced, func(u *url.URL) bool { return u.Host == host }) {
+			c.announced = append(c.announced, &url.URL{Scheme: c.scheme, Host: host})
+		}
 	}
 }
 

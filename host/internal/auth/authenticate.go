@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/password"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 
@@ -43,7 +42,6 @@ type Basic struct {
 // secret is what is kept of a principal's secret.
 type secret struct {
 	hash   [sha256.Size]byte // so that a comparison always takes the same time
-	long   bool
 	groups []string
 }
 
@@ -89,15 +87,14 @@ func readSecrets(path string) (map[string]secret, error) {
 		if _, twice := secrets[c.Principal]; twice {
 			return nil, fmt.Errorf("parse credentials %s: principal %q is listed twice", path, c.Principal)
 		}
-		secrets[c.Principal] = secret{sha256.Sum256([]byte(c.Secret)), len(c.Secret) >= password.Long, c.Groups}
+		secrets[c.Principal] = secret{sha256.Sum256([]byte(c.Secret)), c.Groups}
 	}
 	return secrets, nil
 }
 
 var errBadCredentials = errors.New("wrong principal or secret")
 
-// Authenticate checks the Authorization header. After too many wrong secrets, clients have to wait, except those with the right
-// secret if it's long: they may only share an address with somebody who guesses.
+// Authenticate checks the Authorization header. After too many wrong secrets, clients have to wait.
 func (b *Basic) Authenticate(r *http.Request) (Principal, error) {
 	name, given, ok := r.BasicAuth()
 	if !ok {
@@ -106,15 +103,23 @@ func (b *Basic) Authenticate(r *http.Request) (Principal, error) {
 	want, known := b.secrets.Get()[name]
 	got := sha256.Sum256([]byte(given))
 	right := subtle.ConstantTimeCompare(want.hash[:], got[:]) == 1 && known
-	if !right || !want.long {
-		if err := b.guesses.check(guesserOf(r.RemoteAddr, name), right); err != nil {
-			return Anonymous, err
-		}
+	if err := b.guesses.judge(guesserOf(r.RemoteAddr, name), given, right); err != nil {
+		return Anonymous, err
 	}
 	return Principal{Name: name, Groups: want.groups, Revoked: func(context.Context) bool {
 		now := b.secrets.Get()[name]
-		return now.hash != want.hash || slices.ContainsFunc(want.groups, func(group string) bool { return !slices.Contains(now.groups, group) })
+		return now.hash != want.hash || leftGroup(want.groups, now.groups)
 	}}, nil
+}
+
+// leftGroup reports whether a principal is no longer in one of its earlier groups.
+func leftGroup(before, now []string) bool {
+	return slices.ContainsFunc(before, func(group string) bool { return !slices.Contains(now, group) })
+}
+
+func (b *Basic) lists(name string) bool {
+	_, known := b.secrets.Get()[name]
+	return known
 }
 
 // Challenge implements Authenticator.

@@ -22,6 +22,9 @@ type Chain []Authenticator
 func (c Chain) Authenticate(r *http.Request) (Principal, error) {
 	var reasons []error
 	for _, a := range c {
+		if c.isForOther(a, r) {
+			continue
+		}
 		who, err := a.Authenticate(r)
 		if err == nil {
 			err = checkPrincipal(who)
@@ -29,11 +32,33 @@ func (c Chain) Authenticate(r *http.Request) (Principal, error) {
 		if err == nil {
 			return who, nil
 		}
-		if !errors.Is(err, ErrNoCredentials) {
+		if !errors.Is(err, ErrNoCredentials) && !slices.ContainsFunc(reasons, func(known error) bool { return errors.Is(err, known) }) {
 			reasons = append(reasons, err)
 		}
 	}
 	return Anonymous, cmp.Or(errors.Join(reasons...), ErrNoCredentials)
+}
+
+// directory is an Authenticator that has a list of names.
+type directory interface{ lists(name string) bool }
+
+func directoryOf(a Authenticator) directory {
+	if p, ok := a.(Prefixed); ok {
+		a = p.Authenticator
+	}
+	d, _ := a.(directory)
+	return d
+}
+
+// isForOther reports whether a doesn't list a request's name, and another authenticator does. a would count the right secret as a guess.
+func (c Chain) isForOther(a Authenticator, r *http.Request) bool {
+	if len(c) == 1 || directoryOf(a) == nil {
+		return false
+	}
+	name, _, _ := r.BasicAuth()
+	return !directoryOf(a).lists(name) && slices.ContainsFunc(c, func(other Authenticator) bool {
+		return directoryOf(other) != nil && directoryOf(other).lists(name)
+	})
 }
 
 // Challenge returns the challenges of all authenticators.

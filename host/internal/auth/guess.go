@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/password"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -104,6 +105,15 @@ func newGuesses(log *slog.Logger) *guesses {
 		log: log, now: time.Now, seed: maphash.MakeSeed(),
 		own: map[guesser]*wrong{}, names: map[string]int{}, shared: map[uint64]*wrong{},
 	}
+}
+
+// judge is like check, but never makes a client wait that has the right secret if it's long: it may only share an address with somebody
+// who guesses.
+func (g *guesses) judge(who guesser, secret string, right bool) error {
+	if right && len(secret) >= password.Long {
+		return nil
+	}
+	return g.check(who, right)
 }
 
 // check returns nil if the secret is right, errBadCredentials if it is wrong, and a TooManyGuessesError if the client has to

@@ -58,7 +58,7 @@ func (s *Sessions) Begin(who Principal) (string, Principal, error) {
 		return "", Anonymous, ErrTooManySessions
 	}
 	id, ended := rand.Text(), make(chan struct{})
-	who.Ended = ended
+	who.Ended, who.Scheduler = ended, false // a scheduler proves itself in each request
 	one := &session{sha256.Sum256([]byte(id)), who, ended, time.AfterFunc(time.Until(who.Expires), func() { s.End(id) })}
 	s.byHash[one.hash], s.byName[who.Name] = one, append(s.byName[who.Name], one)
 	return id, who, nil

@@ -20,7 +20,7 @@ import (
 
 // routes returns the agent's API.
 func (a *agentDaemon) routes() (http.Handler, error) {
-	ways, err := authentication(a.conf.Authentication, a.plugins, a.Log)
+	ways, err := authentication(a.conf.Authentication, authSources{plugins: a.plugins, askMaster: a.askMaster}, a.Log)
 	if err != nil {
 		return nil, err
 	}

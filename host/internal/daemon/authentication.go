@@ -5,7 +5,9 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 
@@ -16,29 +18,43 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthenticator "github.com/mezzo-cluster/mezzo/host/internal/plugin/authenticator"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 
+// minSchedulerKey is the shortest key for job schedulers, in characters.
+const minSchedulerKey = 32
+
 // signInTypes are what the sign-in page offers for each scheme.
 var signInTypes = map[string][]string{
-	"basic": {"basic"}, "jwt": {"token"}, "certificate": {"certificate"}, "plugin": {"basic", "token"},
+	"basic": {"basic"}, "jwt": {"token"}, "certificate": {"certificate"}, "plugin": {"basic", "token"}, "shared": {"basic"},
 }
 
-// authentication returns the ways to sign in that the blocks describe. It reads their files, but connects to nothing. If
-// plugins is nil, it leaves out the blocks that need them.
-func authentication(blocks []*config.Authentication, plugins *plugin.Host, log *slog.Logger) (signin.Config, error) {
+// authSources are the parts of a running daemon that some schemes need. Each is nil while the configuration is only checked.
+type authSources struct {
+	plugins   *plugin.Host
+	documents *replica.Replica
+	askMaster func() (auth.Authenticator, error)
+}
+
+// authentication returns the ways to sign in that the blocks describe. It reads their files, but connects to nothing. It leaves
+// out the blocks whose source is missing.
+func authentication(blocks []*config.Authentication, from authSources, log *slog.Logger) (signin.Config, error) {
 	ways := signin.Config{Authenticator: auth.NoAuthentication{}}
 	var chain auth.Chain
 	for _, c := range blocks {
-		if c.Scheme == "plugin" && plugins == nil {
+		if c.Scheme == "plugin" && from.plugins == nil || c.Scheme == "master" && from.askMaster == nil {
 			continue
 		}
-		a, err := authenticator(c, plugins, log)
+		a, err := authenticator(c, from, log)
 		if err != nil {
 			return ways, err
 		}
 		if p, ok := a.(*bearer.Provider); ok {
 			ways.Providers = append(ways.Providers, signin.Provider{Provider: p, Name: cmp.Or(c.Name, c.Issuer), Prefix: c.Prefix})
+		}
+		if shared, ok := a.(*auth.Shared); ok {
+			ways.Shared = shared
 		}
 		chain = append(chain, auth.Prefixed{Authenticator: a, Prefix: c.Prefix})
 		ways.Types = append(ways.Types, signInTypes[c.Scheme]...)
@@ -51,12 +67,17 @@ func authentication(blocks []*config.Authentication, plugins *plugin.Host, log *
 }
 
 // authenticator returns the authenticator for one block.
-func authenticator(c *config.Authentication, plugins *plugin.Host, log *slog.Logger) (auth.Authenticator, error) {
+func authenticator(c *config.Authentication, from authSources, log *slog.Logger) (auth.Authenticator, error) {
 	switch c.Scheme {
 	case "jwt", "oidc":
 		return tokenAuthenticator(c, log)
+	case "shared":
+		keys, err := schedulerKeys(c.SchedulerKeyFile, log)
+		return auth.NewShared(from.documents, keys, log), c.At("scheduler_key_file", err)
+	case "master":
+		return from.askMaster()
 	case "plugin":
-		p, err := plugins.Plugin("authenticator", c.Name)
+		p, err := from.plugins.Plugin("authenticator", c.Name)
 		if err != nil {
 			return nil, c.At("name", err)
 		}
@@ -67,6 +88,22 @@ func authenticator(c *config.Authentication, plugins *plugin.Host, log *slog.Log
 	}
 	basic, err := auth.LoadBasic(c.CredentialsFile, log)
 	return basic, c.At("credentials_file", err)
+}
+
+// schedulerKeys follows the file with the keys from which job schedulers derive their secrets. Without a file, there are none.
+func schedulerKeys(path string, log *slog.Logger) (func() []string, error) {
+	if path == "" {
+		return func() []string { return nil }, nil
+	}
+	keys, err := reread.New(log, func() ([]string, error) {
+		text, err := os.ReadFile(path)
+		keys := strings.Fields(string(text))
+		if err == nil && (len(keys) == 0 || slices.ContainsFunc(keys, func(key string) bool { return len(key) < minSchedulerKey })) {
+			err = fmt.Errorf("a key needs at least %d random characters; create one with `openssl rand -hex 32`", minSchedulerKey)
+		}
+		return keys, err
+	}, path)
+	return keys.Get, err
 }
 
 func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Authenticator, err error) {
@@ -102,7 +139,7 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Auth
 
 // checkAuthentication returns an error if the files in the blocks can't be read. Warnings are logged when a file is used.
 func checkAuthentication(blocks []*config.Authentication) error {
-	_, err := authentication(blocks, nil, slog.New(slog.DiscardHandler))
+	_, err := authentication(blocks, authSources{}, slog.New(slog.DiscardHandler))
 	return err
 }
 

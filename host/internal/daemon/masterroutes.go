@@ -23,12 +23,13 @@ import (
 // routes creates the master's API.
 func (m *masterDaemon) routes() error {
 	m.proxy = m.newProxy()
-	ways, err := authentication(m.conf.Authentication, m.plugins, m.Log)
+	ways, err := authentication(m.conf.Authentication, authSources{plugins: m.plugins, documents: m.documents}, m.Log)
 	if err != nil {
 		return err
 	}
 	m.audit = auth.NewAuditor(m.Log)
 	ways.Lifetime, ways.Audit = m.conf.SessionLifetime, m.audit
+	ways.Documents, ways.Leadership, ways.Realm = m.documents, m, masterapi.RealmWrite
 	signIn := signin.New(ways)
 	m.members = &members.API{
 		Leadership: m, Conf: m.conf, Store: m.store, Control: m.control, Audit: m.audit, Advertised: m.advertised, Leading: m.leading,

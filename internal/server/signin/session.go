@@ -68,7 +68,7 @@ func (c *Checker) leadingMaster(ctx context.Context) (*url.URL, error) {
 
 // describeCaller asks a master who has some credentials.
 func (c *Checker) describeCaller(ctx context.Context, credentials string) (*http.Response, error) {
-	request := leader.Request{Method: http.MethodGet, Path: SessionPath, Header: http.Header{}}
+	request := leader.Request{Method: http.MethodGet, Path: leaderSessionPath, Header: http.Header{}}
 	id, isSession := strings.CutPrefix(credentials, sessionScheme)
 	if !isSession {
 		if credentials != "" {

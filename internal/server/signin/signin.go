@@ -1,5 +1,5 @@
 // Package signin finds out who has sent a request by asking the masters, for a server that has no accounts of its own, such as the job
-// scheduler. It remembers their answers for a while, so that known clients can go on while no master answers.
+// scheduler or an agent. It remembers their answers for a while, so that known clients can go on while no master answers.
 //
 // It imports other packages of internal/server and sdk/leader, and nothing of the host or of a framework.
 package signin
@@ -65,6 +65,7 @@ type Checker struct {
 	identities  *lru.Cache[[sha256.Size]byte, Identity]
 	remembering sync.Mutex // held while adding to identities
 	passwords   *password.Guard
+	logins      loginsWatch
 	rechecking  turn.Lines   // by principal
 	outages     atomic.Int64 // how many rechecks have found that no master answers
 }
@@ -72,19 +73,22 @@ type Checker struct {
 // New returns a Checker that knows nobody yet.
 func New(config Config) *Checker {
 	identities, _ := lru.New[[sha256.Size]byte, Identity](maxIdentities) // the size is valid
-	return &Checker{Config: config, identities: identities, passwords: password.NewGuard(maxIdentities)}
+	return &Checker{Config: config, identities: identities, passwords: password.NewGuard(maxIdentities), logins: loginsWatch{masters: config.Masters}}
 }
 
 // Identity is what the master says about a request's credentials.
 type Identity struct {
 	// Required is false if the master is open to everybody.
-	Required  *bool     `json:"required"`
-	Principal string    `json:"principal"`
-	Groups    []string  `json:"groups"`
-	Expires   time.Time `json:"expires"`
-	Problem   string    `json:"problem"`
+	Required  *bool             `json:"required"`
+	Principal string            `json:"principal"`
+	Groups    []string          `json:"groups"`
+	Claims    map[string]string `json:"claims"`
+	Expires   time.Time         `json:"expires"`
+	Problem   string            `json:"problem"`
 	// Unavailable is set if the master can't check the credentials now, for example because a plugin is down.
 	Unavailable bool `json:"unavailable"`
+	// Logins is the revision of the shared logins, if the master uses them.
+	Logins string `json:"logins"`
 
 	asked, confirmed time.Time
 }
@@ -186,13 +190,16 @@ func (c *Checker) recheck(ctx context.Context, principal, credentials string) (I
 func (c *Checker) outage(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // see askMaster
 	defer cancel()
-	return !c.Masters.AnyAnswers(ctx, leader.Request{Method: http.MethodGet, Path: SessionPath})
+	return !c.Masters.AnyAnswers(ctx, leader.Request{Method: http.MethodGet, Path: leaderSessionPath})
 }
 
 // recall returns the master's last answer about some credentials, or the zero value.
 func (c *Checker) recall(credentials string) (who Identity) {
 	if c.passwords.Allows("", credentials) {
 		who, _ = c.identities.Get(sha256.Sum256([]byte(credentials)))
+	}
+	if !c.logins.covers(who) {
+		return Identity{}
 	}
 	return who
 }
@@ -219,6 +226,7 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 	}
 	c.identities.Add(key, who)
 	c.passwords.Accepted("", credentials)
+	c.logins.follow(who)
 	return who, nil
 }
 

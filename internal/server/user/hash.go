@@ -24,6 +24,9 @@ type Hash struct {
 // SlowHash returns the hash of a secret that somebody has chosen, and that could be guessed from a quick hash.
 func SlowHash(secret string) Hash { return newHash(secret, slowIterations) }
 
+// QuickHash returns a hash that takes no time to check. Store it only if the secret is random.
+func QuickHash(secret string) Hash { return newHash(secret, 1) }
+
 func newHash(secret string, iterations int) Hash {
 	h := Hash{Iterations: iterations, Salt: make([]byte, saltSize)}
 	_, _ = rand.Read(h.Salt) // it never fails

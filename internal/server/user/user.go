@@ -33,5 +33,5 @@ func First(name string) (_ Logins, secret string) {
 // NewSecret returns a random secret, which is too long to guess, and its hash.
 func NewSecret() (secret string, _ Hash) {
 	secret = rand.Text()
-	return secret, newHash(secret, 1)
+	return secret, QuickHash(secret)
 }

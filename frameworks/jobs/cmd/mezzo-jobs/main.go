@@ -17,6 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -35,6 +36,7 @@ These commands talk to the job scheduler, with the same credentials as for the m
 // app is what all commands share.
 type app struct {
 	login                    *leader.Login
+	logins                   *savedlogin.Flags
 	schedulers, team, output string
 	detach                   bool
 
@@ -64,7 +66,7 @@ func main() {
 func (a *app) newRoot() *cobra.Command {
 	root := &cobra.Command{Use: "mezzo", SilenceErrors: true, SilenceUsage: true, PersistentPreRunE: func(*cobra.Command, []string) error { return a.connect() }}
 	f := root.PersistentFlags()
-	a.login.AddFlags(f)
+	a.logins = savedlogin.AddFlags(f, a.login)
 	f.Lookup("cert-file").Hidden, f.Lookup("key-file").Hidden = true, true // the scheduler can't show them to the master
 	f.StringVar(&a.schedulers, "scheduler", os.Getenv("MEZZO_SCHEDULER"), "`ADDRESS` of the job scheduler; separate several by commas (env MEZZO_SCHEDULER) (default: port 5055 of the masters)")
 	f.StringVar(&a.team, "team", os.Getenv("MEZZO_TEAM"), "`NAME` of your team, if you have several (env MEZZO_TEAM)")
@@ -81,16 +83,20 @@ func (a *app) connect() error {
 	if !slices.Contains([]string{"table", "wide", "json"}, a.output) {
 		return fmt.Errorf("--output must be table, wide or json, not %q", a.output)
 	}
-	masters, err := a.login.Client()
+	masters, err := a.logins.Client()
 	if err != nil {
 		return err
 	}
-	if a.schedulers == "" {
+	schedulers := a.schedulers
+	if saved, found, _ := a.logins.Saved(); found && schedulers == "" { // Client has reported any error
+		schedulers = strings.Join(saved.Schedulers, ",")
+	}
+	if schedulers == "" {
 		_, port, _ := net.SplitHostPort(daemon.DefaultAddress)
 		a.client = api.NewClientAtMasters(masters, port, a.team)
 		return nil
 	}
-	a.client, err = api.NewClient(masters, strings.Split(a.schedulers, ","), a.team)
+	a.client, err = api.NewClient(masters, strings.Split(schedulers, ","), a.team)
 	return err
 }
 

@@ -1,6 +1,7 @@
-// Package signin lets browsers trade credentials for a session cookie, at the endpoints below /auth.
+// Package signin lets browsers trade credentials for a session cookie, at the endpoints below /auth. Those also serve
+// `mezzo login`, and the servers that ask the master who their callers are.
 //
-// It may import host/internal/auth and host/internal/api/endpoint.
+// It may import host/internal/auth, host/internal/api/endpoint and internal/server.
 package signin
 
 import (
@@ -12,6 +13,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	checker "github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
 )
 
 // Config says how people can sign in.
@@ -24,6 +28,12 @@ type Config struct {
 	// Lifetime is the longest time that a session lasts.
 	Lifetime time.Duration
 	Audit    *auth.Auditor
+	// Shared is nil unless the master has shared logins, which are among its Documents.
+	Shared     *auth.Shared
+	Documents  *replica.Replica
+	Leadership endpoint.Leadership
+	// Realm is that of requests that change something.
+	Realm string
 }
 
 // API serves the endpoints. It's also an auth.Authenticator that accepts their cookies, besides other credentials.
@@ -35,13 +45,17 @@ type API struct {
 // New returns an API without sessions.
 func New(c Config) *API { return &API{c, auth.NewSessions(c.Lifetime)} }
 
-// Routes returns the endpoints. They're open to everybody.
+// Routes returns the endpoints. All but the one that changes a secret are open to everybody.
 func (a *API) Routes() []endpoint.Route {
-	get := []string{http.MethodGet}
+	get, post := []string{http.MethodGet}, []string{http.MethodPost}
 	return []endpoint.Route{
-		{Path: "/auth/session", Exact: true, Methods: []string{http.MethodGet, http.MethodPost, http.MethodDelete}, Handler: a.session},
+		{Path: "/auth/session", Exact: true, Methods: []string{http.MethodGet, http.MethodPost, http.MethodDelete}, Handler: a.leaderIfAsked(a.session)},
 		{Path: startPath, Exact: true, Methods: get, Handler: redirecting(a.start)},
-		{Path: callbackPath, Methods: get, Handler: redirecting(a.callback)},
+		{Path: callbackPath, Methods: get, Handler: a.orShowCode(redirecting(a.callback))},
+		{Path: user.SignOnPath, Exact: true, Methods: post, Handler: a.startInTerminal},
+		{Path: user.TokenPath, Exact: true, Methods: post, Handler: a.issueToken},
+		{Path: checker.LoginsPath, Exact: true, Methods: get, Handler: a.withShared(a.awaitLogins)},
+		{Path: user.SecretPath, Exact: true, Methods: post, Realm: a.config.Realm, NoGuests: true, Handler: a.withShared(a.changeSecret)},
 	}
 }
 
@@ -76,8 +90,9 @@ func (a *API) session(w http.ResponseWriter, r *http.Request, _ auth.Principal) 
 	case http.MethodPost:
 		return a.signIn(w, r)
 	}
+	logins := a.loginsRevision() // first, so that an answer never seems newer than it is
 	who, err := a.Authenticate(r)
-	a.describe(w, r, who, err)
+	a.describe(w, r, who, logins, err)
 	return nil
 }
 
@@ -96,7 +111,7 @@ func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return endpoint.Unauthorized(r, endpoint.SessionChallenge, err)
 	}
-	a.describe(w, r, who, nil)
+	a.describe(w, r, who, "", nil)
 	return nil
 }
 
@@ -135,6 +150,8 @@ type description struct {
 	// SignInError is why this browser's last single sign-on failed.
 	SignInError string   `json:"signin_error,omitempty"`
 	Methods     []method `json:"methods"`
+	// Logins is the revision of the shared logins, for servers that remember the answer.
+	Logins string `json:"logins,omitempty"`
 }
 
 type method struct {
@@ -143,10 +160,10 @@ type method struct {
 	URL  string `json:"url,omitempty"`
 }
 
-func (a *API) describe(w http.ResponseWriter, r *http.Request, who auth.Principal, problem error) {
+func (a *API) describe(w http.ResponseWriter, r *http.Request, who auth.Principal, logins string, problem error) {
 	d := description{
 		Required: problem != nil || !who.IsAnonymous(), SignedIn: !who.IsAnonymous(), CanSignOut: who.Ended != nil,
-		Principal: who.Name, Groups: append([]string{}, who.Groups...), Claims: who.Claims, Expires: who.Expires, Methods: []method{},
+		Principal: who.Name, Groups: append([]string{}, who.Groups...), Claims: who.Claims, Expires: who.Expires, Methods: []method{}, Logins: logins,
 	}
 	if problem != nil {
 		d.Problem, d.Unavailable = problem.Error(), errors.Is(problem, auth.ErrCantAuthenticate)

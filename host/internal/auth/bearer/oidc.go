@@ -99,24 +99,61 @@ func (p *Provider) SignInURL(ctx context.Context, a Attempt, callback string) (s
 	return flow.AuthCodeURL(a.State, oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("nonce", a.Nonce)), nil
 }
 
+// Tokens are what a provider has issued.
+type Tokens struct {
+	// ID is the ID token, and Who its holder.
+	ID  string
+	Who auth.Principal
+	// Refresh gets the next tokens. It may be empty.
+	Refresh string
+
+	nonce string
+}
+
 // Exchange returns the principal that a code stands for. Errors are safe to show to the client.
 func (p *Provider) Exchange(ctx context.Context, a Attempt, callback, code string) (auth.Principal, error) {
+	tokens, err := p.Redeem(ctx, a, callback, code)
+	return tokens.Who, err
+}
+
+// Redeem is like Exchange, but returns the tokens, too.
+func (p *Provider) Redeem(ctx context.Context, a Attempt, callback, code string) (Tokens, error) {
+	tokens, err := p.askForTokens(ctx, callback, "code", func(ctx context.Context, flow *oauth2.Config) (*oauth2.Token, error) {
+		return flow.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
+	})
+	if err == nil && (a.Nonce == "" || tokens.nonce != a.Nonce) {
+		return Tokens{}, errors.New("the provider's token is for another sign-in")
+	}
+	return tokens, err
+}
+
+// Refresh returns new tokens for a refresh token. Errors are safe to show to the client.
+func (p *Provider) Refresh(ctx context.Context, refreshToken string) (Tokens, error) {
+	return p.askForTokens(ctx, "", "refresh token", func(ctx context.Context, flow *oauth2.Config) (*oauth2.Token, error) {
+		return flow.TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
+	})
+}
+
+// askForTokens makes a request to the token endpoint, and checks the ID token. grant is what the request offers.
+func (p *Provider) askForTokens(
+	ctx context.Context, callback, grant string, ask func(context.Context, *oauth2.Config) (*oauth2.Token, error),
+) (Tokens, error) {
 	admit.From(ctx).Pause()
 	flow, err := p.flow(ctx, callback)
 	if err != nil {
-		return auth.Anonymous, err
+		return Tokens{}, err
 	}
-	tokens, err := flow.Exchange(context.WithValue(ctx, oauth2.HTTPClient, p.exchanging), code, oauth2.VerifierOption(a.Verifier))
+	issued, err := ask(context.WithValue(ctx, oauth2.HTTPClient, p.exchanging), flow)
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok { // its description may quote the client's secret
-		return auth.Anonymous, fmt.Errorf("the provider refused the code: status %d %s", refusal.Response.StatusCode, refusal.ErrorCode)
+		return Tokens{}, fmt.Errorf("the provider refused the %s: status %d %s", grant, refusal.Response.StatusCode, refusal.ErrorCode)
 	}
 	if err != nil {
-		return auth.Anonymous, fmt.Errorf("ask the provider for a token: %w", err)
+		return Tokens{}, fmt.Errorf("ask the provider for a token: %w", err)
 	}
-	text, _ := tokens.Extra("id_token").(string)
+	text, _ := issued.Extra("id_token").(string)
 	who, all, err := p.verify(ctx, text)
-	if err == nil && (a.Nonce == "" || all.text("nonce") != a.Nonce) {
-		return auth.Anonymous, errors.New("the provider's token is for another sign-in")
+	if err != nil {
+		return Tokens{}, err
 	}
-	return who, err
+	return Tokens{ID: text, Who: who, Refresh: issued.RefreshToken, nonce: all.text("nonce")}, nil
 }

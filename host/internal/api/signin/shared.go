@@ -1,0 +1,97 @@
+package signin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	checker "github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// maxBody limits the JSON in a request, in bytes.
+const maxBody = 16 << 10
+
+func readJSON(r *http.Request, into any) error {
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(into); err != nil {
+		return endpoint.BadRequest("Failed to parse the body as JSON: %s", err)
+	}
+	return nil
+}
+
+// withShared returns a handler that calls next only on a leading master with shared logins.
+func (a *API) withShared(next endpoint.Handler) endpoint.Handler {
+	if a.config.Shared != nil {
+		return endpoint.LeaderOnly(a.config.Leadership, next)
+	}
+	return func(http.ResponseWriter, *http.Request, auth.Principal) error {
+		return endpoint.Errorf(http.StatusNotFound, `This master has no block authentication "shared"`)
+	}
+}
+
+// leaderIfAsked lets job schedulers and agents insist on the leader, whose shared logins are up to date.
+func (a *API) leaderIfAsked(next endpoint.Handler) endpoint.Handler {
+	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+		if a.config.Shared != nil && r.URL.Query().Has(checker.LeaderParameter) {
+			return a.withShared(next)(w, r, who)
+		}
+		return next(w, r, who)
+	}
+}
+
+// loginsRevision changes with the shared logins. It's empty if the master doesn't use them.
+func (a *API) loginsRevision() string {
+	if a.config.Shared == nil {
+		return ""
+	}
+	return strconv.FormatUint(a.config.Documents.Get(replica.Logins).Version, 10)
+}
+
+// awaitLogins responds with the revision of the logins, as soon as it isn't the one that the client knows.
+func (a *API) awaitLogins(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
+	admit.From(r.Context()).Pause()
+	ctx, cancel := context.WithTimeout(r.Context(), checker.LoginsWait)
+	defer cancel()
+	known := r.URL.Query().Get("known")
+	_ = a.config.Documents.Watch(ctx, func(key document.Key) bool { return key == replica.Logins }, func(document.Update) error {
+		if a.loginsRevision() != known {
+			cancel()
+		}
+		return nil
+	}) // it ends with ctx
+	endpoint.Text(w, http.StatusOK, a.loginsRevision())
+	return nil
+}
+
+// changeSecret lets users change their own secret. The client computes the hash, which takes time.
+func (a *API) changeSecret(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	var change user.SecretChange
+	if err := readJSON(r, &change); err != nil {
+		return err
+	}
+	if err := change.Hash.Validate(); err != nil {
+		return endpoint.BadRequest("%s", err)
+	}
+	switch err := a.config.Shared.ReplaceSecret(r, change.Hash); {
+	case errors.Is(err, auth.ErrNotSharedUser):
+		return endpoint.Errorf(http.StatusForbidden, "%s", err)
+	case errors.Is(err, document.ErrConflict):
+		return endpoint.Unavailable(time.Second, "%s", err)
+	case errors.Is(err, replica.ErrNoLeader):
+		return endpoint.NotLeading()
+	case err != nil:
+		return err
+	}
+	a.config.Audit.Record(r.Context(), auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "CHANGE_SECRET", Object: "user " + auth.ID(who.Name)})
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,62 @@
+package auth
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+)
+
+// hashChecker compares secrets with their hashes, and keeps slow hashes from taking the master's CPUs. Once it has seen a user's right
+// secret, it compares all later ones, right or wrong, with a quick hash that is only in memory. Until then, it computes one slow hash
+// at a time, and none for a client that has to wait after wrong secrets.
+type hashChecker struct {
+	guesses *guesses
+	lines   turn.Lines
+	quick   sync.Map // a learned hash for each user's name
+}
+
+// learned is a quick hash of the same secret as the slow hash with the sum.
+type learned struct {
+	sum   string
+	quick user.Hash
+}
+
+// matches reports whether a secret has a hash. It returns an error if it hasn't looked.
+func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, secret string) (bool, error) {
+	if quick := c.quickest(who.principal, hash); !quick.Slow() {
+		return quick.Matches(secret), nil
+	}
+	admit.From(ctx).Pause()
+	// In this order, a client waits behind one check from each other address, and one for each other name from its own address.
+	for _, line := range []string{who.address + " " + who.principal, who.address, "all"} {
+		done, err := c.lines.Take(ctx, line, 1)
+		if err != nil {
+			return false, fmt.Errorf("%w: %w", ErrCantAuthenticate, err)
+		}
+		defer done() //nolint:gocritic,revive // all three turns last until the hash is computed
+		if quick := c.quickest(who.principal, hash); !quick.Slow() {
+			return quick.Matches(secret), nil
+		}
+		if err := c.guesses.check(who, true); err != nil {
+			return false, err
+		}
+	}
+	right := hash.Matches(secret)
+	if right {
+		c.quick.Store(who.principal, learned{string(hash.Sum), user.QuickHash(secret)})
+	}
+	return right, nil
+}
+
+// quickest returns the quickest hash that is known for the same secret as a user's stored one.
+func (c *hashChecker) quickest(name string, stored user.Hash) user.Hash {
+	value, _ := c.quick.Load(name)
+	if known, ok := value.(learned); ok && known.sum == string(stored.Sum) {
+		return known.quick
+	}
+	return stored
+}

@@ -1,0 +1,122 @@
+package auth
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// ErrNotSharedUser means that a request doesn't have the name and the secret of a user in the shared logins.
+var ErrNotSharedUser = errors.New("only a user from 'mezzo user list' can change their secret, and they must send the current one")
+
+// Shared is HTTP basic authentication with the cluster's shared logins. It is safe for concurrent use.
+type Shared struct {
+	documents     *replica.Replica
+	logins        *replica.Decoded[user.Logins]
+	teams         *replica.Decoded[team.Document]
+	schedulerKeys func() []string
+	guesses       *guesses
+	hashes        hashChecker
+}
+
+// NewShared returns an authenticator that follows a master's documents. It also accepts the secrets that job schedulers derive from
+// one of schedulerKeys.
+func NewShared(documents *replica.Replica, schedulerKeys func() []string, log *slog.Logger) *Shared {
+	s := &Shared{
+		documents: documents, schedulerKeys: schedulerKeys, guesses: newGuesses(log),
+		logins: replica.Decode[user.Logins](documents, replica.Logins), teams: replica.Decode[team.Document](documents, replica.Teams),
+	}
+	s.hashes.guesses = s.guesses
+	return s
+}
+
+// Authenticate implements Authenticator. It limits guesses like Basic.
+func (s *Shared) Authenticate(r *http.Request) (Principal, error) {
+	name, given, ok := r.BasicAuth()
+	if !ok {
+		return Anonymous, ErrNoCredentials
+	}
+	if s.isDerived(name, given) {
+		return Principal{Name: name, Scheduler: name == team.Scheduler, Revoked: func(context.Context) bool { return !s.isDerived(name, given) }}, nil
+	}
+	u, err := s.checkUser(r)
+	if err != nil {
+		return Anonymous, err
+	}
+	return Principal{Name: name, Groups: u.Groups, Revoked: func(context.Context) bool {
+		now, _ := s.user(name)
+		return !bytes.Equal(now.Hash.Sum, u.Hash.Sum) || leftGroup(u.Groups, now.Groups)
+	}}, nil
+}
+
+// Challenge implements Authenticator.
+func (*Shared) Challenge(realm string) string { return fmt.Sprintf("Basic realm=%q", realm) }
+
+// checkUser returns the user whose name and secret a request has.
+func (s *Shared) checkUser(r *http.Request) (user.User, error) {
+	name, given, _ := r.BasicAuth()
+	u, _ := s.user(name) // no secret matches the hash of an unknown user
+	who := guesserOf(r.RemoteAddr, name)
+	right, err := s.hashes.matches(r.Context(), who, u.Hash, given)
+	if err != nil {
+		return u, err
+	}
+	return u, s.guesses.judge(who, given, right)
+}
+
+func (s *Shared) user(name string) (user.User, bool) {
+	logins, _ := s.logins.Get() // an invalid document has no users
+	u, found := logins.Users[name]
+	return u, found
+}
+
+// isDerived reports whether a secret is the one with which a job scheduler signs in as a principal.
+func (s *Shared) isDerived(name, given string) bool {
+	return s.isSchedulers(name) && slices.ContainsFunc(s.schedulerKeys(), func(key string) bool {
+		return hmac.Equal([]byte(team.Secret([]byte(key), name)), []byte(given))
+	})
+}
+
+// isSchedulers reports whether job schedulers sign in with a name.
+func (s *Shared) isSchedulers(name string) bool {
+	teams, _ := s.teams.Get() // an invalid document has no teams
+	_, isTeam := teams.Teams[name]
+	return isTeam || name == team.Scheduler
+}
+
+func (s *Shared) lists(name string) bool {
+	_, isUser := s.user(name)
+	return isUser || s.isSchedulers(name)
+}
+
+// ReplaceSecret gives the user who has sent a request another secret. It checks the request's credentials itself: a session or a
+// token for the same name isn't enough. The error is document.ErrConflict if somebody else was changing the logins.
+func (s *Shared) ReplaceSecret(r *http.Request, next user.Hash) error {
+	name, _, _ := r.BasicAuth()
+	u, err := s.checkUser(r)
+	if err != nil {
+		return ErrNotSharedUser
+	}
+	stored := s.documents.Get(replica.Logins)
+	logins, _ := s.logins.Get() // if this is newer than stored, the write fails
+	if !bytes.Equal(logins.Users[name].Hash.Sum, u.Hash.Sum) {
+		return ErrNotSharedUser
+	}
+	logins.Users = maps.Clone(logins.Users)
+	logins.Users[name] = user.User{Hash: next, Groups: logins.Users[name].Groups}
+	data, _ := json.Marshal(logins) // all logins can be encoded
+	_, err = s.documents.Write(r.Context(), document.Change{Key: replica.Logins, Replaces: stored.Version, Audience: document.Masters, Data: data})
+	return err
+}

@@ -1,0 +1,32 @@
+package daemon
+
+import (
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// askingMasters is an agent's `authentication "master"`. It also tries the masters that the agent has heard of since it started.
+type askingMasters struct {
+	auth.AskMaster
+
+	client  *leader.Client
+	masters func() []string
+}
+
+func (a *agentDaemon) askMaster() (auth.Authenticator, error) {
+	find, err := transport.NewFinder(a.conf, a.Log)
+	if err != nil {
+		return nil, err
+	}
+	client, err := find.Client(a.masters())
+	return askingMasters{auth.NewAskMaster(client, a.gate), client, a.masters}, err
+}
+
+// Authenticate implements auth.Authenticator.
+func (a askingMasters) Authenticate(r *http.Request) (auth.Principal, error) {
+	a.client.Learn(a.masters())
+	return a.AskMaster.Authenticate(r)
+}

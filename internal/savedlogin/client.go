@@ -1,0 +1,134 @@
+package savedlogin
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
+)
+
+// Anonymous returns a client for the login's cluster that has no credentials.
+func (l Login) Anonymous() (*leader.Client, error) {
+	return leader.New(leader.Config{Masters: l.Masters, TLS: l.trust()})
+}
+
+// Client returns a client with the login's credentials, whatever the flags and variables say.
+func (l Login) Client() (*leader.Client, error) {
+	c := leader.Config{Masters: l.Masters, TLS: l.trust()}
+	if err := l.addCredentials(&c); err != nil {
+		return nil, err
+	}
+	return leader.New(c)
+}
+
+func (l Login) scheme() string {
+	if strings.HasPrefix(l.Masters[0], "http://") {
+		return "http"
+	}
+	return "https"
+}
+
+// trust returns the settings that accept only the cluster's servers, or nil if it has no TLS.
+func (l Login) trust() *tls.Config {
+	if l.scheme() == "http" {
+		return nil
+	}
+	c := &tls.Config{MinVersion: tls.VersionTLS12}
+	if l.CA != "" {
+		c.RootCAs = x509.NewCertPool()
+		c.RootCAs.AppendCertsFromPEM([]byte(l.CA)) // if it's damaged, no server is trusted
+	}
+	return c
+}
+
+func (l Login) addCredentials(c *leader.Config) error {
+	c.CheckAddress = l.checkAddress
+	if l.SignOn == nil {
+		c.Principal, c.Secret = l.Principal, l.Secret
+		return nil
+	}
+	current := &token{login: l}
+	c.Principal, c.Token = "", func() string {
+		text, _ := current.get() // the server says that it has expired
+		return text
+	}
+	_, err := current.get()
+	return err
+}
+
+// checkAddress returns an error if the login's credentials must not go to an address, such as that of --scheduler. If the cluster has
+// its own CA, the TLS handshake tells whether a server belongs to it. Otherwise, only the known hosts do.
+func (l Login) checkAddress(u *url.URL) error {
+	sameHost := func(known *url.URL) bool { return strings.EqualFold(known.Hostname(), u.Hostname()) }
+	if u.Scheme == l.scheme() && (l.CA != "" || slices.ContainsFunc(l.parse(slices.Concat(l.Masters, l.Schedulers)), sameHost)) {
+		return nil
+	}
+	return fmt.Errorf("address %s isn't known to belong to the cluster of your login %q, so the saved credentials aren't sent there; "+
+		"pass --principal and --secret-file", u, l.Name)
+}
+
+// parse returns those of some addresses that are valid.
+func (l Login) parse(addresses []string) (all []*url.URL) {
+	for _, text := range addresses {
+		if u, err := address.Parse(text, l.scheme()); err == nil {
+			all = append(all, u)
+		}
+	}
+	return all
+}
+
+// HasMasters reports whether all of some addresses are those of the login's masters.
+func (l Login) HasMasters(addresses ...string) bool {
+	given, known := l.parse(addresses), l.parse(l.Masters)
+	isForeign := func(u *url.URL) bool {
+		return !slices.ContainsFunc(known, func(master *url.URL) bool { return strings.EqualFold(master.String(), u.String()) })
+	}
+	return len(given) == len(addresses) && !slices.ContainsFunc(given, isForeign)
+}
+
+// SetMasters replaces the login's masters with those that one of them has named. The one that has answered comes first, so that the
+// next command doesn't wait for a dead one.
+func (l *Login) SetMasters(all []*url.URL) {
+	l.Masters = nil
+	for _, u := range all {
+		if !slices.Contains(l.Masters, u.String()) {
+			l.Masters = append(l.Masters, u.String())
+		}
+	}
+	if l.Address != "" && !slices.Contains(l.Masters, l.Address) {
+		l.Masters = append(l.Masters, l.Address)
+	}
+}
+
+// learner returns a function for leader.Config.Announced that keeps the saved masters up to date.
+func (l Login) learner() func([]*url.URL) {
+	var mu sync.Mutex
+	return func(all []*url.URL) {
+		mu.Lock()
+		defer mu.Unlock()
+		before := l.Masters
+		if l.SetMasters(all); !slices.Equal(before, l.Masters) {
+			l.update(func(saved *Login) { saved.Masters = l.Masters })
+		}
+	}
+}
+
+// reload returns what is saved under the login's name now, if that is still for the same cluster and user.
+func (l Login) reload() (Login, bool) {
+	saved, err := Load(l.Name)
+	return saved, err == nil && saved.CA == l.CA && saved.Address == l.Address && saved.Principal == l.Principal
+}
+
+// update changes a part of the saved login, and keeps what other commands have changed.
+func (l Login) update(change func(*Login)) {
+	if saved, ok := l.reload(); ok {
+		change(&saved)
+		_ = saved.Store() // commands work with a read-only folder, too
+	}
+}

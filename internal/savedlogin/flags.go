@@ -1,0 +1,143 @@
+package savedlogin
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// Flags choose a command's cluster and credentials. What flags and variables say wins, and a saved login fills in the rest.
+type Flags struct {
+	given          *leader.Login
+	defaultMasters []string
+	master         *pflag.Flag
+	name           string
+}
+
+// UsageError means that the flags and variables don't go together.
+type UsageError struct{ error }
+
+// AddFlags adds the flags of a leader.Login, and --login.
+func AddFlags(set *pflag.FlagSet, given *leader.Login) *Flags {
+	given.AddFlags(set)
+	f := &Flags{given: given, defaultMasters: given.Masters, master: set.Lookup("master")}
+	set.StringVar(&f.name, "login", os.Getenv("MEZZO_LOGIN"), "use the saved login with this `NAME` instead of the current one (env MEZZO_LOGIN)")
+	return f
+}
+
+// MastersGiven reports whether a flag or a variable names the masters.
+func (f *Flags) MastersGiven() bool {
+	return f.master.Changed || os.Getenv("MEZZO_MASTER") != "" || !slices.Equal(f.given.Masters, f.defaultMasters)
+}
+
+// Saved returns the saved login for the cluster that the command is for. found is false if there is none.
+func (f *Flags) Saved() (_ Login, found bool, _ error) {
+	if f.name != "" {
+		l, err := Load(f.name)
+		if err == nil && !f.fit(l) {
+			err = fmt.Errorf("the login %q is for another cluster than --master and --ca-file (is MEZZO_MASTER or MEZZO_CA_FILE set?)", f.name)
+		}
+		if err != nil {
+			return l, false, UsageError{err}
+		}
+		return l, true, nil
+	}
+	current := Current()
+	if f.MastersGiven() {
+		for _, name := range append([]string{current}, Names()...) {
+			if l, err := Load(name); err == nil && f.fit(l) {
+				return l, true, nil
+			}
+		}
+		return Login{}, false, nil
+	}
+	l, err := Load(current)
+	if current == "" || errors.Is(err, ErrNotSaved) {
+		return l, false, nil
+	}
+	return l, err == nil && f.fit(l), err
+}
+
+// fit reports whether the masters and the CA that were given, if any, are those of a login.
+func (f *Flags) fit(l Login) bool {
+	if f.MastersGiven() && !l.HasMasters(f.given.Masters...) {
+		return false
+	}
+	if f.given.CAFile == "" {
+		return true
+	}
+	file, _ := os.ReadFile(f.given.CAFile) // leader.Login reports the error
+	saved := certificates([]byte(l.CA))
+	return slices.ContainsFunc(certificates(file), func(cert string) bool { return slices.Contains(saved, cert) })
+}
+
+func certificates(text []byte) (all []string) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		all = append(all, string(block.Bytes))
+	}
+	return all
+}
+
+// UsesCredentialsOf reports whether the command signs in with the credentials of the login that Saved has returned.
+func (f *Flags) UsesCredentialsOf(l Login) bool {
+	g := f.given
+	return g.SecretFile+g.TokenFile+g.CertFile == "" && (g.Principal == "" || g.Principal == l.Principal)
+}
+
+// Client returns a client for the cluster, without connecting.
+func (f *Flags) Client() (*leader.Client, error) {
+	l, found, err := f.Saved()
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return f.given.Client()
+	}
+	c, err := f.given.Config()
+	if err != nil {
+		return nil, err
+	}
+	if !f.MastersGiven() {
+		c.Masters, c.Announced = l.Masters, l.learner()
+	}
+	if trust := l.trust(); c.TLS == nil {
+		c.TLS = trust
+	} else if c.TLS.RootCAs == nil && trust != nil {
+		c.TLS.RootCAs = trust.RootCAs
+	}
+	if f.UsesCredentialsOf(l) {
+		err = l.addCredentials(&c)
+	} else if c.Principal == "" && f.given.SecretFile != "" && c.Token == nil {
+		c.Principal = l.Principal
+	}
+	if err != nil {
+		return nil, err
+	}
+	return leader.New(c)
+}
+
+// FreeName turns a wish, such as a cluster's name or address, into a valid name that no login to a cluster with another CA has.
+func FreeName(wish, ca string) string {
+	base := strings.Trim(strings.Map(func(r rune) rune {
+		if !strings.ContainsRune(nameCharacters, r) {
+			return '-'
+		}
+		return r
+	}, wish[:min(len(wish), maxName-10)]), ".-")
+	if base == "" {
+		base = "cluster"
+	}
+	for name, n := base, 2; ; n++ {
+		if l, err := Load(name); !slices.Contains(Names(), name) || err == nil && l.CA == ca && ca != "" {
+			return name
+		}
+		name = fmt.Sprintf("%s-%d", base, n)
+	}
+}

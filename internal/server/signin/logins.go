@@ -1,0 +1,91 @@
+package signin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+const (
+	// LoginsPath is the leading master's endpoint with the revision of the shared logins. While that is the one in the parameter
+	// `known`, the master waits for up to LoginsWait.
+	LoginsPath = "/auth/logins"
+	// LoginsWait is how long the master waits for the logins to change.
+	LoginsWait = 20 * time.Second
+	// LeaderParameter asks for the leader's word at SessionPath, if the masters have shared logins. Another master may have missed a change.
+	LeaderParameter = "leader"
+
+	leaderSessionPath = SessionPath + "?" + LeaderParameter
+)
+
+// loginsWatch follows the revision of the masters' shared logins. What a master has said under another revision doesn't count. Otherwise,
+// a user who was removed, and hasn't sent a request since, would still be remembered during the next outage.
+type loginsWatch struct {
+	masters *leader.Client
+
+	mu       sync.Mutex
+	revision string
+	// until is when the last remembered identity expires. It's zero while nothing watches, so idle agents don't hold a request open.
+	until time.Time
+}
+
+// covers reports whether an identity is from the latest logins that are known.
+func (w *loginsWatch) covers(who Identity) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return who.Logins == "" || who.Logins == w.revision
+}
+
+// follow watches for as long as an identity can be used.
+func (w *loginsWatch) follow(who Identity) {
+	if who.Logins == "" {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.until.IsZero() {
+		w.revision = who.Logins
+		go w.run(who.Logins)
+	}
+	w.until = time.Now().Add(outageTime)
+}
+
+func (w *loginsWatch) run(known string) {
+	pause := backoff.Backoff{First: 100 * time.Millisecond, Last: time.Second}
+	for w.publish(known) {
+		next, err := w.await(known)
+		if err != nil {
+			time.Sleep(pause.Next())
+			continue
+		}
+		known = next
+		pause.Reset()
+	}
+}
+
+// publish notes a revision, and reports whether the watch is still needed.
+func (w *loginsWatch) publish(revision string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.revision = revision
+	if time.Now().After(w.until) {
+		w.until = time.Time{}
+	}
+	return !w.until.IsZero()
+}
+
+func (w *loginsWatch) await(known string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*LoginsWait)
+	defer cancel()
+	answer, err := w.masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: LoginsPath + "?known=" + url.QueryEscape(known)})
+	if err != nil {
+		return "", err
+	}
+	revision, err := leader.Read(answer)
+	return string(revision), err
+}
