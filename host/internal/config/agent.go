@@ -41,6 +41,7 @@ func (a *Agent) ownFields() []field {
 		allowAnonymous(&a.AllowAnonymous, "reads", "writes"),
 		text("join_token", (*string)(&a.JoinToken)).secret(&a.JoinToken),
 		path("join_token_file", &a.JoinTokenFile),
+		boolean("enrolled", &a.Enrolled),
 		text("resources", &a.Resources).and(func() error {
 			_, err := resource.Parse(a.Resources, "*")
 			return example(err, `"cpus:4;mem:4096;disk:10000;ports:[31000-32000]"`)

@@ -47,6 +47,12 @@ func (m *Master) joinFields() []field {
 }
 
 func (m *Master) checkJoin(content *hcl.BodyContent) hcl.Diagnostics {
+	if m.TLS != nil && len(m.TLS.Hosts) > 0 && !m.TLS.Renew {
+		return hcl.Diagnostics{mistake(m.TLS.where.at, "Unused setting", "hosts is only for a certificate that the master renews. Set renew = true, or remove hosts.")}
+	}
+	if m.TLS.Renews() && m.TLS.CertFile == m.TLS.KeyFile {
+		return hcl.Diagnostics{mistake(m.TLS.where.at, "Conflicting settings", "With renew, cert_file and key_file must be two files.")}
+	}
 	switch at := content.Attributes["join_key_file"]; {
 	case at == nil:
 		return nil
@@ -58,14 +64,18 @@ func (m *Master) checkJoin(content *hcl.BodyContent) hcl.Diagnostics {
 	return nil
 }
 
-// setJoinTLS gives an agent with a join token the tls block for the files that it will store.
+// setJoinTLS gives an enrolled agent, or one with a join token, the tls block for the files that it will store.
 func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) hcl.Diagnostics {
 	at, file := content.Attributes["join_token"], content.Attributes["join_token_file"]
 	if at == nil {
 		at, file = file, nil
 	}
 	switch {
-	case at == nil:
+	case a.TLS != nil && (a.TLS.Renew || len(a.TLS.Hosts) > 0):
+		return hcl.Diagnostics{mistake(a.TLS.where.at, "Only for masters", "An agent's tls block can't have renew or hosts. Enrolled agents renew their certificates without one.")}
+	case a.Enrolled && (at != nil || a.TLS != nil):
+		return hcl.Diagnostics{mistake(content.Attributes["enrolled"].NameRange, "Conflicting settings", "An enrolled agent needs no token and no tls block. Remove them.")}
+	case at == nil && !a.Enrolled:
 		return nil
 	case file != nil || a.TLS != nil:
 		return hcl.Diagnostics{mistake(at.NameRange, "Conflicting settings", "Use only one of join_token, join_token_file and a tls block.")}
@@ -80,6 +90,9 @@ func JoinedTLS(workDir string) *TLS {
 	own := filepath.Join(workDir, "joined.pem")
 	return &TLS{CertFile: own, KeyFile: own, CAFile: filepath.Join(workDir, "joined-ca.pem"), joined: true}
 }
+
+// Renews reports whether a master writes the files itself, so that they may be missing or expired. t may be nil.
+func (t *TLS) Renews() bool { return t != nil && t.Renew }
 
 // Joined reports whether the files are those that an agent gets for a join token, and may not exist yet. t may be nil.
 func (t *TLS) Joined() bool { return t != nil && t.joined }

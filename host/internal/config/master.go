@@ -117,6 +117,8 @@ func (t *TLS) fields() []field {
 		path("key_file", &t.KeyFile).must(),
 		path("ca_file", &t.CAFile).must(),
 		boolean("require_client_certificate", &t.RequireClientCertificate),
+		boolean("renew", &t.Renew),
+		texts("hosts", &t.Hosts),
 	}
 }
 

@@ -111,12 +111,13 @@ type Master struct {
 	// SessionLifetime is how long a browser stays signed in.
 	SessionLifetime time.Duration
 
-	// JoinKeyFile lets agents join with a token from `mezzo tls token`. All masters need the same file, with one key of at least 32 characters
+	// JoinKeyFile lets agents join with a token from `mezzo cluster token` or `mezzo tls token`. All masters need the same file, with one key of at least 32 characters
 	// on each line. The first key signs, and all are accepted. To rotate it, add a new first line and restart the masters; agents move to
-	// that key within a day. Removing a key revokes its tokens and certificates.
+	// that key within a day. Removing a key revokes its certificates, and its tokens from `mezzo tls token`.
 	JoinKeyFile string
 	// JoinCertificateLifetime is how long the certificate of an agent that joined is valid. Agents renew theirs at each start and at least once
-	// a day. One that is off for longer needs a valid token again.
+	// a day. One that is off for longer needs a valid token again, but an enrolled agent has 90 more days. It's also the lifetime of a
+	// master's certificate with `renew`.
 	JoinCertificateLifetime time.Duration
 	// RevokedJoinTokens are the IDs of tokens that no more agents can join with. Agents that have joined stay.
 	RevokedJoinTokens []string
@@ -207,6 +208,8 @@ type Agent struct {
 	JoinToken Secret
 	// JoinTokenFile is a file with the token, in place of `join_token`. Once the agent has joined, the file may be removed.
 	JoinTokenFile string
+	// Enrolled uses the certificate that `mezzo cluster join` has stored in work_dir, in place of a tls block or a token. The agent renews it.
+	Enrolled bool
 
 	// Resources are what to offer, as in "cpus:4;mem:8192;ports:[31000-32000]", or as Mesos's JSON. By default, the agent offers what
 	// the machine has, minus a reserve. See docs/configure.md.
@@ -364,6 +367,12 @@ type TLS struct {
 	CAFile string
 	// RequireClientCertificate refuses HTTP clients without a certificate.
 	RequireClientCertificate bool
+	// Renew lets a master issue and renew its certificate itself, with the CA that `mezzo cluster init` has put in the registry. The master
+	// must be able to write the three files, and creates those that are missing.
+	Renew bool
+	// Hosts are more names and addresses for a certificate with `renew`, such as a load balancer's. The certificate also has the master's
+	// advertised address, and keeps the names that it had before. To drop a name, delete `cert_file`.
+	Hosts []string
 
 	joined bool
 	where  where

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 )
 
-// joinRoutes returns the route for agents with a join token, if the master has join_key_file.
+// joinRoutes returns the routes for machines with a join token, if the master has join_key_file.
 func (m *masterDaemon) joinRoutes() []endpoint.Route {
 	if m.joined == nil {
 		return nil
@@ -18,7 +18,7 @@ func (m *masterDaemon) joinRoutes() []endpoint.Route {
 	serve := func(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 		return m.joined.Serve(w, r, m.audit)
 	}
-	return []endpoint.Route{{Path: join.Path, Exact: true, Methods: []string{http.MethodPost}, Handler: serve}}
+	return append(m.enrollmentRoutes(), endpoint.Route{Path: join.Path, Exact: true, Methods: []string{http.MethodPost}, Handler: serve})
 }
 
 // join gets and renews the certificate of an agent that has a join token. It returns errStopped if ctx ends first.
@@ -26,7 +26,9 @@ func (a *agentDaemon) join(ctx context.Context) error {
 	if !a.conf.TLS.Joined() {
 		return nil
 	}
-	err := transport.Joiner(a.conf, a.masters()).Start(ctx, a.Log)
+	joiner := transport.Joiner(a.conf, nil)
+	joiner.Current = a.masters
+	err := joiner.Start(ctx, a.Log)
 	if err != nil && ctx.Err() != nil {
 		return errStopped
 	}

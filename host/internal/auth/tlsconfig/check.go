@@ -50,7 +50,7 @@ func host(address string) string {
 // Load returns an error only if the files can't be read. With other problems, such as an expired certificate, an agent must be able to
 // restart and supervise its tasks.
 func (s Daemon) Load() error {
-	if s.TLS.Joined() { // the agent gets and renews the files itself
+	if s.TLS.Joined() || s.TLS.Renews() { // the daemon gets and renews the files itself
 		return nil
 	}
 	_, _, err := Mutual(s.TLS)
@@ -63,7 +63,7 @@ func (s Daemon) Watch(ctx context.Context, log *slog.Logger) {
 	for _, problem := range append(warnings, errs...) {
 		log.Warn("certificate problem", "problem", withoutExcerpt(problem))
 	}
-	if s.TLS != nil && !s.TLS.Joined() {
+	if s.TLS != nil && !s.TLS.Joined() && !s.TLS.Renew {
 		go s.warnOfExpiry(ctx, log)
 	}
 }
@@ -99,6 +99,12 @@ func (s Daemon) Check() (warnings, errs []error) {
 		return nil, nil
 	}
 	warnings = s.sharedCAs()
+	if s.TLS.Renew { // the master repairs the files itself
+		if err := certificate.Machine(slices.Concat(s.use.Hosts, s.TLS.Hosts)).Check(); err != nil {
+			errs = append(errs, s.TLS.At("renew", err))
+		}
+		return warnings, errs
+	}
 	for _, p := range certificate.Check(s.files(), s.use, time.Now()) {
 		if shown := s.TLS.At(p.File, p.Err); p.Soon {
 			warnings = append(warnings, shown)

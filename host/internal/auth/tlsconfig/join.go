@@ -1,6 +1,8 @@
 package tlsconfig
 
 import (
+	"crypto/x509"
+
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
@@ -10,14 +12,19 @@ func JoinAuthority(m *config.Master) (*join.Authority, error) {
 	if m.JoinKeyFile == "" {
 		return nil, nil
 	}
-	cas, err := ReadCAs(m.TLS.CAFile)
-	if err != nil {
+	c := join.Config{KeyFile: m.JoinKeyFile, Lifetime: m.JoinCertificateLifetime, RevokedTokens: m.RevokedJoinTokens, RevokedAgents: m.RevokedAgents}
+	if m.TLS.Renew {
+		c.ReadCAs = func() []*x509.Certificate {
+			cas, _ := ReadCAs(m.TLS.CAFile) // agents reject an answer without CAs
+			return cas
+		}
+		return join.Open(c)
+	}
+	var err error
+	if c.ClusterCAs, err = ReadCAs(m.TLS.CAFile); err != nil {
 		return nil, m.TLS.At("ca_file", err)
 	}
-	return join.Open(join.Config{
-		KeyFile: m.JoinKeyFile, ClusterCAs: cas, Lifetime: m.JoinCertificateLifetime,
-		RevokedTokens: m.RevokedJoinTokens, RevokedAgents: m.RevokedAgents,
-	})
+	return join.Open(c)
 }
 
 // JoinStore returns the files of an agent that has a join token.

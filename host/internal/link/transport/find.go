@@ -38,6 +38,9 @@ const (
 
 // Finder connects an agent to the leading master.
 type Finder struct {
+	// Learned returns the masters in the agent's copy of the shared documents. Set it before Dial, or leave it nil.
+	Learned func() Masters
+
 	http   *http.Client
 	scheme string
 	tls    *reread.Value[secured] // nil without a tls block
@@ -53,6 +56,8 @@ type Finder struct {
 	// listeners are those of all masters, if there are several. dialed is when Dial last returned.
 	listeners []string
 	dialed    time.Time
+	// learned has the listeners that Learned has last returned.
+	learned []string
 	// leader is the listener of the last connection, and patience the limit for the next attempt.
 	leader   string
 	patience time.Duration
@@ -103,8 +108,12 @@ func (f *Finder) Dial(ctx context.Context, master string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	defer func() { f.dialed = time.Now() }()
+	f.learn()
 	if f.knocksNext() {
 		if conn := f.successor(ctx); conn != nil {
+			if len(f.learned) > 0 { // the leader keeps them up to date, and the configured masters may be gone
+				f.attempts = 0
+			}
 			return conn, nil
 		}
 	}
@@ -146,6 +155,9 @@ func (f *Finder) ask(ctx context.Context, master string) (string, error) {
 		return "", fmt.Errorf("this is not a master: it responded with %q; masters use port 5050 by default", resp.Status)
 	}
 	f.listeners = resp.Header.Values(ListenersHeader)
+	if len(f.listeners) == 0 {
+		f.listeners = f.learned
+	}
 	return text, nil
 }
 

@@ -52,7 +52,8 @@ func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address strin
 // whyRefused says what is wrong with this agent's certificate. The master's alert doesn't give a reason.
 func whyRefused(conf *tls.Config) string {
 	if len(conf.Certificates) == 0 {
-		return "the certificate from the join token has expired or been revoked, or the master's join_key_file lacks its key"
+		return "the certificate from the join token has expired or been revoked, or the master's join_key_file lacks its key; " +
+			"if renewal fails too, run `mezzo cluster leave` and join with a new token"
 	}
 	own := conf.Certificates[0]
 	options := x509.VerifyOptions{Roots: conf.RootCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}

@@ -11,9 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// Joiner returns what gets the certificate of an agent that has a join token.
+// Joiner returns what gets the certificate of an agent that has a join token, and renews that of an enrolled one.
 func Joiner(c *config.Agent, masters []string) *join.Agent {
-	return &join.Agent{Store: tlsconfig.JoinStore(c.TLS), Token: string(c.JoinToken), TokenFile: c.JoinTokenFile, Masters: masters, Dial: dialMaster}
+	return &join.Agent{
+		Store: tlsconfig.JoinStore(c.TLS), Token: string(c.JoinToken), TokenFile: c.JoinTokenFile, Enrolled: c.Enrolled, Masters: masters, Dial: dialMaster,
+	}
 }
 
 // ReachMaster connects to the leader through a master as an agent does, and disconnects before it would register. skew is how far this

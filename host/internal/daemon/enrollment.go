@@ -1,0 +1,101 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// enrollmentPoll is how often the leader looks for agents that have been revoked, and for changes among the masters.
+const enrollmentPoll = 500 * time.Millisecond
+
+// openEnrollment connects what concerns certificates with the shared documents. Call it before the listeners read the certificate.
+func (m *masterDaemon) openEnrollment() error {
+	if m.joined != nil {
+		m.joined.Follow(m.documents)
+	}
+	if !m.conf.TLS.Renews() {
+		return nil
+	}
+	return tlsconfig.NewRenewer(m.conf, m.documents, m.Log).Prepare()
+}
+
+// enrollmentRoutes returns the routes for `mezzo cluster join` and `leave`. Only the last needs a login: the other requests prove themselves.
+func (m *masterDaemon) enrollmentRoutes() []endpoint.Route {
+	registrar := &join.Registrar{Authority: m.joined, Audit: m.audit, Masters: func() []string {
+		if all := m.members.HTTPAddresses(); len(all) > 0 {
+			return all
+		}
+		return []string{m.advertised}
+	}}
+	if m.conf.JoinKeyFile == m.conf.RaftKeyFile {
+		registrar.ClusterKeyFile = m.conf.JoinKeyFile
+	}
+	post := []string{http.MethodPost}
+	return []endpoint.Route{
+		{Path: join.ClusterPath, Exact: true, Methods: []string{http.MethodGet}, Handler: registrar.Describe},
+		{Path: join.EnrollPath, Exact: true, Methods: post, Handler: endpoint.LeaderOnly(m, registrar.Enroll)},
+		{Path: join.LeavePath, Exact: true, Methods: post, Handler: endpoint.LeaderOnly(m, registrar.Leave)},
+		m.members.CertificatesRoute(),
+	}
+}
+
+// runEnrollment renews the master's certificate, and does the leader's chores for enrolled agents, until ctx ends.
+func (m *masterDaemon) runEnrollment(ctx context.Context) {
+	if m.conf.TLS.Renews() {
+		go tlsconfig.NewRenewer(m.conf, m.documents, m.Log).Run(ctx)
+	}
+	for m.joined != nil && backoff.Sleep(ctx, enrollmentPoll) == nil {
+		m.dropRevoked()
+		m.publishMasters(ctx)
+	}
+}
+
+// dropRevoked ends the connections of revoked agents. Their next handshake fails.
+func (m *masterDaemon) dropRevoked() {
+	state := m.State()
+	if state == nil || m.documents.Get(join.RevokedKey).Version == 0 {
+		return
+	}
+	for a := range state.Agents() {
+		if a.Connected && m.joined.Revoked(a.Principal) {
+			m.link.Close(string(a.Conn))
+		}
+	}
+}
+
+// publishMasters tells the agents where the masters are. A cluster that doesn't enroll machines gets no document, because releases without
+// documents couldn't open its registry anymore.
+func (m *masterDaemon) publishMasters(ctx context.Context) {
+	if m.State() == nil || m.documents.Get(join.CAKey).Version+m.documents.Get(join.TokensKey).Version == 0 {
+		return
+	}
+	var masters transport.Masters
+	for _, member := range m.store.Addresses() {
+		masters.HTTP, masters.Agents = append(masters.HTTP, member.HTTP), append(masters.Agents, member.Agents)
+	}
+	data, _ := json.Marshal(masters) // it has only text
+	old := m.documents.Get(transport.MastersKey)
+	if len(masters.HTTP) == 0 || slices.Equal(data, old.Data) {
+		return
+	}
+	change := document.Change{Key: transport.MastersKey, Replaces: old.Version, Audience: document.Cluster, Data: data}
+	if _, err := m.documents.Write(ctx, change); err != nil {
+		m.Log.Debug("cannot publish the masters' addresses; trying again", "error", err)
+	}
+}
+
+// learnedMasters returns the masters that the agent has last heard of, if any.
+func (a *agentDaemon) learnedMasters() (masters transport.Masters) {
+	_ = json.Unmarshal(a.documents.Get(transport.MastersKey).Data, &masters) // without them, the configured ones remain
+	return masters
+}

@@ -1,0 +1,34 @@
+package transport
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// MastersKey names the shared document with the Masters. Agents keep it on disk like any other, so they find their cluster even if all
+// masters in their configuration have been replaced.
+var MastersKey = document.Key{Owner: document.Host, Name: "masters"}
+
+// Masters has the addresses of a cluster's current masters.
+type Masters struct {
+	// HTTP has those of their APIs, and Agents those of their listeners for agents.
+	HTTP   []string `json:"http"`
+	Agents []string `json:"agents"`
+}
+
+// Before returns the addresses of the APIs, followed by the configured ones that aren't among them.
+func (m Masters) Before(configured []string) []string {
+	others := slices.DeleteFunc(slices.Clone(configured), func(address string) bool { return slices.Contains(m.HTTP, address) })
+	return slices.Concat(m.HTTP, others)
+}
+
+// learn takes over the listeners in the document, if they have changed.
+func (f *Finder) learn() {
+	if f.Learned == nil {
+		return
+	}
+	if current := f.Learned().Agents; !slices.Equal(current, f.learned) {
+		f.learned, f.listeners = current, current
+	}
+}
