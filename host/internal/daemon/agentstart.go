@@ -277,6 +277,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	if err != nil {
 		return err
 	}
+	find.Learned = a.learnedMasters
 	go find.KeepSession(ctx)
 	dial := find.Dial
 	if a.local != "" {

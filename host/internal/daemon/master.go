@@ -116,6 +116,9 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	if err := m.openRegistry(); err != nil {
 		return nil, err
 	}
+	if err := m.openEnrollment(); err != nil {
+		return nil, err
+	}
 	return m, m.openLink()
 }
 
@@ -181,6 +184,7 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 	go m.control.Run(watching, nil)
 	go m.watchAuthorizer(watching)
 	go m.ui.Run(watching)
+	go m.runEnrollment(watching)
 	m.Log.Info("master started", "http", m.listener.Addr().String(), "version", version.Mezzo(), "server", m.store.ServerID())
 	for {
 		select {
