@@ -165,10 +165,10 @@ func (a *agentDaemon) pluginSettings(kinds []string, local bool) pluginSettings 
 	}
 }
 
-// masters returns the addresses of the masters' HTTP APIs.
+// masters returns the addresses of the masters' HTTP APIs: those that the agent has learned of, and those in its configuration.
 func (a *agentDaemon) masters() []string {
 	if len(a.conf.Masters) > 0 {
-		return a.conf.Masters
+		return a.learnedMasters().Before(a.conf.Masters)
 	}
 	return []string{a.Settings.Master.ClientAddress()}
 }
