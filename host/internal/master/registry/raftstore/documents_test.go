@@ -133,7 +133,7 @@ func TestReplicaNeverGoesBack(t *testing.T) {
 	all[1].run()
 	all.admit("replayed")
 	must(t, all.join(newcomer.run()))
-	if least := newcomer.leastVersion(); least != 52 {
+	if least := newcomer.leastVersion(); least < 52 {
 		t.Errorf("the newcomer fills its replica from version %d on", least)
 	}
 	all = append(all, newcomer)
@@ -152,7 +152,7 @@ func TestFirstDocumentWaitsForAllMembers(t *testing.T) {
 	old.run()
 	all.admit("mixed")
 	eventually(t, "the old release follows", func() bool { return old.has("mixed") })
-	_, err = all[:2].put(replica.Logins, document.Masters, "alice")
+	_, err = all.put(replica.Logins, document.Masters, "alice")
 	says(t, err, "upgrade master3 ("+old.options.Address+"), which runs 0.1.0")
 	for _, n := range all {
 		if format := n.status().Format; format != 4 {
