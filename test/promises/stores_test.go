@@ -44,6 +44,9 @@ func TestRegistry(t *testing.T) {
 		want["members"] = encoded(t, members)
 		select {
 		case epoch := <-s.Epochs():
+			whole, err := s.State() // an epoch has no documents
+			recorded.Must(t, err)
+			epoch.State.Documents = whole.Documents
 			recorded.Contains(t, epoch.State, encoded(t, want))
 		case err := <-s.Failed():
 			t.Fatal(err)
