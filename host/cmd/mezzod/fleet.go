@@ -92,8 +92,10 @@ func inParallel[T any](agents []T, f func(T) error) error {
 }
 
 // someOf returns the first of some names, and how many more there are.
-func someOf(names []string) string {
-	const most = 10
+func someOf(names []string) string { return firstOf(names, 10) }
+
+// firstOf is like someOf, with a limit on the number of names.
+func firstOf(names []string, most int) string {
 	if len(names) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -35,6 +37,10 @@ type clusterStatus struct {
 	RefusingAgents []client.RefusingAgent `json:"refusing_agents,omitempty"`
 	// SilentAgents are those whose plugins are unknown. That isn't a problem: the master may have been too busy to pass the question on.
 	SilentAgents []string `json:"silent_agents"`
+	// Warnings don't make the cluster unhealthy.
+	Warnings []string `json:"warnings"`
+	// Daemons are the masters, job schedulers and connected agents that the user may see.
+	Daemons []daemonStatus `json:"daemons"`
 }
 
 func newStatus(o *cli.Options) *cobra.Command {
@@ -42,6 +48,9 @@ func newStatus(o *cli.Options) *cobra.Command {
 		Use: "status", Short: "Summarize the cluster and its problems", GroupID: "work", Args: cli.Args(cobra.NoArgs),
 		Long: `Shows what is wrong, how many agents, frameworks and tasks there are, and how much of the resources is allocated.
 Tasks that have ended are counted since the leader was elected. It asks each agent about its plugins, through the master.
+
+It also shows each daemon's version, and the revisions of its policies, teams and logins. Differences between them are problems, except
+for other versions and for agents with their own logins, which are warnings. Only administrators see the job schedulers.
 
 The exit code is 1 if the cluster isn't healthy, except with --watch or --leader.`,
 		Example: "  mezzo status\n  mezzo status --watch\n  mezzo status --leader      # only the leading master's address",
@@ -53,7 +62,7 @@ The exit code is 1 if the cluster isn't healthy, except with --watch or --leader
 		if err != nil || *leaderOnly {
 			return cli.Rows{Empty: cli.Escape(leader), Value: leader}, err
 		}
-		s := clusterStatus{Leader: leader, Problems: []string{}, UnhealthyPlugins: map[string][]string{}, SilentAgents: []string{}}
+		s := clusterStatus{Leader: leader, Problems: []string{}, UnhealthyPlugins: map[string][]string{}, SilentAgents: []string{}, Warnings: []string{}}
 		err = s.read(ctx, c)
 		return s.rows(), err
 	})
@@ -83,7 +92,33 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 	if err := s.readDaemons(ctx, c); err != nil {
 		return err
 	}
-	return s.readAgents(ctx, c)
+	if err := s.readAgents(ctx, c); err != nil {
+		return err
+	}
+	return s.readRevisions(ctx, c)
+}
+
+// settleTime is how long a change may take to reach all daemons before status calls it a problem.
+const settleTime = 3 * time.Second
+
+// readRevisions adds the daemons and their differences. If they differ, it asks again, because a change may be on its way.
+func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client) error {
+	for began := time.Now(); ; {
+		machines, err := readMachines(ctx, c)
+		if err != nil {
+			return err
+		}
+		schedulers, silent := readSchedulers(ctx, c)
+		s.Daemons = append(machines, schedulers...)
+		problems, warnings := drift(s.Daemons)
+		if len(problems) == 0 || time.Since(began) >= settleTime {
+			s.Problems, s.Warnings = append(s.Problems, problems...), append(s.Warnings, slices.Concat(silent, warnings)...)
+			return nil
+		}
+		if err := backoff.Sleep(ctx, settleTime/3); err != nil {
+			return err
+		}
+	}
 }
 
 // readRefusals adds the agents that refuse new tasks. Each reason gets one line, however many agents have it.
@@ -171,6 +206,9 @@ func (s *clusterStatus) rows() cli.Rows {
 	for _, p := range s.Problems {
 		r.Fact("Problem", p)
 	}
+	for _, w := range s.Warnings {
+		r.Fact("Warning", w)
+	}
 	if len(s.SilentAgents) > 0 {
 		r.Fact("Unknown", "the plugins of "+someOf(s.SilentAgents)+", which didn't answer (see `mezzo plugin list --all`)")
 	}
@@ -183,6 +221,9 @@ func (s *clusterStatus) rows() cli.Rows {
 		if used, total := s.Allocated[name], s.Total[name]; total > 0 {
 			r.Cells = append(r.Cells, []string{title, client.Amount(used), client.Amount(total), bar(used / total)})
 		}
+	}
+	if len(s.Daemons) > 0 {
+		r.Notes = []string{"\n" + daemonTable(s.Daemons)}
 	}
 	return r
 }

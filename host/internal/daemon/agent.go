@@ -69,6 +69,8 @@ type agentDaemon struct {
 	// hadContainers is true if the previous agent has recorded any.
 	hadContainers bool
 
+	authenticator auth.Authenticator // that of the API
+
 	listener   net.Listener
 	ports      *listener.Ports
 	welcome    atomic.Pointer[linkv1.Welcome] // the last master's

@@ -24,6 +24,7 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+	a.authenticator = ways.Authenticator
 	audit := auth.NewAuditor(a.Log)
 	plugins := &admin.API{
 		Path: a.Path, Host: a.plugins, Dir: a.conf.PluginDir, Control: a.control, Audit: audit,

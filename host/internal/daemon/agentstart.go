@@ -319,7 +319,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		}
 	}()
 	a.fitness().Watch(ctx, a.Post)
-	a.subscribe(ctx)
+	go a.reportRevisions(ctx, a.subscribe(ctx))
 	go a.client.Run(ctx)
 	go a.inventory.WatchDisk(ctx)
 	go a.launched.Collect(ctx)

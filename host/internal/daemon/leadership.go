@@ -39,7 +39,7 @@ func (m *masterDaemon) openRegistry() error {
 		return err
 	}
 	m.key, o.Problems = o.Key, m.plugins.Problems
-	o.Documents = m.documents
+	o.Documents, o.Revisions = m.documents, m.revisions
 	o.Member = registry.Member{HTTP: m.advertised, Hostname: m.hostname, Version: version.Mezzo(), Agents: transport.SocketPrefix + agentSocket(m.conf.DataDir)}
 	o.Member.Region = m.conf.Region
 	if m.conf.AgentListen != "" {

@@ -71,6 +71,8 @@ type masterDaemon struct {
 	measured   *metrics.HTTP
 
 	epoch atomic.Pointer[epoch]
+	// authenticator is nil until the API has been created. Other masters can ask for the revisions before that.
+	authenticator atomic.Pointer[auth.Authenticator]
 }
 
 // MakeDataDir creates data_dir if it's missing. It returns an error if other users could put something there.

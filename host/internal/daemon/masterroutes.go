@@ -27,6 +27,7 @@ func (m *masterDaemon) routes() error {
 	if err != nil {
 		return err
 	}
+	m.authenticator.Store(&ways.Authenticator)
 	m.audit = auth.NewAuditor(m.Log)
 	ways.Lifetime, ways.Audit = m.conf.SessionLifetime, m.audit
 	ways.Documents, ways.Leadership, ways.Realm = m.documents, m, masterapi.RealmWrite
@@ -35,6 +36,7 @@ func (m *masterDaemon) routes() error {
 		Leadership: m, Conf: m.conf, Store: m.store, Control: m.control, Audit: m.audit, Advertised: m.advertised, Leading: m.leading,
 	}
 	shared := &documents.API{Leadership: m, Store: m.store, Replica: m.documents, Control: m.control, Audit: m.audit}
+	machines := members.Machines{API: m.members, Documents: m.documents, Revisions: m.agentRevisions}
 	m.ui = m.newUI()
 	plugins := &admin.API{
 		Path: m.Path, Host: m.plugins, Dir: m.conf.PluginDir, Control: m.control, Audit: m.audit,
@@ -51,7 +53,7 @@ func (m *masterDaemon) routes() error {
 			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.members.Problems), Flags: about.Flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
-			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), shared.Routes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
+			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), machines.Routes(), shared.Routes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
 			}, endpoint.Route{
 				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),

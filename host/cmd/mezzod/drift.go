@@ -1,0 +1,99 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+)
+
+// comparison finds the daemons of one kind that differ from a reference in one respect.
+type comparison struct {
+	kind string
+	// revision returns what is compared.
+	revision func(daemonSetup) string
+	// optional is set if a daemon may have no such thing at all.
+	optional bool
+	// message follows the names of the daemons.
+	message string
+}
+
+func policiesOf(s daemonSetup) string { return s.Policies }
+func teamsOf(s daemonSetup) string    { return s.Teams }
+func loginsOf(s daemonSetup) string   { return s.Logins }
+
+// drift returns how daemons differ that should be alike. Problems are differences by which the same request gets different answers.
+// Warnings are differences that an operator may want.
+func drift(daemons []daemonStatus) (problems, warnings []string) {
+	const (
+		otherPolicies = "the policies differ from the leading master's; copy them again, or share them with `mezzo policy push`"
+		otherTeams    = "the shared teams differ from the leading master's; see the daemon's log"
+	)
+	leadingMaster, leadingScheduler := leaderOf(daemons, masterKind), leaderOf(daemons, schedulerKind)
+	problems = compareAll(daemons, leadingMaster,
+		comparison{masterKind, policiesOf, false, otherPolicies},
+		comparison{agentKind, policiesOf, true, otherPolicies},
+		comparison{masterKind, teamsOf, false, otherTeams},
+		comparison{agentKind, teamsOf, true, otherTeams},
+		comparison{schedulerKind, teamsOf, true, otherTeams},
+		comparison{
+			masterKind, func(s daemonSetup) string { return s.Logins + s.Secrets }, false,
+			"the logins differ from the leading master's, so a failover changes who can sign in; make the authentication blocks and their files the same",
+		})
+	problems = append(problems, compareAll(daemons, leadingScheduler, comparison{
+		schedulerKind, func(s daemonSetup) string { return s.TeamBlocks }, false,
+		"the team blocks, admins or monitors differ from the leading job scheduler's; copy them again, and restart the scheduler",
+	})...)
+	warnings = compareAll(daemons, leadingMaster, comparison{
+		agentKind, loginsOf, true, "the users or their groups differ from the leading master's; that's fine if the agent has its own on purpose",
+	})
+	return problems, append(warnings, versionDrift(daemons)...)
+}
+
+// leaderOf returns the setup of the leader among the daemons of a kind. If there is none, it isn't Reported.
+func leaderOf(daemons []daemonStatus, kind string) daemonSetup {
+	if i := slices.IndexFunc(daemons, func(d daemonStatus) bool { return d.Kind == kind && d.Leader }); i >= 0 {
+		return daemons[i].daemonSetup
+	}
+	return daemonSetup{}
+}
+
+// compareAll returns one line for each comparison that finds daemons, however many they are.
+func compareAll(daemons []daemonStatus, reference daemonSetup, comparisons ...comparison) (lines []string) {
+	for _, c := range comparisons {
+		var names []string
+		for _, d := range daemons {
+			if d.Kind == c.kind && c.known(reference) && c.known(d.daemonSetup) && c.revision(d.daemonSetup) != c.revision(reference) {
+				names = append(names, d.Name)
+			}
+		}
+		switch len(names) {
+		case 0:
+		case 1:
+			lines = append(lines, fmt.Sprintf("on the %s %s: %s", c.kind, names[0], c.message))
+		default:
+			lines = append(lines, fmt.Sprintf("on the %ss %s: %s", c.kind, someOf(names), c.message))
+		}
+	}
+	return lines
+}
+
+// known reports whether a daemon has something to compare.
+func (c comparison) known(s daemonSetup) bool {
+	return s.Reported && c.revision(s) != replica.Unknown && (c.revision(s) != "" || !c.optional)
+}
+
+// versionDrift returns a warning if the daemons run different versions, as they do during an upgrade.
+func versionDrift(daemons []daemonStatus) []string {
+	versions := map[string]bool{}
+	for _, d := range daemons {
+		if d.Version != "" {
+			versions[fmt.Sprintf("%.40s", d.Version)] = true
+		}
+	}
+	if len(versions) < 2 {
+		return nil
+	}
+	return []string{"the daemons run different versions: " + someOf(slices.Sorted(maps.Keys(versions)))}
+}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// The kinds of daemons in `mezzo status`.
+const (
+	masterKind    = "master"
+	schedulerKind = "scheduler"
+	agentKind     = "agent"
+)
+
+// daemonStatus is an element of `daemons` in `mezzo status -o json`.
+type daemonStatus struct {
+	Kind    string `json:"kind"`
+	Name    string `json:"name"`
+	AgentID string `json:"agent_id,omitempty"`
+	Leader  bool   `json:"leader,omitempty"`
+
+	daemonSetup
+}
+
+// daemonSetup is what a daemon runs and uses.
+type daemonSetup struct {
+	Version string `json:"version"`
+	// Reported is false if the revisions are unknown, because the daemon doesn't answer or runs release 0.1.0.
+	Reported bool `json:"reported"`
+
+	replica.Revisions
+
+	// TeamBlocks is the revision of the teams in a job scheduler's own configuration.
+	TeamBlocks string `json:"team_blocks,omitempty"`
+}
+
+func setupOf(version string, r *replica.Revisions) daemonSetup {
+	if r == nil {
+		return daemonSetup{Version: version}
+	}
+	return daemonSetup{Version: version, Reported: true, Revisions: *r}
+}
+
+// readMachines returns the masters and the connected agents, as far as the user may see them.
+func readMachines(ctx context.Context, c *client.Client) ([]daemonStatus, error) {
+	daemons := []daemonStatus{}
+	var masters []raftstore.Member
+	var agents []members.AgentRevisions
+	for path, into := range map[string]any{"/masters": &masters, members.RevisionsPath: &agents} {
+		err := c.GetJSON(ctx, nil, path, into)
+		if err != nil && !leader.IsStatus(err, http.StatusForbidden) && !leader.IsStatus(err, http.StatusNotFound) { // 0.1.0 has no revisions
+			return nil, err
+		}
+	}
+	for _, m := range masters {
+		daemons = append(daemons, daemonStatus{
+			Kind: masterKind, Name: cmp.Or(m.HTTP, m.Raft), Leader: m.Role == raftstore.Leader, daemonSetup: setupOf(m.Version, m.Revisions),
+		})
+	}
+	onHost := map[string]int{}
+	for _, a := range agents {
+		onHost[a.Hostname]++
+	}
+	slices.SortFunc(agents, func(a, b members.AgentRevisions) int {
+		return cmp.Or(cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Port, b.Port))
+	})
+	for _, a := range agents {
+		name := a.Hostname
+		if onHost[name] > 1 {
+			name += fmt.Sprint(":", a.Port)
+		}
+		daemons = append(daemons, daemonStatus{Kind: agentKind, Name: name, AgentID: a.ID, daemonSetup: setupOf(a.Version, a.Revisions)})
+	}
+	return daemons, nil
+}
+
+// guessTimeout is how long status looks for job schedulers in a cluster that may have none. A firewall can drop the attempts.
+const guessTimeout = 4 * time.Second
+
+// readSchedulers returns the job schedulers, if the user may see them, and warnings about those that should answer but don't.
+func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStatus, warnings []string) {
+	schedulers := group.Client{Login: c.Client}
+	apis := strings.Fields(strings.ReplaceAll(os.Getenv("MEZZO_SCHEDULER"), ",", " "))
+	if len(apis) == 0 {
+		apis, _ = schedulers.Listed(ctx) // earlier masters have no list
+	}
+	expected := len(apis) > 0
+	if !expected {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, guessTimeout)
+		defer cancel()
+		apis, _ = schedulers.Find(ctx) // without any, Members fails
+	}
+	found, err := schedulers.Members(ctx, apis...)
+	if err != nil && expected && !leader.IsStatus(err, http.StatusForbidden) {
+		return nil, []string{cli.FirstLine(err.Error())}
+	}
+	for _, m := range found {
+		name := cmp.Or(m.API, m.Address)
+		if _, address, isURL := strings.Cut(name, "://"); isURL {
+			name = address
+		}
+		setup := daemonSetup{Version: m.Version, Reported: m.Version != "", Revisions: replica.Revisions{Teams: m.Teams}, TeamBlocks: m.TeamBlocks}
+		if m.SharedTeams && m.Teams == "" {
+			setup.Teams = noTeamsYet
+		}
+		if m.Role == group.Unavailable {
+			warnings = append(warnings, "the job scheduler "+name+" is unavailable (see `mezzo job scheduler members`)")
+		}
+		daemons = append(daemons, daemonStatus{Kind: schedulerKind, Name: name, Leader: m.Role == group.Leader, daemonSetup: setup})
+	}
+	return daemons, warnings
+}
+
+// noTeamsYet is the revision of a job scheduler that follows the shared teams, but has none.
+const noTeamsYet = "none"
+
+// maxAgentRows is how many rows of agents the table of daemons has at most.
+const maxAgentRows = 10
+
+// daemonTable returns a table with a row for each master and job scheduler. Agents that are set up alike share a row.
+func daemonTable(daemons []daemonStatus) string {
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	row := func(kind string, s daemonSetup, names string) {
+		cells := slices.Concat([]string{kind}, s.cells(), []string{names})
+		for i := range cells {
+			cells[i] = strings.ReplaceAll(cli.Escape(cells[i]), "\t", " ")
+		}
+		_, _ = fmt.Fprintln(w, strings.Join(cells, "\t"))
+	}
+	_, _ = fmt.Fprintln(w, "DAEMON\tVERSION\tPOLICIES\tTEAMS\tLOGINS\tMACHINES")
+	alike := map[daemonSetup][]string{}
+	for _, d := range daemons {
+		if d.Kind == agentKind {
+			alike[d.daemonSetup] = append(alike[d.daemonSetup], d.Name)
+		} else {
+			row(d.Kind, d.daemonSetup, d.Name)
+		}
+	}
+	setups := slices.SortedFunc(maps.Keys(alike), func(a, b daemonSetup) int {
+		return cmp.Or(len(alike[b])-len(alike[a]), slices.Compare(alike[a], alike[b]))
+	})
+	for _, s := range setups[:min(len(setups), maxAgentRows)] {
+		row(agentKind, s, firstOf(alike[s], 3))
+	}
+	_ = w.Flush() // a Builder doesn't fail
+	if more := len(setups) - maxAgentRows; more > 0 {
+		fmt.Fprintf(&text, "%d more rows of agents are left out; -o json has all agents.\n", more)
+	}
+	return strings.TrimSuffix(text.String(), "\n")
+}
+
+// cells returns the version, and the beginnings of the revisions of policies, teams and logins.
+func (s daemonSetup) cells() []string {
+	version := fmt.Sprintf("%.40s", cmp.Or(s.Version, "?"))
+	if !s.Reported {
+		return []string{version, "?", "?", "?"}
+	}
+	return []string{version, shortRevisions(s.Policies), shortRevisions(s.Teams, s.TeamBlocks), shortRevisions(s.Logins, s.Secrets)}
+}
+
+func shortRevisions(revisions ...string) string {
+	var short []string
+	for _, r := range revisions {
+		if r != "" {
+			short = append(short, fmt.Sprintf("%.12s", r))
+		}
+	}
+	return cmp.Or(strings.Join(short, "/"), "-")
+}

@@ -1,0 +1,104 @@
+package members
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+)
+
+const (
+	// RevisionsPath is the endpoint that returns an array of AgentRevisions.
+	RevisionsPath = "/agent-revisions"
+	targetsPath   = "/prometheus-targets"
+)
+
+// Machines serves the endpoints that describe all daemons of a cluster.
+type Machines struct {
+	*API
+
+	Documents *replica.Replica
+	// Revisions returns what a connected agent has reported, or nil.
+	Revisions func(*master.Agent) *replica.Revisions
+}
+
+// Routes returns the endpoints.
+func (m Machines) Routes() []endpoint.Route {
+	get := []string{http.MethodGet}
+	return []endpoint.Route{
+		{Path: RevisionsPath, Exact: true, Methods: get, Realm: masterapi.RealmRead, Handler: endpoint.LeaderOnly(m, m.read(RevisionsPath, m.agents))},
+		{Path: targetsPath, Exact: true, Methods: get, Realm: masterapi.RealmRead, Handler: m.read(targetsPath, m.targets)},
+	}
+}
+
+// AgentRevisions says what a connected agent runs and uses.
+type AgentRevisions struct {
+	ID       string `json:"id"`
+	Hostname string `json:"hostname"`
+	Port     int32  `json:"port"`
+	Version  string `json:"version"`
+	// Revisions is nil if the agent hasn't reported any. Those of release 0.1.0 never do.
+	Revisions *replica.Revisions `json:"revisions,omitempty"`
+}
+
+func (m Machines) agents(context.Context, auth.Principal) (any, error) {
+	state, _ := m.Leading()
+	if state == nil {
+		return nil, ErrNotLeading
+	}
+	all := []AgentRevisions{}
+	for a := range state.Agents() {
+		if a.Connected {
+			all = append(all, AgentRevisions{ID: a.ID, Hostname: a.Hostname, Port: a.Port, Version: a.Version, Revisions: m.Revisions(a)})
+		}
+	}
+	return all, nil
+}
+
+// targetGroup is an element of the answer for Prometheus's http_sd_configs.
+type targetGroup struct {
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels"`
+}
+
+// targets lists the daemons for Prometheus, which asks all masters. Each lists the masters and the job schedulers, so that these are
+// watched even without a leader. Only the leader lists the agents, because only it can pass requests on to them.
+func (m Machines) targets(context.Context, auth.Principal) (any, error) {
+	groups := []targetGroup{}
+	add := func(address string, labels map[string]string) {
+		groups = append(groups, targetGroup{Targets: []string{address}, Labels: labels})
+	}
+	for _, address := range m.HTTPAddresses() {
+		add(address, map[string]string{"daemon": "master"})
+	}
+	listed, err := replica.Decode[team.Schedulers](m.Documents, replica.Schedulers).Get()
+	for _, s := range listed.Schedulers {
+		add(s.API, map[string]string{"daemon": "scheduler"})
+	}
+	state, _ := m.Leading()
+	if state == nil {
+		return groups, err
+	}
+	addAgent := func(id, hostname string, port int32) {
+		// Prometheus keeps the last list of a master that is down. The label via keeps those targets apart from the next leader's.
+		add(m.Advertised, map[string]string{
+			"daemon": "agent", "instance": net.JoinHostPort(hostname, strconv.Itoa(int(port))), "via": m.Advertised,
+			"__metrics_path__": "/agents/" + url.PathEscape(id) + "/metrics",
+		})
+	}
+	for a := range state.Agents() {
+		addAgent(a.ID, a.Hostname, a.Port)
+	}
+	for a := range state.RecoveredAgents() {
+		addAgent(a.ID, a.Hostname, a.Info().GetPort())
+	}
+	return groups, err
+}

@@ -1,0 +1,57 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// policyRevision returns the field Policies of replica.Revisions.
+func policyRevision(c *auth.Control) string {
+	if !c.Enabled() {
+		return ""
+	}
+	return cmp.Or(c.Revision().ID, replica.Unknown)
+}
+
+// revisions returns what this master uses, or nil while it's starting. key is the secret that all masters share.
+func (m *masterDaemon) revisions(key []byte) *replica.Revisions {
+	authenticator := m.authenticator.Load()
+	if authenticator == nil {
+		return nil
+	}
+	r := &replica.Revisions{Policies: policyRevision(m.control), Teams: m.documents.Get(replica.Teams).Revision()}
+	r.Logins, r.Secrets = auth.LoginRevisions(*authenticator, key)
+	return r
+}
+
+// agentRevisions returns what an agent has reported, or nil.
+func (m *masterDaemon) agentRevisions(a *master.Agent) *replica.Revisions {
+	r := m.link.Revisions(string(a.Conn))
+	if r == nil {
+		return nil
+	}
+	return &replica.Revisions{Policies: r.GetPolicies(), Teams: r.GetTeams(), Logins: r.GetLogins()}
+}
+
+// revisionPoll is how often an agent looks at its revisions. Nothing announces that a credentials file has changed.
+const revisionPoll = time.Second
+
+// reportRevisions tells the master what the agent uses, until ctx ends.
+func (a *agentDaemon) reportRevisions(ctx context.Context, s *link.Subscriber) {
+	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, revisionPoll) {
+		r := &linkv1.Revisions{Policies: policyRevision(a.control)}
+		if a.control.Revision().SharedTeams {
+			r.Teams = a.documents.Get(replica.Teams).Revision()
+		}
+		r.Logins, _ = auth.LoginRevisions(a.authenticator, nil)
+		s.Report(r)
+	}
+}
