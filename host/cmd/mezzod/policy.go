@@ -6,40 +6,48 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
 )
 
 // policies has the flags that all policy commands share.
 type policies struct {
 	*cli.Options
 	config string
+	// shared makes the tools use the documents of the cluster.
+	shared bool
 }
 
 func newPolicy(o *cli.Options) *cobra.Command {
 	p := &policies{Options: o}
 	cmd := &cobra.Command{
-		Use: "policy", Short: "Test, check and explain policies", GroupID: "check",
+		Use: "policy", Short: "Test, check, explain and push policies", GroupID: "check",
 		Long: `Tests and checks access policies without a cluster. Pass files or folders with Rego policies, or use --config to check the
-policies of an existing configuration.`,
+policies of an existing configuration. In a cluster with shared policies, push applies a folder on all machines.`,
 	}
 	cmd.PersistentFlags().StringVar(&p.config, "config", "", "use the authorizer from this configuration `FILE`, and its policies unless you pass others")
-	cmd.AddCommand(newPolicyTest(p), newPolicyCheck(p), newPolicyCoverage(p), newPolicyExplain(p), newPolicyDiff(p))
+	for _, tool := range []*cobra.Command{newPolicyTest(p), newPolicyCheck(p), newPolicyCoverage(p), newPolicyExplain(p), newPolicyDiff(p)} {
+		tool.Flags().BoolVar(&p.shared, "shared", false, "use the cluster's shared teams, and its pushed policies unless you pass others")
+		cmd.AddCommand(tool)
+	}
+	cmd.AddCommand(newPolicyPush(p), newPolicyPull(p), newPolicyHistory(p), newPolicyRollback(p))
 	return cmd
 }
 
 // use starts the authorizer and calls f with its tools and the absolute paths. If it takes longer than a second, use
 // prints what it is doing.
 func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *authorizer.Tools, paths []string) error) error {
-	spec, err := p.authorizer(paths)
+	if p.config == "" && len(paths) == 0 && !p.shared {
+		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}
+	}
+	spec, documents, err := p.toolSetup(cmd)
 	if err != nil {
 		return err
 	}
@@ -53,39 +61,14 @@ func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(
 		told := time.AfterFunc(time.Second, func() { fmt.Fprintf(cmd.ErrOrStderr(), "%s...\n", doing) })
 		defer told.Stop()
 	}
-	return authorizer.WithTools(cmd.Context(), spec, func(t *authorizer.Tools) error { return f(cmd.Context(), t, absolute) })
+	return authorizer.WithTools(cmd.Context(), spec, func(t *authorizer.Tools) error { return f(cmd.Context(), t, absolute) }, documents...)
 }
 
-// authorizer returns the authorizer in --config, or authorizer-opa.
-func (p *policies) authorizer(paths []string) (plugin.Spec, error) {
-	settings := &config.Settings{Plugins: []config.Plugin{{Kind: "authorizer", Name: "opa"}}}
-	if p.config == "" && len(paths) == 0 {
-		return plugin.Spec{}, cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, or --config FILE")}
-	}
-	if p.config != "" {
-		var err error
-		if settings, err = config.Load(p.config); err != nil {
-			return plugin.Spec{}, err
-		}
-	}
-	specs, err := admin.AllSpecs(settings)
-	if err != nil {
-		return plugin.Spec{}, err
-	}
-	for _, s := range specs {
-		if s.Kind != "authorizer" {
-			continue
-		}
-		if p.config == "" {
-			s.Config = nil // it has no config block
-		}
-		return s, nil
-	}
-	return plugin.Spec{}, fmt.Errorf("%s has no authorizer", p.config)
-}
+var toolsFolder = regexp.MustCompile(`/\S*/` + policyset.ToolsFolder + `/`)
 
-// short makes the paths in a text relative to the current folder.
+// short makes the paths in a text relative to the current folder, or to that of the pushed policies.
 func short(text string) string {
+	text = toolsFolder.ReplaceAllString(text, "")
 	dir, err := os.Getwd()
 	if err != nil || dir == "/" {
 		return text

@@ -29,7 +29,8 @@ const (
 const mostListed = 20
 
 const policyDiffHelp = `Lists what the policies in the folder NEW would change, and for whom. It replays decision logs, and checks whether the
-cluster's running tasks could still be launched. It changes nothing.
+cluster's running tasks could still be launched. It changes nothing. If the cluster has shared teams, the new policies get them;
+with --no-tasks, pass --shared for that.
 
 A LOG has lines or arrays of JSON, may be gzipped, and is standard input if it's -. Broken lines are named, and the others are still
 compared. A log with only_denied can't show what is newly denied.
@@ -57,6 +58,7 @@ func newPolicyDiff(p *policies) *cobra.Command {
 			if noTasks && len(logs) == 0 {
 				return cli.UsageError{Err: fmt.Errorf("nothing to compare: pass a decision log, or leave out --no-tasks")}
 			}
+			p.shared = p.shared || !noTasks && p.config == "" && p.clusterSharesTeams(cmd.Context())
 			return p.use(cmd, args[:1], "Comparing", func(ctx context.Context, t *authorizer.Tools, paths []string) error {
 				d, err := policydiff.New(ctx, t, paths)
 				for i := 0; i < len(logs) && err == nil; i++ {
@@ -108,9 +110,8 @@ func (p *policies) launches(ctx context.Context) (io.ReadCloser, error) {
 	return resp.Body, nil
 }
 
-// compared prints a report, and returns its exit code. logs and tasks say what was asked for.
-func (p *policies) compared(w io.Writer, r policydiff.Report, logs, tasks bool) error {
-	var lines []string
+// reportLines returns the text of a report. logs and tasks say what was asked for.
+func (p *policies) reportLines(r policydiff.Report, logs, tasks bool) (lines []string) {
 	for _, change := range [][2]string{{contract.NewlyDenied, "newly denied"}, {contract.NewlyAllowed, "newly allowed"}, {contract.Uncertain, "uncertain"}} {
 		lines = append(lines, p.groups("Decisions, "+change[1], change[0], r.Decisions)...)
 		lines = append(lines, p.groups("Running tasks, "+change[1], change[0], r.Tasks)...)
@@ -127,6 +128,12 @@ func (p *policies) compared(w io.Writer, r policydiff.Report, logs, tasks bool) 
 	if c := r.Tasks; tasks && (r.TasksError == "" || c.Total > 0) {
 		lines = append(lines, fmt.Sprintf("%s: %d newly denied, %d uncertain, %d unchanged.", count(c.Total, "running task"), c.Denied, c.Uncertain, c.Unchanged))
 	}
+	return lines
+}
+
+// compared prints a report, and returns its exit code.
+func (p *policies) compared(w io.Writer, r policydiff.Report, logs, tasks bool) error {
+	lines := p.reportLines(r, logs, tasks)
 	if r.TasksError != "" && !logs {
 		return fmt.Errorf("audit running tasks: %s", r.TasksError)
 	} else if r.TasksError != "" {

@@ -72,10 +72,7 @@ func (s State) Changes(files policyset.Set, p Push) ([]document.Change, error) {
 	if len(data) > document.MaxSize {
 		return nil, fmt.Errorf("the policies have %d KiB, and the masters keep at most %d; serve them as an OPA bundle instead", len(data)>>10, document.MaxSize>>10)
 	}
-	p.Number, p.Revision, p.At = 1, files.Revision(), p.At.UTC().Truncate(time.Second)
-	if len(s.History) > 0 {
-		p.Number = s.History[0].Number + 1
-	}
+	p.Number, p.Revision, p.At = s.nextNumber(), files.Revision(), p.At.UTC().Truncate(time.Second)
 	pushes := slices.Concat([]Push{p}, s.History)
 	kept := min(len(pushes), Kept)
 	index, err := json.Marshal(history{Pushes: pushes[:kept]})

@@ -21,6 +21,9 @@ import (
 // Document is the name of the document that has an authorizer's policies. Its owner is the authorizer's name.
 const Document = "policies"
 
+// ToolsFolder is the name of the temporary folder in which an authorizer's tools unpack a set. Messages leave it out of the files' paths.
+const ToolsFolder = "pushed-policies"
+
 // TestSuffix ends the name of a file with tests.
 const TestSuffix = "_test.rego"
 

@@ -38,11 +38,14 @@ type Authorizer struct {
 	config Config
 	// name is the plugin's name in the configuration, which owns its documents.
 	name      string
+	dataDir   string
 	toolsOnly bool
-	log       *slog.Logger
-	current   atomic.Pointer[policy]
-	stop      context.CancelFunc
-	done      chan struct{}
+	// unpacked is the folder in which the tools find the pushed policies, or nil.
+	unpacked atomic.Pointer[string]
+	log      *slog.Logger
+	current  atomic.Pointer[policy]
+	stop     context.CancelFunc
+	done     chan struct{}
 	// newest reads and compiles the newest version of the folder or the bundle.
 	newest    func(context.Context) (*policy, error)
 	decisions *decisionlog.Log
@@ -72,7 +75,9 @@ func New(ctx context.Context, h sdk.Host, c Config) (_ *Authorizer, err error) {
 			return nil, sdk.ConfigError(err, "policies")
 		}
 	}
-	a := &Authorizer{config: c, name: h.Instance, toolsOnly: h.ToolsOnly, log: h.Logger, done: make(chan struct{}), changed: make(chan struct{})}
+	a := &Authorizer{
+		config: c, name: h.Instance, dataDir: h.DataDir, toolsOnly: h.ToolsOnly, log: h.Logger, done: make(chan struct{}), changed: make(chan struct{}),
+	}
 	start, source := a.startFiles, "policies"
 	switch {
 	case h.ToolsOnly:

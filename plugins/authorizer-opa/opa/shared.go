@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing/fstest"
 	"time"
 
@@ -22,10 +24,9 @@ var errNotPushed = errors.New("no shared policies have arrived from the masters 
 // takesPushes reports whether pushed policies apply. They never replace a bundle, or a push would get around the bundle's signature.
 func (c Config) takesPushes() bool { return c.Shared && c.Bundle == nil }
 
-// UpdateDocuments implements document.Reader. The tools use the teams whatever the configuration says, because their caller decides
-// whether to pass any.
+// UpdateDocuments implements document.Reader.
 func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) error {
-	if !a.config.Shared && !a.toolsOnly {
+	if !a.config.Shared {
 		return nil
 	}
 	a.switching.Lock()
@@ -33,20 +34,32 @@ func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) err
 	key := document.Key{Owner: a.name, Name: policyset.Document}
 	before := a.documents[key]
 	a.documents.Apply(u)
-	if a.toolsOnly {
-		return nil
-	}
 	switch now := a.documents[key]; {
 	case now.Version == 0 || !a.config.takesPushes():
 		a.pushed = nil
+	case a.toolsOnly:
+		return a.unpack(now.Data)
 	case now.Revision() != before.Revision():
 		if a.pushed == nil {
 			a.pushed = &candidate{policy: a.current.Load()} // it stays in force if the first push is rejected
 		}
 		a.pushed.offer(compilePushed(ctx, now.Data, a.config.Package))
 	}
-	a.activate(ctx)
+	if !a.toolsOnly {
+		a.activate(ctx)
+	}
 	return ctx.Err() // an update that was cut short must be repeated
+}
+
+// unpack saves pushed policies for the tools, which work on files. They take the place of the configured folder.
+func (a *Authorizer) unpack(data []byte) error {
+	set, err := policyset.Decode(data)
+	if err != nil {
+		return err
+	}
+	folder := filepath.Join(a.dataDir, policyset.ToolsFolder)
+	a.unpacked.Store(&folder)
+	return errors.Join(os.RemoveAll(folder), set.Write(folder))
 }
 
 // sharedTeams returns the teams that the host has passed last.

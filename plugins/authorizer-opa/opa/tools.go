@@ -16,13 +16,18 @@ import (
 
 var _ authorizer.PolicyTools = (*Authorizer)(nil)
 
-// paths returns the given paths after checking them, or the configured one if there are none.
+// paths returns the given paths after checking them. If there are none, it returns that of the pushed policies, or else the configured one.
 func (a *Authorizer) paths(given []string) ([]string, error) {
-	if len(given) == 0 {
-		if a.config.Policies == "" {
-			return nil, sdk.Errorf(sdk.InvalidArgument, "no policies to load: pass their paths, or set the attribute policies")
-		}
+	switch pushed := a.unpacked.Load(); {
+	case len(given) > 0:
+	case pushed != nil:
+		given = []string{*pushed}
+	case a.config.Policies != "":
 		given = []string{a.config.Policies}
+	case a.config.takesPushes():
+		return nil, sdk.Errorf(sdk.InvalidArgument, "no policies to load: pass their paths, or push some first")
+	default:
+		return nil, sdk.Errorf(sdk.InvalidArgument, "no policies to load: pass their paths, or set the attribute policies")
 	}
 	return given, checkPaths(given)
 }

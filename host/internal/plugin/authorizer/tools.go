@@ -8,7 +8,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/authorizerconv"
 	authorizerv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authorizer/v1"
@@ -34,12 +36,22 @@ type Tools struct {
 var _ contract.PolicyTools = (*Tools)(nil)
 
 // WithTools starts an authorizer just for its tools, calls f with them, and stops it. The authorizer's own policies may
-// be missing. If it has no tools, WithTools returns an error that names the plugin.
-func WithTools(ctx context.Context, s plugin.Spec, f func(*Tools) error) error {
+// be missing. If it has no tools, WithTools returns an error that names the plugin. It gets its part of the shared documents.
+func WithTools(ctx context.Context, s plugin.Spec, f func(*Tools) error, shared ...document.Document) error {
+	documents, _ := replica.Open("") // without a folder, neither this nor Apply can fail
+	_ = documents.Apply(document.Update{Put: shared})
 	s.ToolsOnly, s.Timeout = true, toolsTimeout
-	return plugin.With(ctx, plugin.Options{Logger: slog.New(slog.DiscardHandler)}, s, func(p *plugin.Plugin) error {
+	return plugin.With(ctx, plugin.Options{Logger: slog.New(slog.DiscardHandler), Documents: documents}, s, func(p *plugin.Plugin) error {
 		return f(&Tools{plugin: p, client: authorizerv1.NewPolicyToolsServiceClient(p.Conn())})
 	})
+}
+
+// Settings returns the plugin's configuration as JSON.
+func (t *Tools) Settings() ([]byte, error) {
+	if c := t.plugin.Spec().Config; c != nil {
+		return c.JSON(t.plugin.Description().Schema)
+	}
+	return []byte("{}"), nil
 }
 
 // Test runs the tests of policies.

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// pushPoll is the interval between checks which machines have the pushed policies.
+const pushPoll = 250 * time.Millisecond
+
+// awaitMachines waits until all connected daemons with an authorizer use the pushed revision, and names those that don't.
+func (x *push) awaitMachines(ctx context.Context) error {
+	if x.cluster.recovering || x.timeout <= 0 {
+		x.sayf("`mezzo status` shows which machines use it.")
+		return nil
+	}
+	using, err := x.surveyMachines(ctx)
+	for end := time.Now().Add(x.timeout); (err != nil || len(x.result.Behind) > 0) && time.Now().Before(end); {
+		if err := backoff.Sleep(ctx, pushPoll); err != nil {
+			return err
+		}
+		using, err = x.surveyMachines(ctx)
+	}
+	switch {
+	case err != nil:
+		x.warn("It's unknown which machines use the policies: " + err.Error())
+		return cli.ExitError(exitIncomplete)
+	case using[masterKind] == 0 && len(x.result.Behind) == 0:
+		x.warn("The policies don't let you see which machines use them.")
+		return nil
+	}
+	x.sayf("It's in force on %s and %s.", count(using[masterKind], "master"), count(using[agentKind], "agent"))
+	if len(x.result.Behind) == 0 {
+		return nil
+	}
+	x.showBehind()
+	return cli.ExitError(exitIncomplete)
+}
+
+// surveyMachines counts the daemons of each kind that use the revision, and notes the others.
+func (x *push) surveyMachines(ctx context.Context) (using map[string]int, _ error) {
+	daemons, err := readMachines(ctx, x.cluster.client())
+	using, x.result.Behind = map[string]int{}, nil
+	for _, d := range daemons {
+		switch {
+		case d.Reported && d.Policies == "": // it has no authorizer
+		case d.Policies == x.result.Revision:
+			using[d.Kind]++
+		default:
+			x.result.Behind = append(x.result.Behind, d)
+		}
+	}
+	return using, err
+}
+
+func (x *push) showBehind() {
+	byState := map[string][]string{}
+	for _, d := range x.result.Behind {
+		state := "Still at revision " + d.Policies
+		if !d.Reported {
+			state = "Down, or too old to tell"
+		}
+		byState[state] = append(byState[state], d.Kind+" "+d.Name)
+	}
+	for _, state := range slices.Sorted(maps.Keys(byState)) {
+		x.sayf("%s", cli.Escape(state+": "+someOf(byState[state])))
+	}
+	x.sayf("Their authorizers need shared = true and the name %q. `mezzo plugin list --all` shows whether one has rejected the policies.", x.cluster.Authorizer)
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
+	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// policyCluster is a cluster with shared policies, as a command has found it.
+type policyCluster struct {
+	policystore.State
+
+	documents replica.Client
+	// recovering is set with --recover, whose token is good for nothing but the documents.
+	recovering bool
+	// config is the file that has the authorizer for the tools. It's empty for authorizer-opa.
+	config string
+}
+
+// onCluster adds --recover to a command, and makes it call run with the cluster's shared policies.
+func (p *policies) onCluster(cmd *cobra.Command, run func(c *policyCluster, args []string) error) *cobra.Command {
+	connect := documentClient(p.Options, cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		documents, err := connect()
+		if err != nil {
+			return err
+		}
+		defer documents.Masters.Close()
+		c := &policyCluster{documents: documents, recovering: recoverFile(cmd) != "", config: cmp.Or(p.config, recoverFile(cmd))}
+		err = c.load(cmd.Context())
+		if !c.recovering && (leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusServiceUnavailable)) {
+			return fmt.Errorf("%w; if no administrator gets in, run this as root on a master's machine, with --recover /etc/mezzo/master.hcl", err)
+		}
+		if err != nil {
+			return err
+		}
+		return run(c, args)
+	}
+	return cmd
+}
+
+// recoverFile returns the value of --recover, which documentClient adds to a command.
+func recoverFile(cmd *cobra.Command) string {
+	file, _ := cmd.Flags().GetString("recover") // a command without the flag doesn't recover
+	return file
+}
+
+func (c *policyCluster) load(ctx context.Context) error {
+	name, err := c.authorizerName(ctx)
+	if err == nil {
+		c.State, err = policystore.Load(ctx, c.documents, name)
+	}
+	return err
+}
+
+func (c *policyCluster) authorizerName(ctx context.Context) (policystore.Authorizer, error) {
+	if c.recovering {
+		spec, _, err := toolsOf(c.config, true)
+		return policystore.Authorizer(spec.Name), err
+	}
+	name, uses, err := clusterAuthorizer(ctx, c.client())
+	if err == nil && !uses.Shared {
+		return "", notShared(name)
+	}
+	return name, err
+}
+
+func (c *policyCluster) client() *client.Client { return &client.Client{Client: c.documents.Masters} }
+
+// withTools calls f with the tools of an authorizer to which these policies and teams have been sent. teams is empty if there are none.
+func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, teams []byte, f func(*authorizer.Tools) error) error {
+	spec, _, err := toolsOf(c.config, true)
+	if err != nil {
+		return err
+	}
+	data, err := files.Encode()
+	if err != nil {
+		return err
+	}
+	return authorizer.WithTools(ctx, spec, f,
+		document.Document{Key: policystore.Authorizer(spec.Name).Key(), Version: 1, Audience: document.Cluster, Data: data},
+		document.Document{Key: replica.Teams, Version: 1, Audience: document.Cluster, Data: teams},
+	)
+}
+
+// checkSettings returns an error if the tools come from a configuration that ignores pushes. With --recover, nothing else can tell.
+func (c *policyCluster) checkSettings(t *authorizer.Tools) error {
+	text, err := t.Settings()
+	if err != nil {
+		return err
+	}
+	var settings struct {
+		Shared bool `json:"shared"`
+		Bundle any  `json:"bundle"`
+	}
+	if json.Unmarshal(text, &settings) != nil || !settings.Shared || settings.Bundle != nil {
+		return fmt.Errorf("according to %s, %w", c.config, notShared(c.Authorizer))
+	}
+	return nil
+}

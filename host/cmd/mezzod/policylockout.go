@@ -1,0 +1,95 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// errLockOut means that the sender of a change couldn't undo it.
+var errLockOut = errors.New("this would lock you out")
+
+// checkLockOut returns errLockOut unless the tools' policies let somebody make the requests with which policies and teams are changed.
+func (c *policyCluster) checkLockOut(ctx context.Context, t *authorizer.Tools, who client.Identity) error {
+	needed := [][2]string{{http.MethodGet, "/plugins"}, {http.MethodGet, replica.Path}}
+	for _, key := range append(c.Keys(), replica.Teams) {
+		needed = append(needed, [2]string{http.MethodPost, replica.Path + "/" + key.String()})
+	}
+	r := contract.Request{Action: contract.GetEndpointWithPath, Subject: contract.Subject{
+		Principal: who.Principal, Groups: who.Groups, Claims: who.Claims, Authenticated: who.Principal != "" || len(who.Claims) > 0,
+	}}
+	for _, request := range needed {
+		r.Objects = append(r.Objects, contract.Object{Kind: contract.EndpointKind, Fields: map[string]any{"method": request[0], "path": request[1]}})
+	}
+	e, err := t.Explain(ctx, contract.ExplainOptions{Request: r})
+	if err != nil {
+		return fmt.Errorf("check that you can still change policies and teams afterwards: %w", err)
+	}
+	for i, d := range e.Answer.Decisions {
+		if !d.Allowed {
+			return fmt.Errorf("%w, so nothing was changed: %s could no longer %s %s (%s); keep yourself an administrator, or let another one make the change",
+				errLockOut, cmp.Or(who.Principal, "a caller without a login"), needed[i][0], needed[i][1], d.Reason)
+		}
+	}
+	return nil
+}
+
+// checkTeamsLockOut returns an error if a command's user couldn't change the teams again after replacing them with next.
+func checkTeamsLockOut(cmd *cobra.Command, _ *cli.Options, documents replica.Client, next team.Document) error {
+	ctx, c := cmd.Context(), &policyCluster{documents: documents}
+	if recoverFile(cmd) != "" {
+		return nil
+	}
+	name, uses, err := clusterAuthorizer(ctx, c.client())
+	if err != nil || !uses.SharedTeams {
+		return err
+	}
+	if c.State, err = policystore.Load(ctx, documents, name); err != nil {
+		return err
+	}
+	teams, err := json.Marshal(next)
+	if err != nil {
+		return fmt.Errorf("encode the teams: %w", err)
+	}
+	if uses.Shared && c.Files != nil {
+		return c.checkTeams(ctx, teams)
+	}
+	return c.checkTeamsWithoutPolicies(ctx, teams)
+}
+
+// checkTeamsWithoutPolicies is for policies in a folder or a bundle, which only the daemons have. It assumes the shipped rules, and
+// refuses only to take away what the shared teams give.
+func (c *policyCluster) checkTeamsWithoutPolicies(ctx context.Context, next []byte) error {
+	now, err := c.documents.Get(ctx, replica.Teams)
+	if err != nil {
+		return err
+	}
+	if c.Files, err = policystore.Shipped(); err != nil {
+		return err
+	}
+	if err := c.checkTeams(ctx, now.Data); errors.Is(err, errLockOut) {
+		return nil
+	}
+	return c.checkTeams(ctx, next)
+}
+
+func (c *policyCluster) checkTeams(ctx context.Context, teams []byte) error {
+	who, err := c.client().Identity(ctx)
+	if err != nil {
+		return err
+	}
+	return c.withTools(ctx, c.Files, teams, func(t *authorizer.Tools) error { return c.checkLockOut(ctx, t, who) })
+}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
+	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// review shows what the policies would change, and returns an error if they must not be pushed. The tools get the policies as a
+// document, so they see exactly what the daemons will.
+func (x *push) review(ctx context.Context) error {
+	teams, err := x.cluster.documents.Get(ctx, replica.Teams)
+	if err != nil {
+		return err
+	}
+	return x.cluster.withTools(ctx, x.files, teams.Data, func(t *authorizer.Tools) error {
+		if err := x.verify(ctx, t); err != nil {
+			return err
+		}
+		x.showFiles()
+		if err := x.compare(ctx, t); err != nil {
+			return err
+		}
+		for _, w := range policystore.Grants(x.files) {
+			x.warn(w)
+		}
+		if x.cluster.recovering {
+			return nil
+		}
+		return x.cluster.checkLockOut(ctx, t, x.sender)
+	})
+}
+
+// verify checks the policies and runs their tests.
+func (x *push) verify(ctx context.Context, t *authorizer.Tools) error {
+	if err := x.cluster.checkSettings(t); err != nil {
+		return err
+	}
+	warnings, err := x.check(ctx, t)
+	if err != nil {
+		return err
+	}
+	report, err := t.Test(ctx, contract.TestOptions{})
+	if err != nil {
+		return err
+	}
+	passed, failed := 0, 0
+	for _, r := range report.Results {
+		if r.Passed {
+			passed++
+		} else if !r.Skipped {
+			failed++
+			testJSON{Name: r.Name, Result: "failed", File: r.Location.File, Line: r.Location.Line, Duration: r.Duration, Output: r.Output}.write(x.text())
+		}
+	}
+	switch {
+	case failed > 0 && !x.cluster.recovering:
+		return fmt.Errorf("%s failed, so nothing was changed", count(failed, "test"))
+	case failed > 0:
+		x.warn(count(failed, "test") + " failed. With --recover, that doesn't stop the push.")
+	}
+	x.sayf("Checked revision %s: %s, %s passed.\n", x.result.Revision, count(warnings, "warning"), count(passed, "test"))
+	return nil
+}
+
+// check shows the findings, and returns the number of warnings.
+func (x *push) check(ctx context.Context, t *authorizer.Tools) (warnings int, _ error) {
+	findings, err := t.Check(ctx, contract.CheckRequest{})
+	if err != nil {
+		return 0, err
+	}
+	sources := map[string][]string{}
+	for _, f := range findings {
+		if f.Severity == contract.SeverityWarning {
+			warnings++
+		}
+		x.sayf("%s\n", diagnostic(f, sources))
+	}
+	if warnings < len(findings) {
+		return 0, fmt.Errorf("the policies have %s, so nothing was changed", count(len(findings)-warnings, "error"))
+	}
+	return warnings, nil
+}
+
+func (x *push) showFiles() {
+	if x.cluster.Files == nil {
+		x.sayf("This is the first push, with %s. It replaces the folder of policies on each machine.\n", count(len(x.files), "file"))
+		return
+	}
+	var lines []string
+	for _, f := range x.result.Files {
+		lines = append(lines, fmt.Sprintf("  %-7s  %s", f.Change, cli.Escape(f.File)))
+	}
+	for _, line := range x.section("Files", lines, len(lines)) {
+		x.sayf("%s", line)
+	}
+}
+
+// compare shows what `mezzo policy diff` would.
+func (x *push) compare(ctx context.Context, t *authorizer.Tools) error {
+	tasks := !x.cluster.recovering
+	d, err := policydiff.New(ctx, t, nil)
+	for i := 0; i < len(x.logs) && err == nil; i++ {
+		err = replayLog(ctx, d, x.logs[i], x.cmd.InOrStdin())
+	}
+	if err != nil {
+		return err
+	}
+	if tasks {
+		d.Tasks(ctx, func() (io.ReadCloser, error) { return x.launches(ctx) })
+	}
+	r, err := d.Finish(ctx)
+	if err != nil {
+		return err
+	}
+	if r.Revision != x.result.Revision {
+		return errors.New("the authorizer's tools checked other policies than those to push; pass the master's configuration with --config")
+	}
+	x.result.Diff = &r
+	for _, line := range x.reportLines(r, len(x.logs) > 0, tasks) {
+		x.sayf("%s", line)
+	}
+	if r.TasksError != "" {
+		x.warn("Running tasks weren't audited: " + r.TasksError)
+	}
+	return nil
+}
+
+func (x *push) warn(text string) {
+	x.result.Warnings = append(x.result.Warnings, text)
+	fmt.Fprintln(x.cmd.ErrOrStderr(), "Warning: "+cli.Escape(text))
+}

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
+)
+
+// toolSetup returns the authorizer for the tools, and its shared documents: the cluster's with --shared, and otherwise the copy of
+// the daemon in --config. The authorizer's configuration says whether it uses them.
+func (p *policies) toolSetup(cmd *cobra.Command) (plugin.Spec, []document.Document, error) {
+	spec, settings, err := toolsOf(p.config, p.shared)
+	switch {
+	case err != nil:
+		return spec, nil, err
+	case p.shared:
+		documents, err := p.clusterDocuments(cmd.Context(), spec)
+		return spec, documents, err
+	}
+	documents, err := daemonDocuments(settings)
+	if errors.Is(err, fs.ErrPermission) { // users other than root can still check files
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: only root can read the daemon's shared teams and policies. If it has any, pass --shared.")
+		return spec, nil, nil
+	}
+	return spec, documents, err
+}
+
+// toolsOf returns the authorizer in a configuration file. Without a file, it returns authorizer-opa, with shared as its only setting.
+func toolsOf(file string, shared bool) (_ plugin.Spec, settings *config.Settings, err error) {
+	settings = &config.Settings{Plugins: []config.Plugin{{Kind: "authorizer", Name: "opa"}}}
+	if file != "" {
+		if settings, err = config.Load(file); err != nil {
+			return plugin.Spec{}, nil, err
+		}
+	}
+	specs, err := admin.AllSpecs(settings)
+	if err != nil {
+		return plugin.Spec{}, nil, err
+	}
+	for _, s := range specs {
+		switch {
+		case s.Kind != "authorizer":
+			continue
+		case file == "" && shared:
+			s.Config = sharedSetting{}
+		case file == "":
+			s.Config = nil // it has no config block
+		}
+		return s, settings, nil
+	}
+	return plugin.Spec{}, nil, fmt.Errorf("%s has no authorizer", file)
+}
+
+// sharedSetting is the configuration shared = true.
+type sharedSetting struct{ plugin.Values }
+
+// JSON implements plugin.Config.
+func (sharedSetting) JSON(*pluginv1.Block) ([]byte, error) { return []byte(`{"shared":true}`), nil }
+
+// daemonDocuments returns the documents that the daemon of a configuration has on this machine.
+func daemonDocuments(s *config.Settings) ([]document.Document, error) {
+	dir := ""
+	if s.Master != nil {
+		dir = daemon.DocumentDir(s.Master.DataDir)
+	} else if s.Agent != nil {
+		dir = daemon.DocumentDir(s.Agent.WorkDir)
+	}
+	stored, err := replica.Open(dir)
+	return stored.All(), err
+}
+
+// clusterDocuments returns the cluster's teams and pushed policies, as far as its authorizer uses them.
+func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec) (documents []document.Document, _ error) {
+	c, err := p.Client()
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	name, uses, err := clusterAuthorizer(ctx, c)
+	switch {
+	case err != nil:
+		return nil, err
+	case !uses.SharedTeams:
+		return nil, notShared(name)
+	}
+	masters := replica.Client{Masters: c.Client}
+	teams, err := masters.Get(ctx, replica.Teams)
+	if err != nil || !uses.Shared {
+		return existing(teams), err
+	}
+	pushed, err := masters.Get(ctx, name.Key())
+	pushed.Owner = tools.Name
+	return existing(teams, pushed), err
+}
+
+// clusterSharesTeams reports whether the cluster's authorizer is known to use the shared teams.
+func (p *policies) clusterSharesTeams(ctx context.Context) bool {
+	c, err := p.Client()
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	_, uses, err := clusterAuthorizer(ctx, c)
+	return err == nil && uses.SharedTeams
+}
+
+// clusterAuthorizer returns the name of the leading master's authorizer, and what it uses. The name is empty if there is none.
+func clusterAuthorizer(ctx context.Context, c *client.Client) (name policystore.Authorizer, uses plugin.Policies, _ error) {
+	var plugins []plugin.Status
+	if err := c.GetJSON(ctx, nil, "/plugins", &plugins); err != nil {
+		return "", uses, fmt.Errorf("ask the master about its authorizer: %w", err)
+	}
+	for _, s := range plugins {
+		if s.Kind == "authorizer" {
+			name = policystore.Authorizer(s.Name)
+		}
+		if s.Policies != nil {
+			uses = *s.Policies
+		}
+	}
+	return name, uses, nil
+}
+
+// notShared returns the error for a cluster whose masters don't use shared policies.
+func notShared(name policystore.Authorizer) error {
+	if name == "" {
+		return errors.New(`the master has no authorizer; add plugin "authorizer" "opa" with shared = true in its config block to each daemon`)
+	}
+	return fmt.Errorf("the authorizer doesn't use shared policies; on each machine, set shared = true in the config block of "+
+		"plugin \"authorizer\" %q, remove a bundle block if it has one, and reload the plugin", name)
+}
+
+// existing leaves out the documents that don't exist.
+func existing(documents ...document.Document) []document.Document {
+	return slices.DeleteFunc(documents, func(d document.Document) bool { return d.Version == 0 })
+}

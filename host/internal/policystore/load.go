@@ -1,0 +1,98 @@
+package policystore
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// ErrNoPush means that a cluster has no shared policies yet.
+var ErrNoPush = errors.New("no policies have been pushed to this cluster; `mezzo policy push FOLDER` does that")
+
+// Load reads the policies in force and their history. If a push happens meanwhile, the State's changes conflict with it.
+func Load(ctx context.Context, c replica.Client, a Authorizer) (State, error) {
+	s := State{Authorizer: a, versions: map[document.Key]uint64{}}
+	all, err := c.List(ctx)
+	if err != nil {
+		return s, err
+	}
+	for _, d := range all {
+		s.versions[d.Key] = d.Version
+	}
+	if s.Files, err = readFiles(ctx, c, a.Key()); err != nil {
+		return s, err
+	}
+	index, err := c.Get(ctx, a.historyKey())
+	if err != nil || index.Version == 0 {
+		return s, err
+	}
+	var h history
+	if err := json.Unmarshal(index.Data, &h); err != nil {
+		return s, fmt.Errorf("decode document %s: %w", index.Key, err)
+	}
+	s.History = h.Pushes
+	return s, nil
+}
+
+// readFiles returns nil if the document doesn't exist.
+func readFiles(ctx context.Context, c replica.Client, key document.Key) (policyset.Set, error) {
+	d, err := c.Get(ctx, key)
+	if err != nil || d.Version == 0 {
+		return nil, err
+	}
+	return policyset.Decode(d.Data)
+}
+
+// FilesOf returns the files of a push in the history.
+func (s State) FilesOf(ctx context.Context, c replica.Client, p Push) (policyset.Set, error) {
+	files, err := readFiles(ctx, c, s.Authorizer.filesKey(p))
+	if err == nil && files == nil {
+		return nil, fmt.Errorf("the masters no longer have the files of revision %s", p.Revision)
+	}
+	return files, err
+}
+
+// Find returns the latest push of a revision, of which the beginning is enough.
+func (s State) Find(revision string) (Push, error) {
+	found := slices.DeleteFunc(slices.Clone(s.History), func(p Push) bool { return revision == "" || !strings.HasPrefix(p.Revision, revision) })
+	switch {
+	case len(s.History) == 0:
+		return Push{}, ErrNoPush
+	case len(found) == 0:
+		return Push{}, fmt.Errorf("revision %q isn't among the last %d pushes; `mezzo policy history` lists them", revision, Kept)
+	case slices.ContainsFunc(found, func(p Push) bool { return p.Revision != found[0].Revision }):
+		return Push{}, fmt.Errorf("several revisions begin with %q; give more of it", revision)
+	}
+	return found[0], nil
+}
+
+// Previous returns the push before the latest.
+func (s State) Previous() (Push, error) {
+	switch len(s.History) {
+	case 0:
+		return Push{}, ErrNoPush
+	case 1:
+		return Push{}, errors.New("there has been only one push, so there is nothing to go back to")
+	}
+	return s.History[1], nil
+}
+
+// Keys returns the documents that later pushes and rollbacks read or write.
+func (s State) Keys() []document.Key {
+	next := Push{Number: s.nextNumber()}
+	return []document.Key{s.Authorizer.Key(), s.Authorizer.historyKey(), s.Authorizer.filesKey(next)}
+}
+
+func (s State) nextNumber() int {
+	if len(s.History) == 0 {
+		return 1
+	}
+	return s.History[0].Number + 1
+}
