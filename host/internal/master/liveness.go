@@ -122,5 +122,9 @@ func (m *Master) markUnreachable(id string) {
 		a.leaving = true
 	}
 	at := m.now.Wall
-	m.changeAgent(id, registry.MarkUnreachable{ID: id, At: at}, func() { m.becomeUnreachable(id, at) })
+	mark := registry.MarkUnreachable{ID: id, At: at}
+	if known := m.identities.get(id); known != nil {
+		mark.Hostname = known.hostname
+	}
+	m.changeAgent(id, mark, func() { m.becomeUnreachable(id, at) })
 }

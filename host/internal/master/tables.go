@@ -154,7 +154,7 @@ type identity struct {
 	certificate string
 	// instance is the random id of the agent's work directory, or empty if it isn't known.
 	instance string
-	// hostname is empty if it isn't known: the registry doesn't have that of an unreachable agent.
+	// hostname is empty if it isn't known, as for an agent that was unreachable before this master became the leader.
 	hostname string
 }
 

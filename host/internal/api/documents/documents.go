@@ -169,6 +169,9 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 	}
 	entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "WRITE_DOCUMENTS", Object: describe(request)}
 	for _, c := range request.Changes {
+		if who.Scheduler && c.Key == replica.Schedulers { // a master's machine adds and removes its own scheduler
+			continue
+		}
 		if entry.Revision, err = a.authorize(r, who, http.MethodPost, pathOf(c.Key)); err != nil {
 			break
 		}

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -22,7 +23,7 @@ type Holder struct {
 	ID string `json:"id"`
 	// Certificate is the name in the certificate, by which it can be revoked.
 	Certificate string `json:"certificate"`
-	// Hostname is empty once the agent is unreachable, because the registry forgets it. Address is empty unless it's registered.
+	// Address is empty unless the agent is registered.
 	Hostname string `json:"hostname,omitempty"`
 	Address  string `json:"address,omitempty"`
 }
@@ -45,7 +46,7 @@ func (a *API) holders(context.Context, auth.Principal) (any, error) {
 	for _, id := range slices.Sorted(maps.Keys(state.Certificates)) {
 		info := &mesos.AgentInfo{}
 		_ = proto.Unmarshal(state.Agents[id].Info, info) // the ID is enough
-		h := Holder{ID: id, Certificate: state.Certificates[id], Hostname: info.GetHostname()}
+		h := Holder{ID: id, Certificate: state.Certificates[id], Hostname: cmp.Or(info.GetHostname(), state.Hostnames[id])}
 		if registered := published.Agent(id); registered != nil {
 			h.Address = registered.HTTPAddress
 		}

@@ -118,7 +118,7 @@ func DecodeSnapshot(data []byte) (Snapshot, error) {
 	case err != nil:
 		return Snapshot{}, fmt.Errorf("decode registry snapshot: %w", err)
 	case out.Version < 1 || s == nil || s.Agents == nil || s.Unreachable == nil || s.Gone == nil || s.Certificates == nil || s.Frameworks == nil || s.Members == nil ||
-		s.Deactivated == nil || s.Machines == nil || s.Quotas == nil || s.Weights == nil:
+		s.Deactivated == nil || s.Machines == nil || s.Quotas == nil || s.Weights == nil || s.Hostnames == nil:
 		return Snapshot{}, errors.New("decode registry snapshot: this is JSON, but not a registry")
 	}
 	out.State.measure()

@@ -63,6 +63,8 @@ func (o UpdateAgent) apply(s *State) error {
 type MarkUnreachable struct {
 	ID string    `json:"id"`
 	At time.Time `json:"at"`
+	// Hostname is the agent's. It may be empty.
+	Hostname string `json:"hostname,omitempty"`
 }
 
 func (o MarkUnreachable) name() string { return "mark_unreachable" }
@@ -75,6 +77,9 @@ func (o MarkUnreachable) apply(s *State) error {
 	}
 	drop(s, s.Agents, o.ID)
 	put(s, s.Unreachable, o.ID, o.At)
+	if o.Hostname != "" {
+		put(s, s.Hostnames, o.ID, o.Hostname)
+	}
 	return nil
 }
 
@@ -110,6 +115,7 @@ func (o MarkGone) apply(s *State) error {
 	}
 	drop(s, s.Agents, o.ID)
 	drop(s, s.Unreachable, o.ID)
+	drop(s, s.Hostnames, o.ID)
 	drop(s, s.Certificates, o.ID)
 	drop(s, s.Deactivated, o.ID)
 	put(s, s.Gone, o.ID, o.At)
@@ -164,6 +170,7 @@ func (o Prune) name() string { return "prune" }
 func (o Prune) apply(s *State) error {
 	for _, id := range o.Unreachable {
 		drop(s, s.Unreachable, id)
+		drop(s, s.Hostnames, id)
 		drop(s, s.Deactivated, id)
 		drop(s, s.Certificates, id)
 	}
@@ -214,6 +221,7 @@ func (s *State) refuseGone(id string) error {
 
 func (s *State) admit(id string, info []byte, certificate string) {
 	put(s, s.Agents, id, Agent{Info: info})
+	drop(s, s.Hostnames, id)
 	drop(s, s.Certificates, id)
 	if certificate != "" {
 		put(s, s.Certificates, id, certificate)

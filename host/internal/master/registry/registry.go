@@ -19,6 +19,9 @@ type State struct {
 	Agents map[string]Agent `json:"agents"`
 	// Unreachable has the time at which each unreachable agent was marked, by agent ID.
 	Unreachable map[string]time.Time `json:"unreachable"`
+	// Hostnames has the host names of unreachable agents by ID, so that operators can remove a dead machine by its name. Release 0.1.0
+	// ignores and forgets them.
+	Hostnames map[string]string `json:"hostnames,omitempty"`
 	// Gone has the time at which an operator marked an agent as gone for good, by agent ID.
 	Gone map[string]time.Time `json:"gone"`
 	// Certificates has the common name of the certificate that each agent registered with, by agent ID, for admitted
@@ -80,7 +83,7 @@ type Framework struct {
 func NewState() *State {
 	return &State{
 		Deactivated: map[string]Deactivation{}, Machines: map[string]Machine{},
-		Quotas: map[string]Quota{}, Weights: map[string]float64{},
+		Quotas: map[string]Quota{}, Weights: map[string]float64{}, Hostnames: map[string]string{},
 		Agents: map[string]Agent{}, Unreachable: map[string]time.Time{}, Gone: map[string]time.Time{},
 		Certificates: map[string]string{}, Frameworks: map[string]Framework{}, Members: map[string]Member{},
 	}
@@ -90,7 +93,7 @@ func NewState() *State {
 func (s *State) Clone() *State {
 	return &State{
 		Deactivated: maps.Clone(s.Deactivated), Machines: maps.Clone(s.Machines), Draft: maps.Clone(s.Draft),
-		Quotas: maps.Clone(s.Quotas), Weights: maps.Clone(s.Weights),
+		Quotas: maps.Clone(s.Quotas), Weights: maps.Clone(s.Weights), Hostnames: maps.Clone(s.Hostnames),
 		Agents: maps.Clone(s.Agents), Unreachable: maps.Clone(s.Unreachable), Gone: maps.Clone(s.Gone),
 		Certificates: maps.Clone(s.Certificates), Frameworks: maps.Clone(s.Frameworks), Members: maps.Clone(s.Members),
 		Secret: s.Secret, Documents: s.Documents.clone(), size: s.size,
@@ -135,7 +138,7 @@ func drop[T any](s *State, from map[string]T, id string) {
 func (s *State) measure() {
 	s.size = sizeOf(s.Agents) + sizeOf(s.Unreachable) + sizeOf(s.Gone) + sizeOf(s.Certificates) + sizeOf(s.Frameworks) + sizeOf(s.Members)
 	s.size += sizeOf(s.Deactivated) + sizeOf(s.nextSchedule())
-	s.size += sizeOf(s.Quotas) + sizeOf(s.Weights)
+	s.size += sizeOf(s.Quotas) + sizeOf(s.Weights) + sizeOf(s.Hostnames)
 	s.Documents.size = sizeOf(s.Documents.All)
 	s.size += s.Documents.size
 	if len(s.Secret) > 0 {
