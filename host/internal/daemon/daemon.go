@@ -125,7 +125,7 @@ func control(h *plugin.Host, o Options) *auth.Control {
 // begin prepares the process, opens the log and the copy of the shared documents in dataDir, and logs the warnings about the
 // configuration. After it has succeeded, call end.
 func (o *Options) begin(ctx context.Context, dataDir string) (err error) {
-	if o.documents, err = replica.Open(filepath.Join(dataDir, "documents")); err != nil {
+	if o.documents, err = replica.Open(DocumentDir(dataDir)); err != nil {
 		return err
 	}
 	if err := o.observe(ctx); err != nil {
