@@ -19,8 +19,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The master {{ $labels.instance }} keeps restarting. Read its log."
+      # After a failover, Prometheus also keeps trying to reach the agents through the previous leader.
       - alert: MezzoDaemonDown
-        expr: up{job=~"mezzo.*"} == 0
+        expr: up{job=~"mezzo.*"} == 0 unless on (job, instance) up == 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
@@ -24,7 +25,7 @@ func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 		if i := slices.Index(owners, document.Host); i >= 0 {
 			owners[i] = replica.Teams.String()
 		}
-		s.Read(append(owners, document.Host+"/masters")) // every agent needs the masters' addresses
+		s.Read(append(owners, transport.MastersKey.String())) // every agent needs the masters' addresses
 		return changed
 	}
 	go func(changed <-chan struct{}) {
