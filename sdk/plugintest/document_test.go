@@ -12,7 +12,7 @@ import (
 // Plugins of different kinds pass the checks of shared documents, which are skipped for a plugin that reads none.
 func TestDocuments(t *testing.T) {
 	t.Parallel()
-	for _, p := range [][2]string{{"authorizer", "reads"}, {"allocator", "reads"}, {"isolator", "reads"}, {"secret", "good"}} {
+	for _, p := range [][2]string{{"authorizer", "reads"}, {"allocator", "reads"}, {"isolator", "reads"}, {"hook", "reads"}, {"secret", "good"}} {
 		t.Run(p[0], func(t *testing.T) {
 			t.Parallel()
 			o := plugintest.Options{Kind: p[0], Binary: as(t, p[0], p[1]), Timeout: 30 * time.Second}

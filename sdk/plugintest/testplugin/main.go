@@ -90,7 +90,7 @@
 //
 // Plugins that read shared documents:
 //
-//	reads       follows the contract (allocators, authorizers, isolators)
+//	reads       follows the contract (allocators, authorizers, hooks, isolators)
 //	picky       rejects documents that it doesn't know (authorizers)
 //	needy       exits if the host has no documents (authorizers)
 //	trespasses  writes the documents of others (authorizers)

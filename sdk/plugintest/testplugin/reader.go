@@ -44,6 +44,8 @@ func serveReader(kind, mode string) {
 			i, err := newIsolator("good")(ctx, h, c)
 			return readingIsolator{i, newReader(mode, h)}, err
 		})
+	case "hook":
+		serve.Hook("test", version, func(_ context.Context, h sdk.Host, _ Config) (*reader, error) { return newReader(mode, h), nil })
 	default:
 		serve.Authorizer("test", version, func(_ context.Context, h sdk.Host, c Config) (readingAuthorizer, error) {
 			return readingAuthorizer{&testAuthorizer{config: c}, newReader(mode, h)}, nil
