@@ -18,9 +18,9 @@ func (l Login) Anonymous() (*leader.Client, error) {
 	return leader.New(leader.Config{Masters: l.Masters, TLS: l.trust()})
 }
 
-// Client returns a client with the login's credentials, whatever the flags and variables say.
-func (l Login) Client() (*leader.Client, error) {
-	c := leader.Config{Masters: l.Masters, TLS: l.trust()}
+// Client returns a client with the login's credentials, whatever the flags and variables say. For announced, see leader.Config.
+func (l Login) Client(announced func([]*url.URL)) (*leader.Client, error) {
+	c := leader.Config{Masters: l.Masters, TLS: l.trust(), Announced: announced}
 	if err := l.addCredentials(&c); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ type Flags struct {
 	defaultMasters []string
 	master         *pflag.Flag
 	name           string
+	ignoreSaved    bool
 }
 
 // UsageError means that the flags and variables don't go together.
@@ -32,6 +33,9 @@ func AddFlags(set *pflag.FlagSet, given *leader.Login) *Flags {
 	return f
 }
 
+// IgnoreSaved leaves only the flags and variables.
+func (f *Flags) IgnoreSaved() { f.ignoreSaved = true }
+
 // MastersGiven reports whether a flag or a variable names the masters.
 func (f *Flags) MastersGiven() bool {
 	return f.master.Changed || os.Getenv("MEZZO_MASTER") != "" || !slices.Equal(f.given.Masters, f.defaultMasters)
@@ -39,6 +43,9 @@ func (f *Flags) MastersGiven() bool {
 
 // Saved returns the saved login for the cluster that the command is for. found is false if there is none.
 func (f *Flags) Saved() (_ Login, found bool, _ error) {
+	if f.ignoreSaved {
+		return Login{}, false, nil
+	}
 	if f.name != "" {
 		l, err := Load(f.name)
 		if err == nil && !f.fit(l) {

@@ -84,7 +84,7 @@ func (l *Login) Config() (c Config, err error) {
 		if err != nil {
 			return c, fmt.Errorf("read --secret-file: %w", err)
 		}
-		c.Secret = strings.TrimRight(string(secret), "\r\n")
+		c.Secret = strings.TrimRight(strings.TrimPrefix(string(secret), "\ufeff"), "\r\n")
 	}
 	if l.CAFile != "" || l.CertFile != "" {
 		c.TLS, err = l.tls()

@@ -85,7 +85,9 @@ func (d *Daemon) Start() {
 
 // Environment returns the environment for programs under test: this process's, without MEZZO_ variables.
 func Environment() []string {
-	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MEZZO_") })
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MEZZO_") })
+	// Commands neither read nor write the saved logins of whoever runs the tests. A test that saves logins appends its own folder.
+	return append(env, "MEZZO_CONFIG_DIR="+os.DevNull)
 }
 
 func (d *Daemon) process() (*exec.Cmd, <-chan struct{}) {

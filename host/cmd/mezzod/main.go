@@ -6,13 +6,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/account"
 )
 
 func main() { cli.Main(newRoot()) }
 
 func newRoot() *cobra.Command {
 	return addVariableFlags(cli.NewRoot(
-		newPod, newStatus, newWait,
+		newPod, account.NewLogin, account.NewLogout, newUser, newStatus, newWait,
 		newLocal, newCluster, newMaster, newRegistry, newDocument, newAgent,
 		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newLogLevel, newProfile, newMigrate,
 	))

@@ -64,7 +64,7 @@ func main() {
 }
 
 func (a *app) newRoot() *cobra.Command {
-	root := &cobra.Command{Use: "mezzo", SilenceErrors: true, SilenceUsage: true, PersistentPreRunE: func(*cobra.Command, []string) error { return a.connect() }}
+	root := &cobra.Command{Use: "mezzo", SilenceErrors: true, SilenceUsage: true, PersistentPreRunE: a.connect}
 	f := root.PersistentFlags()
 	a.logins = savedlogin.AddFlags(f, a.login)
 	f.Lookup("cert-file").Hidden, f.Lookup("key-file").Hidden = true, true // the scheduler can't show them to the master
@@ -79,9 +79,12 @@ func (a *app) newRoot() *cobra.Command {
 	return root
 }
 
-func (a *app) connect() error {
+func (a *app) connect(cmd *cobra.Command, _ []string) error {
 	if !slices.Contains([]string{"table", "wide", "json"}, a.output) {
 		return fmt.Errorf("--output must be table, wide or json, not %q", a.output)
+	}
+	if cmd.Name() == "scheduler" { // a daemon doesn't depend on its operator's logins
+		a.logins.IgnoreSaved()
 	}
 	masters, err := a.logins.Client()
 	if err != nil {

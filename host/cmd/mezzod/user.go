@@ -1,0 +1,10 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/account"
+)
+
+func newUser(o *cli.Options) *cobra.Command { return account.NewUser(o, documentClient) }
