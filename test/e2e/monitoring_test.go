@@ -31,11 +31,17 @@ func prometheusCommand(t *testing.T, program string, args ...string) *exec.Cmd {
 // startPrometheus lets Prometheus watch a cluster with the shipped rules. The result waits until a query finds something.
 func startPrometheus(t *testing.T, c *cluster.Cluster, jobs *cluster.Jobs) (await func(query string)) {
 	t.Helper()
-	dir, address := t.TempDir(), cluster.FreeAddress(t)
-	file := cluster.Write(t, dir, "prometheus.yml", fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
+	return runPrometheus(t, fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: [%q]
 scrape_configs: [{job_name: mezzo, static_configs: [{targets: [%q, %q]}, {targets: [%q], labels: {daemon: scheduler}}]}]
 `, filepath.Join(cluster.Suite.Root, "deploy/monitoring/alerts.yml"), c.Address, c.Agents[0].Address, jobs.Address))
+}
+
+// runPrometheus is like startPrometheus, with any configuration.
+func runPrometheus(t *testing.T, config string) (await func(query string)) {
+	t.Helper()
+	dir, address := t.TempDir(), cluster.FreeAddress(t)
+	file := cluster.Write(t, dir, "prometheus.yml", config)
 	cmd := prometheusCommand(t, "prometheus", "--config.file", file, "--storage.tsdb.path", dir, "--web.listen-address", address)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
