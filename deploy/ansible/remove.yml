@@ -1,6 +1,6 @@
 # Ends all tasks and uninstalls Mezzo. See docs/deployment.md.
 - name: Remove the agents
-  hosts: mezzo_agents
+  hosts: mezzo_agents:!mezzo_masters
   become: true
   gather_subset: [min]
   tasks: &remove

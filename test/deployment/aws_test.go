@@ -36,7 +36,7 @@ func (c cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Debian's cloud-init turns two virtual machines into a cluster, whose tasks can't reach the metadata service.
+// Debian's cloud-init turns three virtual machines into a cluster. Its tasks can't reach the metadata service, and no disk has the group's token.
 func TestAWS(t *testing.T) {
 	s := newSite(t)
 	folder := t.TempDir()
@@ -49,10 +49,12 @@ func TestAWS(t *testing.T) {
 
 	s.run(`export CLOUD=$2 BUCKET=bucket AMI=ami-1 KEY_NAME=key SUBNET=subnet-1 SECURITY_GROUP=sg-1
 		ip address add 169.254.169.254/32 dev cluster
+		ssh() { command ssh -F ~/.ssh/config "$@"; }
 		mkfs.ext4 -q -d $MEZZO_DEBIAN $CLOUD/disk 4G
 		printf '%s\n' 'interface cluster' 'start 10.0.0.100' 'end 10.0.0.100' "lease_file $HOME/leases" "pidfile $HOME/dhcp.pid" \
 			'option subnet 255.255.255.0' 'option router 10.0.0.254' \
-			'static_lease 02:00:00:00:00:05 10.0.0.5' 'static_lease 02:00:00:00:00:06 10.0.0.6' >~/dhcp.conf`, folder)
+			'static_lease 02:00:00:00:00:05 10.0.0.5' 'static_lease 02:00:00:00:00:06 10.0.0.6' \
+			'static_lease 02:00:00:00:00:07 10.0.0.7' >~/dhcp.conf`, folder)
 	s.start("busybox udhcpd -f ~/dhcp.conf 2>/dev/null")
 	defer func() {
 		if logs := s.run("kill $(cat $CLOUD/*.pid); grep -ahE 'mezzo|WARNING' $CLOUD/*.log | tail -n 100"); t.Failed() {
@@ -60,9 +62,15 @@ func TestAWS(t *testing.T) {
 		}
 	}()
 
-	s.follow("Pack the secrets")
-	s.follow("Start the instances")
-	s.expect(s.run("bin/mezzo agents -o json"), `eu-west-1a|m7i\.large`, 2)
+	s.follow("Start the first master")
+	s.follow("Add instances")
+	s.follow("Add an autoscaling group")
+	s.run(`aws ec2 run-instances --private-ip-address 10.0.0.7 --user-data file://$HOME/aws/group.yml --image-id $AMI --instance-type m7i.large
+		bin/mezzo wait --agents 3 --timeout 15m`)
+	s.expect(s.run("bin/mezzo agents -o json"), `eu-west-1a|m7i\.large`, 6)
+	s.expect(s.run("ssh admin@10.0.0.7 'sudo grep -rlsFf - /etc /root /tmp /var/lib/cloud /var/lib/mezzo /var/log; echo searched' <$CLOUD/group-token"), "^searched\n$", 1)
+	s.expect(s.run("ssh admin@10.0.0.5 sudo cat /var/log/cloud-init-output.log"), `mezzo-agent\.[0-9a-f]{12}\.`, 0)
+	s.expect(s.run(strings.Replace(runJob, "mezzo", "bin/mezzo", 1)), "once: run 1 succeeded", 1)
 	const ask = ` -- 'curl -s -X PUT http://169.254.169.254/latest/api/token; echo " curl: $?"'`
 	s.expect(s.run("bin/mezzo run --user root"+ask), "token curl: 0", 1)
 	s.expect(s.run("bin/mezzo run --user mezzo-task"+ask), "curl: 7", 1)

@@ -29,17 +29,17 @@ func newSite(t *testing.T) *site {
 		mkdir ~/.ssh ~/checkout; ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/key
 		printf '%s\n' "IdentityFile $HOME/.ssh/key" 'StrictHostKeyChecking no' 'UserKnownHostsFile /dev/null' 'LogLevel ERROR' >~/.ssh/config
 		export ANSIBLE_SSH_ARGS="-F $HOME/.ssh/config -o ControlMaster=auto -o ControlPersist=15" ANSIBLE_PIPELINING=1 ANSIBLE_TIMEOUT=60
-		export PATH=$PWD/testdata:$PATH LC_ALL=C.UTF-8
+		export PATH=$PWD/testdata:$PATH LC_ALL=C.UTF-8 MEZZO_CONFIG_DIR=$HOME/logins
 		cd ~/checkout; cp -r $repository/deploy .; ln -s $repository/bin .; ln -s $MEZZO_RELEASES/1.0.0 dist`)
 	t.Cleanup(func() { s.run("ip link delete cluster") })
 	return s
 }
 
-// typed runs commands with the folder and the variables that earlier ones have left.
+// typed runs commands with the folder, the variables and the functions that earlier ones have left.
 const typed = `[ ! -e ~/shell ] || . ~/shell
 set -e
 eval "$1"
-{ export -p; echo "cd '$PWD'"; } >~/shell`
+{ export -p; declare -f; echo "cd '$PWD'"; } >~/shell`
 
 func (s *site) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "bash", append([]string{"-c", typed, "bash"}, args...)...)

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -13,12 +12,11 @@ import (
 // awsStandIns prepare an empty checkout for the guide's commands, and print how those call aws and mezzo.
 const awsStandIns = `set -eu
 BUCKET=bucket AMI=ami-1 KEY_NAME=key SUBNET=subnet-1 SECURITY_GROUP=sg-1
-mkdir -p dist deploy/aws; touch dist/mezzo_1_{amd64,arm64}.deb deploy/aws/{master,agent}.yml
+mkdir -p dist deploy/aws; touch dist/mezzo_1_{amd64,arm64}.deb deploy/aws/machine.yml
 aws() { echo aws "$@" >&2; }
 bin/mezzo() { echo mezzo "$@" >&2; }
 envsubst() { :; }
-openssl() { :; }
-tar() { :; }
+ssh() { echo sha256:0; }
 `
 
 // The stand-in for EC2 in test/deployment accepts any address, and needs no key pair to log in.
@@ -37,7 +35,6 @@ func TestInstancesOnAWS(t *testing.T) {
 	if err != nil || len(launches) != 2 {
 		t.Fatalf("want a master and an agent: %v\n%s", err, out)
 	}
-	certificates := strings.Fields(strings.ReplaceAll(regexp.MustCompile(`mezzo tls init .*`).FindString(string(out)), ",", " "))
 	for _, launch := range launches {
 		if !strings.Contains(launch, " --key-name key") {
 			t.Errorf("%s: nobody can log in without a key pair", launch)
@@ -52,9 +49,9 @@ func TestInstancesOnAWS(t *testing.T) {
 		if n := address.As4()[3] % 16; n < 4 || n == 15 {
 			t.Errorf("AWS can reserve %s", address)
 		}
-		if !slices.Contains(certificates, text) {
-			t.Errorf("no certificate has %s", address)
-		}
+	}
+	if !strings.Contains(string(out), "mezzo login "+strings.Fields(launches[0])[4]+" ") {
+		t.Errorf("the guide doesn't log in to the first instance:\n%s", out)
 	}
 	if !regexp.MustCompile(`aws s3 cp .*_amd64.deb s3://bucket/mezzo.deb`).Match(out) {
 		t.Errorf("the package for amd64 isn't uploaded as mezzo.deb:\n%s", out)

@@ -7,6 +7,13 @@
   ansible.builtin.dnf: {name: mezzo, state: absent}
   when: mezzo_format == 'rpm'
 
+# The jobs' secrets in the data are encrypted with this key.
+- name: Keep the cluster's key with the data
+  ansible.builtin.command:
+    cmd: mv --backup=numbered /etc/mezzo/cluster.key /var/lib/mezzo/
+    removes: /etc/mezzo/cluster.key
+  when: not mezzo_delete_data | bool
+
 - name: Delete the configuration and the secrets
   ansible.builtin.file: {path: "{{ item }}", state: absent}
   loop: [/etc/mezzo, /var/cache/mezzo]

@@ -1,18 +1,27 @@
-# Each machine's address in the cluster: mezzo_address, or else the one that Ansible connects to.
+# The machine's address in the cluster: mezzo_address, or else the one that Ansible connects to.
 mezzo_own_address: "{{ mezzo_address | default(ansible_host) }}"
-mezzo_master_addresses: >-
-  {% for name in groups.mezzo_masters -%}
-  {{ hostvars[name].mezzo_address | default(hostvars[name].ansible_host) | default(name) }}:5050{{ '' if loop.last else ',' }}
-  {%- endfor %}
+mezzo_flags: >-
+  {{ ['--output', 'json', '--address', mezzo_own_address]
+  + (['--resources', mezzo_resources] if mezzo_resources else [])
+  + mezzo_attributes.items() | map('join', '=') | map('regex_replace', '^', '--attribute=') | list }}
 
-mezzo_config: /etc/mezzo/{{ mezzo_daemon }}.hcl
-mezzo_credentials: /etc/mezzo/{{ mezzo_daemon }}-credentials.json
-mezzo_registry: "{{ mezzo_master_settings.data_dir | default('/var/lib/mezzo/master') }}/registry/raft.db"
 mezzo_format: "{{ 'deb' if ansible_facts.pkg_mgr == 'apt' else 'rpm' }}"
 mezzo_architecture: "{{ ansible_facts.architecture | replace('x86_64', 'amd64') | replace('aarch64', 'arm64') }}"
 mezzo_package_files: "{{ query('fileglob', mezzo_packages ~ '/mezzo_*_' ~ mezzo_architecture ~ '.' ~ mezzo_format) }}"
-mezzo_login:
-  MEZZO_MASTER: "{{ mezzo_master_addresses }}"
-  MEZZO_CA_FILE: /etc/mezzo/tls/ca.pem
-  MEZZO_PRINCIPAL: operator
-  MEZZO_SECRET_FILE: /etc/mezzo/operator.secret
+
+# This script prints the record that `mezzo cluster` keeps of a machine. Without a record, the state is "new", or "other" if the machine
+# was set up in another way. The package's own files have neither of the two patterns.
+mezzo_inspect: |
+  if [ -e /etc/mezzo/machine.json ]; then
+    cat /etc/mezzo/machine.json
+  elif grep -qsE '^# Ansible writes this file|^ *authentication ' /etc/mezzo/master.hcl /etc/mezzo/agent.hcl; then
+    echo '{"state": "other"}'
+  else
+    echo '{"state": "new"}'
+  fi
+mezzo_record: "{{ mezzo_inspection.stdout | from_json }}"
+# In the other states, the machine has all its files, and needs no token.
+mezzo_is_new: "{{ mezzo_record.state in ['new', 'preparing'] }}"
+
+# The variables of the role in Mezzo 0.1.0 that this one doesn't have.
+mezzo_former_variables: "{{ query('varnames', '^mezzo_(cluster|policies|principals|(master|agent)_(settings|plugins))$') }}"

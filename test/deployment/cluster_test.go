@@ -1,0 +1,75 @@
+//go:build deployment
+
+package deployment
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// runJob runs a batch job, and waits until it has ended.
+const runJob = `printf 'job "once" {\n type = "batch"\n task {\n command = "true"\n }\n}\n' | mezzo job run -`
+
+// units prints whether a machine's master, job scheduler and agent run, and whether they start at boot.
+func (s *site) units(number int) string {
+	s.t.Helper()
+	const script = `for unit in mezzo-master mezzo-jobs mezzo-agent; do echo $(systemctl is-active $unit)/$(systemctl is-enabled $unit); done`
+	return strings.Join(strings.Fields(s.on(number, script)), " ")
+}
+
+// Three machines with the package form a cluster under systemd. They survive an upgrade, and two of them leave again.
+func TestInitJoinAndLeave(t *testing.T) {
+	const on, off = "active/enabled", "inactive/disabled"
+	s := newSite(t)
+	s.boot("first", "second", "third")
+	for number := 1; number <= 3; number++ {
+		s.on(number, "dpkg --install /releases/1.0.0/*.deb")
+	}
+	expectUnits := func(number int, want ...string) {
+		t.Helper()
+		if got := s.units(number); got != strings.Join(want, " ") {
+			t.Fatalf("the units of machine %d are %s, want %s", number, got, want)
+		}
+	}
+	join := func(number int, flags string) (token string) {
+		t.Helper()
+		token = strings.TrimSpace(s.on(1, "mezzo cluster token "+flags+" 2>/dev/null"))
+		s.on(number, fmt.Sprintf("mezzo cluster join %s --address 10.0.0.%d", token, number))
+		return token
+	}
+
+	s.expect(s.on(1, "mezzo cluster init --address 10.0.0.1"), `mezzo cluster join mezzo-agent\.`, 1)
+	s.expect(s.on(1, runJob), "once: run 1 succeeded", 1)
+	join(2, "--master")
+	token := join(3, "--uses unlimited")
+	expectUnits(1, on, on, on)
+	expectUnits(2, on, on, on)
+	expectUnits(3, off, off, on)
+	s.expect(s.on(1, "mezzo wait --agents 3 >/dev/null; mezzo master list"), "2 of 2 healthy", 1)
+	s.expect(s.on(3, "grep -rlsF "+token+" /etc/mezzo /var/lib/mezzo /var/log /root || true"), "/", 0)
+	s.expect(s.on(3, "mezzo cluster join --output json"), `"changed": ?false`, 1)
+
+	// The package restarts the daemons with the files that the commands have written.
+	s.on(1, `printf 'job "everywhere" {\n type = "system"\n task {\n command = "exec sleep 10000"\n }\n}\n' | mezzo job run -`)
+	for number := 3; number >= 1; number-- {
+		s.await(fmt.Sprintf("ssh -F ~/.ssh/config 10.0.0.%d pgrep -x sleep", number))
+		task := s.on(number, "pgrep -x sleep")
+		s.on(number, "dpkg --force-confold --install /releases/1.1.0/*.deb; mezzo cluster join")
+		s.expect(s.on(number, "/proc/$(systemctl show -P MainPID mezzo-agent)/exe version"), `v1\.1\.0`, 1)
+		s.expect(s.on(number, "pgrep -x sleep"), task, 1)
+	}
+
+	for number := 3; number >= 2; number-- {
+		s.on(number, "mezzo cluster leave --yes")
+		expectUnits(number, off, off, off)
+		s.expect(s.on(number, "ps -e -o comm"), `(?m)mezzo|^sleep|^isolator|^authorizer`, 0)
+	}
+	s.expect(s.on(1, "mezzo master list"), "1 of 1 healthy", 1)
+	s.expect(s.on(1, strings.Replace(runJob, "once", "alone", 1)), "alone: run 1 succeeded", 1)
+
+	// A machine that has left can come back, also as another kind.
+	join(2, "--uses 1")
+	expectUnits(2, off, off, on)
+	s.on(1, "mezzo wait --agents 2")
+}
