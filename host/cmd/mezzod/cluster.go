@@ -11,7 +11,7 @@ func newCluster(o *cli.Options) *cobra.Command {
 		Use: "cluster", Short: "Create a secure cluster, and add or remove machines", GroupID: cli.DaemonGroup,
 		Example: "  mezzo cluster init --address 10.0.0.1\n  mezzo cluster join TOKEN --address 10.0.0.2",
 	}
-	for _, sub := range []func(*cli.Options) *cobra.Command{newClusterToken} {
+	for _, sub := range []func(*cli.Options) *cobra.Command{newClusterInit, newClusterJoin, newClusterLeave, newClusterToken} {
 		cmd.AddCommand(sub(o))
 	}
 	return cmd

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
+)
+
+const clusterInitHelp = `Creates a cluster, with a master, a job scheduler and an agent on this machine. The cluster has TLS, logins, the shipped
+policies and the team "default". The command signs you in as its administrator, "admin", and prints the line that adds more machines.
+
+` + setUpHelp
+
+// setUpHelp describes what init and join have in common.
+const setUpHelp = `The command writes the configuration to /etc/mezzo, starts systemd's units, and returns when they serve. With --dir and
+--foreground, it keeps everything in one folder, and runs the daemons itself until you stop it.
+
+You can always run the command again. It continues where it was interrupted, or starts daemons that have stopped, and it keeps your
+edits. If there is nothing to do, it exits with 0, and -o json has "changed": false.`
+
+// setUpFlags are the flags that init and join have in common.
+type setUpFlags struct {
+	machine.Options
+
+	dir        string
+	attributes []string
+}
+
+func addSetUpFlags(cmd *cobra.Command, defaultPort string) *setUpFlags {
+	s, f := &setUpFlags{}, cmd.Flags()
+	f.StringVar(&s.Address, "address", "", "`HOST` at which other machines reach this one: an IP address or a name (default: chosen and printed)")
+	f.IntVar(&s.Port, "port", 0, "the first of the machine's seven ports, a `NUMBER` that must be the same on all masters (default: "+defaultPort+")")
+	f.StringVar(&s.Resources, "resources", "", "`LIST` of what the agent offers, such as 'cpus:6;mem:12000' (default: what the machine has)")
+	f.StringArrayVar(&s.attributes, "attribute", nil, "a fact about the machine for jobs' constraints, as `NAME=VALUE` (repeatable)")
+	f.StringVar(&s.dir, "dir", "", "keep the configuration, data and logs in this `FOLDER`; needs --foreground")
+	f.BoolVar(&s.Foreground, "foreground", false, "run the daemons until the command is stopped, without systemd")
+	f.DurationVar(&s.Timeout, "timeout", 3*time.Minute, "how long the daemons may take until they serve")
+	return s
+}
+
+// open checks the flags, and returns the machine. describe puts the result into words.
+func (s *setUpFlags) open(cmd *cobra.Command, o *cli.Options, describe func(machine.Result) string) (*machine.Machine, error) {
+	if err := s.check(); err != nil {
+		return nil, cli.UsageError{Err: err}
+	}
+	s.Report = func(r machine.Result) error {
+		if o.Output == "json" {
+			return o.Print(cmd.OutOrStdout(), cli.Rows{Value: r})
+		}
+		_, err := io.WriteString(cmd.OutOrStdout(), describe(r))
+		return err
+	}
+	return machine.Open(s.dir, cmd.ErrOrStderr())
+}
+
+func (s *setUpFlags) check() error {
+	s.Attributes = map[string]string{}
+	for _, pair := range s.attributes {
+		name, value, found := strings.Cut(pair, "=")
+		if !found || name == "" {
+			return fmt.Errorf("--attribute must be NAME=VALUE, not %q", pair)
+		}
+		s.Attributes[name] = value
+	}
+	switch {
+	case s.dir != "" && !s.Foreground:
+		return errors.New("--dir needs --foreground, because systemd's units read /etc/mezzo")
+	case s.Timeout <= 0:
+		return errors.New("--timeout must be positive")
+	}
+	return s.Validate()
+}
+
+func newClusterInit(o *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "init", Short: "Create a secure cluster on this machine", Long: clusterInitHelp, Args: cli.Args(cobra.NoArgs),
+		Example: "  mezzo cluster init --address 10.0.0.1\n  mezzo cluster init --dir /srv/mezzo --foreground",
+	}
+	flags := addSetUpFlags(cmd, fmt.Sprint(machine.DefaultPort))
+	name := cmd.Flags().String("name", "", "`NAME` of the cluster among your saved logins (default: the address)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := savedlogin.CheckName(*name); err != nil && *name != "" {
+			return cli.UsageError{Err: err}
+		}
+		m, err := flags.open(cmd, o, describeInit)
+		if err != nil {
+			return err
+		}
+		return m.Init(cmd.Context(), machine.InitOptions{Options: flags.Options, Name: *name, Seed: seedRegistry})
+	}
+	return cmd
+}
+
+func describeInit(r machine.Result) string {
+	if !r.New {
+		return describeMember(r) + "To add a machine, run `mezzo cluster token`.\n"
+	}
+	return fmt.Sprintf(`The cluster is ready, and you are signed in as %[1]s. Its web UI is at https://%[2]s.
+The secret of %[1]s is in %[3]s.
+
+To add a machine, run this on it before %[4]s:
+
+  mezzo cluster join %[5]s
+
+For a later machine, or for another master, get a token with "mezzo cluster token".
+To use the cluster from elsewhere, or as another user, run:
+
+  mezzo login %[2]s --fingerprint %[6]s
+`, machine.Admin, r.Masters[0], r.SecretFile, r.TokenExpires.Local().Format("2006-01-02 15:04 MST"), r.Token, r.Fingerprint)
+}
+
+// describeMember describes a machine that was set up earlier.
+func describeMember(r machine.Result) string {
+	outcome := "Nothing changed"
+	if r.Changed {
+		outcome = "Its daemons are running again"
+	}
+	return fmt.Sprintf("This machine already belongs to the cluster at %s. %s.\n", strings.Join(r.Masters, ", "), outcome)
+}

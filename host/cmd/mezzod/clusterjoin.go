@@ -1,0 +1,96 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+)
+
+const (
+	tokenVariable = "MEZZO_JOIN_TOKEN" //nolint:gosec // it's only the name
+	// maxTokenFile is far more than any token has.
+	maxTokenFile = 64 << 10
+)
+
+const clusterJoinHelp = `Adds this machine to a cluster, with a token from 'mezzo cluster init' or 'mezzo cluster token'. The machine runs an agent.
+With a token for a master, it also runs a master and a job scheduler.
+
+Other users of the machine can see a command's arguments. To hide the token from them, pass it in a file or in ` + tokenVariable + `.
+The command never stores the token, and a machine that has joined needs none.
+
+` + setUpHelp
+
+func newClusterJoin(o *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "join [TOKEN]", Short: "Add this machine to a cluster", Long: clusterJoinHelp, Args: cobra.ArbitraryArgs,
+		Example: "  mezzo cluster join TOKEN --address 10.0.0.2\n  mezzo cluster join --join-token-file - --attribute rack=r7 <token",
+	}
+	flags := addSetUpFlags(cmd, "the masters'")
+	file := cmd.Flags().String("join-token-file", "", "read the token from this `FILE`, or from standard input if it's -")
+	cmd.RunE = func(cmd *cobra.Command, a []string) error {
+		m, err := flags.open(cmd, o, describeJoin)
+		if err != nil {
+			return err
+		}
+		token, err := readJoinToken(cmd.InOrStdin(), strings.Join(a, ""), *file) // a pasted token may be broken into words
+		if err != nil {
+			return err
+		}
+		return m.Join(cmd.Context(), token, flags.Options)
+	}
+	return cmd
+}
+
+// readJoinToken returns the token from the argument, the file or the environment, or nil if there is none.
+func readJoinToken(stdin io.Reader, argument, file string) (*enroll.Token, error) {
+	text := os.Getenv(tokenVariable)
+	_ = os.Unsetenv(tokenVariable) // plugins and tasks must not inherit it
+	switch {
+	case argument != "" && file != "":
+		return nil, cli.UsageError{Err: errors.New("pass either a token or --join-token-file, not both")}
+	case argument == "-" || file == "-":
+		return parseJoinToken(stdin)
+	case argument != "":
+		text = argument
+	case file != "":
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, fmt.Errorf("read --join-token-file: %w", err)
+		}
+		defer f.Close()
+		return parseJoinToken(f)
+	case text == "":
+		return nil, nil
+	}
+	return enroll.ParseToken(text)
+}
+
+func parseJoinToken(r io.Reader) (*enroll.Token, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxTokenFile))
+	if err != nil {
+		return nil, fmt.Errorf("read the token: %w", err)
+	}
+	return enroll.ParseToken(string(text))
+}
+
+func describeJoin(r machine.Result) string {
+	if !r.New {
+		return describeMember(r)
+	}
+	text := "This machine has joined the cluster, and runs an agent.\n"
+	if r.Kind == machine.MasterKind {
+		text = "This machine has joined the cluster, and runs a master, a job scheduler and an agent.\n"
+	}
+	if r.Kind == machine.MasterKind && len(r.Masters)%2 == 0 {
+		text += fmt.Sprintf("There are now %d masters, and no more of them can fail than before. Add another.\n", len(r.Masters))
+	}
+	return text + fmt.Sprintf("To use the cluster from here, run:\n\n  mezzo login %s --fingerprint %s\n", r.Masters[0], r.Fingerprint)
+}

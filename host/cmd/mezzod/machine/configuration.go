@@ -1,0 +1,245 @@
+package machine
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2/hclwrite"
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+)
+
+// authorizer is the name of the authorizer in the files below, which owns the shared policies.
+const authorizer = "opa"
+
+// In these files, each $NAME stands for a value in HCL.
+const (
+	masterFile = `# This machine's master. You can edit this file; then restart the master.
+master {
+  listen       = $MASTER
+  agent_listen = $LINK
+  raft_listen  = $RAFT
+  data_dir     = $MASTER_DATA
+
+  # Whoever has this key controls the cluster. Only the masters' machines have it.
+  raft_key_file = $KEY
+  join_key_file = $KEY
+
+  tls {
+    cert_file = $TLS_CERT
+    key_file  = $TLS_KEY
+    ca_file   = $TLS_CA
+    renew     = true
+  }
+
+  # Accepts the logins of "mezzo user", and the job schedulers.
+  authentication "shared" {
+    scheduler_key_file = $KEY
+  }
+}
+
+# Divides the agents' resources among the frameworks.
+plugin "allocator" "drf" {
+  $PLUGIN_USER
+}
+` + authorizerBlock
+
+	agentFile = `# This machine's agent. You can edit this file; then restart the agent.
+agent {
+  listen   = $AGENT
+  work_dir = $AGENT_DATA
+  $OFFER
+
+  # The agent learns of other masters by itself. It keeps its certificate in work_dir, and renews it.
+  masters  = $MASTERS
+  enrolled = true
+
+  # Rotates each task's stdout and stderr. Five full files of each are kept.
+  max_output_size = "50MiB"
+
+  # Asks the masters who a client is.
+  authentication "master" {}
+}
+` + authorizerBlock
+
+	containerBlocks = `
+# Limits the CPUs, memory and processes of each task.
+plugin "isolator" "cgroups" {}
+
+# Keeps the volumes that tasks name, as in "mezzo run --volume data:data".
+plugin "volume" "local" {}
+`
+
+	authorizerBlock = `
+# Decides who may do and see what, by the policies of "mezzo policy push" and the teams of "mezzo team apply".
+plugin "authorizer" "` + authorizer + `" {
+  $PLUGIN_USER
+
+  config {
+    shared = true
+  }
+}
+`
+
+	jobsFile = `# This machine's job scheduler. You can edit this file; then restart the scheduler.
+listen      = $JOBS
+raft_listen = $GROUP
+masters     = $MASTERS
+data_dir    = $JOBS_DATA
+
+# The master on this machine renews these files.
+cert_file = $TLS_CERT
+key_file  = $TLS_KEY
+ca_file   = $TLS_CA
+
+# With this key, the scheduler gets the teams and the list of schedulers from the masters.
+cluster_key_file = $KEY
+raft_key_file    = $KEY
+
+# Encrypts the secrets in data_dir and in backups.
+encryption_key_file = $KEY
+`
+)
+
+// hasContainers reports whether the agent will run tasks in containers.
+func hasContainers() bool { return runtime.GOOS == "linux" && isRoot() }
+
+// render returns a daemon's configuration.
+func (m *Machine) render(r *record, d daemon) []byte {
+	text := map[daemon]string{master: masterFile, agent: agentFile, scheduler: jobsFile}[d]
+	if d == agent && hasContainers() {
+		text += containerBlocks
+	}
+	if !m.canDropRights() {
+		text = strings.NewReplacer("  $PLUGIN_USER\n\n", "", "\n  $PLUGIN_USER\n", "").Replace(text)
+	}
+	if offer(r) == "" {
+		text = strings.Replace(text, "  $OFFER\n", "", 1)
+	}
+	values := m.values(r)
+	return hclwrite.Format([]byte(os.Expand(text, func(name string) string { return values[name] })))
+}
+
+func (m *Machine) values(r *record) map[string]string {
+	var masters []cty.Value
+	for _, address := range r.Masters {
+		masters = append(masters, cty.StringVal(address))
+	}
+	values := map[string]string{"MASTERS": literal(cty.TupleVal(masters)), "OFFER": offer(r), "PLUGIN_USER": `user = "dynamic"`}
+	for name, text := range map[string]string{
+		"MASTER": r.at(masterPort), "AGENT": r.at(agentPort), "LINK": r.at(linkPort), "RAFT": r.at(raftPort),
+		"JOBS": r.at(jobsPort), "GROUP": r.at(groupPort),
+		"MASTER_DATA": m.dataDir(master), "AGENT_DATA": m.dataDir(agent), "JOBS_DATA": m.dataDir(scheduler),
+		"KEY":      m.keyFile(),
+		"TLS_CERT": filepath.Join(m.tlsDir(), enroll.CertFile),
+		"TLS_KEY":  filepath.Join(m.tlsDir(), enroll.KeyFile),
+		"TLS_CA":   filepath.Join(m.tlsDir(), enroll.CAFile),
+	} {
+		values[name] = literal(cty.StringVal(text))
+	}
+	return values
+}
+
+// offer returns the lines with the agent's resources and attributes, if the operator has chosen any.
+func offer(r *record) string {
+	var lines string
+	if r.Resources != "" {
+		lines += "\nresources = " + literal(cty.StringVal(r.Resources))
+	}
+	if len(r.Attributes) > 0 {
+		attributes := map[string]cty.Value{}
+		for name, value := range r.Attributes {
+			attributes[name] = cty.StringVal(value)
+		}
+		lines += "\nattributes = " + literal(cty.MapVal(attributes))
+	}
+	return lines
+}
+
+func literal(v cty.Value) string { return string(hclwrite.TokensForValue(v).Bytes()) }
+
+// canDropRights reports whether plugins can run as users of their own. Those must get through to their programs and their data.
+func (m *Machine) canDropRights() bool {
+	return hasContainers() && openToAll(m.programs) && openToAll(m.data)
+}
+
+func openToAll(dir string) bool {
+	if info, err := os.Stat(dir); err == nil && info.Mode()&0o001 == 0 {
+		return false
+	}
+	return dir == filepath.Dir(dir) || openToAll(filepath.Dir(dir))
+}
+
+// checkPrograms returns an error if a program that the machine needs is missing.
+func (m *Machine) checkPrograms(k Kind) error {
+	needed := []string{"mezzod", "mezzo-init", "mezzo-fetch", "authorizer-" + authorizer}
+	if k == MasterKind {
+		needed = append(needed, "mezzo-jobs", "allocator-drf")
+	}
+	if hasContainers() {
+		needed = append(needed, "isolator-linux", "isolator-cgroups", "volume-local")
+	}
+	for _, name := range needed {
+		if _, err := exec.LookPath(config.Program(m.programs, name)); err != nil {
+			return fmt.Errorf("there is no program %s in %s; all of Mezzo's programs must be in one folder", name, m.programs)
+		}
+	}
+	return nil
+}
+
+// checkOffer returns an error if the agent would refuse its resources or attributes.
+func (m *Machine) checkOffer(r *record) error {
+	if offer(r) == "" {
+		return nil
+	}
+	dir, err := os.MkdirTemp("", "mezzo-check")
+	if err != nil {
+		return fmt.Errorf("check the agent's configuration: %w", err)
+	}
+	defer os.RemoveAll(dir)
+	draft := filepath.Join(dir, "agent.hcl")
+	if err = os.WriteFile(draft, m.render(r, agent), 0o600); err == nil {
+		_, err = config.LoadUnlocked(draft)
+	}
+	if err != nil {
+		return fmt.Errorf("check --resources and --attribute: %w", err)
+	}
+	return nil
+}
+
+// configure writes the daemons' configurations, and the lock files that pin their plugins.
+func (m *Machine) configure(ctx context.Context, r *record) error {
+	for _, d := range r.Kind.daemons() {
+		if err := writeFile(m.configFile(d), m.render(r, d), 0o644); err != nil {
+			return err
+		}
+		if d == scheduler {
+			continue
+		}
+		if err := lockPlugins(ctx, m.configFile(d)); err != nil {
+			return fmt.Errorf("lock the plugins of %s: %w", m.configFile(d), err)
+		}
+	}
+	return nil
+}
+
+func lockPlugins(ctx context.Context, file string) error {
+	settings, err := config.LoadUnlocked(file)
+	if err != nil {
+		return err
+	}
+	lock, err := admin.Lock(ctx, settings)
+	if err != nil {
+		return err
+	}
+	_, err = lock.Write(file)
+	return err
+}

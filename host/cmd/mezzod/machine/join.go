@@ -1,0 +1,128 @@
+package machine
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// maxMasterSkew is how far a new master's clock may be from the leader's. The leader refuses more, but only after the token is used up.
+const maxMasterSkew = time.Minute
+
+// ErrNoToken means that a machine can't join without a token.
+var ErrNoToken = errors.New("this machine needs a token to join; get one with `mezzo cluster token`")
+
+// Join adds this machine to the cluster that a token is for. On a machine that already belongs to that cluster, it only starts the
+// daemons that aren't running. The token may then be nil.
+func (m *Machine) Join(ctx context.Context, token *enroll.Token, o Options) error {
+	return m.setUp(ctx, o, joining{m, token})
+}
+
+// joining is the procedure of Join.
+type joining struct {
+	*Machine
+
+	token *enroll.Token
+}
+
+func kindOf(t *enroll.Token) Kind {
+	if t.Role == join.MasterRole {
+		return MasterKind
+	}
+	return AgentKind
+}
+
+func (j joining) plan(ctx context.Context, r *record) error {
+	if j.token == nil {
+		return ErrNoToken
+	}
+	_, text, _ := net.SplitHostPort(j.token.Masters[0])
+	clusterPort, _ := strconv.Atoi(text)
+	r.Kind, r.Origin, r.Port = kindOf(j.token), byJoin, cmp.Or(r.Port, min(clusterPort, maxPort), DefaultPort)
+	r.Masters, r.Fingerprint = j.token.Masters, j.token.Fingerprint
+	j.chooseAddress(r)
+	cluster, err := enroll.Try(ctx, j.token, j.identity(r))
+	if err != nil {
+		return err
+	}
+	if err := checkAddress(r); err != nil || r.Kind != MasterKind {
+		return err
+	}
+	return checkNewMaster(ctx, r, cluster)
+}
+
+// checkNewMaster returns the reasons for which the leader would refuse this machine's master.
+func checkNewMaster(ctx context.Context, r *record, cluster enroll.Joined) error {
+	switch {
+	case slices.Contains(cluster.Masters, r.at(masterPort)):
+		return fmt.Errorf("the cluster already has a master at %s. If that was this machine, and its data is lost, "+
+			"first run `mezzo cluster leave %s` as an administrator", r.at(masterPort), r.Address)
+	case len(cluster.Masters) >= raftstore.MaxMembers:
+		return fmt.Errorf("a cluster can have at most %d masters; remove one first, or join with a token for agents", raftstore.MaxMembers)
+	}
+	skew, err := clockSkew(ctx, cluster)
+	if err == nil && skew > maxMasterSkew {
+		return fmt.Errorf("this machine's clock differs from the leader's by %s: synchronize both, as with `timedatectl set-ntp true`, and try again", skew)
+	}
+	return err
+}
+
+func clockSkew(ctx context.Context, cluster enroll.Joined) (time.Duration, error) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(cluster.CA)
+	c, err := leader.New(leader.Config{Masters: cluster.Masters, TLS: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}})
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	resp, err := c.Do(ctx, leader.Request{Method: http.MethodGet, Path: join.ClusterPath})
+	if err != nil {
+		return 0, fmt.Errorf("ask the masters for the time: %w", err)
+	}
+	defer resp.Body.Close()
+	theirs, err := http.ParseTime(resp.Header.Get("Date"))
+	return time.Since(theirs).Abs().Round(time.Second), err
+}
+
+func (j joining) resume(r *record) error {
+	switch {
+	case r.Origin == byInit && r.State != member:
+		return fmt.Errorf("%s has begun on this machine; run it again, or undo it with %s", j.command("init"), j.command("leave --force"))
+	case j.token == nil && r.State == preparing:
+		return fmt.Errorf("the first attempt to join didn't get far enough, and %w, or use the same one again", ErrNoToken)
+	case j.token == nil:
+		return nil
+	case j.token.Fingerprint != r.Fingerprint:
+		return fmt.Errorf("this machine belongs to another cluster, at %s. Nothing changed. To move it, first run %s", r.Masters[0], j.command("leave"))
+	case kindOf(j.token) != r.Kind && (r.Kind == AgentKind || r.State == preparing):
+		return fmt.Errorf("this machine has joined with a token for another role. Nothing changed. To make it %s, first run %s",
+			map[Kind]string{MasterKind: "a master", AgentKind: "only an agent"}[kindOf(j.token)], j.command("leave"))
+	}
+	return nil
+}
+
+func (j joining) prepare(ctx context.Context, r *record) error {
+	cluster, err := enroll.Join(ctx, j.token, j.identity(r))
+	if err != nil {
+		return err
+	}
+	if r.Masters = cluster.Masters; r.Kind == MasterKind {
+		r.Masters = append(r.Masters, r.at(masterPort))
+	}
+	return j.configure(ctx, r)
+}
+
+func (joining) finish(context.Context, *record, *Result) error { return nil }

@@ -1,0 +1,144 @@
+// Package machine makes this machine a member of a cluster, and takes machines out again. It's behind `mezzo cluster init`, `join` and
+// `leave`.
+//
+// Each of them may be killed at any moment, and is then repeated. So a command first makes all checks that change nothing, then notes
+// its intent in the machine's record, and then takes steps that do no harm if they're taken twice. Whatever is in the way is renamed, never
+// deleted.
+//
+// Only mezzod's commands import the package.
+package machine
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
+)
+
+// The folders of an installed machine, which systemd's units name.
+const (
+	installedConfig = "/etc/mezzo"
+	installedData   = "/var/lib/mezzo"
+)
+
+// Machine is the machine that this program runs on.
+type Machine struct {
+	// config has the configuration and the keys, and data has a folder for each daemon. With --dir, they're the same.
+	config, data string
+	// programs is the folder with Mezzo's programs.
+	programs string
+	// log gets the messages about what is happening.
+	log      io.Writer
+	services services
+}
+
+// Open returns the machine whose files are in dir, or in the installed folders if dir is empty. It changes nothing.
+func Open(dir string, log io.Writer) (*Machine, error) {
+	if err := checkSystem(); err != nil {
+		return nil, err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("find Mezzo's programs: %w", err)
+	}
+	m := &Machine{config: installedConfig, data: installedData, programs: filepath.Dir(self), log: log}
+	if dir == "" {
+		if !isRoot() {
+			return nil, errors.New("this needs root: use sudo, or keep a machine in a folder of your own with --dir")
+		}
+		return m, nil
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return nil, fmt.Errorf("find --dir: %w", err)
+	}
+	m.config, m.data = dir, dir
+	return m, nil
+}
+
+func isRoot() bool { return os.Geteuid() == 0 }
+
+// installed reports whether the machine uses the folders that systemd's units name.
+func (m *Machine) installed() bool { return m.config == installedConfig && m.data == installedData }
+
+func (m *Machine) configFile(d daemon) string { return filepath.Join(m.config, string(d)+".hcl") }
+func (m *Machine) dataDir(d daemon) string    { return filepath.Join(m.data, string(d)) }
+func (m *Machine) keyFile() string            { return filepath.Join(m.config, "cluster.key") }
+func (m *Machine) secretFile() string         { return filepath.Join(m.config, "admin-secret") }
+
+// tlsDir isn't with the configuration, because the master renews its files, and its unit makes /etc read-only.
+func (m *Machine) tlsDir() string { return filepath.Join(m.data, "tls") }
+
+// identity says where the machine keeps its certificates, and which names they're for.
+func (m *Machine) identity(r *record) enroll.Machine {
+	return enroll.Machine{WorkDir: m.dataDir(agent), TLSDir: m.tlsDir(), KeyFile: m.keyFile(), Hosts: r.hosts()}
+}
+
+// caFile returns the file with the cluster's CA.
+func (m *Machine) caFile(r *record) string {
+	if r.Kind == MasterKind {
+		return filepath.Join(m.tlsDir(), enroll.CAFile)
+	}
+	return enroll.AgentCAFile(m.dataDir(agent))
+}
+
+// command returns a command line for messages, with --dir if the machine needs it.
+func (m *Machine) command(arguments string) string {
+	if !m.installed() {
+		arguments += " --dir " + m.config
+	}
+	return "`mezzo cluster " + arguments + "`"
+}
+
+func (m *Machine) say(format string, a ...any) { fmt.Fprintf(m.log, format+"\n", a...) }
+
+// makeFolders creates the machine's two folders. Tasks and plugins of other users must get through them.
+func (m *Machine) makeFolders() error {
+	for _, dir := range []string{m.config, m.data} {
+		isNew := !exists(dir)
+		if err := ownfolder.Make("the machine's folder", dir, 0o755); err != nil {
+			return err
+		}
+		if !isNew {
+			continue
+		}
+		if err := os.Chmod(dir, 0o755); err != nil { // whatever the umask is
+			return fmt.Errorf("create the machine's folder: %w", err)
+		}
+	}
+	return nil
+}
+
+// lock keeps other commands from changing the machine until unlock is called. It locks the folder itself, so it leaves no file behind.
+func (m *Machine) lock() (unlock func(), _ error) {
+	folder, err := os.Open(m.config)
+	if err != nil {
+		return nil, fmt.Errorf("lock the machine's folder: %w", err)
+	}
+	if !tryLock(folder) {
+		_ = folder.Close()
+		return nil, errors.New("another `mezzo cluster` command is changing this machine; try again when it has ended")
+	}
+	return func() { _ = folder.Close() }, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// writeFile replaces a file completely, or not at all.
+func writeFile(path string, data []byte, mode os.FileMode) error {
+	err := durable.Replace(path, path+".new", data)
+	if err == nil {
+		err = errors.Join(os.Chmod(path, mode), durable.SyncDir(filepath.Dir(path)))
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}

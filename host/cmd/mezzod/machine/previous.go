@@ -1,0 +1,187 @@
+package machine
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/configs"
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// asideMark is in the name of whatever has been set aside.
+const asideMark = "old-"
+
+// isShipped reports whether a configuration is as a package has installed it. Upgrades keep the files of earlier releases.
+func isShipped(d daemon, text []byte) bool {
+	released := []string{ // 0.1.0
+		"6968076afc00c5fc3814204703c4deea4a2fc8141d2b2d5b2dabe92202a18bc3",
+		"972136ff504c5f4fcfa35aebf75b8785411c067b3a7d65e60ca4c720a9e0a41b",
+		"2aee00bc1b8460535d15f15f0f072d3e87fdc6eecf3793da27d1d65561c70bd7",
+	}
+	current, _ := configs.Files.ReadFile(string(d) + ".hcl") // it's embedded
+	return bytes.Equal(text, current) || slices.Contains(released, fmt.Sprintf("%x", sha256.Sum256(text)))
+}
+
+// checkUnused returns an error if a machine without a record has an operator's files, or work that would be interrupted. What remains
+// are the shipped files, and the data of the idle daemons that they run on loopback.
+func (m *Machine) checkUnused(ctx context.Context) error {
+	var own []string
+	for _, d := range allDaemons() {
+		text, err := os.ReadFile(m.configFile(d))
+		switch {
+		case err == nil && isShipped(d, text) && m.installed():
+		case exists(m.configFile(d)):
+			own = append(own, m.configFile(d))
+		case hasData(m.dataDir(d)):
+			own = append(own, m.dataDir(d))
+		}
+	}
+	for _, path := range []string{m.keyFile(), m.secretFile(), m.tlsDir()} {
+		if hasData(path) {
+			own = append(own, path)
+		}
+	}
+	if len(own) > 0 {
+		return fmt.Errorf("this machine has a configuration or data of its own, so it may belong to a cluster: %s. Nothing changed. "+
+			"To start afresh, end its tasks, stop its daemons, and move those files away", strings.Join(own, ", "))
+	}
+	return m.checkIdle(ctx)
+}
+
+// checkIdle returns an error if the shipped daemons have tasks, jobs or volumes.
+func (m *Machine) checkIdle(ctx context.Context) error {
+	const problem = "this machine has run a cluster of its own, "
+	volumes := m.volumes()
+	switch {
+	case m.hasJobs(ctx):
+		return errors.New(problem + "which still has jobs. Nothing changed. Remove them with `mezzo job stop --purge`, or stop mezzo-jobs")
+	case m.hasTasks():
+		return errors.New(problem + "which still has tasks. Nothing changed. " +
+			"To end them, start mezzo-agent if it's stopped, and run `systemctl kill --kill-who=main --signal=USR1 mezzo-agent`")
+	case len(volumes) > 0:
+		return fmt.Errorf(problem+"which still has volumes: %s. Nothing changed. Delete them, or stop mezzo-agent and move %s away",
+			strings.Join(volumes, ", "), m.dataDir(agent))
+	}
+	return nil
+}
+
+// hasJobs reports whether the shipped scheduler is running and has jobs, such as cron jobs that have no task right now.
+func (m *Machine) hasJobs(ctx context.Context) bool {
+	if !m.runsUnit(ctx, scheduler) {
+		return false
+	}
+	loopback := record{Settings: Settings{Address: "127.0.0.1", Port: DefaultPort}}
+	api, err := leader.New(leader.Config{Masters: []string{loopback.at(jobsPort)}})
+	if err != nil {
+		return false
+	}
+	defer api.Close()
+	c := client.Client{Client: api}
+	at, _ := c.AgentAt(loopback.at(jobsPort)) // the address is valid
+	var jobs []struct{}
+	return c.GetJSON(ctx, at, "/v1/jobs", &jobs) == nil && len(jobs) > 0
+}
+
+// hasTasks reports whether a task of this machine's agent is running, whether the agent is or not. The first process of each container
+// has the files for the task's output open.
+func (m *Machine) hasTasks() bool {
+	sandboxes, err := filepath.EvalSymlinks(filepath.Join(m.dataDir(agent), "slaves"))
+	if err != nil {
+		return false
+	}
+	files, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
+	return slices.ContainsFunc(files, func(link string) bool {
+		target, _ := os.Readlink(link) // the process may have ended
+		return strings.HasPrefix(target, sandboxes+"/") && filepath.Base(target) == "stdout"
+	})
+}
+
+// volumes returns the paths of the agent's local and persistent volumes, relative to its folder.
+func (m *Machine) volumes() (paths []string) {
+	for _, folder := range []string{filepath.Join("plugins", "volume-local", "volumes"), filepath.Join("volumes", "roles")} {
+		entries, _ := os.ReadDir(filepath.Join(m.dataDir(agent), folder)) // most machines have none
+		for _, e := range entries {
+			path := filepath.Join(folder, e.Name())
+			if !strings.HasPrefix(e.Name(), ".") && hasData(filepath.Join(m.dataDir(agent), path)) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+// hasData reports whether a path is a file, or a folder that isn't empty.
+func hasData(path string) bool {
+	entries, err := dataIn(path)
+	return len(entries) > 0 || err != nil && exists(path)
+}
+
+// dataIn returns a folder's entries, except those that an unused disk has, and those that were set aside.
+func dataIn(dir string) ([]os.DirEntry, error) {
+	entries, err := os.ReadDir(dir)
+	return slices.DeleteFunc(entries, func(e os.DirEntry) bool {
+		return e.Name() == "lost+found" || strings.HasPrefix(e.Name(), asideMark)
+	}), err
+}
+
+// setAside moves the files and folders that have data into a private folder next to each, and returns those folders.
+func setAside(paths ...string) (folders []string, _ error) {
+	name := asideMark + time.Now().UTC().Format("20060102-150405.000")
+	for _, path := range paths {
+		if !hasData(path) {
+			continue
+		}
+		folder := filepath.Join(filepath.Dir(path), name)
+		err := moveInto(folder, path)
+		if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) { // it's a disk of its own
+			_ = os.Remove(folder) // unless something else is in it
+			folder = filepath.Join(path, name)
+			err = moveContent(folder, path)
+		}
+		if err != nil {
+			return folders, fmt.Errorf("set %s aside: %w", path, err)
+		}
+		if !slices.Contains(folders, folder) {
+			folders = append(folders, folder)
+		}
+	}
+	return folders, nil
+}
+
+func moveInto(folder, path string) error {
+	if target, err := os.Stat(path); err == nil && target.IsDir() && isLink(path) {
+		return syscall.EXDEV // the link must stay, so that new data goes to the same disk
+	}
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return err
+	}
+	return os.Rename(path, filepath.Join(folder, filepath.Base(path)))
+}
+
+func isLink(path string) bool {
+	_, err := os.Readlink(path)
+	return err == nil
+}
+
+func moveContent(folder, dir string) error {
+	entries, err := dataIn(dir)
+	for _, e := range entries {
+		err = errors.Join(err, moveInto(folder, filepath.Join(dir, e.Name())))
+	}
+	return err
+}
+
+// dataDirs returns the folders with what the daemons have stored.
+func (m *Machine) dataDirs() []string {
+	return []string{m.dataDir(master), m.dataDir(scheduler), m.dataDir(agent), m.tlsDir()}
+}

@@ -1,0 +1,116 @@
+package machine
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+)
+
+// Kind says which daemons a machine runs.
+type Kind string
+
+const (
+	// MasterKind runs a master, a job scheduler and an agent.
+	MasterKind Kind = "master"
+	// AgentKind runs only an agent.
+	AgentKind Kind = "agent"
+)
+
+func (k Kind) daemons() []daemon {
+	if k == MasterKind {
+		return allDaemons()
+	}
+	return []daemon{agent}
+}
+
+// state says how far a machine has come. It only moves down this list.
+type state string
+
+const (
+	// preparing means that the machine is getting its keys and files. No daemon has started with them. Joining still needs the token.
+	preparing state = "preparing"
+	// starting means that all files are written, and are now the operator's. The cluster may not have accepted all daemons yet.
+	starting state = "starting"
+	// member means that all daemons have served.
+	member state = "member"
+	// leaving means that the machine's tasks are ending, and that the cluster is removing it.
+	leaving state = "leaving"
+	// left means that only the machine's files remain to be set aside.
+	left state = "left"
+)
+
+// origin is the command that has set a machine up.
+type origin string
+
+const (
+	byInit origin = "init"
+	byJoin origin = "join"
+)
+
+// DefaultPort is the first of a machine's ports, that of the master's API.
+const DefaultPort = 5050
+
+// port is the distance of a port from the machine's first.
+type port int
+
+const (
+	masterPort port = 0
+	agentPort  port = 1
+	linkPort   port = 2
+	raftPort   port = 3
+	jobsPort   port = 5
+	groupPort  port = 6
+)
+
+// record is the content of machine.json. It has no secrets.
+type record struct {
+	Settings
+
+	State    state  `json:"state"`
+	Kind     Kind   `json:"kind"`
+	Origin   origin `json:"origin"`
+	Hostname string `json:"hostname"`
+	// Masters are the addresses of the masters when the machine was set up.
+	Masters []string `json:"masters"`
+	// Fingerprint is that of the cluster's CA. It's empty until init has created the CA.
+	Fingerprint string `json:"fingerprint"`
+}
+
+// at returns the host:port of one of the machine's listeners.
+func (r *record) at(p port) string { return net.JoinHostPort(r.Address, strconv.Itoa(r.Port+int(p))) }
+
+// hosts returns the names under which others know the machine.
+func (r *record) hosts() []string { return slices.Compact([]string{r.Address, r.Hostname}) }
+
+func (m *Machine) recordFile() string { return filepath.Join(m.config, "machine.json") }
+
+// load returns the machine's record, or nil if it has none.
+func (m *Machine) load() (*record, error) {
+	data, err := os.ReadFile(m.recordFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the machine's record: %w", err)
+	}
+	r := &record{}
+	err = json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), r)
+	if err != nil || !slices.Contains([]state{preparing, starting, member, leaving, left}, r.State) {
+		return nil, fmt.Errorf("%s is damaged, or from a later release; the daemons don't need it, but put back a copy before you use this command", m.recordFile())
+	}
+	return r, nil
+}
+
+// advance saves the record with a new state.
+func (m *Machine) advance(r *record, to state) error {
+	r.State = to
+	data, _ := json.MarshalIndent(r, "", "  ") // all records can be encoded
+	return writeFile(m.recordFile(), append(data, '\n'), 0o644)
+}

@@ -1,0 +1,220 @@
+package machine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
+)
+
+// target is what the cluster has of one machine. It has several agents if it has come back under new IDs.
+type target struct {
+	masters []raftstore.Member
+	agents  []members.Holder
+}
+
+// Remove takes another machine out of the cluster, whether it's running or not. The name is its host name, its address, or the ID of its
+// agent. The client must be an administrator's.
+func Remove(ctx context.Context, c *client.Client, name string, o LeaveOptions) (Departure, error) {
+	all, err := survey(ctx, c)
+	if err != nil {
+		return Departure{}, err
+	}
+	t, err := all.find(name)
+	if err != nil {
+		return Departure{}, err
+	}
+	explanation, err := t.plan(ctx, c, name)
+	if err == nil {
+		err = o.Confirm(explanation)
+	}
+	if err != nil {
+		return Departure{}, err
+	}
+	// The master is last, because a repeated command finds the rest through it.
+	for _, a := range t.agents {
+		if err := removeAgent(ctx, c, a); err != nil {
+			return Departure{}, err
+		}
+	}
+	for _, m := range t.masters {
+		if err := removeFromGroups(ctx, c, m.Raft); err != nil {
+			return Departure{}, err
+		}
+	}
+	return Departure{Changed: true}, nil
+}
+
+// survey returns all masters and agents.
+func survey(ctx context.Context, c *client.Client) (all target, _ error) {
+	if err := c.GetJSON(ctx, nil, "/masters", &all.masters); err != nil {
+		return all, fmt.Errorf("list the masters: %w", err)
+	}
+	if err := c.GetJSON(ctx, nil, members.CertificatesPath, &all.agents); err != nil {
+		return all, fmt.Errorf("list the agents: %w", err)
+	}
+	return all, nil
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
+// find returns the part of a cluster that belongs to the machine with a name.
+func (t target) find(name string) (found target, _ error) {
+	for _, m := range t.masters {
+		if name != "" && (m.Hostname == name || hostOf(m.Raft) == name) {
+			found.masters = append(found.masters, m)
+		}
+	}
+	certificates := map[string]bool{}
+	for _, a := range t.agents {
+		// The cluster knows only the host name of an unreachable agent.
+		beside := a.Address == "" && slices.ContainsFunc(found.masters, func(m raftstore.Member) bool { return m.Hostname == a.Hostname })
+		if name != "" && (beside || slices.Contains([]string{a.ID, a.Hostname, hostOf(a.Address)}, name)) {
+			found.agents = append(found.agents, a)
+			certificates[a.Certificate] = true
+		}
+	}
+	switch {
+	case len(found.masters)+len(found.agents) == 0:
+		return found, fmt.Errorf("the cluster has no machine %q; `mezzo status` and `mezzo agents` show the names", name)
+	case len(found.masters) > 1 || len(certificates) > 1:
+		return found, fmt.Errorf("%q stands for several machines; pass an address, or the ID of an agent: %s", name, found)
+	}
+	return found, nil
+}
+
+// String lists the daemons.
+func (t target) String() string {
+	var names []string
+	for _, m := range t.masters {
+		names = append(names, "the master at "+hostOf(m.Raft))
+	}
+	for _, a := range t.agents {
+		names = append(names, fmt.Sprintf("the agent %s (%s)", a.ID, cmp.Or(hostOf(a.Address), "unreachable")))
+	}
+	return strings.Join(names, ", ")
+}
+
+func (t target) plan(ctx context.Context, c *client.Client, name string) (string, error) {
+	lines := []string{fmt.Sprintf("%s leaves the cluster, with %s.", name, t)}
+	for _, m := range t.masters {
+		effect, err := planMasterRemoval(ctx, c, m.Raft)
+		if err != nil {
+			return "", err
+		}
+		lines = append(lines, effect...)
+	}
+	if len(t.agents) == 0 {
+		return strings.Join(lines, "\n"), nil
+	}
+	if certificate := t.agents[0].Certificate; isRevocable(certificate) {
+		lines = append(lines, "The certificate of its agent, "+certificate+", is revoked.")
+	} else {
+		lines = append(lines, "Its agent didn't join with a token, so its certificate can't be revoked.")
+	}
+	return strings.Join(append(lines,
+		"Its tasks count as gone for good, so services start again elsewhere. Make sure that the machine is really down, or can still reach a master.",
+		"Its volumes stay on its disk, but no task can use them anymore.",
+	), "\n"), nil
+}
+
+func isRevocable(certificate string) bool {
+	const length = len("agent-") + 32
+	return strings.HasPrefix(certificate, "agent-") && len(certificate) == length
+}
+
+// removeAgent marks an agent as gone, and revokes its certificate.
+func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error {
+	markGone := func() error {
+		_, err := c.Operator(ctx, &operator.Call{
+			Type: operator.Call_MARK_AGENT_GONE.Enum(), MarkAgentGone: &operator.Call_MarkAgentGone{AgentId: &mesos.AgentID{Value: &a.ID}},
+		})
+		return err
+	}
+	revoke := func() error {
+		if !isRevocable(a.Certificate) {
+			return nil
+		}
+		return enroll.Revoke(ctx, replica.Client{Masters: c.Client}, a.Certificate)
+	}
+	// The registry forgets the certificate of an agent that is gone. But one that may be running must first hear that it's to end its tasks.
+	steps := []func() error{revoke, markGone}
+	if a.Address != "" {
+		slices.Reverse(steps)
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return fmt.Errorf("remove agent %s, with the certificate %q: %w", a.ID, a.Certificate, err)
+		}
+	}
+	return nil
+}
+
+func leavePath(raft string) string { return "/masters/leave?master=" + url.QueryEscape(raft) }
+
+// planMasterRemoval explains what the loss of the master with a Raft address does to the quorum. The leader refuses the last master, and
+// one that the majority needs.
+func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]string, error) {
+	var plan raftstore.Plan
+	switch err := c.PostJSON(ctx, nil, leavePath(raft)+"&dry_run=true", &plan); {
+	case isGone(err):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("this master can't leave: %w", err)
+	}
+	return []string{
+		plan.Explanation, "Its job scheduler leaves, too. The others have all jobs.",
+		"Its disk still has the cluster's key, which controls the cluster. Erase that before the machine goes to others.",
+	}, nil
+}
+
+// removeFromGroups takes the master with a Raft address, and the job scheduler on its machine, out of their Raft groups.
+func removeFromGroups(ctx context.Context, c *client.Client, raft string) error {
+	if err := removeScheduler(ctx, c, schedulerBeside(raft)); err != nil {
+		return err
+	}
+	// If the leader changes meanwhile, the next one may find that the master has already left.
+	if err := c.PostJSON(ctx, nil, leavePath(raft), &raftstore.Plan{}); err != nil && !isGone(err) {
+		return fmt.Errorf("remove the master at %s: %w", raft, err)
+	}
+	return nil
+}
+
+// schedulerBeside returns the Raft address that `init` and `join` give the scheduler on a master's machine.
+func schedulerBeside(raft string) string {
+	host, text, _ := net.SplitHostPort(raft)
+	number, _ := net.LookupPort("tcp", text)
+	return (&record{Settings: Settings{Address: host, Port: number - int(raftPort)}}).at(groupPort)
+}
+
+func removeScheduler(ctx context.Context, c *client.Client, raft string) error {
+	remaining, err := editSchedulers(ctx, c, "remove scheduler "+raft, func(listed []team.Address) []team.Address {
+		return slices.DeleteFunc(listed, func(a team.Address) bool { return a.Raft == raft && len(listed) > 1 })
+	})
+	if err != nil || len(remaining.Schedulers) == 0 { // a cluster that was set up by hand has no list
+		return err
+	}
+	if remaining.Schedulers[0].Raft == raft {
+		return errors.New("its job scheduler is the only one; first let another machine join as a master")
+	}
+	ctx, cancel := context.WithTimeout(ctx, 4*patience)
+	defer cancel()
+	return group.Client{Login: c.Client}.AwaitLeft(ctx, remaining, raft)
+}

@@ -1,0 +1,117 @@
+package machine
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"time"
+)
+
+// poll is the interval between checks while a command waits.
+const poll = 200 * time.Millisecond
+
+// daemon is the name of a daemon's configuration file, folder and unit, without prefix or suffix.
+type daemon string
+
+const (
+	master    daemon = "master"
+	scheduler daemon = "jobs"
+	agent     daemon = "agent"
+)
+
+// allDaemons returns the daemons in the order in which they start.
+func allDaemons() []daemon { return []daemon{master, scheduler, agent} }
+
+func (d daemon) title() string {
+	if d == scheduler {
+		return "the job scheduler"
+	}
+	return "the " + string(d)
+}
+
+func (d daemon) ports() []port {
+	return map[daemon][]port{master: {masterPort, linkPort, raftPort}, scheduler: {jobsPort, groupPort}, agent: {agentPort}}[d]
+}
+
+// services runs the daemons, and starts one again if it fails. All methods are idempotent.
+type services interface {
+	start(ctx context.Context, d daemon) error
+	// stop stops a daemon, and keeps it from starting again. An agent's tasks keep running.
+	stop(ctx context.Context, d daemon) error
+	running(ctx context.Context, d daemon) bool
+	// dismissAgent asks the agent to end its tasks, tell the master, and exit. An agent that is only just starting may miss that.
+	dismissAgent(ctx context.Context)
+	// whyEnded returns what is known about the end of a daemon, and where its log is.
+	whyEnded(ctx context.Context, d daemon) string
+}
+
+// systemd runs the daemons of an installed machine.
+type systemd struct{}
+
+func hasSystemd() bool { return exists("/run/systemd/system") }
+
+func (d daemon) unit() string { return "mezzo-" + string(d) }
+
+func systemctl(ctx context.Context, arguments ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", arguments...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("systemctl %s %s: %w: %s", arguments[0], arguments[len(arguments)-1], err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// checkUnits returns an error unless systemd can run the daemons.
+func checkUnits(ctx context.Context, k Kind) error {
+	if !hasSystemd() {
+		return errors.New("systemd isn't running on this machine; to run the daemons without it, pass --foreground")
+	}
+	for _, d := range k.daemons() {
+		if systemctl(ctx, "cat", d.unit()) != nil {
+			return fmt.Errorf("systemd has no unit %s: install Mezzo from a package or with `make install`, or pass --foreground", d.unit())
+		}
+	}
+	return nil
+}
+
+func (systemd) start(ctx context.Context, d daemon) error {
+	return systemctl(ctx, "enable", "--now", d.unit())
+}
+
+func (systemd) stop(ctx context.Context, d daemon) error {
+	if systemctl(ctx, "cat", d.unit()) != nil {
+		return ctx.Err() // a unit that doesn't exist doesn't run
+	}
+	return systemctl(ctx, "disable", "--now", d.unit())
+}
+
+func (systemd) running(ctx context.Context, d daemon) bool {
+	return systemctl(ctx, "is-active", "--quiet", d.unit()) == nil
+}
+
+func (systemd) dismissAgent(ctx context.Context) {
+	_ = systemctl(ctx, "kill", "--kill-who=main", "--signal=USR1", agent.unit()) // it may have exited
+}
+
+func (systemd) whyEnded(ctx context.Context, d daemon) string {
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // the hint remains
+	return lastError(out) + "see `journalctl -u " + d.unit() + "`"
+}
+
+// lastError returns the message with which a daemon has exited, followed by a semicolon, or "".
+func lastError(log []byte) string {
+	const prefix = "\nmezzo: "
+	log = append([]byte("\n"), log...)
+	at := bytes.LastIndex(log, []byte(prefix))
+	if at < 0 {
+		return ""
+	}
+	line, _, _ := bytes.Cut(log[at+len(prefix):], []byte("\n"))
+	return string(line) + "; "
+}
+
+// stopAll stops all daemons. The master is last, because the others talk to it.
+func stopAll(ctx context.Context, s services) error {
+	return errors.Join(s.stop(ctx, scheduler), s.stop(ctx, agent), s.stop(ctx, master))
+}

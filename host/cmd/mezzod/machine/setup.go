@@ -1,0 +1,225 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Options are what Init and Join have in common.
+type Options struct {
+	Settings
+
+	// Foreground runs the daemons until ctx ends, instead of leaving them to systemd.
+	Foreground bool
+	// Timeout is how long the daemons may take until they serve.
+	Timeout time.Duration
+	// Report is called once the machine serves.
+	Report func(Result) error
+}
+
+// Result describes a machine that serves.
+type Result struct {
+	// Changed is false if the machine was already set up and running.
+	Changed bool `json:"changed"`
+	// New is set if this command has finished setting the machine up.
+	New         bool     `json:"new"`
+	Kind        Kind     `json:"kind"`
+	Address     string   `json:"address"`
+	Masters     []string `json:"masters"`
+	Fingerprint string   `json:"fingerprint"`
+	// Token lets agents join, until TokenExpires. Only the Init that has created the cluster has one.
+	Token        string    `json:"token,omitempty"`
+	TokenExpires time.Time `json:"token_expires,omitzero"`
+	// SecretFile has the secret of Admin, after that Init.
+	SecretFile string `json:"secret_file,omitempty"`
+}
+
+// procedure has the steps in which Init and Join differ.
+type procedure interface {
+	// plan completes the record of a new machine. It changes nothing, here or in the cluster.
+	plan(ctx context.Context, r *record) error
+	// resume returns an error if the command doesn't fit what an earlier one has made of the machine.
+	resume(r *record) error
+	// prepare creates the machine's keys, data and configuration.
+	prepare(ctx context.Context, r *record) error
+	// finish runs once, when the daemons first serve.
+	finish(ctx context.Context, r *record, result *Result) error
+}
+
+func (m *Machine) setUp(ctx context.Context, o Options, p procedure) (err error) {
+	supervisor := newSupervisor(m)
+	if m.services = (systemd{}); o.Foreground {
+		m.services = supervisor
+	}
+	r, unlock, err := m.begin(ctx, o, p)
+	if err != nil {
+		return err
+	}
+	unlock = sync.OnceFunc(unlock)
+	defer unlock()
+	if r.State == member && supervisor.anyRunning(ctx) {
+		m.say("The machine is already running, in another process.")
+		return o.Report(m.resultOf(r))
+	}
+	if o.Foreground {
+		defer func() { err = errors.Join(err, supervisor.close(ctx)) }()
+	}
+	result, err := m.bringUp(ctx, o, p, r, unlock)
+	if err == nil {
+		err = o.Report(result)
+	}
+	if err != nil || !o.Foreground {
+		return err
+	}
+	if supervisor.wait(ctx); ctx.Err() != nil {
+		m.say("Stopping the daemons. Tasks keep running, and the same command starts the machine again.")
+	}
+	return nil
+}
+
+// begin returns the machine's record, and locks the machine. For a new machine, it makes all checks before it changes anything.
+func (m *Machine) begin(ctx context.Context, o Options, p procedure) (r *record, unlock func(), err error) {
+	var planned *record
+	if !exists(m.recordFile()) {
+		if planned, err = m.plan(ctx, o, p); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := m.makeFolders(); err != nil {
+		return nil, nil, err
+	}
+	if unlock, err = m.lock(); err != nil {
+		return nil, nil, err
+	}
+	switch r, err = m.load(); {
+	case err != nil:
+	case r != nil:
+		err = m.resume(ctx, o, p, r)
+	case planned != nil:
+		r, err = planned, m.takeOver(ctx, planned)
+	default:
+		err = errors.New("the machine has just left its cluster; run the command again")
+	}
+	if err != nil {
+		unlock()
+	}
+	return r, unlock, err
+}
+
+// plan returns the record for a new machine, or says why the machine can't be set up.
+func (m *Machine) plan(ctx context.Context, o Options, p procedure) (*record, error) {
+	hostname, err := os.Hostname()
+	if err != nil {
+		return nil, fmt.Errorf("find this machine's name: %w", err)
+	}
+	if err := m.checkUnused(ctx); err != nil {
+		return nil, err
+	}
+	r := &record{Settings: o.Settings, Hostname: hostname}
+	if err := p.plan(ctx, r); err != nil {
+		return nil, err
+	}
+	if !o.Foreground {
+		err = checkUnits(ctx, r.Kind)
+	}
+	if err := errors.Join(err, m.checkPrograms(r.Kind), m.checkOffer(r)); err != nil {
+		return nil, err
+	}
+	// The shipped daemons will make room.
+	return r, checkPorts(r, slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.runsUnit(ctx, d) }))
+}
+
+// runsUnit reports whether systemd runs one of this machine's daemons.
+func (m *Machine) runsUnit(ctx context.Context, d daemon) bool {
+	return m.installed() && hasSystemd() && systemd{}.running(ctx, d)
+}
+
+// takeOver stops the shipped daemons, sets their data aside, and saves a new machine's record.
+func (m *Machine) takeOver(ctx context.Context, r *record) error {
+	if m.installed() && hasSystemd() {
+		if err := stopAll(ctx, systemd{}); err != nil {
+			return err
+		}
+	}
+	folders, err := setAside(m.dataDirs()...)
+	if len(folders) > 0 {
+		m.say("Stopped the cluster that this machine has run by itself. Its data is now in %s.", strings.Join(folders, " and "))
+	}
+	if err != nil {
+		return err
+	}
+	return m.advance(r, preparing)
+}
+
+// resume returns an error unless the command can continue with a machine that has a record.
+func (m *Machine) resume(ctx context.Context, o Options, p procedure, r *record) error {
+	if r.State == leaving || r.State == left {
+		return fmt.Errorf("this machine is in the middle of leaving its cluster; finish that with %s", m.command("leave --yes"))
+	}
+	if err := p.resume(r); err != nil {
+		return err
+	}
+	if flag := o.differsFrom(r.Settings); flag != "" {
+		return fmt.Errorf("this machine was set up with another %s, as %s shows. Nothing changed. Leave the flag out, or first run %s",
+			flag, m.recordFile(), m.command("leave"))
+	}
+	if o.Foreground {
+		return nil
+	}
+	return checkUnits(ctx, r.Kind)
+}
+
+// bringUp takes a machine from any state to serving, and then unlocks it.
+func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record, unlock func()) (Result, error) {
+	defer unlock()
+	stopped := slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.services.running(ctx, d) })
+	if err := checkPorts(r, stopped); err != nil {
+		return Result{}, err
+	}
+	if r.State == preparing {
+		if err := p.prepare(ctx, r); err != nil {
+			return Result{}, err
+		}
+		if err := m.advance(r, starting); err != nil {
+			return Result{}, err
+		}
+	}
+	for _, d := range r.Kind.daemons() {
+		if err := m.services.start(ctx, d); err != nil {
+			return Result{}, err
+		}
+	}
+	if r.State == starting {
+		return m.complete(ctx, o, p, r)
+	}
+	unlock()
+	if o.Foreground {
+		o.Timeout = 0 // giving up would stop a master that the others may need for a majority
+	}
+	result := m.resultOf(r)
+	result.Changed = len(stopped) > 0
+	return result, m.await(ctx, r, o.Timeout, m.healthChecks(r)...)
+}
+
+// complete makes a machine whose daemons have started a member.
+func (m *Machine) complete(ctx context.Context, o Options, p procedure, r *record) (Result, error) {
+	if err := m.await(ctx, r, o.Timeout, slices.Concat(m.groupSteps(r), m.healthChecks(r))...); err != nil {
+		return Result{}, fmt.Errorf("%w. When that is fixed, run this command again, which needs no token. To give up, run %s", err, m.command("leave"))
+	}
+	result := m.resultOf(r)
+	result.Changed, result.New = true, true
+	if err := p.finish(ctx, r, &result); err != nil {
+		return Result{}, err
+	}
+	return result, m.advance(r, member)
+}
+
+func (m *Machine) resultOf(r *record) Result {
+	return Result{Kind: r.Kind, Address: r.Address, Masters: m.knownMasters(r), Fingerprint: r.Fingerprint}
+}

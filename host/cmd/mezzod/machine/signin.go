@@ -1,0 +1,100 @@
+package machine
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
+	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
+)
+
+// signIn saves the administrator's login for this process's user. Under sudo, it also does so for the user who has typed the command,
+// because the next command may be typed without sudo. The cluster works without either, so failures are only reported.
+func (m *Machine) signIn(ctx context.Context, r *record, name, secret string) {
+	caller := os.Getenv("SUDO_USER")
+	if !isRoot() || caller == "root" {
+		caller = ""
+	}
+	if caller == "" || ownsLogins() { // with `sudo -E`, root's files would end up in the caller's home
+		m.reportSignIn("you", m.saveLogin(r, name, secret))
+	}
+	if caller != "" {
+		m.reportSignIn("the user "+caller, m.signInAs(ctx, caller, r, name, secret))
+	}
+}
+
+func (m *Machine) reportSignIn(who string, err error) {
+	if err != nil {
+		m.say("Could not sign %s in: %v. Use `mezzo login`.", who, err)
+	}
+}
+
+// ownsLogins reports whether the folder for saved logins, or the one in which it would be created, is this user's own.
+func ownsLogins() bool {
+	dir, err := savedlogin.Folder()
+	if err != nil {
+		return false
+	}
+	for !exists(dir) && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return ownfolder.Check(dir) == nil
+}
+
+func (m *Machine) saveLogin(r *record, name, secret string) error {
+	ca, err := os.ReadFile(m.caFile(r))
+	if err != nil {
+		return err
+	}
+	return savedlogin.Save(savedlogin.Login{
+		Name: savedlogin.FreeName(name, string(ca)), Masters: []string{"https://" + r.at(masterPort)}, CA: string(ca), Principal: Admin, Secret: secret,
+	})
+}
+
+// signInAs runs `mezzo login` as another user. If root wrote into that user's home, it would follow any link there.
+func (m *Machine) signInAs(ctx context.Context, account string, r *record, name, secret string) error {
+	who, err := user.Lookup(account)
+	if err != nil {
+		return err
+	}
+	uid, _ := strconv.ParseUint(who.Uid, 10, 32) // they're numbers on Unix
+	gid, _ := strconv.ParseUint(who.Gid, 10, 32)
+	input, err := pipeFor(int(uid), secret) //nolint:gosec // it fits
+	if err != nil {
+		return err
+	}
+	defer input.Close()
+	cmd := exec.CommandContext(ctx, config.Program(m.programs, "mezzod"), "login", r.at(masterPort),
+		"--fingerprint", r.Fingerprint, "--principal", Admin, "--secret-file", "/dev/stdin")
+	if name != r.Address {
+		cmd.Args = append(cmd.Args, "--name", name)
+	}
+	cmd.Stdin, cmd.Dir, cmd.Env = input, "/", []string{"HOME=" + who.HomeDir}
+	if !ownsLogins() { // these are the caller's
+		cmd.Env = append(cmd.Env, "XDG_CONFIG_HOME="+os.Getenv("XDG_CONFIG_HOME"), savedlogin.FolderVariable+"="+os.Getenv(savedlogin.FolderVariable))
+	}
+	runAs(cmd, uint32(uid), uint32(gid))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// pipeFor returns a pipe with a short text in it, which a user may open again as /dev/stdin.
+func pipeFor(uid int, text string) (*os.File, error) {
+	out, in, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	_ = out.Chown(uid, -1) // only Linux needs and allows it
+	_, _ = in.WriteString(text + "\n")
+	return out, nil
+}

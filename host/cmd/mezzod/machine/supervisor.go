@@ -1,0 +1,198 @@
+package machine
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"gopkg.in/natefinch/lumberjack.v2"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+const (
+	// restartDelay is how long a daemon stays down after it has failed.
+	restartDelay = 2 * time.Second
+	// stopTimeout is how long a daemon gets to stop, before it's killed.
+	stopTimeout = 30 * time.Second
+)
+
+// supervisor runs the daemons as children of this process, for --foreground. Like systemd, it restarts those that fail.
+//
+// While a daemon runs, its supervisor locks a file with the daemon's process ID. So the supervisor in another command, such as `leave`,
+// can find and stop it, and never signals a process that has only inherited the ID.
+type supervisor struct {
+	machine  *Machine
+	children sync.WaitGroup
+	// closed ends the restarts.
+	closed chan struct{}
+}
+
+func newSupervisor(m *Machine) *supervisor {
+	return &supervisor{machine: m, closed: make(chan struct{})}
+}
+
+func (s *supervisor) pidFile(d daemon) string {
+	return filepath.Join(s.machine.data, string(d)+".pid")
+}
+
+func (s *supervisor) logFile(d daemon) string {
+	return filepath.Join(s.machine.data, "logs", string(d)+".log")
+}
+
+func (s *supervisor) start(ctx context.Context, d daemon) error {
+	if s.running(ctx, d) {
+		return nil
+	}
+	log := &lumberjack.Logger{Filename: s.logFile(d), MaxBackups: 3}
+	wait, err := s.launch(d, log)
+	if err != nil {
+		return fmt.Errorf("start %s: %w", d.title(), err)
+	}
+	s.children.Go(func() {
+		defer log.Close()
+		for failure := wait(); failure != nil && s.mayRestart(); {
+			s.machine.say("Restarting %s (%v): %s.", d.title(), failure, s.whyEnded(context.WithoutCancel(ctx), d))
+			if wait, failure = s.launch(d, log); failure == nil {
+				failure = wait()
+			}
+		}
+	})
+	return nil
+}
+
+// mayRestart waits for a while, and then reports whether the machine still needs its daemons.
+func (s *supervisor) mayRestart() bool {
+	select {
+	case <-s.closed:
+		return false
+	case <-time.After(restartDelay):
+	}
+	r, err := s.machine.load()
+	return err != nil || r != nil && (r.State == starting || r.State == member)
+}
+
+// launch starts a daemon once.
+func (s *supervisor) launch(d daemon, log *lumberjack.Logger) (wait func() error, _ error) {
+	program, arguments := "mezzod", []string{string(d)}
+	if d == scheduler {
+		program, arguments = "mezzo-jobs", []string{"job", "scheduler"}
+	}
+	cmd := exec.Command(config.Program(s.machine.programs, program), append(arguments, s.machine.configFile(d))...) //nolint:noctx // stop ends it
+	cmd.Env, cmd.Stdout, cmd.Stderr = withoutLogin(os.Environ()), log, log
+	cmd.SysProcAttr, cmd.WaitDelay = childAttributes(), time.Second // a plugin may still have the output open
+	pid, err := s.claim(d)
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		_ = pid.Close()
+		return nil, err
+	}
+	fmt.Fprintln(pid, cmd.Process.Pid)
+	return func() error {
+		defer pid.Close()
+		defer os.Remove(pid.Name())
+		if err := cmd.Wait(); cmd.ProcessState == nil || !cmd.ProcessState.Success() {
+			return err
+		}
+		return nil
+	}, nil
+}
+
+// claim returns a daemon's empty pid file, locked.
+func (s *supervisor) claim(d daemon) (*os.File, error) {
+	_ = os.Remove(s.pidFile(d)) // others lock an old file for a moment when they look at it
+	file, err := os.OpenFile(s.pidFile(d), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	for !tryLock(file) {
+		time.Sleep(time.Millisecond)
+	}
+	return file, nil
+}
+
+// withoutLogin removes the variables that tell commands which cluster to use, and how to sign in or join.
+func withoutLogin(environment []string) (rest []string) {
+	for _, variable := range environment {
+		if !strings.HasPrefix(variable, "MEZZO_") || strings.HasPrefix(variable, "MEZZO_VAR") {
+			rest = append(rest, variable)
+		}
+	}
+	return rest
+}
+
+func (s *supervisor) running(_ context.Context, d daemon) bool {
+	file, err := os.Open(s.pidFile(d))
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	return !tryShare(file)
+}
+
+func (s *supervisor) signal(ctx context.Context, d daemon, signal os.Signal) {
+	text, _ := os.ReadFile(s.pidFile(d))
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	if pid <= 0 || !s.running(ctx, d) {
+		return
+	}
+	if process, err := os.FindProcess(pid); err == nil {
+		_, _ = process.Signal(signal), process.Release() // it may have exited
+	}
+}
+
+func (s *supervisor) stop(ctx context.Context, d daemon) error {
+	s.signal(ctx, d, syscall.SIGTERM)
+	for began := time.Now(); s.running(ctx, d); {
+		if time.Since(began) > stopTimeout {
+			s.signal(ctx, d, os.Kill)
+		}
+		if err := backoff.Sleep(ctx, poll/10); err != nil {
+			return fmt.Errorf("stop %s: %w", d.title(), err)
+		}
+	}
+	return nil
+}
+
+func (s *supervisor) dismissAgent(ctx context.Context) { s.signal(ctx, agent, leaveSignal) }
+
+func (s *supervisor) whyEnded(_ context.Context, d daemon) string {
+	const tail = 4 << 10
+	log, _ := os.ReadFile(s.logFile(d)) // the hint remains
+	return lastError(log[max(0, len(log)-tail):]) + "see " + s.logFile(d)
+}
+
+// wait returns when ctx ends, or when all daemons have ended for good.
+func (s *supervisor) wait(ctx context.Context) {
+	ended := make(chan struct{})
+	go func() {
+		s.children.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ctx.Done():
+	case <-ended:
+	}
+}
+
+// close stops the daemons, even if ctx has ended.
+func (s *supervisor) close(ctx context.Context) error {
+	close(s.closed)
+	defer s.children.Wait()
+	return stopAll(context.WithoutCancel(ctx), s)
+}
+
+// anyRunning reports whether a supervisor runs one of the machine's daemons.
+func (s *supervisor) anyRunning(ctx context.Context) bool {
+	return s.running(ctx, master) || s.running(ctx, scheduler) || s.running(ctx, agent)
+}
