@@ -31,10 +31,11 @@ func TestChangePolicyGuide(t *testing.T) {
 	for _, m := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		blocks[m[1]] = append(blocks[m[1]], m[2])
 	}
-	cluster.Write(t, c.Dir, "master.hcl", strings.Replace(c.MasterConfig(), "    policies =", strings.Join(blocks["hcl"], "")+"policies =", 1))
+	cluster.Write(t, c.Dir, "master.hcl", strings.Replace(c.MasterConfig(), "    policies =", strings.Join(blocks["hcl"], "")+"shared = true\npolicies =", 1))
 	cluster.Write(t, c.Site.Policies, "logs.rego", "package mezzo.authz\n"+`allow if { input.action == "access_mesos_log"; input.subject.principal == "logs" }`)
 	c.Start() // without the shadow policies' folder
 	env := []string{"MEZZO_PRINCIPAL=operator", "MEZZO_SECRET_FILE=" + cluster.Write(t, dir, "secret", admin.Secret)}
+	saysAll(t, c.Mezzo("policy", "push", "--yes", c.Site.Policies), 0, "in force on 1 master")
 	awaitLog := func(read func() string, want string) {
 		t.Helper()
 		cluster.Eventually(t, want, func() error {
@@ -53,9 +54,9 @@ func TestChangePolicyGuide(t *testing.T) {
 	f.Run(task("small", 0.1), task("render", 3))
 	awaitLog(func() string { log, _ := os.ReadFile(dir + "/decisions.log"); return string(log) }, `"id":"render"`)
 
-	c.Script(t, dir, blocks["sh"][0])
+	c.Script(t, dir, blocks["sh"][0], env...)
 	cluster.Write(t, dir, "new/cpus.rego", blocks["rego"][0])
-	varying := regexp.MustCompile(`\d+ decisions|\d+ unchanged\. |log:\d+|framework [\w-]+`)
+	varying := regexp.MustCompile(`\d+ decisions|\d+ unchanged\. |log:\d+|framework [\w-]+|revision \w+|\d+ tests|\d agents?`)
 	if got, want := c.Script(t, dir, blocks["sh"][1], env...), blocks["text"][0]; varying.ReplaceAllString(got, "") != varying.ReplaceAllString(want, "") {
 		t.Errorf("the guide says\n%s\nbut the output is\n%s", want, got)
 	}
@@ -70,10 +71,18 @@ func TestChangePolicyGuide(t *testing.T) {
 	awaitLog(c.Master.Output, `shadow policies loaded`)
 	f.Kill("render", 0)
 	f.Await("render", mesos.TaskState_TASK_KILLED)
-	f.Run(task("again", 3))
-	awaitLog(c.Master.Output, `shadow policies differ.*task again.*at most 2 CPUs`)
-	c.Script(t, dir, blocks["sh"][3])
-	awaitLog(c.Master.Output, `policies reloaded`)
+	f.Run(task("render-2", 3))
+	awaitLog(c.Master.Output, `shadow policies differ.*task render-2.*at most 2 CPUs`)
+	if got, want := c.Script(t, dir, blocks["sh"][3], env...), blocks["text"][1]; varying.ReplaceAllString(got, "") != varying.ReplaceAllString(want, "") {
+		t.Errorf("the guide says\n%s\nbut the output is\n%s", want, got)
+	}
+	if got := c.Script(t, dir, blocks["sh"][4], env...); !strings.Contains(got, "removed  cpus.rego") {
+		t.Errorf("the rollback says\n%s", got)
+	}
+	if got := c.Script(t, dir, blocks["sh"][5]); !strings.Contains(got, "added    cpus.rego") {
+		t.Errorf("the rollback with --recover says\n%s", got)
+	}
+	saysAll(t, c.Mezzo("policy", "rollback", "--yes"), 0, "removed  cpus.rego", "in force")
 
 	// Groups are known only while the framework is subscribed.
 	cluster.Write(t, dir, "new/cpus.rego", "package mezzo.authz\n"+`deny contains "no devs" if "devs" in input.subject.groups`)
