@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,16 +38,17 @@ func newPushSite(t *testing.T) pushSite {
 // share adds shared = true to a daemon's configuration. With only, it also removes the folder from there.
 func (c pushSite) share(config string, only bool) {
 	c.T.Helper()
-	text, err := os.ReadFile(config)
-	if err != nil {
-		c.T.Fatal(err)
-	}
 	folder := fmt.Sprintf("policies = %q", c.Site.Policies)
 	with := "shared = true\n" + folder
 	if only {
 		with = "shared = true"
 	}
-	cluster.Write(c.T, filepath.Dir(config), filepath.Base(config), strings.Replace(string(text), folder, with, 1))
+	replaceIn(c.T, config, folder, with)
+}
+
+func operatorVariables(t *testing.T) []string {
+	t.Helper()
+	return []string{"MEZZO_PRINCIPAL=operator", "MEZZO_SECRET_FILE=" + cluster.Write(t, t.TempDir(), "secret", operator.Secret)}
 }
 
 type pushEntry struct{ Revision, By, Message string }
@@ -202,8 +202,12 @@ func TestSharedTeamsInPolicies(t *testing.T) {
 
 	question := []string{"policy", "explain", "--principal", "web", "--action", "run_task", "--user", "nobody", "--set", "framework.principal=web"}
 	saysAll(t, c.Mezzo(append(question, work)...), 0, "denied")
-	saysAll(t, c.Mezzo(append(question, work, "--shared")...), 0, "allowed")
-	saysAll(t, c.Mezzo(append(question, "--shared")...), 0, "allowed", "allow at main.rego")
+	for _, folder := range []string{".", ""} {
+		got := c.Script(t, work, "mezzo "+strings.Join(question, " ")+" --shared "+folder, operatorVariables(t)...)
+		if !strings.HasPrefix(got, "allowed") || !strings.Contains(got, "allow at tasks.rego") {
+			t.Errorf("with the folder %q and the shared teams: %s", folder, got)
+		}
+	}
 	saysAll(t, c.Mezzo("policy", "check", "--strict", "--shared"), 0, "0 errors, 0 warnings")
 	saysAll(t, c.Mezzo("policy", "diff", work), 0, "1 running task: 0 newly denied")
 

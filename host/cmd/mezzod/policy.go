@@ -47,7 +47,7 @@ func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(
 	if p.config == "" && len(paths) == 0 && !p.shared {
 		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}
 	}
-	spec, documents, err := p.toolSetup(cmd)
+	spec, documents, err := p.toolSetup(cmd, paths)
 	if err != nil {
 		return err
 	}

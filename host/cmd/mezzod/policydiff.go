@@ -58,7 +58,7 @@ func newPolicyDiff(p *policies) *cobra.Command {
 			if noTasks && len(logs) == 0 {
 				return cli.UsageError{Err: fmt.Errorf("nothing to compare: pass a decision log, or leave out --no-tasks")}
 			}
-			p.shared = p.shared || !noTasks && p.config == "" && p.clusterSharesTeams(cmd.Context())
+			p.shared = p.shared || !noTasks && p.config == "" && p.hasSharedTeams(cmd)
 			return p.use(cmd, args[:1], "Comparing", func(ctx context.Context, t *authorizer.Tools, paths []string) error {
 				d, err := policydiff.New(ctx, t, paths)
 				for i := 0; i < len(logs) && err == nil; i++ {

@@ -33,6 +33,8 @@ docs/reference/policy-input.md lists the actions and the fields of their objects
 Describe the object that the request is about with --set, --object, or both. --role and --user set
 the object's role and user, so you don't need to know the field names for each kind of object.
 
+--principal names whose request it is. So to sign in for --shared, use a saved login or MEZZO_PRINCIPAL.
+
 Exit codes: 0 success, 1 failure (or request denied, with --fail-denied), 2 invalid usage.`,
 		Example: `  mezzo policy explain ./policies --principal web --action register_framework --role eng/web
   mezzo policy explain --config /etc/mezzo/master.hcl --principal web --action run_task --user root

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -17,18 +18,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
 // toolSetup returns the authorizer for the tools, and its shared documents: the cluster's with --shared, and otherwise the copy of
 // the daemon in --config. The authorizer's configuration says whether it uses them.
-func (p *policies) toolSetup(cmd *cobra.Command) (plugin.Spec, []document.Document, error) {
+func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, []document.Document, error) {
 	spec, settings, err := toolsOf(p.config, p.shared)
 	switch {
 	case err != nil:
 		return spec, nil, err
 	case p.shared:
-		documents, err := p.clusterDocuments(cmd.Context(), spec)
+		documents, err := p.clusterDocuments(cmd.Context(), spec, paths)
 		return spec, documents, err
 	}
 	documents, err := daemonDocuments(settings)
@@ -83,8 +85,8 @@ func daemonDocuments(s *config.Settings) ([]document.Document, error) {
 	return stored.All(), err
 }
 
-// clusterDocuments returns the cluster's teams and pushed policies, as far as its authorizer uses them.
-func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec) (documents []document.Document, _ error) {
+// clusterDocuments returns the cluster's teams and, without paths, its pushed policies, as far as its authorizer uses them.
+func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec, paths []string) ([]document.Document, error) {
 	c, err := p.Client()
 	if err != nil {
 		return nil, err
@@ -99,7 +101,7 @@ func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec) (doc
 	}
 	masters := replica.Client{Masters: c.Client}
 	teams, err := masters.Get(ctx, replica.Teams)
-	if err != nil || !uses.Shared {
+	if err != nil || !uses.Shared || len(paths) > 0 {
 		return existing(teams), err
 	}
 	pushed, err := masters.Get(ctx, name.Key())
@@ -107,15 +109,21 @@ func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec) (doc
 	return existing(teams, pushed), err
 }
 
-// clusterSharesTeams reports whether the cluster's authorizer is known to use the shared teams.
-func (p *policies) clusterSharesTeams(ctx context.Context) bool {
+// hasSharedTeams reports whether the cluster's authorizer uses shared teams that the user may read. The command reports other errors later.
+func (p *policies) hasSharedTeams(cmd *cobra.Command) bool {
 	c, err := p.Client()
 	if err != nil {
 		return false
 	}
 	defer c.Close()
-	_, uses, err := clusterAuthorizer(ctx, c)
-	return err == nil && uses.SharedTeams
+	if _, uses, err := clusterAuthorizer(cmd.Context(), c); err != nil || !uses.SharedTeams {
+		return false
+	}
+	if _, err = (replica.Client{Masters: c.Client}).Get(cmd.Context(), replica.Teams); leader.IsStatus(err, http.StatusForbidden) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: you may not read the shared teams, so whatever they allow counts as newly denied.")
+		return false
+	}
+	return true
 }
 
 // clusterAuthorizer returns the name of the leading master's authorizer, and what it uses. The name is empty if there is none.
