@@ -9,7 +9,10 @@
 # Changes take effect at once. If the new policies don't compile, the previous ones stay in force. To check them first,
 # run `mezzo policy check` and `mezzo policy test` with this folder.
 #
-# Administrators and teams are listed in data.json. Each of the other files has one topic. To add a rule, add a file in this package.
+# Administrators and teams are listed in data.json. Those from `mezzo team apply` appear in the same data, so where these files say
+# data.json, teams.hcl works too.
+#
+# Each of the other files has one topic. To add a rule, add a file in this package.
 # Don't delete a file to forbid its topic: that also deletes its deny rules.
 package mezzo.authz
 

@@ -1,7 +1,7 @@
 # What people may see without owning it.
 package mezzo.authz
 
-# People in a team's viewer_groups may see its frameworks, its tasks and their files.
+# A team's members, and the people in its viewer_groups, may see its frameworks, its tasks and their files.
 allow if {
 	input.action == "view_framework"
 	some team in viewed_teams
@@ -18,6 +18,21 @@ viewed_teams contains name if {
 	count(input.subject.groups) > 0
 	some name, team in data.teams
 	in_one_of(team.viewer_groups)
+}
+
+# A team lists its members as principals, and as "group:NAME". A principal with such a name isn't in that group.
+viewed_teams contains name if {
+	not startswith(input.subject.principal, "group:")
+	some name, team in data.teams
+	input.subject.principal in team.members
+}
+
+viewed_teams contains name if {
+	count(input.subject.groups) > 0
+	some name, team in data.teams
+	some member in team.members
+	startswith(member, "group:")
+	trim_prefix(member, "group:") in input.subject.groups
 }
 
 # Everybody may see roles, quotas, planned maintenance, settings and metrics.

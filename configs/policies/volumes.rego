@@ -3,7 +3,7 @@ package mezzo.authz
 
 # Teams may mount only volumes whose DRIVER/NAME begins as data.json lists for them. An option can make a driver mount other data
 # under such a name, so teams may pass only the options that data.json lists for them. The secrets of a CSI volume count as options.
-deny contains "teams may mount only their own volumes; data.json lists how their names begin" if {
+deny contains sprintf("teams may mount only their own volumes; as DRIVER/NAME, your team's begin with one of %v", [sort(volume_prefixes)]) if {
 	input.action == "run_task"
 	input.subject.authenticated
 	not admin
@@ -32,6 +32,8 @@ only_local_volumes if {
 }
 
 volume_options contains option if some option in data.teams[input.subject.principal].volume_options
+
+volume_prefixes contains prefix if some prefix in data.teams[input.subject.principal].volumes
 
 own_volume(volume) if {
 	some prefix in data.teams[input.subject.principal].volumes

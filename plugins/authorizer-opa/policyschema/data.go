@@ -1,6 +1,6 @@
 package policyschema
 
-// Data returns the schema of the shipped policies' data.json. A site can add keys of its own, at the top and in teams.
+// Data returns the schema of the shipped policies' data.json, over which the shared teams are laid. A site can add keys of its own, at the top and in teams.
 func Data() *Schema {
 	profiles := list("the seccomp profiles that it may ask for, or unconfined")
 	profiles.Items.Examples = []string{"unconfined"}
@@ -21,10 +21,18 @@ func Data() *Schema {
 		"shrink":           flag("whether it may shrink its persistent volumes; false by default"),
 		"capabilities":     list("the Linux capabilities that it may ask for", capabilities()...),
 		"seccomp_profiles": profiles,
+		"members":          list("the principals, and groups as group:NAME, who may see its frameworks, tasks and files"),
+		"balancers":        list("in a shared team, who may get its jobs' endpoints from the job scheduler"),
+		"dns":              flag("in a shared team, whether all teams can resolve its jobs' names"),
+		"role":             {Type: String, Description: "in a shared team, the role of its jobs; it grants nothing, unlike roles"},
+		"user":             {Type: String, Description: "in a shared team, who runs the tasks that name no user; it grants nothing, unlike users"},
+		"id":               {Type: String, Description: "in a shared team, what tells it from an earlier team of the same name"},
 	}}
 	return &Schema{Draft: draft, Title: "The data.json of Mezzo's shipped policies", Type: Object, Properties: map[string]*Schema{
-		"admins":       list("the principals who may do everything"),
-		"admin_groups": list("the groups whose members may do everything"),
-		"teams":        {Type: Object, Description: "the teams, by their principals", Additional: team},
+		"admins":        list("the principals who may do everything"),
+		"admin_groups":  list("the groups whose members may do everything"),
+		"monitors":      list("in the shared teams, the principals who may read all of the job scheduler's metrics"),
+		"removed_teams": list("in the shared teams, the names of former teams"),
+		"teams":         {Type: Object, Description: "the teams, by their principals", Additional: team},
 	}}
 }
