@@ -56,7 +56,7 @@ type wanted struct {
 
 // sameFramework reports whether two teams differ only in who may use them.
 func (w wanted) sameFramework(o wanted) bool {
-	return w.id == o.id && w.Role == o.Role && w.User == o.User && w.DNS == o.DNS
+	return w.id == o.id && w.Role == o.Role && w.User == o.User && w.LocalUser == o.LocalUser && w.DNS == o.DNS
 }
 
 // openTeam is a team's framework, and what serves it.
@@ -130,6 +130,7 @@ func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted)
 	for _, name := range slices.Sorted(maps.Keys(shared.Teams)) {
 		s := shared.Teams[name]
 		w := wanted{Team{Name: name, Principal: name, Role: s.Role, User: s.User, Members: s.Members, Balancers: s.Balancers, DNS: s.DNS}, cmp.Or(s.ID, name)}
+		w.LocalUser = usualUser(s.Users)
 		at := slices.IndexFunc(blocks, func(b Team) bool { return b.Name == name || b.Principal == name })
 		switch err := team.ValidateName(name); {
 		case err != nil:
@@ -144,6 +145,15 @@ func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted)
 		}
 	}
 	return all
+}
+
+// usualUser returns who runs a shared team's tasks that have neither an image nor a user. The scheduler doesn't ask the master, as it does
+// for a team block, because the master's authorizer may get a change of the teams a moment later.
+func usualUser(allowed []string) string {
+	if len(allowed) == 0 || slices.Contains(allowed, team.Nobody) {
+		return team.Nobody
+	}
+	return allowed[0]
 }
 
 // openTeam returns the open team if it still fits, or else a new one.

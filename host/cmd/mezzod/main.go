@@ -15,6 +15,6 @@ func newRoot() *cobra.Command {
 	return addVariableFlags(cli.NewRoot(
 		newPod, account.NewLogin, account.NewLogout, newUser, newStatus, newWait,
 		newLocal, newCluster, newMaster, newRegistry, newDocument, newAgent,
-		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newLogLevel, newProfile, newMigrate,
+		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newTeam, newLogLevel, newProfile, newMigrate,
 	))
 }

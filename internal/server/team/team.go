@@ -20,6 +20,8 @@ type Document struct {
 	Monitors []string `json:"monitors,omitempty"`
 	// Teams has the teams by their names. A team's name is also the principal of its framework.
 	Teams map[string]Team `json:"teams,omitempty"`
+	// Removed has the names of former teams. A new team with such a name would get their volumes.
+	Removed []string `json:"removed_teams,omitempty"`
 }
 
 // Team says who belongs to a team, and what its tasks may do. configs/schemas/data.json describes the rights.
@@ -60,16 +62,20 @@ type Team struct {
 // Default is the name of a new cluster's first team.
 const Default = "default"
 
+// Nobody is the machine's user that a team has by default.
+const Nobody = "nobody"
+
 // First returns the teams of a new cluster: one administrator, who is also the only member of the team Default.
 func First(admin string) Document {
 	return Document{Admins: []string{admin}, Teams: map[string]Team{Default: New(Default, admin)}}
 }
 
-// New returns a team with a new ID and the default rights.
+// New returns a team with a new ID and the default rights. A team's name has no underscores, so no team's prefix for volumes begins
+// with another's.
 func New(name string, members ...string) Team {
 	return Team{
-		ID: rand.Text(), Members: members, Role: name,
-		Roles: []string{name}, Users: []string{"nobody"}, Volumes: []string{"local/" + name + "_"},
+		ID: rand.Text(), Members: members, Role: name, DNS: true,
+		Roles: []string{name}, Users: []string{Nobody}, Volumes: []string{"local/" + name + "_"},
 	}
 }
 

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/quota"
+)
+
+const teamHelp = `A team is a group of people who share jobs, secrets, volumes and a quota. Declare teams in a file:
+
+  team "web" {
+    members = ["alice", "group:web"]
+  }
+
+The masters keep the teams, and pass them on to all agents and job schedulers. Only administrators may use these commands.`
+
+func newTeam(o *cli.Options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "team", Short: "Declare teams, with their members, rights and quota", GroupID: "check", Long: teamHelp,
+		Example: "  mezzo team apply teams.hcl\n  mezzo team list\n  mezzo team export >teams.hcl",
+	}
+	cmd.AddCommand(newTeamApply(o), newTeamRemove(o), newTeamList(o), newTeamExport(o))
+	return cmd
+}
+
+// teamCluster is a cluster whose teams have been read.
+type teamCluster struct {
+	teamfile.Cluster
+
+	documents replica.Client
+	// api is nil with --recover, whose token is only valid for documents.
+	api *client.Client
+	// version is that of the teams' document.
+	version uint64
+}
+
+// withTeams makes a command read the teams, and then call run.
+func withTeams(o *cli.Options, cmd *cobra.Command, run func(cmd *cobra.Command, args []string, c *teamCluster) error) *cobra.Command {
+	connect := documentClient(o, cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		documents, err := connect()
+		if err != nil {
+			return err
+		}
+		defer documents.Masters.Close()
+		c := &teamCluster{documents: documents}
+		if recoverFile(cmd) == "" {
+			c.api = &client.Client{Client: documents.Masters}
+		}
+		if err := c.read(cmd.Context()); err != nil {
+			return err
+		}
+		return run(cmd, args, c)
+	}
+	return cmd
+}
+
+func (c *teamCluster) read(ctx context.Context) error {
+	d, err := c.documents.Get(ctx, replica.Teams)
+	if err == nil && d.Version > 0 {
+		err = json.Unmarshal(d.Data, &c.Teams)
+	}
+	if err != nil {
+		return fmt.Errorf("read the teams: %w", err)
+	}
+	c.version = d.Version
+	var logins user.Logins
+	if d, err := c.documents.Get(ctx, replica.Logins); err == nil && json.Unmarshal(d.Data, &logins) == nil { // they are only for warnings
+		c.Users = slices.Sorted(maps.Keys(logins.Users))
+	}
+	if c.api == nil {
+		return nil
+	}
+	answer, err := c.api.Operator(ctx, &master.Call{Type: master.Call_GET_QUOTA.Enum()})
+	if err != nil {
+		return fmt.Errorf("read the quotas: %w", err)
+	}
+	c.Quotas = map[string]teamfile.Quota{}
+	for _, q := range answer.GetGetQuota().GetStatus().GetConfigs() {
+		c.Quotas[q.GetRole()] = teamfile.Quota{Guarantee: amountsOf(q.GetGuarantees()), Limit: amountsOf(q.GetLimits())}
+	}
+	return nil
+}
+
+func amountsOf(scalars map[string]*mesos.Value_Scalar) teamfile.Amounts {
+	amounts := teamfile.Amounts{}
+	for name, scalar := range scalars {
+		amounts[name] = scalar.GetValue()
+	}
+	return amounts
+}
+
+func scalarsOf(amounts teamfile.Amounts) map[string]*mesos.Value_Scalar {
+	scalars := map[string]*mesos.Value_Scalar{}
+	for name, amount := range amounts {
+		scalars[name] = &mesos.Value_Scalar{Value: &amount}
+	}
+	return scalars
+}
+
+// setQuotas changes all of the quotas or none.
+func (c *teamCluster) setQuotas(ctx context.Context, quotas map[string]teamfile.Quota, force bool) error {
+	if len(quotas) == 0 {
+		return nil
+	}
+	update := &master.Call_UpdateQuota{Force: &force}
+	for _, role := range slices.Sorted(maps.Keys(quotas)) {
+		q := quotas[role]
+		update.QuotaConfigs = append(update.QuotaConfigs, &quota.QuotaConfig{Role: &role, Guarantees: scalarsOf(q.Guarantee), Limits: scalarsOf(q.Limit)})
+	}
+	if _, err := c.api.Operator(ctx, &master.Call{Type: master.Call_UPDATE_QUOTA.Enum(), UpdateQuota: update}); err != nil {
+		return fmt.Errorf("set the quotas: %w", err)
+	}
+	return nil
+}
+
+func newTeamList(o *cli.Options) *cobra.Command {
+	return withTeams(o, &cobra.Command{
+		Use: "list", Short: "List the teams and administrators", Args: cli.Args(cobra.NoArgs),
+		Long: "Lists the teams from `mezzo team apply`. Teams in data.json and in a job scheduler's file aren't among them.", Example: "  mezzo team list",
+	}, func(cmd *cobra.Command, _ []string, c *teamCluster) error {
+		return o.Print(cmd.OutOrStdout(), teamRows(c.Cluster))
+	})
+}
+
+// listedTeam is a team in the JSON of `mezzo team list`.
+type listedTeam struct {
+	Name string `json:"name"`
+	team.Team
+	Quota teamfile.Quota `json:"quota,omitzero"`
+}
+
+func teamRows(c teamfile.Cluster) cli.Rows {
+	r := cli.Rows{Header: []string{"name", "members", "role", "volumes", "guarantee", "limit"}, Empty: "There are no teams. Declare some with `mezzo team apply`."}
+	admins := slices.Clone(c.Teams.Admins)
+	for _, group := range c.Teams.AdminGroups {
+		admins = append(admins, "group:"+group)
+	}
+	r.Fact("Admins", strings.Join(admins, ", "))
+	r.Fact("Monitors", strings.Join(c.Teams.Monitors, ", "))
+	cell := func(items ...string) string { return cmp.Or(strings.Trim(strings.Join(items, ", "), "{ }"), "-") }
+	teams := []listedTeam{}
+	for _, name := range slices.Sorted(maps.Keys(c.Teams.Teams)) {
+		t := listedTeam{name, c.Teams.Teams[name], c.Quotas[c.Teams.Teams[name].Role]}
+		teams = append(teams, t)
+		r.Cells = append(r.Cells, []string{name, cell(t.Members...), cell(t.Role), cell(t.Volumes...), cell(t.Quota.Guarantee.String()), cell(t.Quota.Limit.String())})
+	}
+	r.Value = map[string]any{
+		"teams": teams, "admins": append([]string{}, c.Teams.Admins...), "admin_groups": append([]string{}, c.Teams.AdminGroups...),
+		"monitors": append([]string{}, c.Teams.Monitors...),
+	}
+	return r
+}
+
+func newTeamExport(o *cli.Options) *cobra.Command {
+	return withTeams(o, &cobra.Command{
+		Use: "export", Short: "Print the teams as a file for `mezzo team apply`", Args: cli.Args(cobra.NoArgs),
+		Long: "Prints the administrators, the teams and their quotas in HCL. It leaves out the keys that have their defaults.", Example: "  mezzo team export >teams.hcl",
+	}, func(cmd *cobra.Command, _ []string, c *teamCluster) error {
+		_, err := cmd.OutOrStdout().Write(teamfile.Format(c.Cluster))
+		return err
+	})
+}

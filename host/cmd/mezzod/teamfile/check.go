@@ -1,0 +1,66 @@
+package teamfile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// groupPrefix marks a group among principals.
+const groupPrefix = "group:"
+
+// checkItem returns an error if a string can't be the value of a key, or an item in its list.
+func checkItem(key, item string) error {
+	if item == "" || item == groupPrefix || item != strings.TrimSpace(item) || strings.ContainsFunc(item, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return fmt.Errorf("%q is empty, has spaces around it, or has an unprintable character", item)
+	}
+	switch key {
+	case "admins":
+		return require(!strings.HasPrefix(item, groupPrefix), "list the group of %q in admin_groups", item)
+	case "admin_groups", "viewer_groups":
+		return require(!strings.HasPrefix(item, groupPrefix), "write %q without "+groupPrefix, item)
+	case "role", "roles", "volume_roles":
+		return resource.ValidateRole(item)
+	case "user", "users":
+		if item == "root" {
+			return errors.New("only administrators may run tasks as the machine's root; images can be root in their containers without this")
+		}
+	case "volumes":
+		return require(strings.Index(item, "/") > 0, `%q must be a driver and the beginning of a name, such as "local/web_"`, item)
+	case "volume_options":
+		return require(strings.Index(item, "=") > 0, "%q must be KEY=VALUE", item)
+	case "host_paths":
+		return require(path.IsAbs(item) && path.Clean(item) == item || strings.Contains(item, `:\`), "%q must be an absolute path without a slash at its end", item)
+	case "limits":
+		return require(item == "cpus" || item == "mem", "%q must be cpus or mem", item)
+	case "capabilities":
+		return checkCapability(item)
+	}
+	return nil
+}
+
+func require(ok bool, format, item string) error {
+	if ok {
+		return nil
+	}
+	return fmt.Errorf(format, item)
+}
+
+func checkCapability(item string) error {
+	var known []string
+	for _, name := range slices.Sorted(maps.Keys(mesos.CapabilityInfo_Capability_value)) {
+		known = append(known, "CAP_"+name)
+	}
+	if slices.Contains(known, item) {
+		return nil
+	}
+	return fmt.Errorf("unknown capability %q%s", item, display.Suggest("CAP_"+strings.TrimPrefix(strings.ToUpper(item), "CAP_"), known))
+}

@@ -1,0 +1,68 @@
+package teamfile
+
+import (
+	"fmt"
+	"iter"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+)
+
+// keys yields the fields of a team by their keys, which are the same in the file and in the document. The values can be set.
+func keys(t *team.Team) iter.Seq2[string, reflect.Value] {
+	return func(yield func(string, reflect.Value) bool) {
+		for field, value := range reflect.ValueOf(t).Elem().Fields() {
+			key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			if !yield(key, value) {
+				return
+			}
+		}
+	}
+}
+
+// literals returns a team's values in HCL, by their keys.
+func literals(t team.Team) map[string]string {
+	all := map[string]string{}
+	for key, value := range keys(&t) {
+		all[key] = literal(value.Interface())
+	}
+	return all
+}
+
+// literal returns the value of a key in HCL, or "" if it isn't set.
+func literal(value any) string {
+	switch v := value.(type) {
+	case string:
+		if v != "" {
+			return quote(v)
+		}
+	case bool:
+		return strconv.FormatBool(v)
+	case *bool:
+		if v != nil {
+			return strconv.FormatBool(*v)
+		}
+	case []string:
+		if v != nil {
+			return list(v)
+		}
+	default:
+		panic(fmt.Sprintf("a team has a key of the type %T", value))
+	}
+	return ""
+}
+
+func list(items []string) string {
+	quoted := make([]string, len(items))
+	for n, item := range items {
+		quoted[n] = quote(item)
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
+// quote returns a string in HCL, where ${ and %{ would begin a template.
+func quote(text string) string {
+	return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(strconv.Quote(text))
+}

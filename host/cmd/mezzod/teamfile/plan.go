@@ -1,0 +1,225 @@
+package teamfile
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+)
+
+// Cluster is what a cluster has now.
+type Cluster struct {
+	Teams team.Document
+	// Quotas has the quotas by role. It's nil if they can't be read or changed.
+	Quotas map[string]Quota
+	// Users has the names of the shared logins. It's nil if the cluster has none.
+	Users []string
+}
+
+// Action says what happens to a team, a list or a quota.
+type Action string
+
+// The actions.
+const (
+	Add    Action = "add"
+	Update Action = "change"
+	Remove Action = "remove"
+)
+
+// Change is what happens to one thing.
+type Change struct {
+	Action Action `json:"action"`
+	// Kind is team, quota or cluster. Name is the team's name, or the quota's role.
+	Kind string `json:"kind"`
+	Name string `json:"name,omitempty"`
+	Keys []Key  `json:"keys,omitempty"`
+}
+
+// Key is a key whose value changes. The values are in HCL, and empty where the key isn't set.
+type Key struct {
+	Key string `json:"key"`
+	Old string `json:"old,omitempty"`
+	New string `json:"new,omitempty"`
+}
+
+// Plan says what applying a file does.
+type Plan struct {
+	Changes []Change `json:"changes"`
+	// Unnamed has the teams that stay although the file doesn't name them.
+	Unnamed  []string `json:"unnamed"`
+	Warnings []string `json:"warnings"`
+	// Teams is the next document, and Quotas has the quotas that change, by role.
+	Teams  team.Document    `json:"-"`
+	Quotas map[string]Quota `json:"-"`
+}
+
+// Plan returns what changes if the file is applied to a cluster, and some teams that it doesn't name are removed.
+func (f *File) Plan(c Cluster, remove []string) (*Plan, error) {
+	p := &Plan{Changes: []Change{}, Unnamed: []string{}, Warnings: append([]string{}, f.Warnings...), Teams: c.Teams, Quotas: map[string]Quota{}}
+	p.Teams.Teams, p.Teams.Removed = map[string]team.Team{}, slices.Clone(c.Teams.Removed)
+	maps.Copy(p.Teams.Teams, c.Teams.Teams)
+	p.setLists(team.Document{Admins: f.Admins, AdminGroups: f.AdminGroups, Monitors: f.Monitors})
+	for _, name := range slices.Sorted(maps.Keys(f.Teams)) {
+		p.setTeam(name, f.Teams[name])
+	}
+	for _, name := range remove {
+		if err := p.removeTeam(name); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Teams.Teams)) {
+		if slices.Contains(p.Teams.Admins, name) {
+			return nil, fmt.Errorf("%s can't be both a team and an administrator: the team's tasks would have an administrator's rights", name)
+		}
+		if _, named := f.Teams[name]; !named {
+			p.Unnamed = append(p.Unnamed, name)
+		}
+	}
+	p.setQuotas(f, c)
+	p.warn(f, c)
+	return p, nil
+}
+
+// listsOf yields the lists at the top of a document, by their keys.
+func listsOf(d *team.Document) iter.Seq2[string, *[]string] {
+	return func(yield func(string, *[]string) bool) {
+		_ = yield("admins", &d.Admins) && yield("admin_groups", &d.AdminGroups) && yield("monitors", &d.Monitors)
+	}
+}
+
+// setLists replaces the lists that aren't nil in declared.
+func (p *Plan) setLists(declared team.Document) {
+	var changed []Key
+	next := maps.Collect(listsOf(&declared))
+	for key, current := range listsOf(&p.Teams) {
+		if items := *next[key]; items != nil && !slices.Equal(items, *current) {
+			changed, *current = append(changed, Key{key, list(*current), list(items)}), items
+		}
+	}
+	if changed != nil {
+		p.Changes = append(p.Changes, Change{Action: Update, Kind: "cluster", Keys: changed})
+	}
+}
+
+func (p *Plan) setTeam(name string, t team.Team) {
+	old, exists := p.Teams.Teams[name]
+	change := Change{Action: Update, Kind: "team", Name: name}
+	if t.ID = cmp.Or(t.ID, old.ID); !exists {
+		change.Action = Add
+	}
+	before, after := literals(old), literals(t)
+	for key := range keys(&t) {
+		if before[key] == after[key] {
+			continue
+		}
+		if !exists {
+			before[key] = ""
+		}
+		change.Keys = append(change.Keys, Key{key, before[key], after[key]})
+	}
+	if !exists {
+		t.ID = cmp.Or(t.ID, rand.Text())
+		p.Teams.Removed = slices.DeleteFunc(p.Teams.Removed, func(removed string) bool { return removed == name })
+	}
+	if p.Teams.Teams[name] = t; change.Keys != nil {
+		p.Changes = append(p.Changes, change)
+	}
+}
+
+// removeTeam accepts a team that was removed before, so that the command can be repeated.
+func (p *Plan) removeTeam(name string) error {
+	if slices.Contains(p.Teams.Removed, name) {
+		return nil
+	}
+	if _, exists := p.Teams.Teams[name]; !exists {
+		return fmt.Errorf("there is no team %q%s", name, display.Suggest(name, slices.Sorted(maps.Keys(p.Teams.Teams))))
+	}
+	delete(p.Teams.Teams, name)
+	p.Teams.Removed = append(p.Teams.Removed, name)
+	p.Changes = append(p.Changes, Change{Action: Remove, Kind: "team", Name: name})
+	return nil
+}
+
+// setQuotas sets the file's quotas. It removes that of a role which its team has given up, because its guarantee would keep resources idle.
+func (p *Plan) setQuotas(f *File, c Cluster) {
+	if c.Quotas == nil {
+		return
+	}
+	wanted := map[string]Quota{}
+	for _, old := range c.Teams.Teams {
+		if !p.usesRole(old.Role) {
+			wanted[old.Role] = Quota{}
+		}
+	}
+	maps.Copy(wanted, f.Quotas)
+	for _, role := range slices.Sorted(maps.Keys(wanted)) {
+		old, next := c.Quotas[role], wanted[role]
+		if old.equal(next) {
+			continue
+		}
+		change := Change{Action: Update, Kind: "quota", Name: role, Keys: slices.DeleteFunc([]Key{
+			{"guarantee", old.Guarantee.String(), next.Guarantee.String()}, {"limit", old.Limit.String(), next.Limit.String()},
+		}, func(k Key) bool { return k.Old == k.New })}
+		if old.IsZero() {
+			change.Action = Add
+		} else if next.IsZero() {
+			change.Action = Remove
+		}
+		p.Quotas[role], p.Changes = next, append(p.Changes, change)
+	}
+}
+
+// usesRole reports whether any team still has a role, or one below it.
+func (p *Plan) usesRole(role string) bool {
+	for _, t := range p.Teams.Teams {
+		if t.Role == role || slices.ContainsFunc(t.Roles, func(r string) bool { return owns([]string{role}, r) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// ChangesTeams reports whether the document changes, and not only quotas.
+func (p *Plan) ChangesTeams() bool {
+	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Kind != "quota" })
+}
+
+// Removed returns the names of the teams that the plan removes.
+func (p *Plan) Removed() (names []string) {
+	for _, c := range p.Changes {
+		if c.Kind == "team" && c.Action == Remove {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// Title says what the change is about, such as "add team web".
+func (c Change) Title() string {
+	switch c.Kind {
+	case "cluster":
+		return "change the administrators and monitors"
+	case "quota":
+		return fmt.Sprintf("%s the quota of role %s", c.Action, c.Name)
+	}
+	return fmt.Sprintf("%s team %s", c.Action, c.Name)
+}
+
+// String describes the change in several lines.
+func (c Change) String() string {
+	lines := []string{map[Action]string{Add: "+ ", Update: "~ ", Remove: "- "}[c.Action] + c.Title()}
+	for _, k := range c.Keys {
+		if c.Action == Update {
+			lines = append(lines, fmt.Sprintf("    %s: %s -> %s", k.Key, cmp.Or(k.Old, "not set"), cmp.Or(k.New, "not set")))
+		} else {
+			lines = append(lines, fmt.Sprintf("    %s = %s", k.Key, cmp.Or(k.New, k.Old)))
+		}
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,177 @@
+// Package teamfile reads and writes teams.hcl, and works out what applying it changes. It talks to no daemon, and only the command line
+// imports it.
+package teamfile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/gohcl"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+)
+
+// File is what a teams.hcl declares.
+type File struct {
+	// Admins, AdminGroups and Monitors are nil if the file leaves them as they are.
+	Admins, AdminGroups, Monitors []string
+	// Teams have their defaults, but an ID only if the file names one.
+	Teams map[string]team.Team
+	// Quotas has the quota blocks, by the roles of their teams.
+	Quotas map[string]Quota
+	// Warnings are about variables.
+	Warnings []string
+}
+
+// Parse reads a file. Each line of the error is one problem, with the file's name and a line number.
+func Parse(name string, source []byte, in hclfile.Inputs) (*File, error) {
+	body, problems := hclfile.Parse(name, source)
+	if problems.HasErrors() {
+		return nil, errorOf(name, problems)
+	}
+	scope, rest, problems := hclfile.Evaluate(body, in, hclfile.Options{Flag: "--var"})
+	if problems.HasErrors() {
+		return nil, errorOf(name, problems)
+	}
+	p := parser{context: scope.Context, file: &File{Teams: map[string]team.Team{}, Quotas: map[string]Quota{}, Warnings: scope.Warnings}}
+	if p.readFile(rest); p.problems.HasErrors() {
+		return nil, errorOf(name, p.problems)
+	}
+	return p.file, nil
+}
+
+func errorOf(file string, problems hcl.Diagnostics) error {
+	var all []error
+	for _, d := range problems {
+		where := file
+		if d.Subject != nil {
+			where = fmt.Sprintf("%s:%d", d.Subject.Filename, d.Subject.Start.Line)
+		}
+		text, detail := hclfile.Explain(d)
+		if detail != "" {
+			text += "; " + detail
+		}
+		all = append(all, fmt.Errorf("%s: %s", where, text))
+	}
+	return errors.Join(all...)
+}
+
+// parser collects all problems of a file.
+type parser struct {
+	context  *hcl.EvalContext
+	file     *File
+	problems hcl.Diagnostics
+}
+
+func (p *parser) report(at hcl.Range, format string, args ...any) {
+	p.problems = append(p.problems, &hcl.Diagnostic{Severity: hcl.DiagError, Summary: fmt.Sprintf(format, args...), Subject: &at})
+}
+
+func (p *parser) content(body hcl.Body, schema *hcl.BodySchema) *hcl.BodyContent {
+	content, problems := body.Content(schema)
+	p.problems = append(p.problems, problems...)
+	return content
+}
+
+// decode stores and checks the value of an attribute, which can be nil.
+func (p *parser) decode(a *hcl.Attribute, into any) {
+	if a == nil {
+		return
+	}
+	if problems := gohcl.DecodeExpression(a.Expr, p.context, into); problems.HasErrors() {
+		if _, isList := into.(*[]string); isList && problems[0].Summary == "Unsuitable value type" {
+			p.report(a.Range, `%s must be a list of strings, such as ["one", "two"]`, a.Name)
+		} else {
+			p.problems = append(p.problems, problems[0])
+		}
+		return
+	}
+	var items []string
+	switch v := into.(type) {
+	case *[]string:
+		items = *v
+	case *string:
+		items = []string{*v}
+	}
+	for _, item := range items {
+		if err := checkItem(a.Name, item); err != nil {
+			p.report(a.Range, "%s: %v", a.Name, err)
+		}
+	}
+}
+
+func (p *parser) readFile(body hcl.Body) {
+	content := p.content(body, &hcl.BodySchema{
+		Attributes: []hcl.AttributeSchema{{Name: "admins"}, {Name: "admin_groups"}, {Name: "monitors"}},
+		Blocks:     []hcl.BlockHeaderSchema{{Type: "team", LabelNames: []string{"name"}}},
+	})
+	p.decode(content.Attributes["admins"], &p.file.Admins)
+	p.decode(content.Attributes["admin_groups"], &p.file.AdminGroups)
+	p.decode(content.Attributes["monitors"], &p.file.Monitors)
+	for _, block := range content.Blocks {
+		name := block.Labels[0]
+		if err := team.ValidateName(name); err != nil {
+			p.report(block.DefRange, "team %q: %v", name, err)
+		} else if _, twice := p.file.Teams[name]; twice {
+			p.report(block.DefRange, "team %q is declared twice", name)
+		} else {
+			p.readTeam(name, block)
+		}
+	}
+}
+
+func (p *parser) readTeam(name string, block *hcl.Block) {
+	var t team.Team
+	schema := &hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{{Type: "quota"}}}
+	for key := range keys(&t) {
+		schema.Attributes = append(schema.Attributes, hcl.AttributeSchema{Name: key})
+	}
+	content := p.content(block.Body, schema)
+	for key, value := range keys(&t) {
+		p.decode(content.Attributes[key], value.Addr().Interface())
+	}
+	t = withDefaults(name, t, func(key string) bool { return content.Attributes[key] != nil })
+	if !owns(t.Roles, t.Role) {
+		p.report(block.DefRange, "team %q: its jobs would run in the role %q, so roles must have that role or one above it", name, t.Role)
+	}
+	p.file.Teams[name] = t
+	for _, quota := range content.Blocks {
+		p.readQuota(t.Role, quota)
+	}
+}
+
+// withDefaults fills in the keys that a team block doesn't have, except for the ID.
+func withDefaults(name string, t team.Team, has func(key string) bool) team.Team {
+	usual := team.New(name)
+	usual.ID = ""
+	if len(t.Roles) > 0 {
+		usual.Role = t.Roles[0]
+	}
+	if t.Role != "" {
+		usual.Roles = []string{t.Role}
+	}
+	if t.User != "" {
+		usual.Users = []string{t.User}
+	}
+	defaults := maps.Collect(keys(&usual))
+	for key, value := range keys(&t) {
+		if !has(key) {
+			value.Set(defaults[key])
+		}
+	}
+	return t
+}
+
+// owns reports whether a role is one of some roles, or below one.
+func owns(roles []string, role string) bool {
+	for _, own := range roles {
+		if role == own || strings.HasPrefix(role, own+"/") {
+			return true
+		}
+	}
+	return false
+}

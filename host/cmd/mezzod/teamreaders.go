@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// teamSpreadTime is how long `mezzo team apply` waits for the job schedulers to get a change.
+const teamSpreadTime = 10 * time.Second
+
+// teamReaders are the authorizer and the job schedulers, which must read the shared teams for those to have an effect.
+type teamReaders struct {
+	// recovering is set with --recover, whose token they don't accept. The other fields are then empty.
+	recovering bool
+	// authorizer is the leading master's, if it has one and says so.
+	authorizer *plugin.Status
+
+	schedulers group.Client
+	apis       []string
+	// members is empty if err says why no scheduler has answered.
+	members []group.Member
+	err     error
+}
+
+func (c *teamCluster) findReaders(ctx context.Context) *teamReaders {
+	if c.api == nil {
+		return &teamReaders{recovering: true, err: errors.New("the job scheduler doesn't accept --recover")}
+	}
+	r := &teamReaders{schedulers: group.Client{Login: c.documents.Masters}}
+	var plugins []plugin.Status
+	_ = c.api.GetJSON(ctx, nil, "/plugins", &plugins) // it's only for a warning
+	if at := slices.IndexFunc(plugins, func(p plugin.Status) bool { return p.Policies != nil }); at >= 0 {
+		r.authorizer = &plugins[at]
+	}
+	if named := os.Getenv("MEZZO_SCHEDULER"); named != "" {
+		r.apis = strings.Split(named, ",")
+	} else if r.apis, r.err = r.schedulers.Find(ctx); r.err != nil {
+		return r
+	}
+	r.members, r.err = r.schedulers.Members(ctx, r.apis...)
+	return r
+}
+
+// warn says what to set where the teams would have no effect.
+func (r *teamReaders) warn(plan *teamfile.Plan) {
+	if r.authorizer != nil && !r.authorizer.Policies.SharedTeams {
+		plan.Warnf("the authorizer %s doesn't read shared teams, so their rights have no effect; for authorizer-opa, set shared = true in its config "+
+			"block on all masters and agents", r.authorizer.Name)
+	}
+	const settings = `set cluster_key_file in jobs.hcl, and give the masters authentication "shared" with the same key in scheduler_key_file`
+	var unaware []string
+	for _, m := range r.members {
+		if m.Role != group.Unavailable && !m.SharedTeams {
+			unaware = append(unaware, m.Address)
+		}
+	}
+	switch {
+	case len(unaware) > 0:
+		plan.Warnf("the job scheduler at %s doesn't read shared teams; %s", display.List(unaware), settings)
+	case leader.IsStatus(r.err, http.StatusForbidden):
+		plan.Warnf("the job scheduler doesn't know you as an administrator. Either you aren't among the shared admins yet, or it doesn't read shared "+
+			"teams; then %s", settings)
+	case r.err != nil && !r.recovering:
+		plan.Warnf("%v. For the teams to run jobs, a job scheduler must read them: %s. If it's at another address, set MEZZO_SCHEDULER", r.err, settings)
+	}
+}
+
+// dataOf returns the names of a team's jobs and secrets.
+func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []string, err error) {
+	if r.err != nil {
+		return nil, nil, r.err
+	}
+	for _, api := range r.apis {
+		var listed []struct {
+			Name string `json:"name"`
+		}
+		if err = r.schedulers.Get(ctx, api, "/v1/jobs?team="+url.QueryEscape(team), &listed); err == nil {
+			err = r.schedulers.Get(ctx, api, "/v1/secrets?team="+url.QueryEscape(team), &secrets)
+		}
+		// The scheduler has accepted the caller as an administrator. So it doesn't have the team, or only an earlier team's data.
+		if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusConflict) {
+			return nil, nil, nil
+		}
+		if err == nil {
+			for _, job := range listed {
+				jobs = append(jobs, job.Name)
+			}
+			return jobs, secrets, nil
+		}
+	}
+	return nil, nil, err
+}
+
+// await waits until the running schedulers have a revision of the teams, so that the next command can use them. It returns those that don't.
+func (r *teamReaders) await(ctx context.Context, revision string) (late []string) {
+	if revision == "" || r.err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, teamSpreadTime)
+	defer cancel()
+	for {
+		members, err := r.schedulers.Members(ctx, r.apis...)
+		if err != nil {
+			return late
+		}
+		late = nil
+		for _, m := range members {
+			if m.SharedTeams && m.Teams != revision {
+				late = append(late, m.Address)
+			}
+		}
+		if late == nil || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
+			return late
+		}
+	}
+}
