@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
@@ -48,7 +47,7 @@ func (c *policyCluster) checkLockOut(ctx context.Context, t *authorizer.Tools, w
 }
 
 // checkTeamsLockOut returns an error if a command's user couldn't change the teams again after replacing them with next.
-func checkTeamsLockOut(cmd *cobra.Command, _ *cli.Options, documents replica.Client, next team.Document) error {
+func checkTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.Document) error {
 	ctx, c := cmd.Context(), &policyCluster{documents: documents}
 	if recoverFile(cmd) != "" {
 		return nil

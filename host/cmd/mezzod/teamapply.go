@@ -166,7 +166,7 @@ func (t *teamChange) check(cmd *cobra.Command, c *teamCluster, readers *teamRead
 	if !plan.ChangesTeams() {
 		return nil
 	}
-	if err := checkTeamsLockOut(cmd, t.o, c.documents, plan.Teams); err != nil {
+	if err := checkTeamsLockOut(cmd, c.documents, plan.Teams); err != nil {
 		return err
 	}
 	return t.checkRemovals(cmd.Context(), readers, plan)
