@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/builtin"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 )
 
 const localHelp = `Runs a master and an agent in one process. Plugins need no checksums.
@@ -36,6 +38,9 @@ func newLocal(*cli.Options) *cobra.Command {
 	cmd.Flags().BoolVar(&printConfig, "print-config", false, "print the built-in configuration, create the folders that it names, and exit")
 	masters := addLocalMasters(cmd)
 	cmd.RunE = func(cmd *cobra.Command, a []string) error {
+		if name := savedlogin.Current(); name != "" && masters.member == 0 && os.Getenv("MEZZO_MASTER") == "" {
+			cmd.PrintErrf("Your commands use the login %q. To reach this cluster instead, set MEZZO_MASTER to its address.\n", name)
+		}
 		if len(a) == 0 {
 			return runBuiltIn(cmd, masters, data, printConfig)
 		}

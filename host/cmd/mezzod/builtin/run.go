@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -67,10 +68,11 @@ func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(contex
 	return err
 }
 
-// command prepares one of Mezzo's programs, without the variables that point the user's commands to another cluster.
+// command prepares one of Mezzo's programs, without the variables and saved logins that point the user's commands to another cluster.
 func (c *Cluster) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, config.Program(c.programs, program), args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MEZZO_") })
+	cmd.Env = append(cmd.Env, savedlogin.FolderVariable+"="+os.DevNull)
 	return cmd
 }
 
