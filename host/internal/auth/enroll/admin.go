@@ -26,6 +26,8 @@ import (
 const (
 	// MaxUses is the highest limit that a token can have. The masters rewrite the list of a token's users for each use.
 	MaxUses = 1000
+	// longestLifetime is the highest join_certificate_lifetime, and a day for clocks that differ.
+	longestLifetime = 366 * 24 * time.Hour
 	// keepExpired is how long the masters remember a token that has expired, so that they can say so.
 	keepExpired = 7 * 24 * time.Hour
 )
@@ -204,7 +206,7 @@ func Revoke(ctx context.Context, c replica.Client, name string) error {
 		return fmt.Errorf("%q is not the name in the certificate of an agent that joined with a token (\"agent-\" and 32 characters)", name)
 	}
 	return replica.Edit(ctx, c, join.RevokedKey, document.Masters, "revoke "+name, func(all *join.Revocations) error {
-		all.Add(name, time.Now())
+		all.Add(name, time.Now().Add(longestLifetime))
 		return nil
 	})
 }

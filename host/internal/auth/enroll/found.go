@@ -22,6 +22,8 @@ const (
 	caYears = 100
 	// firstLifetime is that of the first certificates. The daemons renew them with the lifetime in the master's configuration.
 	firstLifetime = 30 * 24 * time.Hour
+	// firstToken stands for the token of the first agent in the audit log, because that agent has none.
+	firstToken = "init"
 	// clusterKeySize is the size of a cluster key, in bytes.
 	clusterKeySize = 32
 )
@@ -110,7 +112,7 @@ func (m Machine) foundAgent(ca certificate.CA) error {
 	if err != nil {
 		return err
 	}
-	cert, err := authority.Enroll(csr, "")
+	cert, err := authority.Enroll(csr, firstToken)
 	if err != nil {
 		return err
 	}

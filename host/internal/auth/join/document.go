@@ -89,18 +89,17 @@ func (g Grant) counts(name string) bool {
 
 // Revocations has the agents whose certificates no master accepts.
 type Revocations struct {
-	// Agents says when each name was revoked.
+	// Agents says until when each name must be remembered. After that, its certificates can't be renewed anyway.
 	Agents map[string]time.Time `json:"agents"`
 }
 
-// Add revokes a name. It forgets those whose certificates can't be renewed anymore, even with the longest lifetime.
-func (r *Revocations) Add(name string, now time.Time) {
-	const remembered = 366*24*time.Hour + renewalGrace
+// Add revokes a name whose certificates all expire by a time. It forgets the names that no longer matter.
+func (r *Revocations) Add(name string, expires time.Time) {
 	if r.Agents == nil {
 		r.Agents = map[string]time.Time{}
 	}
-	maps.DeleteFunc(r.Agents, func(_ string, at time.Time) bool { return now.Sub(at) > remembered })
-	r.Agents[name] = now.UTC().Truncate(time.Second)
+	maps.DeleteFunc(r.Agents, func(_ string, until time.Time) bool { return time.Now().After(until) })
+	r.Agents[name] = expires.Add(renewalGrace).UTC().Truncate(time.Second)
 }
 
 // edit changes a document of the masters by compare-and-swap. It writes nothing if the value stays the same.

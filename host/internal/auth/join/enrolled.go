@@ -44,7 +44,7 @@ func (a *Authority) Revoked(name string) bool {
 	return found
 }
 
-// Enroll returns the certificate of an enrolled agent, in DER. token is the ID of the agent's token, if it has used one.
+// Enroll returns the certificate of an enrolled agent, in DER. token is the ID of the agent's token.
 func (a *Authority) Enroll(csr *x509.CertificateRequest, token string) ([]byte, error) {
 	return a.issue(csr, token, enrolledUnit)
 }

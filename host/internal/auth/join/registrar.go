@@ -126,7 +126,7 @@ func (g *Registrar) enroll(ctx context.Context, app Application, grant Grant) (n
 		return name, e, err
 	}
 	if err := g.Authority.checkAgent(name, app.Token); err != nil {
-		return name, e, refusal{err}
+		return name, e, refusal{fmt.Errorf("%w: %s", err, joinAgain)}
 	}
 	if grant.Role == MasterRole {
 		if e.MasterChain, e.ClusterKey, err = g.equipMaster(app); err != nil {
@@ -189,7 +189,8 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	}
 	name := cert.Subject.CommonName
 	if !g.Authority.Revoked(name) {
-		err = edit(r.Context(), g.Authority.documents, RevokedKey, func(all *Revocations) error { all.Add(name, time.Now()); return nil })
+		left := max(time.Until(cert.NotAfter), g.Authority.conf.Lifetime) // a copy of the key may have got a later certificate
+		err = edit(r.Context(), g.Authority.documents, RevokedKey, func(all *Revocations) error { all.Add(name, time.Now().Add(left)); return nil })
 		if err == nil {
 			g.Audit.Record(r.Context(), auth.Entry{Principal: auth.Principal{Name: name}, Address: r.RemoteAddr, Action: "REVOKE_AGENT", Object: name})
 		}
