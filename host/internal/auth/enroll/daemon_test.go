@@ -90,7 +90,7 @@ func TestAgentFollowsReplacedMasters(t *testing.T) {
 	must(Try(ctx, &Token{ID: token.ID, Role: token.Role, Masters: []string{second.http}, Fingerprint: token.Fingerprint, secret: token.secret}, machine))
 	_, _ = first.call(http.MethodPost, "/masters/leave?master="+first.raft) // the answer may get lost with the leadership
 	eventually(t, "the second master leads", func() bool { return strings.Contains(second.log(), "this master is the leader") })
-	first.stop(syscall.SIGKILL)
+	first.stop(syscall.SIGTERM)
 	second.awaitActiveAgents(1)
 	agent.stop(syscall.SIGKILL)
 	second.awaitActiveAgents(0)
@@ -102,7 +102,7 @@ func TestAgentFollowsReplacedMasters(t *testing.T) {
 	wantError(t, err, "is used up")
 
 	for range 2 {
-		check(t, Leave(ctx, machine.WorkDir, []string{first.http}))
+		check(t, Leave(ctx, machine.WorkDir, []string{first.http, second.http}))
 	}
 	second.awaitActiveAgents(0)
 	eventually(t, "the master refuses the agent", func() bool { return strings.Contains(second.log(), name+" has left the cluster") })

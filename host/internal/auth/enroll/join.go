@@ -7,15 +7,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
-	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 )
 
 // Joined describes the cluster that a machine has joined, or would join.
@@ -130,7 +127,7 @@ func joinedTo(c join.Cluster, name string) (Joined, error) {
 }
 
 // Leave revokes the certificate of the agent in a work_dir. It needs no login, because it proves that it has the agent's key. It can be
-// repeated, and leaves the files where they are. Besides the given masters, it asks those that the agent has learned of.
+// repeated, and leaves the files where they are.
 func Leave(ctx context.Context, workDir string, masters []string) error {
 	files := store(workDir)
 	pair, err := tls.LoadX509KeyPair(files.File, files.File)
@@ -149,16 +146,9 @@ func Leave(ctx context.Context, workDir string, masters []string) error {
 	if err != nil {
 		return err
 	}
-	err = newSession(KnownMasters(workDir, masters), cas).post(ctx, join.LeavePath, join.Departure{Certificate: pair.Leaf.Raw, CSR: csr}, &struct{}{})
+	err = newSession(masters, cas).post(ctx, join.LeavePath, join.Departure{Certificate: pair.Leaf.Raw, CSR: csr}, &struct{}{})
 	if errors.As(err, &refusedError{}) {
 		return nil // the cluster doesn't accept the certificate anyway, as after a change of its key
 	}
 	return err
-}
-
-// KnownMasters returns the addresses of the masters that the agent in a work_dir has learned of, followed by the configured ones.
-func KnownMasters(workDir string, configured []string) []string {
-	documents, _ := replica.Open(filepath.Join(workDir, "documents")) // if it can't be read, it's empty
-	learned, _ := replica.Decode[transport.Masters](documents, transport.MastersKey).Get()
-	return learned.Before(configured)
 }
