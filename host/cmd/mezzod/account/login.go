@@ -198,21 +198,20 @@ func verify(ctx context.Context, l *savedlogin.Login) error {
 	return err
 }
 
-// chooseName returns the name to save a login under. It never replaces a login to another cluster.
+// chooseName returns the name to save a login under. It never replaces a login to another cluster, and another user's only if --name says so.
 func (c *loginCommand) chooseName(l savedlogin.Login) (string, error) {
 	all := allSaved()
-	if name := cmp.Or(c.name, l.Name); name != "" {
+	if name := c.name; name != "" {
 		if slices.ContainsFunc(all, func(old savedlogin.Login) bool { return old.Name == name && !isSameCluster(old, l) }) {
 			return "", fmt.Errorf("your login %q is for another cluster; choose another --name, or first run 'mezzo logout %[1]s'", name)
 		}
 		return name, nil
 	}
-	for _, old := range all {
-		if isSameCluster(old, l) && old.Principal == l.Principal {
-			return old.Name, nil
-		}
+	all = slices.DeleteFunc(all, func(old savedlogin.Login) bool { return !isSameCluster(old, l) || old.Principal != l.Principal })
+	if renewed := slices.IndexFunc(all, func(old savedlogin.Login) bool { return old.Name == l.Name }); len(all) > 0 {
+		return all[max(renewed, 0)].Name, nil
 	}
-	_, host, _ := strings.Cut(l.Address, "://")
+	_, host, _ := strings.Cut(cmp.Or(l.Address, l.Masters[0]), "://")
 	return savedlogin.FreeName(strings.TrimSuffix(host, ":"+masterPort), ""), nil
 }
 
