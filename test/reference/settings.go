@@ -17,7 +17,9 @@ import (
 func settings() parts {
 	p := parts{"kinds": kinds()}
 	for _, b := range hosttest.ConfigBlocks() {
-		p[b.Name] = daemonBlock(b)
+		if len(b.Attributes) > 0 {
+			p[b.Name] = daemonBlock(b)
+		}
 	}
 	p.addHCL(dirOf(reflect.TypeFor[daemon.Config]()), "daemon.Config", &daemon.Config{Teams: []daemon.Team{{Name: "sample"}}})
 	return p
