@@ -29,7 +29,7 @@ var (
 	filePath    = regexp.MustCompile("`(/etc/[^`]+)`")
 )
 
-// steps reads the code blocks below a heading. The paragraph before a block names the machines, or else it is for all of
+// steps reads the code blocks below a heading, or above the first if it's empty. The paragraph before a block names the machines, or else it is for all of
 // them, and the file that the block belongs into.
 func steps(t *testing.T, guide, heading string, all ...string) []step {
 	t.Helper()
@@ -38,7 +38,9 @@ func steps(t *testing.T, guide, heading string, all ...string) []step {
 		t.Fatal(err)
 	}
 	_, section, found := strings.Cut(string(text), "\n## "+heading+"\n")
-	if !found {
+	if heading == "" {
+		section = string(text)
+	} else if !found {
 		t.Fatalf("%s has no section %q", guide, heading)
 	}
 	section, _, _ = strings.Cut(section, "\n## ")

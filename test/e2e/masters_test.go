@@ -226,8 +226,8 @@ func TestMastersGuide(t *testing.T) {
 	const running = "until mezzo ps | grep -q 'survivor.*RUNNING'; do sleep 0.2; done"
 	m.run("master1", "mezzo run --name survivor -- 'sleep 1000' >/run/survivor.log 2>&1 & echo $! >/run/survivor; "+running)
 	for _, section := range []struct{ page, heading string }{
-		{"masters.md", "Grow from one master to three"},
-		{"masters.md", "Replace a master"},
+		{"manual-setup.md", "Grow from one master to three"},
+		{"manual-setup.md", "Replace a master"},
 		{"upgrade.md", "Masters"},
 		{"backup.md", "Back up the registry"},
 		{"backup.md", "Restore the registry"},
