@@ -118,7 +118,14 @@ func TestPolicyPush(t *testing.T) {
 		t.Errorf("got %q", text)
 	}
 
-	saysAll(t, c.Mezzo("policy", "rollback", "--yes"), 0, "removed  render.rego", "in force on 1 master and 1 agent")
+	rollback := c.Cmd(t, "policy", "rollback")
+	rollback.Env = append(rollback.Environ(), operatorVariables(t)...)
+	console := cluster.InTerminal(t, rollback)
+	console.Expect("removed  render.rego")
+	console.Expect("[y/N]")
+	console.Type("y\n")
+	console.Expect("in force on 1 master and 1 agent")
+	console.Exits(0)
 	web.Run(cluster.Sleeper("render-3"))
 	mustSay(t, c.Mezzo("policy", "rollback", "--yes", "nonsense"), 1, "mezzo policy history")
 	if h := c.history(); len(h) != 3 || h[0].Revision != h[2].Revision || !strings.HasPrefix(h[0].Message, "rollback") {
