@@ -25,7 +25,7 @@ func (p *Plan) warn(f *File, c Cluster) {
 		p.warnOfLogins(slices.Concat(t.Members, t.Balancers), c.Users)
 		p.warnOfOverlaps(name, c.Teams.Teams[name])
 		if slices.Contains(c.Users, name) {
-			p.Warnf("the user %s has the name of a team, and so has all of that team's rights; if that isn't meant, rename the team or remove the user", name)
+			p.Warnf("the user %s has the name of a team, and so has all of that team's rights; unless a framework needs that login, rename the team or remove the user", name)
 		}
 		if slices.Contains(c.Teams.Removed, name) {
 			p.Warnf("an earlier team was named %s; the new one gets the volumes that it has left, and can read the logs of its ended tasks", name)
