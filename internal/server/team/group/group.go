@@ -41,6 +41,7 @@ const (
 type Member struct {
 	// Address is the scheduler's Raft address, or the URL of its API if it has none.
 	Address string `json:"address"`
+	// Role is leader, follower, joining or unavailable.
 	Role    string `json:"role"`
 	Problem string `json:"problem,omitempty"`
 	// Leaving is set while the scheduler is still in the group, but no longer in the shared list of schedulers.
