@@ -65,6 +65,7 @@ func (f restoreFlags) restore(cmd *cobra.Command, file, path string) error {
 	if err := f.addPrivate(out, conf, backup, current); err != nil {
 		return err
 	}
+	keepSchedulers(&backup.State.Documents, current)
 	if err := f.confirm(out, current, backup.State.Documents.List()); err != nil {
 		return err
 	}
@@ -116,6 +117,15 @@ func (f restoreFlags) addPrivate(out io.Writer, conf *config.Master, backup regi
 		}
 	}
 	return nil
+}
+
+// keepSchedulers replaces a backup's list of job schedulers with the current one, if there is one. Their Raft group isn't restored, and
+// would drop the members that have joined since the backup.
+func keepSchedulers(restored *registry.Documents, current []document.Document) {
+	at := slices.IndexFunc(current, func(d document.Document) bool { return d.Key == replica.Schedulers })
+	if _, listed := restored.All[replica.Schedulers.String()]; listed && at >= 0 {
+		restored.All[replica.Schedulers.String()] = current[at]
+	}
 }
 
 func unseal(conf *config.Master, sealed []byte) (private []document.Document, err error) {
