@@ -19,7 +19,8 @@ import (
 // because the next command may be typed without sudo. The cluster works without either, so failures are only reported.
 func (m *Machine) signIn(ctx context.Context, r *record, name, secret string) {
 	caller := os.Getenv("SUDO_USER")
-	if !isRoot() || caller == "root" {
+	inRootsFolder := os.Getenv(savedlogin.FolderVariable) != "" && ownsLogins() // the caller has chosen where the login goes
+	if !isRoot() || caller == "root" || inRootsFolder {
 		caller = ""
 	}
 	if caller == "" || ownsLogins() { // with `sudo -E`, root's files would end up in the caller's home
