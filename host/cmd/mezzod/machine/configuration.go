@@ -218,14 +218,36 @@ func (m *Machine) checkOffer(r *record) error {
 // configure writes the daemons' configurations, and the lock files that pin their plugins.
 func (m *Machine) configure(ctx context.Context, r *record) error {
 	for _, d := range r.Kind.daemons() {
-		if err := writeFile(m.configFile(d), m.render(r, d), 0o644); err != nil {
+		if err := m.configureDaemon(ctx, r, d); err != nil {
 			return err
 		}
-		if d == scheduler {
+	}
+	return nil
+}
+
+func (m *Machine) configureDaemon(ctx context.Context, r *record, d daemon) error {
+	if err := writeFile(m.configFile(d), m.render(r, d), 0o644); err != nil || d == scheduler {
+		return err
+	}
+	if err := lockPlugins(ctx, m.configFile(d)); err != nil {
+		return fmt.Errorf("lock the plugins of %s: %w", m.configFile(d), err)
+	}
+	return nil
+}
+
+// replaceShipped writes the configurations again that have become the shipped ones, as they do if the package is removed and installed
+// again. With those, a daemon would serve the cluster's data on loopback, without logins.
+func (m *Machine) replaceShipped(ctx context.Context, r *record) error {
+	for _, d := range r.Kind.daemons() {
+		if text, err := os.ReadFile(m.configFile(d)); err != nil || !isShipped(d, text) {
 			continue
 		}
-		if err := lockPlugins(ctx, m.configFile(d)); err != nil {
-			return fmt.Errorf("lock the plugins of %s: %w", m.configFile(d), err)
+		m.say("%s is the package's file again. Writing this machine's, without the edits that you may have made.", m.configFile(d))
+		if err := m.services.stop(ctx, d); err != nil {
+			return err
+		}
+		if err := m.configureDaemon(ctx, r, d); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -178,6 +178,11 @@ func (m *Machine) resume(ctx context.Context, o Options, p procedure, r *record)
 // bringUp takes a machine from any state to serving, and then unlocks it.
 func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record, unlock func()) (Result, error) {
 	defer unlock()
+	if r.State != preparing {
+		if err := m.replaceShipped(ctx, r); err != nil {
+			return Result{}, err
+		}
+	}
 	stopped := slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.services.running(ctx, d) })
 	if err := checkPorts(r, stopped); err != nil {
 		return Result{}, err
