@@ -36,7 +36,7 @@ launch() {
 serve() { launch "$@"; until [ -s out$1 ]; do kill -0 ${command[$1]}; sleep 0.1; done; cat out$1; }
 signal() { on $1 sh -c "kill -$2 \$(cat /run/command.pid)"; wait ${command[$1]} || [ $2 = KILL ]; }
 # crash N kills the command and its daemons. Tasks survive.
-crash() { signal $1 KILL; while on $1 pgrep -r R,S,D '^mezzo(d|-jobs)$' >/dev/null; do sleep 0.05; done; }
+crash() { signal $1 KILL; while on $1 pgrep -r R,S,D -x 'mezzo(d|-jobs)' >/dev/null; do sleep 0.05; done; }
 # refused PATTERN COMMAND needs the command to fail with a message.
 refused() {
 	if "${@:2}" >refusal 2>&1; then echo "no error from: ${*:2}"; cat refusal; return 1; fi
@@ -44,8 +44,8 @@ refused() {
 }
 eventually() { for ((end = SECONDS + 120; SECONDS < end; )); do eval "$1" >attempt 2>&1 && return; sleep 0.3; done; echo "never: $1"; cat attempt; return 1; }
 reset() { for n; do on $n mezzo cluster leave --dir $dir --force --yes >/dev/null; done; }
-trap 'status=$?; set +e; [ $status = 0 ] || { tail -n 20 log*; for n in ${!first[@]}; do on $n sh -c "tail -n 12 $dir/logs/*"; done; }; reset ${!first[@]}; exit $status' EXIT
-set -E; trap 'echo "line $LINENO has failed: $BASH_COMMAND"' ERR
+trap 'status=$?; set +e; [ $status = 0 ] || { tail -n 20 log*; for n in ${!first[@]}; do on $n sh -c "tail -n 5 $dir/logs/*"; done; }; reset ${!first[@]}; exit $status' EXIT
+set -E; trap '[ "$FUNCNAME" ] || echo "line $LINENO has failed" >&2' ERR
 `
 
 // One command gives a secure cluster whose administrator can run tasks and jobs. It starts the same cluster again, with the same tasks.
@@ -139,10 +139,16 @@ func TestFiveMachines(t *testing.T) {
 		for n in 4 5; do
 			address=$(on $n mezzo job status site | grep -om1 '10\.7\.0\.[0-9]*:[0-9]*')
 			on $n curl -fsS $address
-			[ -z "$(on $n grep -rlF -e "${token##*.}" $dir)" ]
+			if on $n grep -rlF -e "${token##*.}" $dir; then false; fi
 			on $n test ! -e $dir/cluster.key
 		done
 		[ $(as admin ps | grep -c 'site.*RUNNING') = 4 ]
+		on 5 mezzo job run - <<-END
+		job "lookup" {
+		  type = "batch"
+		  task { command = "getent hosts site.web.mezzo | grep 10.7.0" }
+		}
+		END
 		refused 'web' on 5 mezzo job status --team web site
 		eventually 'as admin status'
 
@@ -159,7 +165,7 @@ func TestFiveMachines(t *testing.T) {
 			done
 		done
 		refused 'alice' on 4 mezzo ps
-		refused 'alice' on 4 mezzo job status
+		refused 'wrong principal or secret' on 4 mezzo job status
 		on 5 mezzo job status site
 
 		echo the old leader returns, without a token
@@ -188,7 +194,32 @@ func TestFiveMachines(t *testing.T) {
 		refused 'no machine' as admin cluster leave m2 --yes
 		on 2 mezzo cluster leave --dir $dir --yes
 		eventually '[ $(as admin ps | grep -c "site.*RUNNING") = 4 ]'`,
-		`^14 commands$`, `^hello\nhello$`, `after: +2 of 2 healthy, 2 needed: none can fail`, `It is the leader`, `agent-[0-9a-f]+, is revoked`)
+		`^14 commands$`, `^hello\nhello$`, `lookup: run 1 succeeded`, `after: +2 of 2 healthy, 2 needed: none can fail`, `It is the leader`, `agent-[0-9a-f]+, is revoked`)
+}
+
+// When one of two masters is lost, the other continues alone, as docs/masters.md says. The lost machine can then join again.
+func TestClusterLosesItsMajority(t *testing.T) {
+	runLocal(t, nil, setupPrelude+`
+		boot 1; boot 2
+		serve 1 init
+		serve 2 join $(on 1 mezzo cluster token --master)
+		echo 'job "clock" {
+		  task { command = "sleep 1000" }
+		}' | on 1 mezzo job run -
+		crash 2
+		refused 'need this one for a majority' on 2 mezzo cluster leave --dir $dir --yes
+		signal 1 TERM
+		on 1 mezzo master recover --yes $dir/master.hcl
+		on 1 mezzo job scheduler recover $dir/jobs.hcl
+		serve 1 init
+		on 1 mezzo cluster leave 10.7.0.2 --yes
+		on 1 mezzo cluster leave m2 --yes
+		[ $(on 1 mezzo job scheduler members | grep -c 5056) = 1 ]
+		reset 2
+		serve 2 join $(on 1 mezzo cluster token --master)
+		eventually 'on 1 mezzo ps | grep "clock.*RUNNING"'
+		on 1 mezzo master list`,
+		`2 of 2 healthy`, `agent-[0-9a-f]+, is revoked`)
 }
 
 // Each mistake gets an error that says what to do, leaves no files, and doesn't use up the token.
@@ -241,7 +272,8 @@ func TestClusterBadInput(t *testing.T) {
 		echo an agent leaves without a login, and joins again
 		on 2 mezzo cluster leave --dir $dir --yes
 		wait ${command[2]}
-		[ $(on 1 mezzo agents | grep -c m2) = 0 ]
+		on 1 mezzo agents >agents
+		if grep m2 agents; then false; fi
 		on 2 mezzo cluster leave --dir $dir --yes
 		MEZZO_JOIN_TOKEN=$(on 1 mezzo cluster token) serve 2 join
 

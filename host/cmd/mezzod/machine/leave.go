@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -37,7 +36,7 @@ type Departure struct {
 // IsNamed reports whether this machine belongs to a cluster, under a host name or an address.
 func (m *Machine) IsNamed(name string) bool {
 	r, _ := m.load() // then it's none of this machine's names
-	return r != nil && slices.Contains(r.hosts(), name)
+	return r != nil && (name == r.Hostname || name == r.Address)
 }
 
 // Leave ends this machine's tasks, takes it out of its cluster, stops its daemons, and sets its files aside.
@@ -86,11 +85,11 @@ func (m *Machine) planLeave(ctx context.Context, r *record, force bool) (string,
 	lines := []string{fmt.Sprintf("%s (%s) leaves its cluster.", r.Hostname, r.Address)}
 	switch {
 	case force:
-		lines = append(lines, fmt.Sprintf("The cluster isn't asked. If it still exists, also run `mezzo cluster leave %s` there.", r.Hostname))
+		lines = append(lines, fmt.Sprintf("The cluster isn't asked. If it still exists, also run `mezzo cluster leave %s` there.", r.Hostname)+m.majorityAdvice(r))
 	case r.State != preparing && r.State != left:
 		effect, err := m.askCluster(ctx, r)
 		if err != nil {
-			return "", fmt.Errorf("%w. Nothing changed. To reset this machine without the cluster, pass --force", err)
+			return "", fmt.Errorf("%w. Nothing changed.%s To reset this machine without the cluster, pass --force", err, m.majorityAdvice(r))
 		}
 		lines = append(lines, effect...)
 	}
@@ -99,6 +98,14 @@ func (m *Machine) planLeave(ctx context.Context, r *record, force bool) (string,
 		lines = append(lines, "No task can use its volumes anymore: "+strings.Join(volumes, ", ")+".")
 	}
 	return strings.Join(append(lines, "Nothing is deleted: its configuration, data and volumes move into folders named "+asideMark+"DATE."), "\n"), nil
+}
+
+// majorityAdvice warns of resetting a master that has a vote. It's empty if the machine knows of no other master.
+func (m *Machine) majorityAdvice(r *record) string {
+	if r.Kind != MasterKind || r.State == preparing || len(m.knownMasters(r)) < 2 {
+		return ""
+	}
+	return " If the other masters need this one for a majority, start it with " + m.command("join") + ", and leave without --force."
 }
 
 // askCluster returns what happens in the cluster, and notes where the masters are now.
@@ -190,7 +197,10 @@ func (m *Machine) deregister(ctx context.Context, r *record) error {
 		return err
 	}
 	defer c.Close()
-	return removeFromGroups(ctx, c, r.at(raftPort))
+	if err := removeScheduler(ctx, c, r.scheduler().Raft); err != nil {
+		return err
+	}
+	return removeMaster(ctx, c, r.at(raftPort))
 }
 
 // clear stops the daemons of a machine that has left, and sets its files aside. The record goes last.

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 )
 
 // Kind says which daemons a machine runs.
@@ -86,8 +88,13 @@ type record struct {
 // at returns the host:port of one of the machine's listeners.
 func (r *record) at(p port) string { return net.JoinHostPort(r.Address, strconv.Itoa(r.Port+int(p))) }
 
-// hosts returns the names under which others know the machine.
-func (r *record) hosts() []string { return slices.Compact([]string{r.Address, r.Hostname}) }
+// hosts returns the names in a master's certificate. It leaves out a host name that no certificate can have.
+func (r *record) hosts() []string {
+	if r.Hostname == r.Address || (certificate.Machine{r.Hostname}).Check() != nil {
+		return []string{r.Address}
+	}
+	return []string{r.Address, r.Hostname}
+}
 
 func (m *Machine) recordFile() string { return filepath.Join(m.config, "machine.json") }
 

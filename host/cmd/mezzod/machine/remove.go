@@ -21,10 +21,14 @@ import (
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
+// byHostname is advice for when a name matches no agent.
+const byHostname = "The masters know an unreachable agent only by its host name and its ID, not by its address."
+
 // target is what the cluster has of one machine. It has several agents if it has come back under new IDs.
 type target struct {
-	masters []raftstore.Member
-	agents  []members.Holder
+	masters    []raftstore.Member
+	schedulers []team.Address
+	agents     []members.Holder
 }
 
 // Remove takes another machine out of the cluster, whether it's running or not. The name is its host name, its address, or the ID of its
@@ -51,15 +55,20 @@ func Remove(ctx context.Context, c *client.Client, name string, o LeaveOptions) 
 			return Departure{}, err
 		}
 	}
+	for _, s := range t.schedulers {
+		if err := removeScheduler(ctx, c, s.Raft); err != nil {
+			return Departure{}, err
+		}
+	}
 	for _, m := range t.masters {
-		if err := removeFromGroups(ctx, c, m.Raft); err != nil {
+		if err := removeMaster(ctx, c, m.Raft); err != nil {
 			return Departure{}, err
 		}
 	}
 	return Departure{Changed: true}, nil
 }
 
-// survey returns all masters and agents.
+// survey returns all masters, job schedulers and agents.
 func survey(ctx context.Context, c *client.Client) (all target, _ error) {
 	if err := c.GetJSON(ctx, nil, "/masters", &all.masters); err != nil {
 		return all, fmt.Errorf("list the masters: %w", err)
@@ -67,7 +76,9 @@ func survey(ctx context.Context, c *client.Client) (all target, _ error) {
 	if err := c.GetJSON(ctx, nil, members.CertificatesPath, &all.agents); err != nil {
 		return all, fmt.Errorf("list the agents: %w", err)
 	}
-	return all, nil
+	listed, err := editSchedulers(ctx, c, "list the job schedulers", slices.Clone) // without a change, it only reads
+	all.schedulers = listed.Schedulers
+	return all, err
 }
 
 func hostOf(address string) string {
@@ -82,6 +93,12 @@ func (t target) find(name string) (found target, _ error) {
 			found.masters = append(found.masters, m)
 		}
 	}
+	for _, s := range t.schedulers {
+		host := hostOf(s.Raft)
+		if host == name || slices.ContainsFunc(found.masters, func(m raftstore.Member) bool { return hostOf(m.Raft) == host }) {
+			found.schedulers = append(found.schedulers, s)
+		}
+	}
 	certificates := map[string]bool{}
 	for _, a := range t.agents {
 		// The cluster knows only the host name of an unreachable agent.
@@ -92,8 +109,8 @@ func (t target) find(name string) (found target, _ error) {
 		}
 	}
 	switch {
-	case len(found.masters)+len(found.agents) == 0:
-		return found, fmt.Errorf("the cluster has no machine %q; `mezzo status` and `mezzo agents` show the names", name)
+	case len(found.masters)+len(found.schedulers)+len(found.agents) == 0:
+		return found, fmt.Errorf("the cluster has no machine %q. %s", name, byHostname)
 	case len(found.masters) > 1 || len(certificates) > 1:
 		return found, fmt.Errorf("%q stands for several machines; pass an address, or the ID of an agent: %s", name, found)
 	}
@@ -105,6 +122,9 @@ func (t target) String() string {
 	var names []string
 	for _, m := range t.masters {
 		names = append(names, "the master at "+hostOf(m.Raft))
+	}
+	for _, s := range t.schedulers {
+		names = append(names, "the job scheduler at "+hostOf(s.Raft))
 	}
 	for _, a := range t.agents {
 		names = append(names, fmt.Sprintf("the agent %s (%s)", a.ID, cmp.Or(hostOf(a.Address), "unreachable")))
@@ -122,7 +142,7 @@ func (t target) plan(ctx context.Context, c *client.Client, name string) (string
 		lines = append(lines, effect...)
 	}
 	if len(t.agents) == 0 {
-		return strings.Join(lines, "\n"), nil
+		return strings.Join(append(lines, "No agent is known by this name. "+byHostname), "\n"), nil
 	}
 	if certificate := t.agents[0].Certificate; isRevocable(certificate) {
 		lines = append(lines, "The certificate of its agent, "+certificate+", is revoked.")
@@ -185,11 +205,8 @@ func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]st
 	}, nil
 }
 
-// removeFromGroups takes the master with a Raft address, and the job scheduler on its machine, out of their Raft groups.
-func removeFromGroups(ctx context.Context, c *client.Client, raft string) error {
-	if err := removeScheduler(ctx, c, schedulerBeside(raft)); err != nil {
-		return err
-	}
+// removeMaster takes the master with a Raft address out of the masters' group.
+func removeMaster(ctx context.Context, c *client.Client, raft string) error {
 	// If the leader changes meanwhile, the next one may find that the master has already left.
 	if err := c.PostJSON(ctx, nil, leavePath(raft), &raftstore.Plan{}); err != nil && !isGone(err) {
 		return fmt.Errorf("remove the master at %s: %w", raft, err)
@@ -197,13 +214,7 @@ func removeFromGroups(ctx context.Context, c *client.Client, raft string) error 
 	return nil
 }
 
-// schedulerBeside returns the Raft address that `init` and `join` give the scheduler on a master's machine.
-func schedulerBeside(raft string) string {
-	host, text, _ := net.SplitHostPort(raft)
-	number, _ := net.LookupPort("tcp", text)
-	return (&record{Settings: Settings{Address: host, Port: number - int(raftPort)}}).at(groupPort)
-}
-
+// removeScheduler takes the job scheduler with a Raft address out of the schedulers' group. It may be stopped only afterward.
 func removeScheduler(ctx context.Context, c *client.Client, raft string) error {
 	remaining, err := editSchedulers(ctx, c, "remove scheduler "+raft, func(listed []team.Address) []team.Address {
 		return slices.DeleteFunc(listed, func(a team.Address) bool { return a.Raft == raft && len(listed) > 1 })

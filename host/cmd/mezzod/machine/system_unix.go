@@ -3,6 +3,7 @@
 package machine
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"syscall"
@@ -15,12 +16,12 @@ func checkSystem() error { return nil }
 
 // tryLock locks a file until it's closed. It returns false if somebody else has a lock on it.
 func tryLock(f *os.File) bool {
-	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != syscall.EWOULDBLOCK
+	return !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
 // tryShare is like tryLock, but several callers can have the lock together.
 func tryShare(f *os.File) bool {
-	return syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) != syscall.EWOULDBLOCK
+	return !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
 // runAs makes a command run with the rights of another user.
