@@ -58,7 +58,7 @@ type Enrollment struct {
 	ClusterKey  []byte `json:"cluster_key,omitempty"`
 }
 
-// Departure asks to revoke an agent's certificate. The certificate request proves that the sender has its key.
+// Departure asks to revoke an enrolled agent's certificate. The certificate request proves that the sender has its key.
 type Departure struct {
 	Certificate []byte `json:"certificate"`
 	CSR         []byte `json:"csr"`
@@ -182,6 +182,9 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	csr, err := parseCSR(d.CSR)
 	if err == nil {
 		cert, err = g.Authority.authentic(d.Certificate, csr)
+	}
+	if err == nil && !isEnrolled(cert) { // such an agent keeps its token, so it could fill the document with any number of names
+		err = errors.New("only a machine that `mezzo cluster join` has added can revoke its own certificate")
 	}
 	if err != nil {
 		answer(w, nil, refusal{err})
