@@ -11,12 +11,19 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
+
+// secretInterval is the shortest time between two changes of a user's own secret. Each one rewrites the logins, so without a pause, a
+// user could make every administrator's write fail with a conflict, including the one that removes that user.
+const secretInterval = time.Second
 
 // ErrNotSharedUser means that a request doesn't have the name and the secret of a user in the shared logins.
 var ErrNotSharedUser = errors.New("only a user from 'mezzo user list' can change their secret, and they must send the current one")
@@ -29,6 +36,7 @@ type Shared struct {
 	schedulerKeys func() []string
 	guesses       *guesses
 	hashes        hashChecker
+	replacing     turn.Lines // by user
 }
 
 // NewShared returns an authenticator that follows a master's documents. It also accepts the secrets that job schedulers derive from
@@ -109,6 +117,12 @@ func (s *Shared) ReplaceSecret(r *http.Request, next user.Hash) error {
 	if err != nil {
 		return ErrNotSharedUser
 	}
+	admit.From(r.Context()).Pause()
+	done, err := s.replacing.Take(r.Context(), name, 1)
+	if err != nil {
+		return err
+	}
+	defer time.AfterFunc(secretInterval, done)
 	stored := s.documents.Get(replica.Logins)
 	logins, _ := s.logins.Get() // if this is newer than stored, the write fails
 	if !bytes.Equal(logins.Users[name].Hash.Sum, u.Hash.Sum) {

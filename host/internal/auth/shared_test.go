@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/team"
@@ -123,6 +125,24 @@ func TestSlowHashesAreRare(t *testing.T) {
 	next := user.SlowHash("next")
 	putDocument(t, s, replica.Logins, user.Logins{Users: map[string]user.User{"alice": {Hash: next}}})
 	check("alice", "chosen", ErrCantAuthenticate)
+}
+
+func TestAUserCantKeepTheLoginsChanging(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		same := user.User{Hash: user.QuickHash("secret")}
+		s, began := newSharedWith(t, map[string]user.User{"alice": same, "bob": same}), time.Now()
+		for _, c := range []struct {
+			name string
+			at   time.Duration
+		}{{"alice", 0}, {"bob", 0}, {"alice", secretInterval}, {"alice", 2 * secretInterval}} {
+			err := s.ReplaceSecret(sentBy(t.Context(), c.name, "secret"), same.Hash)
+			if at := time.Since(began); !errors.Is(err, replica.ErrNoLeader) || at != c.at {
+				t.Errorf("%s: got %v after %s, want a write after %s", c.name, err, at, c.at)
+			}
+		}
+		time.Sleep(secretInterval)
+	})
 }
 
 func TestSharedUsersArentGuessingAtTheFile(t *testing.T) {
