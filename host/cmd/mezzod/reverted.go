@@ -7,7 +7,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/team"
@@ -51,6 +53,10 @@ func revertedDocument(now, then document.Document) (lines []string) {
 		lines = revertedUsers(decodedOrZero[user.Logins](now), decodedOrZero[user.Logins](then))
 	case key == replica.Teams:
 		lines = revertedTeams(decodedOrZero[team.Document](now), decodedOrZero[team.Document](then))
+	case key == join.RevokedKey:
+		lines = revertedRevocations(decodedOrZero[join.Revocations](now), decodedOrZero[join.Revocations](then))
+	case key == join.TokensKey:
+		lines = revertedTokens(decodedOrZero[join.Tokens](now), decodedOrZero[join.Tokens](then))
 	case key.Name == policyset.Document && then.Version > 0:
 		lines = []string{fmt.Sprintf("the policies of the authorizer %s go back to those in the backup", key.Owner)}
 	}
@@ -110,6 +116,29 @@ func revertedTeams(now, then team.Document) []string {
 			if !reflect.DeepEqual(is, was) {
 				lines = append(lines, fmt.Sprintf("team %s gets its earlier rights and settings back", name))
 			}
+		}
+	}
+	return lines
+}
+
+func revertedRevocations(now, then join.Revocations) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(now.Agents)) {
+		if _, revoked := then.Agents[name]; !revoked {
+			lines = append(lines, fmt.Sprintf("agent %s has left or was revoked, and can connect again", name))
+		}
+	}
+	return lines
+}
+
+func revertedTokens(now, then join.Tokens) (lines []string) {
+	for _, id := range keysOfBoth(now.ByID, then.ByID) {
+		is, exists := now.ByID[id]
+		switch was, existed := then.ByID[id]; {
+		case !existed:
+			lines = append(lines, fmt.Sprintf("join token %s is newer than the backup, and is lost", id))
+		case was.Revoked || time.Now().After(was.Expires):
+		case !exists || is.Revoked || len(is.UsedBy) > len(was.UsedBy):
+			lines = append(lines, fmt.Sprintf("join token %s was used or revoked, and can be used again", id))
 		}
 	}
 	return lines
