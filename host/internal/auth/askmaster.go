@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -41,7 +41,7 @@ func (a AskMaster) Authenticate(r *http.Request) (Principal, error) {
 // identify returns an error that is ErrCantAuthenticate unless the masters have refused the credentials.
 func (a AskMaster) identify(ctx context.Context, remote, credentials string) (signin.Identity, error) {
 	who, err := a.checker.Identify(ctx, remote, credentials)
-	refusal, refused := errors.AsType[rest.Error](err)
+	refusal, refused := errors.AsType[server.Error](err)
 	switch {
 	case err == nil && who.Principal == "":
 		return who, errors.New("the agent asks the masters who its callers are, but they have no authentication block")

@@ -16,16 +16,10 @@ import (
 )
 
 // Error is an error with an HTTP status.
-type Error struct {
-	Status int
-	Text   string
-}
+type Error = server.Error
 
 // NewError returns an Error.
-func NewError(status int, text string) error { return Error{Status: status, Text: text} }
-
-// Error returns the text, without the status.
-func (e Error) Error() string { return e.Text }
+func NewError(status int, text string) error { return server.NewError(status, text) }
 
 // Limit enforces the limits of every daemon, in this API's words. plain reports whether a GET is a plain read, as for server.AllowHalfClose.
 func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
-	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -87,7 +87,7 @@ func (c *Checker) describeCaller(ctx context.Context, credentials string) (*http
 // Serve passes a request below /auth on to the master.
 func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Path != path.Clean(r.URL.Path) { // escaped dots must not lead to the master's other endpoints
-		return rest.NewError(http.StatusNotFound, "not found")
+		return server.NewError(http.StatusNotFound, "not found")
 	}
 	if r.Method == http.MethodDelete {
 		defer c.forget(sessionScheme + cookieOf(r, origin.SessionCookie))
@@ -99,7 +99,7 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 		return fmt.Errorf("%w: no master can sign you in: %w", c.Unavailable, err)
 	}
 	if r.URL.Path != SessionPath && master.Scheme == "https" && !origin.Secure(r) { // the master would have the provider return to https
-		return rest.NewError(http.StatusBadRequest, "the masters use TLS, so single sign-on needs it here too: set the scheduler's cert_file and key_file")
+		return server.NewError(http.StatusBadRequest, "the masters use TLS, so single sign-on needs it here too: set the scheduler's cert_file and key_file")
 	}
 	out, rename := signInRequest(ctx, r, master)
 	answer, err := c.Transport.RoundTrip(out)

@@ -24,7 +24,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/password"
-	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -114,7 +113,7 @@ func (c *Checker) Authenticate(r *http.Request) (Identity, error) {
 	who, err := c.Identify(r.Context(), r.RemoteAddr, r.Header.Get("Authorization"))
 	// The name matters because a web page can make its own name point to this machine.
 	if err == nil && who.Principal == "" && !c.Insecure && (!IsLoopback(r.RemoteAddr) || !IsLoopback(r.Host)) {
-		err = rest.NewError(http.StatusForbidden, "the masters have no authentication, so the scheduler accepts only requests to localhost")
+		err = server.NewError(http.StatusForbidden, "the masters have no authentication, so the scheduler accepts only requests to localhost")
 	}
 	return who, err
 }
@@ -128,7 +127,7 @@ func IsLoopback(address string) bool {
 // Identify returns who has some credentials, which are the value of an Authorization header. remote is the address of their sender.
 func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Identity, error) {
 	if len(credentials) > MaxCredentials {
-		return Identity{}, rest.NewError(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("credentials can have %d KiB", MaxCredentials>>10))
+		return Identity{}, server.NewError(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("credentials can have %d KiB", MaxCredentials>>10))
 	}
 	if known := c.recall(credentials); known.valid() {
 		if time.Since(known.asked) < identityTime {
@@ -210,9 +209,9 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 	if who.Principal == "" && (who.Required == nil || *who.Required) {
 		c.identities.Remove(key)
 		if who.Unavailable {
-			return who, rest.NewError(http.StatusServiceUnavailable, who.Problem)
+			return who, server.NewError(http.StatusServiceUnavailable, who.Problem)
 		}
-		return who, rest.NewError(http.StatusUnauthorized, who.Problem)
+		return who, server.NewError(http.StatusUnauthorized, who.Problem)
 	}
 	if !c.Remember(who) { // anybody may have an account with the masters' identity provider, and could push out the credentials that matter
 		c.identities.Remove(key)
