@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
 )
 
@@ -43,7 +43,7 @@ policies of an existing configuration. In a cluster with shared policies, push a
 
 // use starts the authorizer and calls f with its tools and the absolute paths. If it takes longer than a second, use
 // prints what it is doing.
-func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *authorizer.Tools, paths []string) error) error {
+func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *policytools.Tools, paths []string) error) error {
 	if p.config == "" && len(paths) == 0 && !p.shared {
 		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}
 	}
@@ -61,7 +61,7 @@ func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(
 		told := time.AfterFunc(time.Second, func() { fmt.Fprintf(cmd.ErrOrStderr(), "%s...\n", doing) })
 		defer told.Stop()
 	}
-	return authorizer.WithTools(cmd.Context(), spec, func(t *authorizer.Tools) error { return f(cmd.Context(), t, absolute) }, documents...)
+	return policytools.WithTools(cmd.Context(), spec, func(t *policytools.Tools) error { return f(cmd.Context(), t, absolute) }, documents...)
 }
 
 var toolsFolder = regexp.MustCompile(`/\S*/` + policyset.ToolsFolder + `/`)

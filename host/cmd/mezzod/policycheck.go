@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -42,7 +42,7 @@ variables and imports, and rules that make requests slow.
 Exit codes: 0 no errors, 1 errors (or warnings, with --strict), 2 invalid usage.`,
 		Example: "  mezzo policy check ./policies\n  mezzo policy check --strict --config /etc/mezzo/master.hcl",
 		RunE: func(cmd *cobra.Command, paths []string) error {
-			return p.use(cmd, paths, "Checking policies", func(ctx context.Context, t *authorizer.Tools, paths []string) error {
+			return p.use(cmd, paths, "Checking policies", func(ctx context.Context, t *policytools.Tools, paths []string) error {
 				findings, err := t.Check(ctx, contract.CheckRequest{Paths: paths})
 				if err != nil {
 					return err

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
@@ -80,7 +80,7 @@ func (c *policyCluster) authorizerName(ctx context.Context) (policystore.Authori
 func (c *policyCluster) client() *client.Client { return &client.Client{Client: c.documents.Masters} }
 
 // withTools calls f with the tools of an authorizer to which these policies and teams have been sent. teams is empty if there are none.
-func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, teams []byte, f func(*authorizer.Tools) error) error {
+func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, teams []byte, f func(*policytools.Tools) error) error {
 	spec, _, err := toolsOf(c.config, true)
 	if err != nil {
 		return err
@@ -89,14 +89,14 @@ func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, team
 	if err != nil {
 		return err
 	}
-	return authorizer.WithTools(ctx, spec, f,
+	return policytools.WithTools(ctx, spec, f,
 		document.Document{Key: policystore.Authorizer(spec.Name).Key(), Version: 1, Audience: document.Cluster, Data: data},
 		document.Document{Key: replica.Teams, Version: 1, Audience: document.Cluster, Data: teams},
 	)
 }
 
 // checkSettings returns an error if the tools come from a configuration that ignores pushes. With --recover, nothing else can tell.
-func (c *policyCluster) checkSettings(t *authorizer.Tools) error {
+func (c *policyCluster) checkSettings(t *policytools.Tools) error {
 	text, err := t.Settings()
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -47,7 +47,7 @@ Exit codes: 0 success, 1 a test failed or coverage is below --min, 2 invalid usa
 			if least < 0 || least > 100 {
 				return cli.UsageError{Err: fmt.Errorf("--min must be from 0 to 100, not %v", least)}
 			}
-			return p.use(cmd, paths, "Running tests", func(ctx context.Context, t *authorizer.Tools, paths []string) error {
+			return p.use(cmd, paths, "Running tests", func(ctx context.Context, t *policytools.Tools, paths []string) error {
 				o.Paths = paths
 				report, err := t.Coverage(ctx, o)
 				if err != nil {

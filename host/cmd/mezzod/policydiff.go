@@ -13,7 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -59,7 +59,7 @@ func newPolicyDiff(p *policies) *cobra.Command {
 				return cli.UsageError{Err: fmt.Errorf("nothing to compare: pass a decision log, or leave out --no-tasks")}
 			}
 			p.shared = p.shared || !noTasks && p.config == "" && p.hasSharedTeams(cmd)
-			return p.use(cmd, args[:1], "Comparing", func(ctx context.Context, t *authorizer.Tools, paths []string) error {
+			return p.use(cmd, args[:1], "Comparing", func(ctx context.Context, t *policytools.Tools, paths []string) error {
 				d, err := policydiff.New(ctx, t, paths)
 				for i := 0; i < len(logs) && err == nil; i++ {
 					err = replayLog(ctx, d, logs[i], cmd.InOrStdin())

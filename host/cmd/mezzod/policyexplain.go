@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -44,7 +44,7 @@ Exit codes: 0 success, 1 failure (or request denied, with --fail-denied), 2 inva
 			if err != nil {
 				return err
 			}
-			return p.use(cmd, paths, "Evaluating policies", func(ctx context.Context, t *authorizer.Tools, paths []string) error {
+			return p.use(cmd, paths, "Evaluating policies", func(ctx context.Context, t *policytools.Tools, paths []string) error {
 				e, err := t.Explain(ctx, contract.ExplainOptions{Request: r, Paths: paths})
 				if err != nil {
 					return err

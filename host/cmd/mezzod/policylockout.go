@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/team"
@@ -22,7 +22,7 @@ import (
 var errLockOut = errors.New("this would lock you out")
 
 // checkLockOut returns errLockOut unless the tools' policies let somebody make the requests with which policies and teams are changed.
-func (c *policyCluster) checkLockOut(ctx context.Context, t *authorizer.Tools, who client.Identity) error {
+func (c *policyCluster) checkLockOut(ctx context.Context, t *policytools.Tools, who client.Identity) error {
 	needed := [][2]string{{http.MethodGet, "/plugins"}, {http.MethodGet, replica.Path}}
 	for _, key := range append(c.Keys(), replica.Teams) {
 		needed = append(needed, [2]string{http.MethodPost, replica.Path + "/" + key.String()})
@@ -90,5 +90,5 @@ func (c *policyCluster) checkTeams(ctx context.Context, teams []byte) error {
 	if err != nil {
 		return err
 	}
-	return c.withTools(ctx, c.Files, teams, func(t *authorizer.Tools) error { return c.checkLockOut(ctx, t, who) })
+	return c.withTools(ctx, c.Files, teams, func(t *policytools.Tools) error { return c.checkLockOut(ctx, t, who) })
 }

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
@@ -21,7 +21,7 @@ func (x *push) review(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return x.cluster.withTools(ctx, x.files, teams.Data, func(t *authorizer.Tools) error {
+	return x.cluster.withTools(ctx, x.files, teams.Data, func(t *policytools.Tools) error {
 		if err := x.verify(ctx, t); err != nil {
 			return err
 		}
@@ -40,7 +40,7 @@ func (x *push) review(ctx context.Context) error {
 }
 
 // verify checks the policies and runs their tests.
-func (x *push) verify(ctx context.Context, t *authorizer.Tools) error {
+func (x *push) verify(ctx context.Context, t *policytools.Tools) error {
 	if err := x.cluster.checkSettings(t); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (x *push) verify(ctx context.Context, t *authorizer.Tools) error {
 }
 
 // check shows the findings, and returns the number of warnings.
-func (x *push) check(ctx context.Context, t *authorizer.Tools) (warnings int, _ error) {
+func (x *push) check(ctx context.Context, t *policytools.Tools) (warnings int, _ error) {
 	findings, err := t.Check(ctx, contract.CheckRequest{})
 	if err != nil {
 		return 0, err
@@ -105,7 +105,7 @@ func (x *push) showFiles() {
 }
 
 // compare shows what `mezzo policy diff` would.
-func (x *push) compare(ctx context.Context, t *authorizer.Tools) error {
+func (x *push) compare(ctx context.Context, t *policytools.Tools) error {
 	tasks := !x.cluster.recovering
 	d, err := policydiff.New(ctx, t, nil)
 	for i := 0; i < len(x.logs) && err == nil; i++ {

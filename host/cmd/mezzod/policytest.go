@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -47,7 +47,7 @@ Exit codes: 0 all tests passed, 1 a test failed or there are no tests, 2 invalid
 			if err != nil {
 				return err
 			}
-			return p.use(cmd, paths, "Running tests", func(ctx context.Context, t *authorizer.Tools, paths []string) error {
+			return p.use(cmd, paths, "Running tests", func(ctx context.Context, t *policytools.Tools, paths []string) error {
 				o.Paths = paths
 				report, err := t.Test(ctx, o)
 				if err != nil {

@@ -53,21 +53,21 @@ func (a *Authorizer) Authorize(ctx context.Context, r contract.Request) (contrac
 		return contract.Answer{}, a.plugin.Wrap(err)
 	}
 	answer := authorizerconv.AnswerFromProto(response)
-	if err := checkAnswer(a.plugin, r, &answer); err != nil {
+	if err := CheckAnswer(a.plugin, r, &answer); err != nil {
 		return contract.Answer{}, err
 	}
 	return answer, nil
 }
 
-// checkAnswer checks that an answer fits the request, and cuts off long reasons.
-func checkAnswer(p *plugin.Plugin, r contract.Request, answer *contract.Answer) error {
+// CheckAnswer checks that an answer fits the request, and cuts off long reasons.
+func CheckAnswer(p *plugin.Plugin, r contract.Request, answer *contract.Answer) error {
 	if want := max(1, len(r.Objects)); len(answer.Decisions) != want {
 		return p.Bug("%d decisions about %d objects", len(answer.Decisions), want)
 	}
 	for i := range answer.Decisions {
 		answer.Decisions[i].Reason = display.Excerpt(answer.Decisions[i].Reason, maxReason)
 	}
-	return checkRevision(p, answer.Revision)
+	return CheckRevision(p, answer.Revision)
 }
 
 // Filter asks for a predicate that tells which objects the subject may use with the action.
@@ -80,7 +80,7 @@ func (a *Authorizer) Filter(ctx context.Context, r contract.FilterRequest) (cont
 	if err != nil {
 		return contract.FilterAnswer{}, a.plugin.Bug("invalid filter: %w", err)
 	}
-	if err := checkRevision(a.plugin, answer.Revision); err != nil {
+	if err := CheckRevision(a.plugin, answer.Revision); err != nil {
 		return contract.FilterAnswer{}, err
 	}
 	answer.Why = display.Excerpt(answer.Why, maxReason)
@@ -111,7 +111,7 @@ func (a *Authorizer) emitAll(stream grpc.ServerStreamingClient[authorizerv1.Revi
 			return nil
 		}
 		revision := authorizerconv.RevisionFromProto(response)
-		if checkRevision(a.plugin, revision.ID) != nil {
+		if CheckRevision(a.plugin, revision.ID) != nil {
 			continue
 		}
 		revision.Problem = display.Excerpt(revision.Problem, maxProblem)
@@ -137,7 +137,8 @@ func (a *Authorizer) report(r contract.Revision) {
 	a.plugin.Report(fmt.Sprintf("new policies rejected; still using revision %s: %s", r.ID, r.Problem))
 }
 
-func checkRevision(p *plugin.Plugin, id string) error {
+// CheckRevision returns an error if a plugin has answered with an invalid revision.
+func CheckRevision(p *plugin.Plugin, id string) error {
 	if id == "" || len(id) > maxRevision {
 		return p.Bug("revision %.40q is empty or too long", id)
 	}

@@ -1,12 +1,14 @@
 //go:build unix
 
-package authorizer
+package policytools
 
 import (
 	"context"
 	"errors"
 	"math"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +20,38 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	authorizerv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authorizer/v1"
+	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
+
+var testPlugin string
+
+func TestMain(m *testing.M) { testbinary.Main(m, &testPlugin) }
+
+type config string
+
+func (c config) JSON(*pluginv1.Block) ([]byte, error) { return []byte(c), nil }
+func (c config) Explain(_ *pluginv1.Block, d []*pluginv1.Diagnostic) ([]string, error) {
+	return nil, errors.New(d[0].GetSummary())
+}
+func (c config) At(_ string, err error) error { return err }
+
+// running returns a plugin that runs until the test ends.
+func running(t *testing.T) *plugin.Plugin {
+	t.Helper()
+	h := plugin.New(plugin.Options{RuntimeDir: filepath.Join(testbinary.ShortDir(t), "run"), StopTimeout: time.Second})
+	s := toolsSpec(t, "good")
+	s.Timeout = 5 * time.Second
+	if err := h.Start(t.Context(), []plugin.Spec{s}, plugin.Strict); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(h.Stop)
+	return h.Of("authorizer")[0]
+}
+
+func request(principal string, objects int) contract.Request {
+	task := contract.Object{Kind: contract.TaskKind, Fields: map[string]any{"user": "root"}}
+	return contract.Request{Subject: contract.Subject{Principal: principal}, Action: contract.RunTask, Objects: slices.Repeat([]contract.Object{task}, objects)}
+}
 
 func toolsSpec(t *testing.T, mode string) plugin.Spec {
 	t.Helper()
@@ -130,7 +163,7 @@ func (s cannedTools) Coverage(context.Context, *authorizerv1.CoverageRequest, ..
 // Every kind of invalid answer is an error.
 func TestToolsAnswersAreChecked(t *testing.T) {
 	t.Parallel()
-	_, p, _ := start(t, "good", `{}`)
+	p := running(t)
 	long := strings.Repeat("x", 100_000)
 	test := func(r *authorizerv1.TestResult) cannedTools {
 		return cannedTools{test: &authorizerv1.TestResponse{Results: []*authorizerv1.TestResult{r}}}

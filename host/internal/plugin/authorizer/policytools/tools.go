@@ -1,4 +1,5 @@
-package authorizer
+// Package policytools calls an authorizer's optional tools for policy authors. Only commands import it, so it's no part of the daemons.
+package policytools
 
 import (
 	"context"
@@ -7,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -119,7 +121,7 @@ func (t *Tools) Explain(ctx context.Context, o contract.ExplainOptions) (contrac
 		return contract.Explanation{}, t.plugin.Wrap(err)
 	}
 	e := authorizerconv.ExplanationFromProto(response)
-	if err := checkAnswer(t.plugin, o.Request, &e.Answer); err != nil {
+	if err := authorizer.CheckAnswer(t.plugin, o.Request, &e.Answer); err != nil {
 		return contract.Explanation{}, err
 	}
 	if err := t.checkCount("trace lines", len(e.Trace)); err != nil {
