@@ -102,8 +102,18 @@ func (m *Machine) hasTasks() bool {
 	files, _ := filepath.Glob("/proc/[0-9]*/fd/*") // the pattern is valid
 	return slices.ContainsFunc(files, func(link string) bool {
 		target, _ := os.Readlink(link) // the process may have ended
-		return strings.HasPrefix(target, sandboxes+"/") && filepath.Base(target) == "stdout"
+		return strings.HasPrefix(target, sandboxes+"/") && filepath.Base(target) == "stdout" && sameFile(link, target)
 	})
+}
+
+// sameFile tells this machine's files from those that have the same path in another mount namespace.
+func sameFile(a, b string) bool {
+	first, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Stat(b)
+	return err == nil && os.SameFile(first, second)
 }
 
 // volumes returns the paths of the agent's local and persistent volumes, relative to its folder.

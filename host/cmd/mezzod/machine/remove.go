@@ -192,6 +192,13 @@ func leavePath(raft string) string { return "/masters/leave?master=" + url.Query
 // planMasterRemoval explains what the loss of the master with a Raft address does to the quorum. The leader refuses the last master, and
 // one that the majority needs.
 func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]string, error) {
+	// A leader that has just lost its majority would still approve. Policies may hide the list, but then the leader decides alone.
+	var all []raftstore.Member
+	if c.GetJSON(ctx, nil, "/masters", &all) == nil {
+		if summary, works := raftstore.Quorum(all); !works {
+			return nil, fmt.Errorf("the masters can't make changes (%s); start the missing ones, or see docs/masters.md#recover-from-a-lost-majority", summary)
+		}
+	}
 	var plan raftstore.Plan
 	switch err := c.PostJSON(ctx, nil, leavePath(raft)+"&dry_run=true", &plan); {
 	case isGone(err):
