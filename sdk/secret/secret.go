@@ -12,5 +12,16 @@ type Resolver interface {
 	Resolve(ctx context.Context, r ResolveRequest) ([]byte, error)
 }
 
+// TokenConsumer is a Resolver that signs in to its store as the task. The agent gets the task's identity token from the master, once
+// for each launch, and passes it in ResolveRequest.Token. If the policies refuse the task that audience, the launch fails.
+type TokenConsumer interface {
+	// Audience returns the audience of the tokens that the store accepts, or "" if the plugin wants no tokens.
+	Audience() string
+}
+
+// IdentityName is the name of the reference with which a task asks for an identity token. The key is the audience. The agent resolves
+// such references itself, so plugins never see them.
+const IdentityName = "mezzo:identity"
+
 // MaxValue is the most bytes that a secret can have.
 const MaxValue = 1 << 20

@@ -16,4 +16,7 @@ type ResolveRequest struct {
 	Framework string
 	Task      string
 	Container string
+	// The task's identity token, a JWT for the audience that the plugin declares. It's a credential, so never log it. It's empty if the
+	// plugin declares no audience, if the container belongs to no task, or if the agent is older than 0.2.0.
+	Token string
 }

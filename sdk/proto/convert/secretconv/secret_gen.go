@@ -20,6 +20,7 @@ func ResolveRequestToProto(x secret.ResolveRequest) *v1.ResolveRequest {
 		Framework: x.Framework,
 		Task:      x.Task,
 		Container: x.Container,
+		Token:     x.Token,
 	}
 }
 
@@ -33,5 +34,6 @@ func ResolveRequestFromProto(p *v1.ResolveRequest) secret.ResolveRequest {
 		Framework: p.GetFramework(),
 		Task:      p.GetTask(),
 		Container: p.GetContainer(),
+		Token:     p.GetToken(),
 	}
 }

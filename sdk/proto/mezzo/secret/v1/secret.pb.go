@@ -34,9 +34,12 @@ type ResolveRequest struct {
 	// The framework's principal. Trust it only if the masters authenticate frameworks.
 	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	// The IDs of what the container belongs to. Those that it doesn't have are empty.
-	Framework     string `protobuf:"bytes,5,opt,name=framework,proto3" json:"framework,omitempty"`
-	Task          string `protobuf:"bytes,6,opt,name=task,proto3" json:"task,omitempty"`
-	Container     string `protobuf:"bytes,7,opt,name=container,proto3" json:"container,omitempty"`
+	Framework string `protobuf:"bytes,5,opt,name=framework,proto3" json:"framework,omitempty"`
+	Task      string `protobuf:"bytes,6,opt,name=task,proto3" json:"task,omitempty"`
+	Container string `protobuf:"bytes,7,opt,name=container,proto3" json:"container,omitempty"`
+	// The task's identity token, a JWT for the audience that the plugin declares. It's a credential, so never log it. It's empty if the
+	// plugin declares no audience, if the container belongs to no task, or if the agent is older than 0.2.0.
+	Token         string `protobuf:"bytes,8,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -120,6 +123,13 @@ func (x *ResolveRequest) GetContainer() string {
 	return ""
 }
 
+func (x *ResolveRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
 // ResolveResponse has a secret.
 type ResolveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -170,7 +180,7 @@ var File_mezzo_secret_v1_secret_proto protoreflect.FileDescriptor
 
 const file_mezzo_secret_v1_secret_proto_rawDesc = "" +
 	"\n" +
-	"\x1cmezzo/secret/v1/secret.proto\x12\x0fmezzo.secret.v1\"\xb8\x01\n" +
+	"\x1cmezzo/secret/v1/secret.proto\x12\x0fmezzo.secret.v1\"\xce\x01\n" +
 	"\x0eResolveRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -178,7 +188,8 @@ const file_mezzo_secret_v1_secret_proto_rawDesc = "" +
 	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12\x1c\n" +
 	"\tframework\x18\x05 \x01(\tR\tframework\x12\x12\n" +
 	"\x04task\x18\x06 \x01(\tR\x04task\x12\x1c\n" +
-	"\tcontainer\x18\a \x01(\tR\tcontainer\"'\n" +
+	"\tcontainer\x18\a \x01(\tR\tcontainer\x12\x14\n" +
+	"\x05token\x18\b \x01(\tR\x05token\"'\n" +
 	"\x0fResolveResponse\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\fR\x05value2]\n" +
 	"\rSecretService\x12L\n" +
