@@ -7,7 +7,9 @@ package team
 import (
 	"crypto/rand"
 	"errors"
+	"maps"
 	"regexp"
+	"slices"
 )
 
 // Document is the content of mezzo/teams. It has the shape of the shipped policies' data.json.
@@ -30,6 +32,12 @@ type Team struct {
 	ID string `json:"id,omitempty"`
 	// Members may use the team's jobs. They are principals, or groups as "group:NAME".
 	Members []string `json:"members,omitempty"`
+	// Owners are members who may also kill the team's tasks and delete its volumes.
+	Owners []string `json:"owners,omitempty"`
+	// Viewers are like Members, but may only see jobs and read logs.
+	Viewers []string `json:"viewers,omitempty"`
+	// Deployers has the names of the jobs that a principal or group may deploy. A name that ends with * is a prefix.
+	Deployers map[string][]string `json:"deployers,omitempty"`
 	// Balancers are like Members, but may only get endpoints.
 	Balancers []string `json:"balancers,omitempty"`
 	// DNS shows the addresses of the team's jobs to all teams.
@@ -41,22 +49,29 @@ type Team struct {
 
 	// In the rights, a nil list is a missing key, which doesn't always mean the same as an empty list.
 
-	Roles           []string `json:"roles,omitzero"`
-	Users           []string `json:"users,omitzero"`
-	UserNamespaces  *bool    `json:"user_namespaces,omitempty"`
-	Volumes         []string `json:"volumes,omitzero"`
-	VolumeOptions   []string `json:"volume_options,omitzero"`
-	VolumeRoles     []string `json:"volume_roles,omitzero"`
-	HostPaths       []string `json:"host_paths,omitzero"`
-	Images          []string `json:"images,omitzero"`
-	Networks        []string `json:"networks,omitzero"`
-	Limits          []string `json:"limits,omitzero"`
-	Capabilities    []string `json:"capabilities,omitzero"`
-	SeccompProfiles []string `json:"seccomp_profiles,omitzero"`
-	ViewerGroups    []string `json:"viewer_groups,omitzero"`
-	GPUs            bool     `json:"gpus,omitempty"`
-	Reserve         bool     `json:"reserve,omitempty"`
-	Shrink          bool     `json:"shrink,omitempty"`
+	Roles            []string `json:"roles,omitzero"`
+	Users            []string `json:"users,omitzero"`
+	UserNamespaces   *bool    `json:"user_namespaces,omitempty"`
+	Volumes          []string `json:"volumes,omitzero"`
+	VolumeOptions    []string `json:"volume_options,omitzero"`
+	VolumeRoles      []string `json:"volume_roles,omitzero"`
+	HostPaths        []string `json:"host_paths,omitzero"`
+	Images           []string `json:"images,omitzero"`
+	Networks         []string `json:"networks,omitzero"`
+	Limits           []string `json:"limits,omitzero"`
+	Capabilities     []string `json:"capabilities,omitzero"`
+	SeccompProfiles  []string `json:"seccomp_profiles,omitzero"`
+	ViewerGroups     []string `json:"viewer_groups,omitzero"`
+	Audiences        []string `json:"audiences,omitzero"`
+	CalicoNamespaces []string `json:"calico_namespaces,omitzero"`
+	GPUs             bool     `json:"gpus,omitempty"`
+	Reserve          bool     `json:"reserve,omitempty"`
+	Shrink           bool     `json:"shrink,omitempty"`
+}
+
+// People returns the team's owners, members, viewers and deployers, as principals and groups. The policies decide what each may do.
+func (t Team) People() []string {
+	return slices.Concat(t.Owners, t.Members, t.Viewers, slices.Sorted(maps.Keys(t.Deployers)))
 }
 
 // Default is the name of a new cluster's first team.

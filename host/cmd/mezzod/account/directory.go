@@ -84,7 +84,7 @@ func isAdministrator(name string, u user.User, teams team.Document) bool {
 func teamsOf(name string, u user.User, teams team.Document) []string {
 	names := []string{}
 	for _, teamName := range slices.Sorted(maps.Keys(teams.Teams)) {
-		if teamName == name || (signin.Identity{Principal: name, Groups: u.Groups}).In(teams.Teams[teamName].Members) {
+		if teamName == name || (signin.Identity{Principal: name, Groups: u.Groups}).In(teams.Teams[teamName].People()) {
 			names = append(names, teamName)
 		}
 	}
@@ -100,7 +100,7 @@ func mentions(name string, teams team.Document) (places []string) {
 		places = append(places, "the monitors")
 	}
 	for _, teamName := range slices.Sorted(maps.Keys(teams.Teams)) {
-		if t := teams.Teams[teamName]; slices.Contains(t.Members, name) || slices.Contains(t.Balancers, name) {
+		if t := teams.Teams[teamName]; slices.Contains(t.People(), name) || slices.Contains(t.Balancers, name) {
 			places = append(places, "team "+teamName)
 		}
 	}

@@ -17,6 +17,37 @@ import (
 // groupPrefix marks a group among principals.
 const groupPrefix = "group:"
 
+// checkValue returns the problems of a key's value, to which it takes a pointer.
+func checkValue(key string, value any) []error {
+	var problems []error
+	switch v := value.(type) {
+	case *string:
+		problems = append(problems, checkItem(key, *v))
+	case *[]string:
+		for _, item := range *v {
+			problems = append(problems, checkItem(key, item))
+		}
+	case *map[string][]string:
+		for _, deployer := range slices.Sorted(maps.Keys(*v)) {
+			problems = append(problems, checkItem(key, deployer), checkJobPatterns(deployer, (*v)[deployer]))
+		}
+	}
+	return slices.DeleteFunc(problems, func(err error) bool { return err == nil })
+}
+
+// checkJobPatterns returns an error unless the shipped policies understand a deployer's list.
+func checkJobPatterns(deployer string, patterns []string) error {
+	if len(patterns) == 0 {
+		return fmt.Errorf(`%q has no jobs; list their names, or "*" for all`, deployer)
+	}
+	for _, pattern := range patterns {
+		if pattern == "" || strings.ContainsAny(strings.TrimSuffix(pattern, "*"), "*?[]{} ") {
+			return fmt.Errorf(`%q must be a job's name, or the beginning of a name followed by *, such as "shop-*"`, pattern)
+		}
+	}
+	return nil
+}
+
 // checkItem returns an error if a string can't be the value of a key, or an item in its list.
 func checkItem(key, item string) error {
 	if item == "" || item == groupPrefix || item != strings.TrimSpace(item) || strings.ContainsFunc(item, func(r rune) bool { return !unicode.IsPrint(r) }) {

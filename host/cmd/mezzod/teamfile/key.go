@@ -3,7 +3,9 @@ package teamfile
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -48,6 +50,10 @@ func literal(value any) string {
 		if v != nil {
 			return list(v)
 		}
+	case map[string][]string:
+		if len(v) > 0 {
+			return lists(v)
+		}
 	default:
 		panic(fmt.Sprintf("a team has a key of the type %T", value))
 	}
@@ -60,6 +66,14 @@ func list(items []string) string {
 		quoted[n] = quote(item)
 	}
 	return "[" + strings.Join(quoted, ", ") + "]"
+}
+
+func lists(byKey map[string][]string) string {
+	var entries []string
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		entries = append(entries, quote(key)+" = "+list(byKey[key]))
+	}
+	return "{ " + strings.Join(entries, ", ") + " }"
 }
 
 // quote returns a string in HCL, where ${ and %{ would begin a template.

@@ -83,25 +83,27 @@ func (p *parser) decode(a *hcl.Attribute, into any) {
 		return
 	}
 	if problems := gohcl.DecodeExpression(a.Expr, p.context, into); problems.HasErrors() {
-		if _, isList := into.(*[]string); isList && problems[0].Summary == "Unsuitable value type" {
-			p.report(a.Range, `%s must be a list of strings, such as ["one", "two"]`, a.Name)
-		} else {
-			p.problems = append(p.problems, problems[0])
-		}
+		p.reportUnreadable(a, into, problems[0])
 		return
 	}
-	var items []string
-	switch v := into.(type) {
-	case *[]string:
-		items = *v
-	case *string:
-		items = []string{*v}
+	for _, err := range checkValue(a.Name, into) {
+		p.report(a.Range, "%s: %v", a.Name, err)
 	}
-	for _, item := range items {
-		if err := checkItem(a.Name, item); err != nil {
-			p.report(a.Range, "%s: %v", a.Name, err)
+}
+
+// reportUnreadable shows an example if an attribute has the wrong type.
+func (p *parser) reportUnreadable(a *hcl.Attribute, into any, problem *hcl.Diagnostic) {
+	if problem.Summary == "Unsuitable value type" {
+		switch into.(type) {
+		case *[]string:
+			p.report(a.Range, `%s must be a list of strings, such as ["one", "two"]`, a.Name)
+			return
+		case *map[string][]string:
+			p.report(a.Range, `%s must have a list of jobs for each principal, such as { ci = ["shop", "shop-*"] }`, a.Name)
+			return
 		}
 	}
+	p.problems = append(p.problems, problem)
 }
 
 func (p *parser) readFile(body hcl.Body) {

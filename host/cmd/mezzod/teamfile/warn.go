@@ -22,7 +22,7 @@ func (p *Plan) warn(f *File, c Cluster) {
 	p.warnOfLogins(slices.Concat(f.Admins, f.Monitors), c.Users)
 	for _, name := range slices.Sorted(maps.Keys(f.Teams)) {
 		t := f.Teams[name]
-		p.warnOfLogins(slices.Concat(t.Members, t.Balancers), c.Users)
+		p.warnOfLogins(slices.Concat(t.People(), t.Balancers), c.Users)
 		p.warnOfOverlaps(name, c.Teams.Teams[name])
 		if slices.Contains(c.Users, name) {
 			p.Warnf("the user %s has the name of a team, and so has all of that team's rights; unless a framework needs that login, rename the team or remove the user", name)
