@@ -81,6 +81,8 @@ type connection struct {
 	written chan *linkv1.DocumentsWritten
 	// subscriber is nil unless both ends have documents.
 	subscriber *Subscriber
+	// tokens is nil if the master signs none.
+	tokens *slots[*linkv1.TokenAnswer]
 }
 
 // next returns the next message to send, errEmpty or errFinished.
@@ -260,6 +262,9 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 		s.subscriber, s.written = c.subscriber, make(chan *linkv1.DocumentsWritten, 1)
 		defer c.subscriber.use(nil)
 	}
+	if slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Tokens) {
+		s.tokens = newSlots[*linkv1.TokenAnswer](maxTokenRequests)
+	}
 	out := &sender{conn: conn, next: s.next, fail: cancel, quiet: heartbeat}
 	s.control.wake, s.data.wake = out.wake, out.wake
 	out.start()
@@ -356,6 +361,10 @@ func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error 
 		}
 		if open := msg.GetOpenTunnel(); open != nil {
 			go c.tunnel(ctx, s.master, open.GetTicket())
+			continue
+		}
+		if answer := msg.GetTokenAnswer(); answer != nil && s.tokens != nil {
+			s.tokens.deliver(answer.GetSlot(), answer)
 			continue
 		}
 		if s.subscriber != nil && s.subscriber.receive(s, msg) {

@@ -5,9 +5,9 @@
 // Each message from an agent passes the master's gate. The rest is flow control: each direction has a bounded queue, and each end stops
 // reading while its state machine is behind.
 //
-// Shared documents travel on the same connection, past both state machines: see Server.Publish and Client.Subscribe. All that the package
-// knows about other messages is which ones can be dropped, merged or held back, and which one registers an agent. It may import the
-// generated messages, and nothing else from the host.
+// Shared documents and identity tokens travel on the same connection, past both state machines: see Server.Publish, Client.Subscribe and
+// Client.Token. All that the package knows about other messages is which ones can be dropped, merged or held back, and which one registers
+// an agent. It may import the generated messages, and nothing else from the host.
 package link
 
 import (

@@ -17,8 +17,7 @@ var errTunnelClosed = errors.New("the tunnel is closed")
 
 // asker is the agent's end of the questions in a tunnel.
 type asker struct {
-	free    chan byte
-	answers [maxAsking]chan answer
+	slots *slots[answer]
 }
 
 type answer struct {
@@ -26,40 +25,19 @@ type answer struct {
 	err  error
 }
 
-func newAsker() *asker {
-	a := &asker{free: make(chan byte, maxAsking)}
-	for slot := range byte(maxAsking) {
-		a.free <- slot
-		a.answers[slot] = make(chan answer, 1)
-	}
-	return a
-}
+func newAsker() *asker { return &asker{slots: newSlots[answer](maxAsking)} }
 
 func (a *asker) ask(ctx context.Context, t *tunnel, request string, question []byte) ([]byte, error) {
 	if size := 2 + len(request) + len(question); len(request) > math.MaxUint8 || size > linkv1.MaxMessage {
 		return nil, fmt.Errorf("a question of %d bytes is too long", size)
 	}
-	result := make(chan answer, 1)
-	select {
-	case slot := <-a.free:
-		go func() { // the slot is taken until the answer is here, even if nobody waits for it
-			_ = t.send(frameQuestion, append([]byte{slot, byte(len(request))}, request...), question) //nolint:gosec // checked above
-			select {
-			case got := <-a.answers[slot]:
-				result <- got
-			case <-t.ctx.Done():
-				result <- answer{err: errTunnelClosed}
-			}
-			a.free <- slot
-		}()
-	case <-ctx.Done():
+	got, err := a.slots.ask(ctx, t.ctx.Done(), answer{err: errTunnelClosed}, func(slot uint32) {
+		_ = t.send(frameQuestion, append([]byte{byte(slot), byte(len(request))}, request...), question) //nolint:gosec // checked above
+	})
+	if err != nil {
+		return nil, err
 	}
-	select {
-	case got := <-result:
-		return got.data, got.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return got.data, got.err
 }
 
 // answered reads an answer.
@@ -68,19 +46,17 @@ func (a *asker) answered(t *tunnel, kind byte, length int) error {
 	if err != nil {
 		return err
 	}
-	if kind != frameAnswer && kind != frameFailure || length == 0 || data[0] >= maxAsking {
+	if kind != frameAnswer && kind != frameFailure || length == 0 {
 		return invalidFrame(kind)
 	}
 	got := answer{data: bytes.Clone(data[1:])}
 	if kind == frameFailure {
 		got = answer{err: errors.New(string(data[1:]))}
 	}
-	select {
-	case a.answers[data[0]] <- got:
-		return nil
-	default:
+	if !a.slots.deliver(uint32(data[0]), got) {
 		return invalidFrame(kind)
 	}
+	return nil
 }
 
 // answerer is the master's end of the questions in a tunnel.

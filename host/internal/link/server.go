@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -26,8 +27,8 @@ import (
 type Handler interface {
 	// Connected reports a new agent. principal is its authenticated name, or empty.
 	Connected(conn, principal, address string, hello *linkv1.Hello)
-	// Queue reports any message other than Hello, CreditRequest and those about documents. It returns how much memory the message
-	// takes until the handler is done with it.
+	// Queue reports any message other than Hello, CreditRequest and those about documents and tokens. It returns how much memory the
+	// message takes until the handler is done with it.
 	Queue(conn string, msg *linkv1.ToMaster) (bytes int)
 	// Settle waits until the handler is done with the messages that it has received so far. Agents that send much wait for it.
 	Settle()
@@ -86,6 +87,9 @@ type conn struct {
 	// writing is set from a WriteDocuments until its answer, and written is when the last one began to commit.
 	writing atomic.Bool
 	written time.Time
+	// signing is how many requests for tokens wait for their answers, and signingRate limits how fast they get them.
+	signing     atomic.Int32
+	signingRate *rate.Limiter
 
 	mu sync.Mutex
 	// updates are the queued descriptions of frameworks, by the framework's id. It's nil while there are none, because maps don't shrink.
@@ -95,7 +99,7 @@ type conn struct {
 }
 
 func newConn(of *peer) *conn {
-	c := &conn{id: uuid.NewString(), peer: of}
+	c := &conn{id: uuid.NewString(), peer: of, signingRate: rate.NewLimiter(tokenRate, tokenBurst)}
 	c.data.shared = &of.queued
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c
@@ -216,7 +220,7 @@ func (s *Server) sendToExecutor(c *conn, msg *linkv1.ToAgent, bytes int) {
 func isReaction(m *linkv1.ToAgent) bool {
 	switch body := m.Body.(type) {
 	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused, *linkv1.ToAgent_Credit,
-		*linkv1.ToAgent_DocumentsWritten:
+		*linkv1.ToAgent_DocumentsWritten, *linkv1.ToAgent_TokenAnswer:
 		return true
 	case *linkv1.ToAgent_KillTask:
 		return body.KillTask.GetKilledBy() == linkv1.ByMaster
@@ -316,6 +320,9 @@ func (s *Server) open(c *conn) (*term, error) {
 	if s.documents != nil {
 		w.Capabilities = append(w.Capabilities, linkv1.Documents)
 	}
+	if _, signs := s.term.handler.(TokenHandler); signs {
+		w.Capabilities = append(w.Capabilities, linkv1.Tokens)
+	}
 	c.control.push(&linkv1.ToAgent{Epoch: s.term.epoch, Body: &linkv1.ToAgent_Welcome{Welcome: w}}, 0, maxQueuedBytes)
 	return s.term, nil
 }
@@ -352,6 +359,8 @@ func (c *conn) receive(s *Server, h Handler, r *receiver) bool {
 	switch msg.Body.(type) {
 	case *linkv1.ToMaster_ReadDocuments, *linkv1.ToMaster_WriteDocuments, *linkv1.ToMaster_Revisions:
 		return c.receiveShared(s, msg)
+	case *linkv1.ToMaster_TokenRequest:
+		return length <= maxTokenRequest && c.answerToken(s, h, msg.GetTokenRequest())
 	}
 	// Costly messages keep their seats until they're handled. That limits their memory, and how long calls wait behind them.
 	costly := length > shortMessage || msg.GetRegister() != nil

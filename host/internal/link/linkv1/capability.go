@@ -20,5 +20,8 @@ const NewAddresses = "new-addresses"
 // Documents is the capability in Welcome of masters that accept ReadDocuments, WriteDocuments and Revisions.
 const Documents = "documents"
 
+// Tokens is the capability in Welcome of masters that answer TokenRequest.
+const Tokens = "tokens"
+
 // ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.
 const ByMaster = "the master"

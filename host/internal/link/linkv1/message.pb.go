@@ -47,6 +47,7 @@ type ToMaster struct {
 	//	*ToMaster_ReadDocuments
 	//	*ToMaster_WriteDocuments
 	//	*ToMaster_Revisions
+	//	*ToMaster_TokenRequest
 	Body          isToMaster_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -215,6 +216,15 @@ func (x *ToMaster) GetRevisions() *Revisions {
 	return nil
 }
 
+func (x *ToMaster) GetTokenRequest() *TokenRequest {
+	if x != nil {
+		if x, ok := x.Body.(*ToMaster_TokenRequest); ok {
+			return x.TokenRequest
+		}
+	}
+	return nil
+}
+
 type isToMaster_Body interface {
 	isToMaster_Body()
 }
@@ -275,6 +285,10 @@ type ToMaster_Revisions struct {
 	Revisions *Revisions `protobuf:"bytes,42,opt,name=revisions,proto3,oneof"`
 }
 
+type ToMaster_TokenRequest struct {
+	TokenRequest *TokenRequest `protobuf:"bytes,50,opt,name=token_request,json=tokenRequest,proto3,oneof"`
+}
+
 func (*ToMaster_Hello) isToMaster_Body() {}
 
 func (*ToMaster_Register) isToMaster_Body() {}
@@ -303,6 +317,8 @@ func (*ToMaster_WriteDocuments) isToMaster_Body() {}
 
 func (*ToMaster_Revisions) isToMaster_Body() {}
 
+func (*ToMaster_TokenRequest) isToMaster_Body() {}
+
 // ToAgent is a message from the leading master. It carries the epoch, which is the master's term of leadership. An
 // agent ignores messages whose epoch is older than the latest it has seen.
 type ToAgent struct {
@@ -330,6 +346,7 @@ type ToAgent struct {
 	//	*ToAgent_Credit
 	//	*ToAgent_DocumentUpdate
 	//	*ToAgent_DocumentsWritten
+	//	*ToAgent_TokenAnswer
 	Body isToAgent_Body `protobuf_oneof:"body"`
 	// The W3C trace context of the call that caused the message. Empty unless it is traced.
 	Traceparent   string `protobuf:"bytes,100,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -561,6 +578,15 @@ func (x *ToAgent) GetDocumentsWritten() *DocumentsWritten {
 	return nil
 }
 
+func (x *ToAgent) GetTokenAnswer() *TokenAnswer {
+	if x != nil {
+		if x, ok := x.Body.(*ToAgent_TokenAnswer); ok {
+			return x.TokenAnswer
+		}
+	}
+	return nil
+}
+
 func (x *ToAgent) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
@@ -652,6 +678,10 @@ type ToAgent_DocumentsWritten struct {
 	DocumentsWritten *DocumentsWritten `protobuf:"bytes,41,opt,name=documents_written,json=documentsWritten,proto3,oneof"`
 }
 
+type ToAgent_TokenAnswer struct {
+	TokenAnswer *TokenAnswer `protobuf:"bytes,50,opt,name=token_answer,json=tokenAnswer,proto3,oneof"`
+}
+
 func (*ToAgent_Welcome) isToAgent_Body() {}
 
 func (*ToAgent_Registered) isToAgent_Body() {}
@@ -691,6 +721,8 @@ func (*ToAgent_Credit) isToAgent_Body() {}
 func (*ToAgent_DocumentUpdate) isToAgent_Body() {}
 
 func (*ToAgent_DocumentsWritten) isToAgent_Body() {}
+
+func (*ToAgent_TokenAnswer) isToAgent_Body() {}
 
 // Hello is the first message on a new connection.
 type Hello struct {
@@ -3340,11 +3372,179 @@ func (x *Revisions) GetLogins() string {
 	return ""
 }
 
+// TokenRequest asks for the identity token of a task or an executor on this agent. It's only for masters with the capability Tokens.
+type TokenRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names the request in its answer. An agent has a few slots, and uses each for one request at a time.
+	Slot        uint32 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
+	FrameworkId string `protobuf:"bytes,2,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	// Empty if the token is for an executor.
+	TaskId string `protobuf:"bytes,3,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// The ID of a custom executor or of a task group's executor. It's ignored if task_id is set.
+	ExecutorId    string `protobuf:"bytes,4,opt,name=executor_id,json=executorId,proto3" json:"executor_id,omitempty"`
+	Audience      string `protobuf:"bytes,5,opt,name=audience,proto3" json:"audience,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenRequest) Reset() {
+	*x = TokenRequest{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenRequest) ProtoMessage() {}
+
+func (x *TokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenRequest.ProtoReflect.Descriptor instead.
+func (*TokenRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *TokenRequest) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *TokenRequest) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *TokenRequest) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *TokenRequest) GetExecutorId() string {
+	if x != nil {
+		return x.ExecutorId
+	}
+	return ""
+}
+
+func (x *TokenRequest) GetAudience() string {
+	if x != nil {
+		return x.Audience
+	}
+	return ""
+}
+
+// TokenAnswer answers TokenRequest.
+type TokenAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Slot  uint32                 `protobuf:"varint,1,opt,name=slot,proto3" json:"slot,omitempty"`
+	// A signed JWT. Empty if there is an error.
+	Token string `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
+	// How long the token is valid, and after how long the agent should replace it. The agent's clock may differ from the master's.
+	LifetimeNanoseconds int64  `protobuf:"varint,3,opt,name=lifetime_nanoseconds,json=lifetimeNanoseconds,proto3" json:"lifetime_nanoseconds,omitempty"`
+	RenewNanoseconds    int64  `protobuf:"varint,4,opt,name=renew_nanoseconds,json=renewNanoseconds,proto3" json:"renew_nanoseconds,omitempty"`
+	Error               string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// Set if the master has decided against the token. After other errors, the agent tries again.
+	Refused       bool `protobuf:"varint,6,opt,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenAnswer) Reset() {
+	*x = TokenAnswer{}
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenAnswer) ProtoMessage() {}
+
+func (x *TokenAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenAnswer.ProtoReflect.Descriptor instead.
+func (*TokenAnswer) Descriptor() ([]byte, []int) {
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *TokenAnswer) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *TokenAnswer) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *TokenAnswer) GetLifetimeNanoseconds() int64 {
+	if x != nil {
+		return x.LifetimeNanoseconds
+	}
+	return 0
+}
+
+func (x *TokenAnswer) GetRenewNanoseconds() int64 {
+	if x != nil {
+		return x.RenewNanoseconds
+	}
+	return 0
+}
+
+func (x *TokenAnswer) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *TokenAnswer) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
 var File_mezzo_link_v1_message_proto protoreflect.FileDescriptor
 
 const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\x96\a\n" +
+	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\xda\a\n" +
 	"\bToMaster\x12,\n" +
 	"\x05hello\x18\x01 \x01(\v2\x14.mezzo.link.v1.HelloH\x00R\x05hello\x125\n" +
 	"\bregister\x18\x02 \x01(\v2\x17.mezzo.link.v1.RegisterH\x00R\bregister\x12;\n" +
@@ -3361,9 +3561,9 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x0ecredit_request\x18\x1e \x01(\v2\x1c.mezzo.link.v1.CreditRequestH\x00R\rcreditRequest\x12E\n" +
 	"\x0eread_documents\x18( \x01(\v2\x1c.mezzo.link.v1.ReadDocumentsH\x00R\rreadDocuments\x12H\n" +
 	"\x0fwrite_documents\x18) \x01(\v2\x1d.mezzo.link.v1.WriteDocumentsH\x00R\x0ewriteDocuments\x128\n" +
-	"\trevisions\x18* \x01(\v2\x18.mezzo.link.v1.RevisionsH\x00R\trevisionsB\x06\n" +
-	"\x04body\"\xbf\n" +
-	"\n" +
+	"\trevisions\x18* \x01(\v2\x18.mezzo.link.v1.RevisionsH\x00R\trevisions\x12B\n" +
+	"\rtoken_request\x182 \x01(\v2\x1b.mezzo.link.v1.TokenRequestH\x00R\ftokenRequestB\x06\n" +
+	"\x04body\"\x80\v\n" +
 	"\aToAgent\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x122\n" +
 	"\awelcome\x18\x02 \x01(\v2\x16.mezzo.link.v1.WelcomeH\x00R\awelcome\x12;\n" +
@@ -3389,7 +3589,8 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"openTunnel\x12/\n" +
 	"\x06credit\x18\x1f \x01(\v2\x15.mezzo.link.v1.CreditH\x00R\x06credit\x12H\n" +
 	"\x0fdocument_update\x18( \x01(\v2\x1d.mezzo.link.v1.DocumentUpdateH\x00R\x0edocumentUpdate\x12N\n" +
-	"\x11documents_written\x18) \x01(\v2\x1f.mezzo.link.v1.DocumentsWrittenH\x00R\x10documentsWritten\x12 \n" +
+	"\x11documents_written\x18) \x01(\v2\x1f.mezzo.link.v1.DocumentsWrittenH\x00R\x10documentsWritten\x12?\n" +
+	"\ftoken_answer\x182 \x01(\v2\x1a.mezzo.link.v1.TokenAnswerH\x00R\vtokenAnswer\x12 \n" +
 	"\vtraceparent\x18d \x01(\tR\vtraceparentB\x06\n" +
 	"\x04body\"\x92\x01\n" +
 	"\x05Hello\x12\x18\n" +
@@ -3589,7 +3790,21 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\tRevisions\x12\x1a\n" +
 	"\bpolicies\x18\x01 \x01(\tR\bpolicies\x12\x14\n" +
 	"\x05teams\x18\x02 \x01(\tR\x05teams\x12\x16\n" +
-	"\x06logins\x18\x03 \x01(\tR\x06loginsBAZ?github.com/mezzo-cluster/mezzo/host/internal/link/linkv1;linkv1b\x06proto3"
+	"\x06logins\x18\x03 \x01(\tR\x06logins\"\x9b\x01\n" +
+	"\fTokenRequest\x12\x12\n" +
+	"\x04slot\x18\x01 \x01(\rR\x04slot\x12!\n" +
+	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\x12\x17\n" +
+	"\atask_id\x18\x03 \x01(\tR\x06taskId\x12\x1f\n" +
+	"\vexecutor_id\x18\x04 \x01(\tR\n" +
+	"executorId\x12\x1a\n" +
+	"\baudience\x18\x05 \x01(\tR\baudience\"\xc7\x01\n" +
+	"\vTokenAnswer\x12\x12\n" +
+	"\x04slot\x18\x01 \x01(\rR\x04slot\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\x121\n" +
+	"\x14lifetime_nanoseconds\x18\x03 \x01(\x03R\x13lifetimeNanoseconds\x12+\n" +
+	"\x11renew_nanoseconds\x18\x04 \x01(\x03R\x10renewNanoseconds\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x18\n" +
+	"\arefused\x18\x06 \x01(\bR\arefusedBAZ?github.com/mezzo-cluster/mezzo/host/internal/link/linkv1;linkv1b\x06proto3"
 
 var (
 	file_mezzo_link_v1_message_proto_rawDescOnce sync.Once
@@ -3603,7 +3818,7 @@ func file_mezzo_link_v1_message_proto_rawDescGZIP() []byte {
 	return file_mezzo_link_v1_message_proto_rawDescData
 }
 
-var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*ToMaster)(nil),             // 0: mezzo.link.v1.ToMaster
 	(*ToAgent)(nil),              // 1: mezzo.link.v1.ToAgent
@@ -3646,6 +3861,8 @@ var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*WriteDocuments)(nil),       // 38: mezzo.link.v1.WriteDocuments
 	(*DocumentsWritten)(nil),     // 39: mezzo.link.v1.DocumentsWritten
 	(*Revisions)(nil),            // 40: mezzo.link.v1.Revisions
+	(*TokenRequest)(nil),         // 41: mezzo.link.v1.TokenRequest
+	(*TokenAnswer)(nil),          // 42: mezzo.link.v1.TokenAnswer
 }
 var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	2,  // 0: mezzo.link.v1.ToMaster.hello:type_name -> mezzo.link.v1.Hello
@@ -3662,41 +3879,43 @@ var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	34, // 11: mezzo.link.v1.ToMaster.read_documents:type_name -> mezzo.link.v1.ReadDocuments
 	38, // 12: mezzo.link.v1.ToMaster.write_documents:type_name -> mezzo.link.v1.WriteDocuments
 	40, // 13: mezzo.link.v1.ToMaster.revisions:type_name -> mezzo.link.v1.Revisions
-	3,  // 14: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
-	7,  // 15: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
-	8,  // 16: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
-	10, // 17: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
-	20, // 18: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
-	22, // 19: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
-	23, // 20: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
-	24, // 21: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
-	25, // 22: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
-	26, // 23: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
-	27, // 24: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
-	30, // 25: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
-	29, // 26: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
-	21, // 27: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
-	16, // 28: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
-	18, // 29: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
-	31, // 30: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
-	33, // 31: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
-	36, // 32: mezzo.link.v1.ToAgent.document_update:type_name -> mezzo.link.v1.DocumentUpdate
-	39, // 33: mezzo.link.v1.ToAgent.documents_written:type_name -> mezzo.link.v1.DocumentsWritten
-	5,  // 34: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
-	6,  // 35: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
-	14, // 36: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
-	15, // 37: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
-	14, // 38: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
-	15, // 39: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
-	20, // 40: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
-	35, // 41: mezzo.link.v1.ReadDocuments.known:type_name -> mezzo.link.v1.KnownDocument
-	37, // 42: mezzo.link.v1.DocumentUpdate.parts:type_name -> mezzo.link.v1.DocumentPart
-	37, // 43: mezzo.link.v1.WriteDocuments.changes:type_name -> mezzo.link.v1.DocumentPart
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	41, // 14: mezzo.link.v1.ToMaster.token_request:type_name -> mezzo.link.v1.TokenRequest
+	3,  // 15: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
+	7,  // 16: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
+	8,  // 17: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
+	10, // 18: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
+	20, // 19: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
+	22, // 20: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
+	23, // 21: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
+	24, // 22: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
+	25, // 23: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
+	26, // 24: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
+	27, // 25: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
+	30, // 26: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
+	29, // 27: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
+	21, // 28: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
+	16, // 29: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
+	18, // 30: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
+	31, // 31: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
+	33, // 32: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
+	36, // 33: mezzo.link.v1.ToAgent.document_update:type_name -> mezzo.link.v1.DocumentUpdate
+	39, // 34: mezzo.link.v1.ToAgent.documents_written:type_name -> mezzo.link.v1.DocumentsWritten
+	42, // 35: mezzo.link.v1.ToAgent.token_answer:type_name -> mezzo.link.v1.TokenAnswer
+	5,  // 36: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
+	6,  // 37: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
+	14, // 38: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
+	15, // 39: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
+	14, // 40: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
+	15, // 41: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
+	20, // 42: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
+	35, // 43: mezzo.link.v1.ReadDocuments.known:type_name -> mezzo.link.v1.KnownDocument
+	37, // 44: mezzo.link.v1.DocumentUpdate.parts:type_name -> mezzo.link.v1.DocumentPart
+	37, // 45: mezzo.link.v1.WriteDocuments.changes:type_name -> mezzo.link.v1.DocumentPart
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_link_v1_message_proto_init() }
@@ -3719,6 +3938,7 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToMaster_ReadDocuments)(nil),
 		(*ToMaster_WriteDocuments)(nil),
 		(*ToMaster_Revisions)(nil),
+		(*ToMaster_TokenRequest)(nil),
 	}
 	file_mezzo_link_v1_message_proto_msgTypes[1].OneofWrappers = []any{
 		(*ToAgent_Welcome)(nil),
@@ -3741,6 +3961,7 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToAgent_Credit)(nil),
 		(*ToAgent_DocumentUpdate)(nil),
 		(*ToAgent_DocumentsWritten)(nil),
+		(*ToAgent_TokenAnswer)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3748,7 +3969,7 @@ func file_mezzo_link_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_link_v1_message_proto_rawDesc), len(file_mezzo_link_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,56 @@
+package link
+
+import "context"
+
+// slots matches answers with requests, and limits how many requests wait. Each request has a slot, which its answer names.
+type slots[A any] struct {
+	free    chan uint32
+	answers []chan A
+}
+
+func newSlots[A any](n uint32) *slots[A] {
+	s := &slots[A]{free: make(chan uint32, n)}
+	for slot := range n {
+		s.free <- slot
+		s.answers = append(s.answers, make(chan A, 1))
+	}
+	return s
+}
+
+// ask waits for a free slot, calls send, and returns the answer, or lost once over is closed. It returns an error only if ctx ends first.
+func (s *slots[A]) ask(ctx context.Context, over <-chan struct{}, lost A, send func(slot uint32)) (A, error) {
+	result := make(chan A, 1)
+	select {
+	case slot := <-s.free:
+		go func() { // the slot is taken until the answer is here, even if nobody waits for it
+			send(slot)
+			select {
+			case got := <-s.answers[slot]:
+				result <- got
+			case <-over:
+				result <- lost
+			}
+			s.free <- slot
+		}()
+	case <-ctx.Done():
+	}
+	select {
+	case got := <-result:
+		return got, nil
+	case <-ctx.Done():
+		return lost, ctx.Err()
+	}
+}
+
+// deliver passes on an answer. It returns false if there's no such slot, or if the slot already has an answer.
+func (s *slots[A]) deliver(slot uint32, answer A) bool {
+	if int(slot) >= len(s.answers) {
+		return false
+	}
+	select {
+	case s.answers[slot] <- answer:
+		return true
+	default:
+		return false
+	}
+}
