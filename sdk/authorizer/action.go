@@ -3,7 +3,7 @@ package authorizer
 import "slices"
 
 // Action is what a subject wants to do. The names are Mesos's, except for kill_task and those about local
-// volumes and plugins, which Mesos doesn't have.
+// volumes, plugins, jobs and identities, which Mesos doesn't have.
 type Action string
 
 // The actions.
@@ -66,6 +66,22 @@ const (
 	GrowLocalVolume              Action = "grow_local_volume"
 	DeleteLocalVolume            Action = "delete_local_volume"
 	ChangePluginVersion          Action = "change_plugin_version"
+	IssueIdentity                Action = "issue_identity"
+)
+
+// The actions of the job scheduler. An authorizer is asked about them only if its Revision has Jobs.
+const (
+	ViewJob          Action = "view_job"
+	ViewJobEndpoints Action = "view_job_endpoints"
+	RunJob           Action = "run_job"
+	ScaleJob         Action = "scale_job"
+	StopJob          Action = "stop_job"
+	PromoteJob       Action = "promote_job"
+	DispatchJob      Action = "dispatch_job"
+	ViewSecret       Action = "view_secret"
+	ChangeSecret     Action = "change_secret"
+	ViewScheduler    Action = "view_scheduler"
+	ManageScheduler  Action = "manage_scheduler"
 )
 
 // ActionInfo documents an action.
@@ -148,4 +164,16 @@ var actions = []ActionInfo{
 	{GrowLocalVolume, LocalVolumeKind, "make a local volume larger: /volumes/grow"},
 	{DeleteLocalVolume, LocalVolumeKind, "delete a local volume and its data: /volumes/delete"},
 	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version. The caller must also be allowed to POST /plugins/reload. A rollout needs it for the old version, too"},
+	{IssueIdentity, IdentityKind, "give a task a token for an audience; the subject is its framework's principal"},
+	{ViewJob, JobKind, "see a job, with its versions, instances and events"},
+	{ViewJobEndpoints, JobKind, "get the addresses of a job's instances, as a load balancer does"},
+	{RunJob, JobKind, "create, change, restart or roll back a job; the object is the job as it would be"},
+	{ScaleJob, JobKind, "change only a job's count; the object has the new one"},
+	{StopJob, JobKind, "stop or purge a job, or end some of its instances"},
+	{PromoteJob, JobKind, "promote the canaries of a job's deployment"},
+	{DispatchJob, JobKind, "start a run of a batch job that has parameters"},
+	{ViewSecret, SecretKind, "see the name of a team's secret"},
+	{ChangeSecret, SecretKind, "set or delete a team's secret"},
+	{ViewScheduler, SchedulerKind, "see what concerns the whole job scheduler, such as its members and metrics"},
+	{ManageScheduler, SchedulerKind, "change the job scheduler's members, or take a backup, which has all teams' secrets"},
 }

@@ -114,6 +114,8 @@ type Revision struct {
 	SharedPolicies bool
 	// SharedTeams is set if its decisions use the shared teams, which `mezzo team apply` writes.
 	SharedTeams bool
+	// Jobs says how far the policy decides about the job scheduler's actions.
+	Jobs JobRules
 }
 
 // NoPolicy is the ID of a Revision while the plugin has no policy and can't decide anything. The Problem then says why.

@@ -20,6 +20,10 @@ const (
 	ClusterKind          Kind = "cluster"
 	LocalVolumeKind      Kind = "local_volume"
 	PluginKind           Kind = "plugin"
+	IdentityKind         Kind = "identity"
+	JobKind              Kind = "job"
+	SecretKind           Kind = "secret"
+	SchedulerKind        Kind = "scheduler"
 )
 
 // FieldType is the type of a documented field.
@@ -73,6 +77,9 @@ func object(name string, k Kind, doc string) FieldInfo {
 	return FieldInfo{Name: name, Type: FieldObject, Kind: k, Doc: doc}
 }
 
+var membership = text("membership",
+	"what the job scheduler's own settings make the subject: admin, member, balancer or monitor; not set if none of these")
+
 var kinds = []KindInfo{
 	{RoleKind, "a role", []FieldInfo{
 		text("name", "the role's full name, such as eng/web"),
@@ -99,6 +106,7 @@ var kinds = []KindInfo{
 		texts("volume_roles", "the roles that its persistent volumes are reserved for; these can be above its own role"),
 		texts("host_paths", "the paths of the agent's machine that it mounts"),
 		texts("networks", "the networks it's connected to; host is the agent's own"),
+		texts("network_labels", "the labels that it passes to the plugins of its networks, each as KEY=VALUE"),
 		texts("resources", "the names of the resources it uses, such as gpus"),
 		texts("limits", "the names of the resources whose limit is above its request: cpus and mem"),
 		numbers("amounts", "how much of each resource it requests, together with its executor: cpus, gpus, mem and disk in MB, the number of ports, and custom resources"),
@@ -180,5 +188,34 @@ var kinds = []KindInfo{
 		text("name", "its name in the agent's configuration"),
 		text("version", "the version to run"),
 		text("agent_id", "the agent it is on"),
+	}},
+	{IdentityKind, "a token that proves who a task is", []FieldInfo{
+		text("audience", "the service that the token is for"),
+		text("team", "the team that the token would name; only for the tasks of jobs"),
+		text("job", "the job that the token would name; only for the tasks of jobs"),
+		object("task", TaskKind, "the task that would get it"),
+	}},
+	{JobKind, "a job of the job scheduler", []FieldInfo{
+		text("team", "the team it belongs to"),
+		text("name", "its name, such as shop/db"),
+		membership,
+		text("type", "service, system or batch"),
+		labels("labels", "its task's labels by key"),
+		{Name: "count", Type: FieldNumber, Doc: "how many instances it has, or would have"},
+		texts("users", "the users that its task and the containers of its pod name"),
+		texts("commands", "the command lines of its task, its containers and its checks; arguments are joined with spaces"),
+		texts("secrets", "the names of the team's secrets that it uses"),
+		texts("audiences", "the audiences of the tokens that it asks for"),
+		object("task", TaskKind, "what each instance asks for, as far as the job says it; it has no ID, agent or framework"),
+	}},
+	{SecretKind, "a secret that the job scheduler keeps; policies never see its value", []FieldInfo{
+		text("team", "the team it belongs to"),
+		text("name", "its name"),
+		membership,
+	}},
+	{SchedulerKind, "the job scheduler itself", []FieldInfo{
+		text("part", "what the request is about, such as backup, members or metrics"),
+		text("team", "the team, if the request is only about one"),
+		membership,
 	}},
 }

@@ -68,7 +68,11 @@ func (c *Checker) leadingMaster(ctx context.Context) (*url.URL, error) {
 
 // describeCaller asks a master who has some credentials.
 func (c *Checker) describeCaller(ctx context.Context, credentials string) (*http.Response, error) {
-	request := leader.Request{Method: http.MethodGet, Path: leaderSessionPath, Header: http.Header{}}
+	return c.sendAs(ctx, credentials, leader.Request{Method: http.MethodGet, Path: leaderSessionPath, Header: http.Header{}})
+}
+
+// sendAs sends a request to a master with a caller's credentials.
+func (c *Checker) sendAs(ctx context.Context, credentials string, request leader.Request) (*http.Response, error) {
 	id, isSession := strings.CutPrefix(credentials, sessionScheme)
 	if !isSession {
 		if credentials != "" {

@@ -134,7 +134,7 @@ func AnswerFromProto(p *authorizerv1.AuthorizeResponse) authorizer.Answer {
 func RevisionToProto(r authorizer.Revision) *authorizerv1.RevisionsResponse {
 	return &authorizerv1.RevisionsResponse{
 		Revision: r.ID, Loaded: convert.TimeToProto(r.Loaded), Problem: r.Problem, LogProblem: r.LogProblem,
-		SharedPolicies: r.SharedPolicies, SharedTeams: r.SharedTeams,
+		SharedPolicies: r.SharedPolicies, SharedTeams: r.SharedTeams, Jobs: string(r.Jobs),
 	}
 }
 
@@ -142,6 +142,6 @@ func RevisionToProto(r authorizer.Revision) *authorizerv1.RevisionsResponse {
 func RevisionFromProto(p *authorizerv1.RevisionsResponse) authorizer.Revision {
 	return authorizer.Revision{
 		ID: p.GetRevision(), Loaded: convert.TimeFromProto(p.GetLoaded()), Problem: p.GetProblem(), LogProblem: p.GetLogProblem(),
-		SharedPolicies: p.GetSharedPolicies(), SharedTeams: p.GetSharedTeams(),
+		SharedPolicies: p.GetSharedPolicies(), SharedTeams: p.GetSharedTeams(), Jobs: authorizer.JobRules(p.GetJobs()),
 	}
 }

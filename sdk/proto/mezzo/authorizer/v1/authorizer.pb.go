@@ -906,7 +906,11 @@ type RevisionsResponse struct {
 	// Set if the plugin takes its policies from its shared document "policies", which `mezzo policy push` writes.
 	SharedPolicies bool `protobuf:"varint,5,opt,name=shared_policies,json=sharedPolicies,proto3" json:"shared_policies,omitempty"`
 	// Set if its decisions use the shared teams, which `mezzo team apply` writes.
-	SharedTeams   bool `protobuf:"varint,6,opt,name=shared_teams,json=sharedTeams,proto3" json:"shared_teams,omitempty"`
+	SharedTeams bool `protobuf:"varint,6,opt,name=shared_teams,json=sharedTeams,proto3" json:"shared_teams,omitempty"`
+	// How far the policy decides about the job scheduler's actions, such as run_job. If it's empty, the plugin isn't asked about them.
+	// With "deny", the plugin allows whatever no rule forbids, and the caller must also belong to the team.
+	// With "govern", the plugin's decision is all that counts.
+	Jobs          string `protobuf:"bytes,7,opt,name=jobs,proto3" json:"jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -983,6 +987,13 @@ func (x *RevisionsResponse) GetSharedTeams() bool {
 	return false
 }
 
+func (x *RevisionsResponse) GetJobs() string {
+	if x != nil {
+		return x.Jobs
+	}
+	return ""
+}
+
 var File_mezzo_authorizer_v1_authorizer_proto protoreflect.FileDescriptor
 
 const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
@@ -1039,7 +1050,7 @@ const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
 	"\x04Path\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\tR\x05steps\x12\x0e\n" +
 	"\x02up\x18\x02 \x01(\rR\x02up\"\x12\n" +
-	"\x10RevisionsRequest\"\xea\x01\n" +
+	"\x10RevisionsRequest\"\xfe\x01\n" +
 	"\x11RevisionsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\tR\brevision\x122\n" +
 	"\x06loaded\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06loaded\x12\x18\n" +
@@ -1047,7 +1058,8 @@ const file_mezzo_authorizer_v1_authorizer_proto_rawDesc = "" +
 	"\vlog_problem\x18\x04 \x01(\tR\n" +
 	"logProblem\x12'\n" +
 	"\x0fshared_policies\x18\x05 \x01(\bR\x0esharedPolicies\x12!\n" +
-	"\fshared_teams\x18\x06 \x01(\bR\vsharedTeams*\xed\x01\n" +
+	"\fshared_teams\x18\x06 \x01(\bR\vsharedTeams\x12\x12\n" +
+	"\x04jobs\x18\a \x01(\tR\x04jobs*\xed\x01\n" +
 	"\x02Op\x12\x12\n" +
 	"\x0eOP_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aOP_TRUE\x10\x01\x12\f\n" +

@@ -1,0 +1,98 @@
+package signin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+const (
+	// AuthorizePath is the masters' endpoint at which callers ask what the policies allow them.
+	AuthorizePath = "/authorize"
+	// MaxObjects and MaxQuestion limit a Question: its objects or tasks, and its size in bytes.
+	MaxObjects  = 1000
+	MaxQuestion = 4 << 20
+
+	authorizeTime = 8 * time.Second
+)
+
+// ErrNotSupported means that the master is of version 0.1.0, which has no AuthorizePath.
+var ErrNotSupported = errors.New("the master is too old to decide about jobs")
+
+// Question asks whether the caller may perform an action. Without Objects and Tasks, it asks for a filter.
+type Question struct {
+	Action authorizer.Action `json:"action"`
+	// Objects have the fields of the action's kind.
+	Objects []map[string]any `json:"objects,omitempty"`
+	// Tasks and Framework replace Objects for run_task.
+	Tasks     []*mesos.TaskInfo    `json:"tasks,omitempty"`
+	Framework *mesos.FrameworkInfo `json:"framework,omitempty"`
+}
+
+// Answer is what the policies say to a Question.
+type Answer struct {
+	// GovernsJobs is set if the policies alone decide about the job scheduler's actions. Otherwise, "allowed" only means that no rule
+	// denies such an action, and the caller must also belong to the team.
+	GovernsJobs bool `json:"governs_jobs"`
+	// Decisions has one decision for each object or task.
+	Decisions []Decision `json:"decisions,omitempty"`
+	// Filter is true for the objects that are allowed. If the policies can't be expressed that way, it's nil, and the caller asks
+	// about the objects.
+	Filter   *authorizer.Predicate `json:"filter,omitempty"`
+	Revision string                `json:"revision,omitempty"`
+	// CacheSeconds is how long the answer may be used again for the same credentials and question.
+	CacheSeconds float64 `json:"cache_seconds"`
+}
+
+// Decision is the Answer about one object.
+type Decision struct {
+	Allowed bool   `json:"allowed"`
+	Reason  string `json:"reason,omitempty"`
+}
+
+// Authorize asks the master what the policies allow whoever has some credentials, which are the value of an Authorization header.
+// It caches nothing. The error is ErrNotSupported, has the status of the master's refusal, or wraps Config.Unavailable.
+func (c *Checker) Authorize(ctx context.Context, credentials string, q Question) (Answer, error) {
+	body, err := json.Marshal(q)
+	if err != nil {
+		return Answer{}, fmt.Errorf("encode the question about %s: %w", q.Action, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, authorizeTime)
+	defer cancel()
+	header := http.Header{"Content-Type": {"application/json"}, "X-Requested-With": {"mezzo"}}
+	response, err := c.sendAs(ctx, credentials, leader.Request{Method: http.MethodPost, Path: AuthorizePath, Header: header, Body: body})
+	if err == nil {
+		body, err = leader.Read(response)
+	}
+	var answer Answer
+	if err == nil {
+		err = json.Unmarshal(body, &answer)
+	}
+	if want := len(q.Objects) + len(q.Tasks); err == nil && len(answer.Decisions) != want {
+		err = fmt.Errorf("got %d decisions, want %d", len(answer.Decisions), want)
+	}
+	if err != nil {
+		return Answer{}, c.undecided(err)
+	}
+	return answer, nil
+}
+
+func (c *Checker) undecided(err error) error {
+	var refusal *leader.StatusError
+	switch {
+	case !errors.As(err, &refusal) || refusal.Status >= http.StatusInternalServerError:
+		return fmt.Errorf("%w: no master can ask the policies: %w", c.Unavailable, err)
+	case refusal.Status == http.StatusNotFound:
+		return ErrNotSupported
+	default:
+		return server.NewError(refusal.Status, refusal.Text)
+	}
+}
