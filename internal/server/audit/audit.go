@@ -1,6 +1,7 @@
-// Package audit writes the audit log of a master, an agent or a job scheduler: one line for each call that changes something.
+// Package audit writes the audit trail of a master, an agent or a job scheduler: one record for each change and each refusal. Every daemon
+// logs its records. Masters and schedulers also keep them in files, which they can search.
 //
-// It imports internal/server for principals.
+// It imports internal/server for principals, and its gate.
 package audit
 
 import (
@@ -14,10 +15,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
-// maxText is the maximum length of a text in a record, in bytes. Clients can send texts of any length.
-const maxText = 1024
+// The maximum lengths of a command and of other texts in a record, in bytes. Clients can send texts of any length.
+const (
+	maxCommand = 4096
+	maxText    = 1024
+)
 
-// Entry is the audit record of a call that changes something.
+// Entry describes a change or a refusal.
 type Entry struct {
 	// Principal made the call from Address.
 	Principal server.Principal
@@ -26,6 +30,8 @@ type Entry struct {
 	Action string
 	// Object is what the call was about. Format the IDs in it with ID.
 	Object string
+	// Command is what the call runs in a container, if anything. It never has the environment.
+	Command string
 	// Denied is the reason why the call was denied. It is empty if the call was allowed.
 	Denied string
 	// Told is set if the caller learns that policies denied the call, and why.
@@ -34,37 +40,44 @@ type Entry struct {
 	Revision string
 }
 
-// Auditor logs all calls that change something, and remembers recent denials. It never leaves a call out. A daemon has
-// only one. It is safe for concurrent use.
+// Auditor logs changes and refusals, and remembers recent denials. It never leaves a call out. A daemon has only one. It is safe for
+// concurrent use.
 type Auditor struct {
 	log *slog.Logger
+	// trail is nil if the daemon only logs its records.
+	trail *trail
 
 	mu      sync.Mutex
 	denials []Denial
 }
 
-// NewAuditor returns an Auditor that writes to log.
+// NewAuditor returns an Auditor that only writes to log.
 func NewAuditor(log *slog.Logger) *Auditor { return &Auditor{log: log} }
 
-// Record logs an entry.
+// Record logs an entry, and adds it to the daemon's files. ctx is that of the request.
 func (a *Auditor) Record(ctx context.Context, e Entry) {
+	Dismiss(ctx)
 	if e.Told && e.Denied != "" {
 		a.remember(e)
 	}
-	decision := "allowed"
-	attrs := []slog.Attr{
-		slog.String("principal", e.Principal.String()), slog.String("address", e.Address),
-		slog.String("action", e.Action), slog.String("object", short(e.Object)),
+	r := e.record()
+	a.log.LogAttrs(ctx, slog.LevelInfo, "audit", r.attrs()...)
+	if a.trail != nil {
+		r.Daemon = a.trail.daemon
+		a.trail.add(r)
 	}
-	if e.Denied != "" {
-		decision = "denied"
-		attrs = append(attrs, slog.String("reason", short(e.Denied)))
+	if report, ok := ctx.Value(reporterKey{}).(Reporter); ok {
+		report(ctx, r)
 	}
-	attrs = append(attrs, slog.String("decision", decision))
-	if e.Revision != "" {
-		attrs = append(attrs, slog.String("revision", e.Revision))
+}
+
+// Keep adds an entry of another daemon to the files. It doesn't log the entry, because that daemon has.
+func (a *Auditor) Keep(from Daemon, e Entry) {
+	if a.trail != nil {
+		r := e.record()
+		r.Daemon = from
+		a.trail.add(r)
 	}
-	a.log.LogAttrs(ctx, slog.LevelInfo, "audit", attrs...)
 }
 
 func short(text string) string { return display.Excerpt(text, maxText) }

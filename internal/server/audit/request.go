@@ -1,0 +1,69 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/mezzo-cluster/mezzo/internal/server"
+)
+
+// Request follows a request, so that a refusal gets a record even if its handler writes none, and no second one if it does.
+type Request struct {
+	settled atomic.Bool
+	// Only the handler's goroutine uses these.
+	action, object, refusal string
+}
+
+type requestKey struct{}
+
+// Follow returns the context for a request's handler. Call Conclude when the handler has returned.
+func Follow(ctx context.Context) context.Context {
+	return context.WithValue(ctx, requestKey{}, &Request{})
+}
+
+// followed returns the Request of a context. Without Follow, it's one that nobody looks at.
+func followed(ctx context.Context) *Request {
+	if r, ok := ctx.Value(requestKey{}).(*Request); ok {
+		return r
+	}
+	return &Request{}
+}
+
+// NameAction says which call a request is, in case it's refused.
+func NameAction(ctx context.Context, action string) { followed(ctx).action = action }
+
+// NameObject says what a request is about, in case it's refused.
+func NameObject(ctx context.Context, object string) { followed(ctx).object = object }
+
+// Refuse marks a request as refused although its status won't be 403, for example because the caller mustn't learn that the object exists.
+func Refuse(ctx context.Context, reason string) { followed(ctx).refusal = reason }
+
+// Dismiss says that a request needs no further record, whatever its response.
+func Dismiss(ctx context.Context) { followed(ctx).settled.Store(true) }
+
+// Conclude records a request if it was refused and has no record yet. forbidden is the text of its response if that is a 403.
+func (a *Auditor) Conclude(ctx context.Context, r *http.Request, who server.Principal, forbidden string) {
+	known := followed(ctx)
+	if reason := cmp.Or(forbidden, known.refusal); reason != "" && !known.settled.Load() {
+		e := OfRequest(r)
+		e.Principal, e.Action, e.Object, e.Denied = who, cmp.Or(known.action, e.Action), cmp.Or(known.object, e.Object), reason
+		a.Record(ctx, e)
+	}
+}
+
+// OfRequest returns the entry for a request of which only the method and the path are known. The query is left out: it could have a secret.
+func OfRequest(r *http.Request) Entry {
+	return Entry{Address: r.RemoteAddr, Action: "REQUEST", Object: ID(r.Method) + " " + ID(short(r.URL.Path))}
+}
+
+// Reporter gets the record of a request that another daemon has passed on.
+type Reporter func(context.Context, Record)
+
+type reporterKey struct{}
+
+// WithReporter returns a context in which Record also calls report.
+func WithReporter(ctx context.Context, report Reporter) context.Context {
+	return context.WithValue(ctx, reporterKey{}, report)
+}

@@ -1,0 +1,126 @@
+package audit
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
+	"gopkg.in/natefinch/lumberjack.v2"
+)
+
+const (
+	// Folder is the folder in data_dir that has the files.
+	Folder = "audit"
+	// DefaultSize and MinSize are sizes of all files together, in bytes.
+	DefaultSize, MinSize = 256 << 20, 2 * filesEach << 20
+	// filesEach is how many files a series has at most.
+	filesEach = 8
+	// sharesInSize is how many principals' daily shares fit in all files.
+	sharesInSize = 64
+	// maxShares is how many principals' shares are tracked.
+	maxShares = 4096
+	extension = ".jsonl"
+)
+
+// trail is a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular series, and
+// what exceeds that goes to the overflow. So a flood loses no record at once, and then pushes out only the records of other floods.
+//
+// A record is one write without fsync. It survives the daemon's death, but the last seconds may not survive the machine's.
+type trail struct {
+	daemon Daemon
+	log    *slog.Logger
+	// share is the size of a bucket, and what it gains in a day.
+	share int
+
+	mu                sync.Mutex
+	regular, overflow series
+	shares            *lru.Cache[string, *rate.Limiter]
+	// lost counts the records since the last one that could be written.
+	lost   int
+	closed bool
+}
+
+// series is a file and its predecessors.
+type series struct {
+	out *lumberjack.Logger
+	// lineEnded is false if the file may end in part of a line, after a restart or a failed write.
+	lineEnded bool
+}
+
+// Open returns an Auditor that also keeps its records in dataDir, in files of up to size bytes together. Call it only while the daemon has
+// locked dataDir. Records that can't be written are counted and logged, but never stop the daemon.
+func Open(dataDir string, size int64, daemon Daemon, log *slog.Logger) *Auditor {
+	size = max(size, MinSize)
+	newSeries := func(name string) series {
+		path := filepath.Join(dataDir, Folder, name+extension)
+		return series{out: &lumberjack.Logger{Filename: path, MaxSize: int(size / MinSize), MaxBackups: filesEach - 1}}
+	}
+	t := &trail{daemon: daemon, log: log, share: int(size / sharesInSize), regular: newSeries("records"), overflow: newSeries("overflow")}
+	t.shares, _ = lru.New[string, *rate.Limiter](maxShares) // the size is valid
+	return &Auditor{log: log, trail: t}
+}
+
+// Close closes the files. Later records are only logged.
+func (a *Auditor) Close() error {
+	if a == nil || a.trail == nil {
+		return nil
+	}
+	t := a.trail
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	return errors.Join(t.regular.out.Close(), t.overflow.out.Close())
+}
+
+func (t *trail) add(r Record) {
+	line, _ := json.Marshal(r) // it has only texts, numbers and the current time
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		return
+	}
+	if r.LostBefore = t.lost; t.lost > 0 {
+		line, _ = json.Marshal(r) // likewise
+	}
+	err := t.seriesFor(r, len(line)).write(line)
+	switch {
+	case err != nil && t.lost == 0:
+		t.log.Error("audit records can't be stored; only the log has them until this is fixed", "error", err)
+	case err == nil && t.lost > 0:
+		t.log.Warn("audit records are stored again", "lost", t.lost)
+	}
+	if t.lost++; err == nil {
+		t.lost = 0
+	}
+}
+
+func (t *trail) seriesFor(r Record, size int) *series {
+	share, ok := t.shares.Get(r.Principal)
+	if !ok {
+		share = rate.NewLimiter(rate.Limit(float64(t.share)/(24*time.Hour).Seconds()), t.share)
+		t.shares.Add(r.Principal, share)
+	}
+	if share.AllowN(time.Now(), size) {
+		return &t.regular
+	}
+	return &t.overflow
+}
+
+func (s *series) write(line []byte) error {
+	if !s.lineEnded {
+		if err := os.MkdirAll(filepath.Dir(s.out.Filename), 0o700); err != nil {
+			return fmt.Errorf("create folder: %w", err)
+		}
+		line = append([]byte{'\n'}, line...)
+	}
+	_, err := s.out.Write(append(line, '\n'))
+	s.lineEnded = err == nil
+	return err
+}
