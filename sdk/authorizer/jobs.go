@@ -8,7 +8,7 @@ type JobRules string
 const (
 	// JobsUnknown means that the plugin doesn't know the actions. It isn't asked about them.
 	JobsUnknown JobRules = ""
-	// JobsDenyOnly means that the plugin allows whatever no rule forbids. The caller must also belong to the team.
+	// JobsDenyOnly means that the plugin only applies the rules that forbid something. The caller must also belong to the team.
 	JobsDenyOnly JobRules = "deny"
 	// JobsGoverned means that the plugin's decision is all that counts.
 	JobsGoverned JobRules = "govern"

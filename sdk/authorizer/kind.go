@@ -197,9 +197,11 @@ var kinds = []KindInfo{
 	}},
 	{JobKind, "a job of the job scheduler", []FieldInfo{
 		text("team", "the team it belongs to"),
-		text("name", "its name, such as shop/db"),
+		text("name", "its name, such as shop/db; not set if the request is about the team as a whole"),
 		membership,
-		text("type", "service, system or batch"),
+		text("operation", "what exactly the request does, such as restart or rollback for run_job, or purge or kill for stop_job"),
+		text("type", "service, system or batch; group for a group of Marathon's API"),
+		text("dispatch_of", "the job that it was dispatched from"),
 		labels("labels", "its task's labels by key"),
 		{Name: "count", Type: FieldNumber, Doc: "how many instances it has, or would have"},
 		texts("users", "the users that its task and the containers of its pod name"),

@@ -86,6 +86,8 @@ func (t *Task) Field(name string) authorizer.Value {
 		return image(t.info())
 	case "images":
 		return images(t.info())
+	case "network_labels":
+		return networkLabels(t.info())
 	case "networks":
 		return authorizer.StringsValue(valid(taskinfo.NetworkNames(t.info())))
 	}
@@ -132,6 +134,17 @@ func images(info *mesos.TaskInfo) authorizer.Value {
 	}
 	slices.Sort(names)
 	return list(slices.Compact(names))
+}
+
+// networkLabels returns what a task and its executor pass to the plugins of their networks, as KEY=VALUE.
+func networkLabels(info *mesos.TaskInfo) authorizer.Value {
+	var all []string
+	for _, n := range slices.Concat(info.GetContainer().GetNetworkInfos(), info.GetExecutor().GetContainer().GetNetworkInfos()) {
+		for _, l := range n.GetLabels().GetLabels() {
+			all = append(all, l.GetKey()+"="+l.GetValue())
+		}
+	}
+	return list(all)
 }
 
 // volumes returns a task's external volumes as DRIVER/NAME.
@@ -244,7 +257,7 @@ func (t *Task) Each(yield func(string, authorizer.Value) bool) {
 	each(t, []string{
 		"id", "name", "user", "user_scope", "role", "state", "agent_id", "executor_id", "labels", "image", "images", "volumes", "volume_options", "volume_roles",
 		"host_paths", "networks", "resources", "limits", "capabilities", "seccomp_profile", "privileges", "os", "os_version", "framework",
-		"amounts", "limit_amounts", "group_amounts", "rlimits",
+		"amounts", "limit_amounts", "group_amounts", "rlimits", "network_labels",
 	}, yield)
 }
 

@@ -1,6 +1,7 @@
 package signin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,9 +9,12 @@ import (
 	"net/http"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -29,12 +33,46 @@ var ErrNotSupported = errors.New("the master is too old to decide about jobs")
 
 // Question asks whether the caller may perform an action. Without Objects and Tasks, it asks for a filter.
 type Question struct {
-	Action authorizer.Action `json:"action"`
+	Action authorizer.Action
 	// Objects have the fields of the action's kind.
-	Objects []map[string]any `json:"objects,omitempty"`
-	// Tasks and Framework replace Objects for run_task.
-	Tasks     []*mesos.TaskInfo    `json:"tasks,omitempty"`
-	Framework *mesos.FrameworkInfo `json:"framework,omitempty"`
+	Objects []map[string]any
+	// Tasks and Framework replace Objects for run_task. With an Executor, the tasks are a group. For issue_identity, there can be
+	// one task besides the Objects, which becomes their field "task".
+	Tasks     []*mesos.TaskInfo
+	Framework *mesos.FrameworkInfo
+	Executor  *mesos.ExecutorInfo
+}
+
+// EncodedQuestion is the body of a request to AuthorizePath. Its messages are in Mesos's JSON.
+type EncodedQuestion struct {
+	Action    authorizer.Action `json:"action"`
+	Objects   []map[string]any  `json:"objects,omitempty"`
+	Tasks     []json.RawMessage `json:"tasks,omitempty"`
+	Framework json.RawMessage   `json:"framework,omitempty"`
+	Executor  json.RawMessage   `json:"executor,omitempty"`
+}
+
+// MarshalJSON returns the JSON of an EncodedQuestion.
+func (q Question) MarshalJSON() ([]byte, error) {
+	var failed error
+	encode := func(m proto.Message) json.RawMessage {
+		if !m.ProtoReflect().IsValid() {
+			return nil
+		}
+		text, err := mesosjson.Marshal(m)
+		failed = cmp.Or(failed, err)
+		return text
+	}
+	out := EncodedQuestion{Action: q.Action, Objects: q.Objects, Framework: encode(q.Framework), Executor: encode(q.Executor)}
+	for _, task := range q.Tasks {
+		task = proto.CloneOf(task)
+		task.AgentId = &mesos.AgentID{Value: new("")} // Mesos requires the field, but no agent has been chosen yet
+		out.Tasks = append(out.Tasks, encode(task))
+	}
+	if failed != nil {
+		return nil, failed
+	}
+	return json.Marshal(out)
 }
 
 // Answer is what the policies say to a Question.
@@ -46,8 +84,9 @@ type Answer struct {
 	Decisions []Decision `json:"decisions,omitempty"`
 	// Filter is true for the objects that are allowed. If the policies can't be expressed that way, it's nil, and the caller asks
 	// about the objects.
-	Filter   *authorizer.Predicate `json:"filter,omitempty"`
-	Revision string                `json:"revision,omitempty"`
+	Filter *authorizer.Predicate `json:"filter,omitempty"`
+	// Revision is that of the policies. It's empty if the master has no authorizer.
+	Revision string `json:"revision,omitempty"`
 	// CacheSeconds is how long the answer may be used again for the same credentials and question.
 	CacheSeconds float64 `json:"cache_seconds"`
 }
@@ -76,7 +115,7 @@ func (c *Checker) Authorize(ctx context.Context, credentials string, q Question)
 	if err == nil {
 		err = json.Unmarshal(body, &answer)
 	}
-	if want := len(q.Objects) + len(q.Tasks); err == nil && len(answer.Decisions) != want {
+	if want := cmp.Or(len(q.Objects), len(q.Tasks)); err == nil && len(answer.Decisions) != want {
 		err = fmt.Errorf("got %d decisions, want %d", len(answer.Decisions), want)
 	}
 	if err != nil {
