@@ -38,6 +38,8 @@ type Config struct {
 	// EncryptionKeyFile is a file outside data_dir with a key that encrypts data_dir and backups. It has a key in each line, in hex or
 	// base64. The first one encrypts, and the others only decrypt. Without it, secrets are stored unencrypted.
 	EncryptionKeyFile string `hcl:"encryption_key_file,optional"`
+	// AuditSizeMiB is how many MiB the audit records in data_dir may take, at least 16. By default, it's 256. See docs/audit.md.
+	AuditSizeMiB int64 `hcl:"audit_size_mib,optional"`
 	// Masters are the addresses of the masters' HTTP APIs, or one zk:// URL.
 	Masters []string `hcl:"masters,optional"`
 	// CAFile is the CA certificate of the masters and of the other schedulers. It turns on TLS to the masters.
@@ -169,7 +171,7 @@ func (c *Config) Normalize() error {
 	case len(c.Teams) == 0 && c.ClusterKeyFile == "":
 		return errors.New(`there is no team; set cluster_key_file, or add: team "default" {}`)
 	}
-	return cmp.Or(c.checkRaft(), c.normalizeTeams())
+	return cmp.Or(c.checkRaft(), c.checkAudit(), c.normalizeTeams())
 }
 
 // followsList reports whether the Raft group follows the shared list of schedulers.

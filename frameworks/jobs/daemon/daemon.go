@@ -19,7 +19,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server"
-	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
@@ -68,6 +67,7 @@ func (c *Config) serve(ctx context.Context, options store.Options, shared *docum
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, t.server.Audit.Close()) }()
 	group, running := errgroup.WithContext(ctx)
 	// Listen first: a second scheduler that was started by mistake must end before it subscribes.
 	if err := errors.Join(c.serveAPI(running, group, t, log), c.serveDNS(running, group, t, log)); err != nil {
@@ -132,7 +132,7 @@ func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) 
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}
 	server.Metrics = metrics.NewRegistry()
-	server.Audit = audit.NewAuditor(log)
+	server.Audit = c.openAudit(log)
 	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
 	if server.Masters, err = leader.New(login); err != nil {
 		return nil, err
@@ -191,7 +191,11 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, t *teams, 
 	}
 	s, requests := t.server, measure.NewHTTP()
 	s.Metrics.MustRegister(requests, measure.Whole(s.Gate))
-	web := server.New(context.WithoutCancel(ctx), requests.Wrap(s.Handler()), server.DefaultLimits(), log)
+	handler, err := c.keepAddresses(s.Handler())
+	if err != nil {
+		return err
+	}
+	web := server.New(context.WithoutCancel(ctx), requests.Wrap(handler), server.DefaultLimits(), log)
 	web.ConnState = listener.ConnState
 	group.Go(func() error { return errors.Join(web.Serve(l), web.Close()) })
 	return nil

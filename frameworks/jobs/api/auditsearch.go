@@ -1,0 +1,20 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+)
+
+// searchAudit searches this scheduler's audit records. Each scheduler has only its own, so the request must not go to the leader.
+func (s *Server) searchAudit(w http.ResponseWriter, r *http.Request) error {
+	params := r.URL.Query()
+	params.Del("team") // clients add it to all requests
+	query, err := audit.ParseQuery(params)
+	if err != nil {
+		return rest.NewError(http.StatusBadRequest, err.Error())
+	}
+	result, err := s.Audit.Search(r.Context(), query)
+	return rest.Reply(w, result, err)
+}

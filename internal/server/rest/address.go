@@ -1,0 +1,37 @@
+package rest
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// addressHeader has the address of a request's client, a space, and a signature.
+const addressHeader = "Mezzo-Client-Address"
+
+// KeepAddress lets a request keep its client's address when it's passed on with Forward. Any client can send a header, so the address is signed
+// with keys that only the servers have. The first key signs, and all are accepted. Without keys, it returns next.
+func KeepAddress(next http.Handler, keys []string) http.Handler {
+	if len(keys) == 0 {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		given := r.Header.Get(addressHeader)
+		address, _, _ := strings.Cut(given, " ")
+		signedWith := func(key string) bool { return hmac.Equal([]byte(given), []byte(signAddress(address, key))) }
+		if given != "" && slices.ContainsFunc(keys, signedWith) {
+			r.RemoteAddr = address
+		}
+		r.Header.Set(addressHeader, signAddress(r.RemoteAddr, keys[0]))
+		next.ServeHTTP(w, r)
+	})
+}
+
+func signAddress(address, key string) string {
+	mac := hmac.New(sha256.New, []byte(key))
+	_, _ = mac.Write([]byte("mezzo client address v1\n" + address)) // a hash doesn't fail
+	return address + " " + hex.EncodeToString(mac.Sum(nil))
+}
