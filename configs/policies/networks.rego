@@ -8,3 +8,22 @@ deny contains sprintf("the team may not use the network %s, only those that data
 	some network in input.object.networks
 	not network in networks
 }
+
+# A label of a task's network chooses its namespace in Calico, and with that the network policies that apply to it. Other labels are free.
+deny contains sprintf("your team may not use the Calico namespace %s; an administrator can list it as one of the team's calico_namespaces", [namespace]) if {
+	input.action == "run_task"
+	some label in input.object.network_labels
+	startswith(label, "projectcalico.org/namespace=")
+	input.subject.authenticated
+	not admin
+	namespace := trim_prefix(label, "projectcalico.org/namespace=")
+	not namespace in calico_namespaces
+}
+
+# Tasks without the label are in the namespace "default", so asking for it gains nothing.
+calico_namespaces contains "default"
+
+calico_namespaces contains namespace if {
+	team := data.teams[input.subject.principal]
+	some namespace in object.get(team, "calico_namespaces", [input.subject.principal])
+}

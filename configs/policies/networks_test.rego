@@ -16,3 +16,20 @@ refused(networks, all) := texts if {
 	texts := authz.deny with input as {"subject": web, "action": "run_task", "object": object}
 		with data.teams as all
 }
+
+test_teams_choose_only_their_calico_namespaces if {
+	count(refused_labels(["app=shop", "tier=projectcalico.org/namespace=db"], teams)) == 0
+	count(refused_labels(["projectcalico.org/namespace=web", "projectcalico.org/namespace=default"], teams)) == 0
+	count(refused_labels(["projectcalico.org/namespace=web", "projectcalico.org/namespace=batch"], teams)) == 1
+	listed := {"web": {"users": ["web"], "calico_namespaces": ["shop"]}}
+	count(refused_labels(["projectcalico.org/namespace=shop"], listed)) == 0
+	count(refused_labels(["projectcalico.org/namespace=web"], listed)) == 1
+	allowed(operator, "run_task", {"network_labels": ["projectcalico.org/namespace=batch"]})
+}
+
+# refused_labels has the reasons why team web may not run a task whose networks have some labels.
+refused_labels(labels, all) := texts if {
+	object := {"user": "web", "framework": {"principal": "web"}, "network_labels": labels}
+	texts := authz.deny with input as {"subject": web, "action": "run_task", "object": object}
+		with data.teams as all
+}

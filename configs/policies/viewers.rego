@@ -1,7 +1,7 @@
 # What people may see without owning it.
 package mezzo.authz
 
-# A team's members, and the people in its viewer_groups, may see its frameworks, its tasks and their files.
+# A team's owners, members and viewers may see its frameworks, its tasks and their files, which include the logs.
 allow if {
 	input.action == "view_framework"
 	some team in viewed_teams
@@ -12,27 +12,6 @@ allow if {
 	input.action in {"view_task", "view_executor", "access_sandbox"}
 	some team in viewed_teams
 	input.object.framework.principal == team
-}
-
-viewed_teams contains name if {
-	count(input.subject.groups) > 0
-	some name, team in data.teams
-	in_one_of(team.viewer_groups)
-}
-
-# A team lists its members as principals, and as "group:NAME". A principal with such a name isn't in that group.
-viewed_teams contains name if {
-	not startswith(input.subject.principal, "group:")
-	some name, team in data.teams
-	input.subject.principal in team.members
-}
-
-viewed_teams contains name if {
-	count(input.subject.groups) > 0
-	some name, team in data.teams
-	some member in team.members
-	startswith(member, "group:")
-	trim_prefix(member, "group:") in input.subject.groups
 }
 
 # Everybody may see roles, quotas, planned maintenance, settings and metrics.

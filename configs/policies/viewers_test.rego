@@ -30,31 +30,3 @@ test_groups_of_viewers if {
 	not authz.allow with input as member("view_task", {"framework": {"principal": "db"}}) with data.teams as listed with data.admin_groups as []
 	not authz.allow with input as member("kill_task", {"framework": {"principal": "web"}}) with data.teams as listed with data.admin_groups as []
 }
-
-with_members := {"web": {"members": ["alice", "group:shop"], "balancers": ["proxy"]}, "db": {"members": ["bob"]}}
-
-may(subject, action, team) if {
-	object := {"principal": team, "owner": team, "user": "nobody", "framework": {"principal": team}}
-	authz.allow with input as {"subject": subject, "action": action, "object": object}
-		with data.teams as with_members
-		with data.admins as []
-		with data.admin_groups as []
-}
-
-test_members_see_only_their_teams if {
-	every subject in [{"principal": "alice", "authenticated": true}, {"principal": "carol", "groups": ["shop"], "authenticated": true}] {
-		every action in ["view_framework", "view_task", "view_executor", "access_sandbox"] {
-			may(subject, action, "web")
-			not may(subject, action, "db")
-		}
-		every action in ["kill_task", "teardown_framework", "run_task", "launch_nested_container_session"] {
-			not may(subject, action, "web")
-		}
-	}
-}
-
-test_others_are_no_members if {
-	not may({"principal": "proxy", "authenticated": true}, "view_task", "web")
-	not may({"principal": "group:shop", "authenticated": true}, "view_task", "web")
-	not may({"principal": "shop", "groups": ["alice"], "authenticated": true}, "view_task", "web")
-}

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Document is the content of mezzo/teams. It has the shape of the shipped policies' data.json.
@@ -71,7 +72,17 @@ type Team struct {
 
 // People returns the team's owners, members, viewers and deployers, as principals and groups. The policies decide what each may do.
 func (t Team) People() []string {
-	return slices.Concat(t.Owners, t.Members, t.Viewers, slices.Sorted(maps.Keys(t.Deployers)))
+	people := slices.Concat(t.Owners, t.Members, t.Viewers, slices.Sorted(maps.Keys(t.Deployers)))
+	for _, group := range t.ViewerGroups {
+		people = append(people, "group:"+group)
+	}
+	return people
+}
+
+// MatchesJob reports whether an entry in a deployer's list stands for a job.
+func MatchesJob(pattern, job string) bool {
+	prefix, isPrefix := strings.CutSuffix(pattern, "*")
+	return job == pattern || isPrefix && strings.HasPrefix(job, prefix)
 }
 
 // Default is the name of a new cluster's first team.

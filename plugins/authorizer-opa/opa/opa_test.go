@@ -378,6 +378,25 @@ func TestShippedPoliciesBecomePredicates(t *testing.T) {
 	}
 }
 
+func TestShippedPoliciesBecomePredicatesForPeople(t *testing.T) {
+	t.Parallel()
+	dir := copyOfShipped(t)
+	write(t, dir, "data.json", `{"teams": {"web": {"owners": ["olga"], "members": ["alice"], "viewers": ["vera"], "users": ["nobody"],
+		"deployers": {"ci": ["shop", "blog/*"]}}}}`)
+	a := start(t, dir)
+	lists := []authorizer.Action{
+		authorizer.ViewJob, authorizer.ViewJobEndpoints, authorizer.ViewSecret, authorizer.ViewTask, authorizer.ViewFramework, authorizer.ViewContainer,
+	}
+	for _, principal := range []string{"olga", "alice", "vera", "ci", "web"} {
+		for _, action := range lists {
+			f, err := a.Filter(t.Context(), authorizer.FilterRequest{Subject: authorizer.Subject{Principal: principal, Authenticated: true}, Action: action})
+			if err != nil || f.NeedsBatch {
+				t.Errorf("%s for %s: got error %v, needs batch: %s", action, principal, err, f.Why)
+			}
+		}
+	}
+}
+
 func BenchmarkAuthorize(b *testing.B) {
 	a := start(b, shipped)
 	r := authorizer.Request{Subject: authorizer.Subject{Principal: "web", Authenticated: true}, Action: authorizer.RunTask}

@@ -1,0 +1,70 @@
+# Who may see and change the job scheduler's jobs and secrets. What a job's tasks may use is decided when they start, by the rules for run_task.
+package mezzo.authz
+
+# With this marker, the allow rules decide about jobs. Without it, the scheduler admits a team's members, and only deny rules count.
+governs_jobs := true
+
+job_reads := {"view_job", "view_job_endpoints"}
+
+member_actions := job_reads | {"run_job", "scale_job", "stop_job", "promote_job", "dispatch_job", "view_secret", "change_secret"}
+
+# Owners and members may do everything with their team's jobs and secrets.
+allow if {
+	input.action in member_actions
+	some team in joined_teams
+	input.object.team == team
+}
+
+# Viewers may see jobs, but not even the names of the team's secrets.
+allow if {
+	input.action in job_reads
+	some team in viewed_teams
+	input.object.team == team
+}
+
+# Deployers may deploy the jobs that are listed for them, and watch how that goes.
+allow if {
+	input.action in {"view_job", "run_job", "scale_job", "promote_job"}
+	some team
+	some deployer, patterns in data.teams[team].deployers
+	names_subject(deployer)
+	some pattern in patterns
+	input.object.team == team
+	job_name_matches(pattern)
+}
+
+job_name_matches(pattern) if input.object.name == pattern
+
+job_name_matches(pattern) if {
+	endswith(pattern, "*")
+	startswith(input.object.name, trim_suffix(pattern, "*"))
+}
+
+# The field membership says what the scheduler's own settings make the subject. So the people in jobs.hcl needn't be in data.json, too.
+allow if {
+	input.action in member_actions
+	input.object.membership in {"member", "admin"}
+}
+
+allow if {
+	input.action == "view_job_endpoints"
+	input.object.membership == "balancer"
+}
+
+allow if {
+	input.action in {"view_scheduler", "manage_scheduler"}
+	input.object.membership == "admin"
+}
+
+allow if {
+	input.action == "view_scheduler"
+	input.object.part == "metrics"
+	input.object.membership == "monitor"
+}
+
+# Members may see the part of the scheduler that is only about their team.
+allow if {
+	input.action == "view_scheduler"
+	input.object.membership == "member"
+	input.object.team != ""
+}

@@ -1,0 +1,25 @@
+# What a team's owners may do beyond its members: the things that bypass the job scheduler, or that destroy data.
+package mezzo.authz
+
+allow if {
+	input.action == "kill_task"
+	some team in owned_teams
+	input.object.framework.principal == team
+}
+
+allow if {
+	input.action == "teardown_framework"
+	some team in owned_teams
+	input.object.principal == team
+}
+
+# Owners may see, grow and delete their team's local volumes. As for mounting, the longest prefix decides whose a volume is.
+allow if {
+	input.action in {"view_local_volume", "grow_local_volume", "delete_local_volume"}
+	name := input.object.name
+	some team in owned_teams
+	some own in data.teams[team].volumes
+	startswith(name, own)
+	longer := {prefix | prefix := data.teams[_].volumes[_]; prefix != own; startswith(prefix, own)}
+	every prefix in longer { not startswith(name, prefix) }
+}

@@ -1,0 +1,21 @@
+package mezzo.shipped_test
+
+test_only_owners_kill_tasks_and_frameworks if {
+	kills := {"kill_task", "teardown_framework"}
+	of_web := {"principal": "web", "framework": {"principal": "web"}}
+	every subject in owners_of_web {
+		granted(subject, kills, of_web) == kills
+		granted(subject, kills, {"principal": "db", "framework": {"principal": "db"}}) == set()
+	}
+	every subject in array.concat(members_of_web, viewers_of_web) {
+		granted(subject, kills, of_web) == set()
+	}
+}
+
+test_only_owners_manage_local_volumes if {
+	actions := {"view_local_volume", "grow_local_volume", "delete_local_volume"}
+	granted(person("olga"), actions, {"name": "local/web-data"}) == actions
+	granted(person("olga"), actions, {"name": "local/web-shop-data"}) == set()
+	granted(person("olga"), actions, {"name": "local/db-data"}) == set()
+	granted(person("alice"), actions, {"name": "local/web-data"}) == set()
+}
