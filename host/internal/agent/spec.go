@@ -17,7 +17,7 @@ import (
 func (a *Agent) spec(c *container, ti *mesos.TaskInfo) containerizer.Spec {
 	t, e := c.task, c.executor
 	s := askedFor(ti)
-	s.ID, s.Sandbox, s.Agent = c.id, c.directory, a.agentID
+	s.ID, s.Sandbox, s.Agent, s.Scheduled = c.id, c.directory, a.agentID, true
 	s.Framework, s.Principal, s.Checkpoint = e.framework.id, e.framework.principal, e.framework.checkpoint
 	s.Executor, s.Role, s.ShutdownGrace, s.CommandTask = e.id, e.role, a.shutdownGrace(e), e.described == nil
 	a.warnOfIgnored(&s, ti.GetContainer())

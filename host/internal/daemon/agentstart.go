@@ -130,7 +130,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		SwitchUser: a.conf.SwitchUser, Reserved: a.plugins.RunsAs, MaxVolumes: a.conf.MaxVolumes,
 		Isolators: a.inventory.Isolators(), Volumes: a.volumePlugins(), ChownVolumes: a.conf.DockerVolumeChown, Store: a.runs.Containers(), LaunchTimeout: a.conf.LaunchTimeout, Logger: a.Log,
 		PrivateVolumes: a.keepsVolumesPrivate, Ports: a.ports.Out, Privileges: a.privileges(), Images: a.images(), ImageCounts: &a.imageStore, Recovered: a.ready, Budget: a.quota,
-		MachineFault: a.fitness().Fault, Masters: a.masters(), OffersPort53: offersPort53(a.conf),
+		MachineFault: a.fitness().Fault, Masters: a.masters(), OffersPort53: offersPort53(a.conf), Tokens: a.identityToken,
 		Agent: containerizer.AgentInfo{
 			Endpoint: a.advertised, RecoveryTimeout: a.conf.RecoveryTimeout, SubscriptionBackoffMax: a.conf.ExecutorReregistrationTimeout,
 			Executor: variables(a.conf.ExecutorEnvironmentVariables),
@@ -355,7 +355,8 @@ func (a *agentDaemon) addPlugins(c *launcher.Config) {
 		c.Hooks = a.hooks
 	}
 	for _, p := range a.plugins.Of(kind.Secret) {
-		c.Secrets = plugin.NewSecretResolver(p)
+		resolver := plugin.NewSecretResolver(p)
+		c.Secrets, c.SecretAudience = resolver, resolver.Audience
 	}
 	c.Loggers = map[string]logger.Logger{}
 	for _, p := range a.plugins.Of(kind.Logger) {

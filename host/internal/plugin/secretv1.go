@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert/secretconv"
 	secretv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/secret/v1"
@@ -17,6 +18,17 @@ type SecretResolver struct {
 // NewSecretResolver returns the SecretResolver of a plugin of kind secret.
 func NewSecretResolver(p *Plugin) *SecretResolver {
 	return &SecretResolver{p, secretv1.NewSecretServiceClient(p.WaitingConn())}
+}
+
+// Audience returns the audience of the identity tokens that the plugin wants, or "" if it wants none.
+func (s *SecretResolver) Audience(ctx context.Context) (string, error) {
+	_, release := s.plugin.Pin(ctx) // only a plugin that is up can say; if it stays down, Resolve reports that
+	release()
+	if d := s.plugin.Description(); d == nil || !slices.Contains(d.Services, secretv1.AudienceService_ServiceDesc.ServiceName) {
+		return "", nil
+	}
+	response, err := secretv1.NewAudienceServiceClient(s.plugin.WaitingConn()).GetAudience(ctx, &secretv1.GetAudienceRequest{})
+	return response.GetAudience(), s.plugin.Wrap(err)
 }
 
 // Resolve returns a secret's value.

@@ -187,6 +187,9 @@ type Spec struct {
 	Task      string
 	Agent     string // the agent's id, assigned by the master
 	Role      string // the role that the resources are allocated to
+	// Scheduled says that the container is the task or the executor that these IDs name, so it can have their identity tokens. A container
+	// that a client launches through the agent's API only inherits the IDs.
+	Scheduled bool
 
 	// Parent is the id of the container that this one is nested in, or empty. The parent may still be launching. A nested
 	// container uses its parent's network unless it has Networks. It's destroyed when its parent ends, and its end is reported

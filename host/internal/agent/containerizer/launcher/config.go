@@ -4,6 +4,7 @@
 package launcher
 
 import (
+	"context"
 	"log/slog"
 	"os"
 	goruntime "runtime"
@@ -59,6 +60,10 @@ type Config struct {
 	// Secrets looks up references to secrets, and Hooks change containers. Both may be nil.
 	Secrets secret.Resolver
 	Hooks   containerizer.Hooks
+	// SecretAudience returns the audience of the identity tokens that Secrets wants, or "". It may be nil.
+	SecretAudience func(context.Context) (string, error)
+	// Tokens gets identity tokens. If it's nil, containers can't have any.
+	Tokens containerizer.TokenSource
 	// Loggers get the output of containers, by name. WorkDir/loggers records how much they have.
 	Loggers map[string]logger.Logger
 	// CreatePaths are folders of the machine in which volumes are made if they're missing.

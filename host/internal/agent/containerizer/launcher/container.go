@@ -256,6 +256,7 @@ func (c *container) report() {
 
 // follow waits for the end of a running container.
 func (l *Launcher) follow(c *container) {
+	l.keepTokensValid(c)
 	status, err := c.process.wait()
 	if err != nil { // the launcher is closed
 		c.stopWatching()

@@ -63,6 +63,8 @@ type record struct {
 	// Parent and Debug are those of the container's Spec. They never change.
 	Parent string `json:"parent,omitempty"`
 	Debug  bool   `json:"debug,omitempty"`
+	// Tokens are the files whose identity tokens the agent renews. They never change.
+	Tokens []tokenFile `json:"tokens,omitempty"`
 	// Job is what only containers in the job objects of Windows have.
 	Job jobRecord `json:"job,omitzero"`
 	// Heritage is empty if an older release started the container.
@@ -119,7 +121,7 @@ type handle struct {
 func newRecord(boot string, s containerizer.Spec) record {
 	return record{
 		Version: recordVersion, Boot: boot, Framework: s.Framework, Principal: s.Principal, Executor: s.Executor, Task: s.Task,
-		Parent: s.Parent, Debug: s.Debug, Heritage: heritage{Sandbox: s.Sandbox},
+		Parent: s.Parent, Debug: s.Debug, Heritage: heritage{Sandbox: s.Sandbox}, Tokens: tokenFiles(&s),
 	}
 }
 

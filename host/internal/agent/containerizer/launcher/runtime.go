@@ -168,6 +168,7 @@ func (l *Launcher) checkAbilities(i *isolatorState, s *containerizer.Spec, m *me
 		{!onWindows && slices.ContainsFunc(s.Command.Environment, isSecret), isolator.CanKeepSecrets, "have secrets"}, // OCI runtimes write them to disk
 		{secretFiles, isolator.CanKeepSecrets, "have secrets in files"},
 		{secretFiles, isolator.CanMountVolumes, "have secrets in files"},
+		{len(tokenFiles(s)) > 0, isolator.CanDiscover, "have identity tokens"}, // they couldn't be renewed
 		{secretChecks, isolator.CanCheckCommands, "have checks with secrets of their own"},
 		{revealing != "", isolator.CanMountVolumes, "mount " + revealing + ", which has the agent's own folders in it,"},
 		{m.mapped, isolator.CanMapUsers, "have a user namespace"},

@@ -32,6 +32,8 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 	switch {
 	case len(all) == 0:
 		return nil
+	case slices.ContainsFunc(all, func(r reference) bool { return isToken(r.SecretReference) }):
+		return fmt.Errorf("the secret %q can only be a volume, because the agent has to renew the token", secret.IdentityName)
 	case l.config.Secrets == nil:
 		return fmt.Errorf("the task refers to the secret %.100q in a secret store, and this agent has no secret plugin", all[0].Name)
 	case len(all) > maxReferences:
@@ -41,11 +43,15 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 	}
 	ctx, stop := l.withTimeout(ctx)
 	defer stop()
+	token, err := l.tokenForSecrets(ctx, c)
+	if err != nil {
+		return fmt.Errorf("look up the secret %.100q: %w", all[0].Name, err)
+	}
 	c.wait("the secret plugin")
 	defer c.wait("")
 	for _, r := range all {
 		value, err := l.config.Secrets.Resolve(ctx, secret.ResolveRequest{
-			Name: r.Name, Key: r.Key, Role: s.Role, Principal: s.Principal, Framework: s.Framework, Task: s.Task, Container: s.ID,
+			Name: r.Name, Key: r.Key, Role: s.Role, Principal: s.Principal, Framework: s.Framework, Task: s.Task, Container: s.ID, Token: token,
 		})
 		switch room -= len(value); {
 		case err != nil:
@@ -63,6 +69,21 @@ func (l *Launcher) resolveSecrets(ctx context.Context, c *container, _ *merged) 
 	return nil
 }
 
+// tokenForSecrets returns the container's identity token for the secret plugin. It's empty if the plugin wants none, or if the container
+// has no identity.
+func (l *Launcher) tokenForSecrets(ctx context.Context, c *container) (string, error) {
+	if l.config.SecretAudience == nil || !c.spec.Scheduled {
+		return "", nil
+	}
+	c.wait("the secret plugin")
+	audience, err := l.config.SecretAudience(ctx)
+	if err != nil || audience == "" {
+		return "", err
+	}
+	token, err := l.awaitToken(ctx, c, audience)
+	return token.JWT, err
+}
+
 // trimSpec drops the parts of the Spec that can be large or have secrets. Only the launch needs them. A timer or a slow clean-up can keep
 // the container in memory after its task has ended, and nobody is charged for these parts then.
 func (c *container) trimSpec() {
@@ -78,7 +99,7 @@ func (c *container) trimSpec() {
 	}
 }
 
-// references returns all references of a container.
+// references returns all references of a container, except for its token files.
 func references(s *containerizer.Spec) []reference {
 	all := variableReferences(s.Command.Environment)
 	for _, p := range s.Probes {
@@ -96,7 +117,9 @@ func references(s *containerizer.Spec) []reference {
 		add(v.Image.ConfigReference, func(value []byte) { s.ImageVolumes[i].Image.DockerConfig = string(value) })
 	}
 	for i, v := range s.LocalVolumes {
-		add(v.Reference, func(value []byte) { s.LocalVolumes[i].Secret = append([]byte{}, value...) })
+		if !isToken(v.Reference) {
+			add(v.Reference, func(value []byte) { s.LocalVolumes[i].Secret = append([]byte{}, value...) })
+		}
 	}
 	for _, v := range s.Volumes {
 		for name, r := range v.StageReferences {

@@ -30,6 +30,7 @@ func (l *Launcher) stages() []stage {
 	return []stage{
 		{name: "prepare sandbox", prepare: l.prepareSandbox},
 		{name: "await parent", prepare: admit},
+		{name: "get tokens", prepare: l.getTokens},
 		{name: "resolve secrets", prepare: l.resolveSecrets},
 		{name: "fetch", prepare: l.fetch},
 		{name: "decorate", prepare: l.decorate, cleanUp: l.announceEnd},
@@ -38,12 +39,14 @@ func (l *Launcher) stages() []stage {
 		{name: "find user", prepare: l.findUser},
 		{name: "prepare image volumes", prepare: l.prepareImageVolumes}, // prepareImage's cleanUp removes them, too
 		{name: "prepare volumes", prepare: l.prepareVolumes, cleanUp: l.releaseVolumes, recover: l.recoverVolumes},
+		{name: "refresh tokens", prepare: l.getTokens},
 		{name: "fix size", prepare: fixSize},
 		{name: "prepare persistent volumes", prepare: l.preparePersistent},
 		{name: "prepare isolators", prepare: l.prepareIsolators, cleanUp: l.cleanUpIsolators, recover: l.recoverIsolators},
 		{name: "prepare devices", prepare: l.prepareDevices},
 		{name: "prepare nesting", prepare: l.prepareNesting},
 		{name: "prepare hosts", prepare: l.prepareHosts},
+		{name: "name token files", prepare: nameTokenFiles},
 		{name: "prepare socket", prepare: prepareSocket, cleanUp: l.cleanUpRuntime}, // which ends the processes, so it goes first
 	}
 }

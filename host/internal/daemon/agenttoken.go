@@ -1,0 +1,24 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/link"
+)
+
+// identityToken is the agent's containerizer.TokenSource.
+func (a *agentDaemon) identityToken(ctx context.Context, r containerizer.TokenRequest) (containerizer.Token, error) {
+	select {
+	case <-a.ready: // recovered containers ask before there is a client
+	case <-ctx.Done():
+		return containerizer.Token{}, ctx.Err()
+	}
+	token, err := a.client.Token(ctx, link.TokenRequest(r))
+	if errors.Is(err, link.ErrTokenRefused) || errors.Is(err, link.ErrNoTokens) {
+		err = fmt.Errorf("%w: %w", containerizer.ErrTokenRefused, err)
+	}
+	return containerizer.Token{JWT: token.JWT, Renew: token.Renew}, err
+}

@@ -1,0 +1,46 @@
+// Package tokenfile has the conventions for files with identity tokens, which frameworks ask for and agents make. It imports only the
+// standard library.
+package tokenfile
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+// maxAudience is the most bytes that an audience can have.
+const maxAudience = 1024
+
+// CheckAudience returns an error if no token can have an audience.
+func CheckAudience(audience string) error {
+	switch {
+	case audience == "":
+		return errors.New(`the audience is empty; it names the service that the token is for, such as "vault"`)
+	case len(audience) > maxAudience:
+		return fmt.Errorf("the audience has more than %d bytes", maxAudience)
+	case strings.ContainsFunc(audience, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }):
+		return errors.New("the audience has a space or a control character")
+	}
+	return nil
+}
+
+var unsafeInNames = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
+
+// DefaultPath returns a path in the sandbox for an audience's token.
+func DefaultPath(audience string) string {
+	const longest = 200
+	name := strings.Trim(unsafeInNames.ReplaceAllString(audience, "-"), "-.")
+	return "identity/" + name[:min(len(name), longest)] + ".jwt"
+}
+
+// Variable returns the value for a variable that names the token's file at a container_path. Only the agent knows where a container sees
+// its sandbox, so the agent replaces exactly this value with the absolute path.
+func Variable(containerPath string) string {
+	if path.IsAbs(containerPath) {
+		return containerPath
+	}
+	return "$MESOS_SANDBOX/" + containerPath
+}
