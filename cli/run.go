@@ -79,6 +79,7 @@ type runFlags struct {
 	volumes, imageVolumes          []string
 	networks, ports                []string
 	secrets, storedSecrets         []string
+	identities                     []string
 	image, seccomp                 string
 	pull, args                     bool
 	ignoreImageUser                bool // run as the framework's user, even with an image
@@ -133,6 +134,7 @@ func (f *runFlags) add(fl *pflag.FlagSet) {
 	fl.StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, `NAME=VALUE` (repeatable)")
 	fl.StringArrayVar(&f.secrets, "secret", nil, "set a secret environment variable from a file, `NAME=FILE` (repeatable)")
 	fl.StringArrayVar(&f.storedSecrets, "stored-secret", nil, "set a secret environment variable from the agent's secret plugin, `NAME=SECRET[#KEY]` (repeatable)")
+	fl.StringArrayVar(&f.identities, "identity", nil, "put an identity token into identity/AUDIENCE.jwt in the sandbox, and the file's path into a variable, `[NAME=]AUDIENCE` (repeatable)")
 	fl.StringArrayVarP(&f.labels, "label", "l", nil, "add a label, `KEY=VALUE` (repeatable)")
 	fl.StringArrayVar(&f.uris, "uri", nil, "download a `URI` into the sandbox first, and unpack it if it is an archive (repeatable)")
 	fl.StringVar(&f.image, "image", "", "run in this container `IMAGE`, such as debian:stable or ghcr.io/team/app:2")
@@ -228,7 +230,7 @@ func (f *runFlags) task(command []string) (*mesos.TaskInfo, error) {
 	for _, u := range f.uris {
 		t.Command.Uris = append(t.Command.Uris, &mesos.CommandInfo_URI{Value: &u})
 	}
-	for _, add := range []func(*mesos.TaskInfo) error{f.addResources, f.addRevocable, f.addImage, f.addConsole, f.addPairs, f.addUser, f.addSecrets, f.addStoredSecrets, f.addVolumes, f.addImageVolumes, f.addNetworks, f.addSeccomp, f.addTimes, f.health.addCheck} {
+	for _, add := range []func(*mesos.TaskInfo) error{f.addResources, f.addRevocable, f.addImage, f.addConsole, f.addPairs, f.addUser, f.addSecrets, f.addStoredSecrets, f.addTokens, f.addVolumes, f.addImageVolumes, f.addNetworks, f.addSeccomp, f.addTimes, f.health.addCheck} {
 		if err := add(t); err != nil {
 			return nil, err
 		}

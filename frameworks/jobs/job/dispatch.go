@@ -50,11 +50,10 @@ func (s *Spec) normalizeParameters(p *problems) {
 	seen := map[string]bool{}
 	for _, param := range s.Parameters {
 		name := param.Name
-		_, inEnv := s.Task.Env[name]
+		namesToken := slices.ContainsFunc(s.Task.Identities, func(id Identity) bool { return id.Env == name })
 		p.require(parameterName.MatchString(name) && !strings.HasPrefix(name, "MEZZO_") && !strings.HasPrefix(name, "MESOS_"),
 			"parameter %.40q: a name has letters, digits and underscores, and doesn't begin with a digit, MEZZO_ or MESOS_", name)
-		p.require(!seen[name] && !inEnv && !slices.ContainsFunc(s.Task.Secrets, func(o Secret) bool { return o.Env == name }),
-			"parameter %.40q has the name of another parameter or variable", name)
+		p.require(!seen[name] && !s.Task.setsVariable(name) && !namesToken, "parameter %.40q has the name of another parameter or variable", name)
 		p.require(param.Default == nil || !strings.Contains(*param.Default, "\x00"), "the value of parameter %.40q has a zero byte", name)
 		seen[name] = true
 	}

@@ -81,6 +81,7 @@ func (t *Task) normalizeContainers(p *problems) {
 	}
 	p.require(t.Command+t.Image == "" && len(t.Args)+len(t.Fetch)+len(t.Volumes)+len(t.Secrets)+len(t.Health)+len(t.AllFiles()) == 0 && t.Ready == nil,
 		"in a pod, only the containers have commands, images, files, volumes, secrets and checks")
+	p.require(len(t.Identities) == 0, "in a pod, only the containers have identities")
 	if len(t.Containers) > maxBlocks {
 		p.require(false, "a pod can have at most %d containers", maxBlocks)
 		return

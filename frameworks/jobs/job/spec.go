@@ -157,6 +157,8 @@ type Task struct {
 	Containers []Container `json:"containers,omitempty"`
 	// Secrets are those of the team that the task gets.
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
+	// Identities are tokens with which the task proves its team and job to other services.
+	Identities []Identity `json:"identity,omitempty" hcl:"identity,block"`
 	// Files has the contents of read-only files, by their path in the sandbox or the image. Their mode is 0444, or 0400 in older jobs.
 	Files map[string]string `json:"files,omitempty" hcl:"files,optional"`
 	// FileBlocks are more files, which can have a mode, or be templates.
@@ -254,6 +256,8 @@ type Secret struct {
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
 	// Plugin takes the value from the agent's secret plugin, not from the scheduler. A change then needs `mezzo job restart`.
 	Plugin bool `json:"plugin,omitempty" hcl:"plugin,optional"`
+	// Key chooses one value of a secret that has several, as in Vault. It needs `plugin`.
+	Key string `json:"key,omitempty" hcl:"key,optional"`
 }
 
 // Check runs Command, or requests Path from Port, or only connects to Port.

@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
 func (t task) container() *mesos.ContainerInfo {
@@ -109,6 +110,9 @@ func (t task) volumes() (all []*mesos.Volume) {
 		if s.File != "" {
 			all = append(all, file(s.File, t.secret(s)))
 		}
+	}
+	for _, id := range t.Identities {
+		all = append(all, file(id.Path, secretReference(secret.IdentityName, id.Audience)))
 	}
 	// Secrets are the API's only way to send the content of a file.
 	for _, f := range t.AllFiles() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/tokenfile"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -58,6 +59,11 @@ func (t task) labels() map[string]string {
 	for _, s := range t.Secrets {
 		if s.Mode != "" {
 			added[job.FileModeLabel+s.File] = string(s.Mode)
+		}
+	}
+	for _, id := range t.Identities {
+		if id.Mode != "" {
+			added[job.FileModeLabel+id.Path] = string(id.Mode)
 		}
 	}
 	if t.Image != "" {
@@ -154,14 +160,23 @@ func (t task) environment() map[string]string {
 		env[p.Name] = *cmp.Or(p.Default, new(""))
 	}
 	maps.Copy(env, t.Env)
+	for _, id := range t.Identities {
+		if id.Env != "" {
+			env[id.Env] = tokenfile.Variable(id.Path)
+		}
+	}
 	return env
 }
 
 func (t task) secret(s job.Secret) *mesos.Secret {
 	if s.Plugin {
-		return &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: &s.Name}}
+		return secretReference(s.Name, s.Key)
 	}
 	return secretValue(t.version.Secrets[s.Name])
+}
+
+func secretReference(name, key string) *mesos.Secret {
+	return &mesos.Secret{Type: mesos.Secret_REFERENCE.Enum(), Reference: &mesos.Secret_Reference{Name: &name, Key: optional(key)}}
 }
 
 func secretValue(data []byte) *mesos.Secret {
