@@ -36,7 +36,7 @@ func NewAgent(c AgentConfig) http.Handler {
 		daemon.AddMetrics = c.addProviderMetrics
 	}
 	mux := endpoint.NewMux(proxy.Callers{Authenticator: c.Authenticator}, "slave(1)")
-	mux.Gate = c.Gate
+	mux.Gate, mux.Audit = c.Gate, c.Audit
 	mux.GuestRealms = c.guestRealms(map[string]string{"reads": agentapi.RealmRead, "writes": agentapi.RealmWrite})
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(agentapi.New(agentapi.Config{

@@ -114,7 +114,7 @@ func NewMaster(c MasterConfig) *Master {
 	daemon := c.about("master", masterapi.RealmRead, masterMetrics(c.Master, calls, c.Started))
 	daemon.AddMetrics, daemon.Principals = addFrameworkMetrics(c, calls), frameworkPrincipals(c.Master)
 	mux := endpoint.NewMux(c.Authenticator, "master")
-	mux.Gate = c.Gate
+	mux.Gate, mux.Audit = c.Gate, c.Audit
 	mux.GuestRealms = c.guestRealms(map[string]string{"frameworks": realmScheduler, "reads": masterapi.RealmRead, "writes": masterapi.RealmWrite})
 	mux.Handle(daemon.Routes()...)
 	mux.Handle(masterapi.New(masterapi.Config{

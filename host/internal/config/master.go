@@ -11,6 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty/gocty"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -35,6 +36,12 @@ func (m *Master) ownFields() []field {
 		boolean("require_agent_domain", &m.RequireAgentDomain),
 		text("cluster", &m.Cluster),
 		path("data_dir", &m.DataDir).must(),
+		size("audit_size", &m.AuditSize).and(func() error {
+			if m.AuditSize < audit.MinSize {
+				return errors.New("must be at least 16MiB")
+			}
+			return nil
+		}),
 		path("plugin_dir", &m.PluginDir),
 		boolean("insecure", &m.Insecure),
 		allowAnonymous(&m.AllowAnonymous, "frameworks", "reads", "writes"),

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 )
 
 // Settings is a configuration read from a file or a folder.
@@ -98,6 +99,8 @@ type Master struct {
 	Cluster string
 	// DataDir is the folder for the master's persistent state: its agents, who owns which framework, quotas and maintenance.
 	DataDir string
+	// AuditSize is how much the audit records in data_dir may take, at least 16MiB. See docs/audit.md.
+	AuditSize int64
 	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
 	// and an agent in one configuration need the same.
 	PluginDir string
@@ -401,6 +404,7 @@ func newMaster() *Master {
 		MaxUnreachableTasksPerFramework: 1000,
 		MaxAgentsPerCertificate:         20,
 		JoinCertificateLifetime:         30 * 24 * time.Hour,
+		AuditSize:                       audit.DefaultSize,
 		SessionLifetime:                 12 * time.Hour,
 		RootSubmissions:                 true,
 	}

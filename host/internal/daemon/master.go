@@ -32,6 +32,7 @@ import (
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/version"
@@ -118,6 +119,7 @@ func newMaster(o Options, h *plugin.Host) (_ *masterDaemon, err error) {
 	if err := m.openRegistry(); err != nil {
 		return nil, err
 	}
+	m.audit = audit.Open(m.conf.DataDir, m.conf.AuditSize, audit.Daemon{Kind: audit.Master, Name: m.advertised}, m.Log)
 	if err := m.openEnrollment(); err != nil {
 		return nil, err
 	}
@@ -257,7 +259,7 @@ func (m *masterDaemon) close() error {
 		m.link.Stop()
 	}
 	if m.store != nil {
-		return m.store.Close()
+		return errors.Join(m.audit.Close(), m.store.Close())
 	}
 	return nil
 }

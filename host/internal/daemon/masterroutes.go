@@ -28,7 +28,6 @@ func (m *masterDaemon) routes() error {
 		return err
 	}
 	m.authenticator.Store(&ways.Authenticator)
-	m.audit = auth.NewAuditor(m.Log)
 	ways.Lifetime, ways.Audit = m.conf.SessionLifetime, m.audit
 	ways.Documents, ways.Leadership, ways.Realm = m.documents, m, masterapi.RealmWrite
 	signIn := signin.New(ways)
@@ -55,7 +54,7 @@ func (m *masterDaemon) routes() error {
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
 			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), machines.Routes(), shared.Routes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
-			}, endpoint.Route{
+			}, m.members.AuditRoute(), endpoint.Route{
 				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),
 			}),
 		},

@@ -13,7 +13,7 @@ import (
 
 // newProxy returns the master's end of the proxy for agents.
 func (m *masterDaemon) newProxy() *proxy.Proxy {
-	return proxy.New(proxy.Config{Connection: m.connectionOf, OpenTunnel: m.link.OpenTunnel, Control: m.control})
+	return proxy.New(proxy.Config{Connection: m.connectionOf, OpenTunnel: m.link.OpenTunnel, Control: m.control, Audit: m.audit})
 }
 
 // connectionOf returns the ID of an agent's connection.

@@ -71,9 +71,9 @@ func (a *Auditor) Record(ctx context.Context, e Entry) {
 	}
 }
 
-// Keep adds an entry of another daemon to the files. It doesn't log the entry, because that daemon has.
+// Keep adds an entry of another daemon to the files. It doesn't log the entry, because that daemon has. A nil Auditor keeps nothing.
 func (a *Auditor) Keep(from Daemon, e Entry) {
-	if a.trail != nil {
+	if a != nil && a.trail != nil {
 		r := e.record()
 		r.Daemon = from
 		a.trail.add(r)
@@ -83,10 +83,21 @@ func (a *Auditor) Keep(from Daemon, e Entry) {
 func short(text string) string { return display.Excerpt(text, maxText) }
 
 // ID returns an ID for a record. Tenants choose theirs, so one that could be read as several words is in quotes.
-func ID(id string) string {
-	odd := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`",'`, r) }
-	if id == "" || strings.ContainsFunc(id, odd) {
-		return strconv.Quote(short(id))
+func ID(id string) string { return word(id, maxText) }
+
+// Words returns a program and its arguments for Entry.Command.
+func Words(words []string) string {
+	quoted := make([]string, len(words))
+	for i, w := range words {
+		quoted[i] = word(w, maxCommand)
 	}
-	return id
+	return strings.Join(quoted, " ")
+}
+
+func word(text string, most int) string {
+	odd := func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`",'`, r) }
+	if text == "" || strings.ContainsFunc(text, odd) {
+		return strconv.Quote(display.Excerpt(text, most))
+	}
+	return text
 }

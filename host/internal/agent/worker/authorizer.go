@@ -35,6 +35,8 @@ type Authorizer struct {
 	TaskUser   string
 	Attributes []resource.Attribute
 	Post       func(agent.Event)
+	// Audit records the tasks that are refused. It may be nil.
+	Audit *auth.Auditor
 
 	// decoded limits the questions of each principal that are in memory in decoded form, which can be many times as large.
 	decoded turn.Lines
@@ -105,7 +107,12 @@ func (p *Authorizer) askOnce(ctx context.Context, q agent.Authorize) (runas.Trus
 	}
 	allowed, reason := auth.Allowed(q.Trusts, task, v.Decisions)
 	if allowed == 0 {
-		return 0, p.Control.Deny(who, authorizer.RunTask, reason)
+		denied := p.Control.Deny(who, authorizer.RunTask, reason)
+		if p.Audit != nil {
+			what := "task " + auth.ID(object.ID) + " of framework " + auth.ID(framework.GetId().GetValue())
+			p.Audit.Record(ctx, auth.Entry{Principal: who, Action: "RUN_TASK", Object: what, Denied: denied.Error(), Revision: v.Revision})
+		}
+		return 0, denied
 	}
 	return allowed, nil
 }

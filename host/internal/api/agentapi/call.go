@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
@@ -87,6 +88,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 	if err := endpoint.Require(message, "type", c.needs); err != nil {
 		return err
 	}
+	audit.NameAction(r.Context(), c.kind.String())
 	dropOtherFields(message)
 	media, err := acceptMedia(r, c)
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	v1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
@@ -183,6 +184,18 @@ func (e *Endpoints) place(s *agent.State, l *launching, who auth.Principal) (par
 	return parent, nil
 }
 
+// commandLine returns a command without its environment. A shell's script is as it was given; other words are quoted where necessary.
+func commandLine(c *mesos.CommandInfo) string {
+	if c.GetShell() {
+		return c.GetValue()
+	}
+	words := slices.Clone(c.GetArguments())
+	if c.GetValue() != "" { // it's the program, and the first argument is only its name
+		words = append([]string{c.GetValue()}, words[min(1, len(words)):]...)
+	}
+	return audit.Words(words)
+}
+
 // question returns what has to be allowed for the launch. Its owner is the parent's: that's whose container the caller enters.
 func (l *launching) question(s *agent.State, parent *target) question {
 	trust := containerizer.AsUser
@@ -191,6 +204,7 @@ func (l *launching) question(s *agent.State, parent *target) question {
 	}
 	q := question{
 		nested: authorizer.LaunchNestedContainer, standalone: authorizer.LaunchStandaloneContainer,
+		command:     commandLine(l.info.GetCommand()),
 		becomesRoot: l.User == runas.Root && trust != containerizer.InNamespace && (parent == nil || parent.User != runas.Root),
 		container:   &auth.Container{Name: l.Name, User: l.User, Trust: trust, Owner: l.Owner},
 	}

@@ -43,6 +43,8 @@ type question struct {
 	// task is a container to launch that may get more rights than its parent, described as a task, or nil.
 	// All rules about what tasks may use apply to it.
 	task auth.Object
+	// command is what a container to launch runs, for the audit record.
+	command string
 	// becomesRoot is set if the call runs a command as root, and the parent's doesn't.
 	becomesRoot bool
 	// executorUser is the user whose rights the executor's token has. If an image has chosen the executor's user, it's the framework's.
@@ -80,7 +82,7 @@ func (e *Endpoints) permitted(r *http.Request, who auth.Principal, call *agent.C
 func (e *Endpoints) permit(r *http.Request, who auth.Principal, call *agent.Call, q question) error {
 	revision, err := e.decide(r.Context(), who, q)
 	entry := auth.Entry{
-		Principal: who, Address: r.RemoteAddr, Action: call.GetType().String(), Revision: revision,
+		Principal: who, Address: r.RemoteAddr, Action: call.GetType().String(), Revision: revision, Command: q.command,
 		Object: "container " + auth.ID(q.container.Name) + " as " + auth.ID(q.container.User),
 	}
 	if x := q.container.Executor; x != nil {

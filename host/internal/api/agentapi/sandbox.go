@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/fileapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -122,6 +123,7 @@ func find(s *agent.State, p string) (box sandbox, rest string, err error) {
 // open opens the file with the given path if the caller may read the sandbox. Links can't lead out of the sandbox. The
 // caller must close the file.
 func (e *Endpoints) open(ctx context.Context, who auth.Principal, p string) (*os.File, fs.FileInfo, error) {
+	audit.NameObject(ctx, "file "+auth.ID(p))
 	if p == "/slave/log" {
 		return e.About.OpenLog(ctx, who)
 	}
@@ -194,6 +196,9 @@ func (e *Endpoints) mayRead(ctx context.Context, who auth.Principal, s *agent.St
 		authorizer.ViewFramework: object.Framework, authorizer.ViewExecutor: object,
 	} {
 		if seen, err := e.Control.Sees(ctx, who, action, object); !seen {
+			if err == nil {
+				audit.Refuse(ctx, e.Control.Deny(who, action, "").Error())
+			}
 			return cmp.Or(err, errNoFile)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 )
 
@@ -56,6 +57,8 @@ type Mux struct {
 	Gate *admit.Gate
 	// GuestRealms are the realms in which clients without credentials are the principal auth.GuestName. Set it with Gate.
 	GuestRealms []string
+	// Audit records the refusals that handlers don't record themselves. It may be nil. Set it with Gate.
+	Audit *auth.Auditor
 
 	aliases []string
 	auth    auth.Authenticator
@@ -123,7 +126,7 @@ func explainCancel(ctx context.Context, err error) error {
 }
 
 // serve answers a request. Strangers need another connection for each request, so that they can't keep idle ones.
-func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
+func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	r = server.AllowHalfClose(r, m.isPlain)
 	route, who, err := m.identify(w, r)
 	if err != nil || route.Realm == "" {
@@ -137,6 +140,10 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, stop := whileValid(r.Context(), who)
 	defer stop()
+	if m.Audit != nil && route.Realm != "" { // strangers mustn't be able to fill the audit trail
+		ctx = audit.Follow(ctx)
+		defer func() { m.Audit.Conclude(ctx, r, who, forbiddenText(err)) }()
+	}
 	ticket, err := m.admit(ctx, r, &route, who)
 	if err != nil {
 		return err
@@ -147,6 +154,14 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) error {
 		}
 		return route.Handler(gated, r, who)
 	})
+}
+
+// forbiddenText returns the text of an error that is a 403, or "".
+func forbiddenText(err error) string {
+	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusForbidden {
+		return e.Text
+	}
+	return ""
 }
 
 // isPlain reports whether a request's route has no class of its own.

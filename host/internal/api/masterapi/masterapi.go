@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	state "github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
@@ -112,6 +113,7 @@ func (e *Endpoints) operator(w http.ResponseWriter, r *http.Request, who auth.Pr
 	if err := endpoint.Require(message, "type", c.needs); err != nil {
 		return err
 	}
+	audit.NameAction(r.Context(), message.GetType().String())
 	media, err := endpoint.AcceptMedia(r)
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
@@ -25,7 +26,7 @@ func Serve(ctx context.Context, tunnel net.Conn, ask Ask, api http.Handler, log 
 	limits := endpoint.DefaultLimits()
 	limits.Header = maxHeader // the master adds the caller's groups and claims
 	api = endpoint.Guard(api, limits, false)
-	s := server.New(ctx, withCaller(api, ask), endpoint.Limits{Header: maxHeader}, log)
+	s := server.New(ctx, withCaller(api, ask, log), endpoint.Limits{Header: maxHeader}, log)
 	s.Protocols, s.HTTP2 = protocol()
 	_ = s.Serve(&oneConn{conn: tunnel}) // returns after the first connection, and leaves that open
 	<-ctx.Done()
@@ -35,10 +36,10 @@ func Serve(ctx context.Context, tunnel net.Conn, ask Ask, api http.Handler, log 
 type principalKey struct{}
 
 // withCaller adds what the master says about a request to its context.
-func withCaller(api http.Handler, ask Ask) http.Handler {
+func withCaller(api http.Handler, ask Ask, log *slog.Logger) http.Handler {
 	turns := &turn.Lines{}
 	return http.HandlerFunc(func(tunnel http.ResponseWriter, r *http.Request) {
-		w := &reply{ResponseWriter: tunnel, early: http.Header{}}
+		w := &reply{ResponseWriter: tunnel, early: http.Header{reportsHeader: {"1"}}}
 		var c caller
 		encoded, err := base64.StdEncoding.DecodeString(r.Header.Get(callerHeader))
 		if err != nil || json.Unmarshal(encoded, &c) != nil {
@@ -48,6 +49,9 @@ func withCaller(api http.Handler, ask Ask) http.Handler {
 		ctx := context.WithValue(r.Context(), principalKey{}, c.Who)
 		if c.Request != "" {
 			ctx = auth.WithSecond(ctx, inTurn(secondOpinion(ask, c.Request), turns, c.Who))
+		}
+		if c.Record != "" {
+			ctx = audit.WithReporter(ctx, reporter(ask, c.Record, log))
 		}
 		r = r.WithContext(ctx)
 		r.RemoteAddr, r.Body = c.Address, liveBody{r.Body, ctx}

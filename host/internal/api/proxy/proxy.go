@@ -2,9 +2,9 @@
 // that the agent opens when the master asks for it. This package has both ends.
 //
 // The agent learns who the client is, but never its credentials. Whatever it asks its own authorizer about the request,
-// it also asks the master's. The master doesn't trust its responses.
+// it also asks the master's. It reports the request's audit record in the same way. The master doesn't trust its responses.
 //
-// It imports host/internal/auth, host/internal/api/endpoint, internal/server/admit and internal/turn.
+// It imports host/internal/auth, host/internal/api/endpoint, internal/server and internal/turn.
 package proxy
 
 import (
@@ -20,6 +20,7 @@ import (
 	"net/url"
 	"regexp"
 	"sync"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
@@ -47,6 +48,8 @@ type caller struct {
 	Address string         `json:"address"`
 	// Request is a random name for questions about the request. It's empty if the master has no authorizer.
 	Request string `json:"request"`
+	// Record is a random name for reporting the request's audit record. It's empty if the master runs release 0.1.0.
+	Record string `json:"record"`
 }
 
 // Limits.
@@ -69,6 +72,8 @@ type Config struct {
 	// OpenTunnel returns a new tunnel to the agent with that connection. It must have a time limit.
 	OpenTunnel func(ctx context.Context, connection string) (net.Conn, error)
 	Control    *auth.Control
+	// Audit keeps the records of what agents do. It may be nil.
+	Audit *auth.Auditor
 }
 
 // Proxy is the master's end. It is safe for concurrent use.
@@ -76,12 +81,14 @@ type Proxy struct {
 	config   Config
 	tunnels  *tunnels
 	requests sync.Map // *openRequest by caller.Request
+	records  sync.Map // *pendingRecord by caller.Record
 }
 
 // openRequest is a request that an agent may ask about.
 type openRequest struct {
-	who auth.Principal
-	ctx context.Context //nolint:containedctx // ends with the request
+	who    auth.Principal
+	ctx    context.Context //nolint:containedctx // ends with the request
+	record *pendingRecord
 }
 
 // New returns a Proxy.
@@ -110,11 +117,14 @@ func (p *Proxy) Do(who auth.Principal, agent string, r *http.Request) (*http.Res
 		cancel()
 		_ = ticket.Hold(-requestMemory) // it frees memory
 	})
-	resp, err := p.tunnels.roundTrip(connection, p.outgoing(ctx, who, r))
+	record := p.expectRecord(who, agent, r)
+	resp, err := p.tunnels.roundTrip(connection, p.outgoing(ctx, who, r, record))
 	if err != nil {
 		end()
+		time.AfterFunc(reportTime, func() { p.settle(record, nil) })
 		return nil, endpoint.Errorf(http.StatusBadGateway, "The master can't reach agent %s: %v", agent, err)
 	}
+	p.settle(record, resp)
 	resp.Body = cancelingBody{resp.Body, end}
 	if err := defuse(resp, agent); err != nil {
 		_ = resp.Body.Close()
@@ -124,11 +134,11 @@ func (p *Proxy) Do(who auth.Principal, agent string, r *http.Request) (*http.Res
 }
 
 // outgoing returns the request for the agent, which can ask about it until ctx ends.
-func (p *Proxy) outgoing(ctx context.Context, who auth.Principal, r *http.Request) *http.Request {
-	c := caller{Who: who, Address: r.RemoteAddr}
+func (p *Proxy) outgoing(ctx context.Context, who auth.Principal, r *http.Request, record *pendingRecord) *http.Request {
+	c := caller{Who: who, Address: r.RemoteAddr, Record: record.name}
 	if p.config.Control.Enabled() {
 		c.Request = rand.Text()
-		p.requests.Store(c.Request, &openRequest{who: who, ctx: ctx})
+		p.requests.Store(c.Request, &openRequest{who: who, ctx: ctx, record: record})
 		context.AfterFunc(ctx, func() { p.requests.Delete(c.Request) })
 	}
 	out := &http.Request{
@@ -141,9 +151,13 @@ func (p *Proxy) outgoing(ctx context.Context, who auth.Principal, r *http.Reques
 }
 
 // Answer tells an agent what the master's policies say about an open request. Before it waits for the authorizer, Answer
-// charges the request's ticket for the memory and calls admitted.
+// charges the request's ticket for the memory and calls admitted. With the name of a pending record, the question is a report.
 func (p *Proxy) Answer(ctx context.Context, request string, question []byte, admitted func()) ([]byte, error) {
-	found, _ := p.requests.Load(request)
+	found, _ := p.records.Load(request)
+	if pending, ok := found.(*pendingRecord); ok {
+		return nil, p.keepReport(pending, question)
+	}
+	found, _ = p.requests.Load(request)
 	r, ok := found.(*openRequest)
 	if !ok {
 		return nil, errors.New("the request has ended")
@@ -175,6 +189,7 @@ func (p *Proxy) Answer(ctx context.Context, request string, question []byte, adm
 	if err != nil {
 		return nil, err
 	}
+	r.record.note(q, opinion)
 	return json.Marshal(opinion)
 }
 

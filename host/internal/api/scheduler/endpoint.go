@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -175,7 +176,18 @@ func (e *Endpoint) checkSubscriber(r *http.Request, who auth.Principal, info *me
 	if len(r.Header.Values(streamHeader)) > 0 {
 		return endpoint.BadRequest("Subscribe calls should not include the '%s' header", streamHeader)
 	}
-	return bindPrincipal(who, info)
+	err := bindPrincipal(who, info)
+	if err != nil {
+		refuse(r, scheduler.Call_SUBSCRIBE, subscriber(info), "the framework names another principal, "+auth.ID(info.GetPrincipal()))
+	}
+	return err
+}
+
+// refuse gets a call an audit record. Mesos answers some refusals with 400, which otherwise leaves none.
+func refuse(r *http.Request, call scheduler.Call_Type, object, reason string) {
+	audit.NameAction(r.Context(), call.String())
+	audit.NameObject(r.Context(), object)
+	audit.Refuse(r.Context(), reason)
 }
 
 // forgetCounts removes the counts of frameworks that are gone. New frameworks come only with SUBSCRIBE, so it is enough
@@ -327,10 +339,15 @@ func (e *Endpoint) send(r *http.Request, c caller, id master.StreamID, call *sch
 
 // subscribed checks that a call belongs to the framework's current subscription, and returns its stream.
 func subscribed(r *http.Request, who auth.Principal, f *master.Framework, call *scheduler.Call) (master.StreamID, error) {
-	if f == nil || who.Name != "" && who.Name != f.Principal { // don't tell strangers that it exists
+	foreign := f != nil && who.Name != "" && who.Name != f.Principal
+	if foreign {
+		refuse(r, call.GetType(), "framework "+auth.ID(f.ID), "the framework belongs to another principal")
+	}
+	if f == nil || foreign { // don't tell strangers that it exists
 		return "", endpoint.BadRequest("Framework cannot be found")
 	}
 	if !f.Connected {
+		audit.Dismiss(r.Context()) // that's no matter of rights, and usual after a failover
 		return "", endpoint.Errorf(http.StatusForbidden, "Framework is not subscribed")
 	}
 	given := r.Header.Values(streamHeader)

@@ -1,0 +1,155 @@
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+const (
+	// reportsHeader is in the responses of an agent that reports its audit records. Those of release 0.1.0 don't.
+	reportsHeader = "Mezzo-Reports"
+	// reportTime is how long a report may take. The master waits that long after a client has hung up, so that doing so hides nothing.
+	reportTime = 5 * time.Second
+	// maxReport is the length of the longest report, in bytes.
+	maxReport = 64 << 10
+)
+
+// report is the agent's part of a record. The master knows who has asked, from where, when, and which agent.
+type report struct {
+	Action   string `json:"action"`
+	Object   string `json:"object"`
+	Command  string `json:"command"`
+	Reason   string `json:"reason"`
+	Revision string `json:"revision"`
+}
+
+// reporter is the agent's end. It sends a request's record as a question, and so waits until the master has it.
+func reporter(ask Ask, name string, log *slog.Logger) audit.Reporter {
+	return func(ctx context.Context, r audit.Record) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTime)
+		defer cancel()
+		encoded, _ := json.Marshal(report{r.Action, r.Object, r.Command, r.Reason, r.Revision}) // it has only texts
+		if _, err := ask(ctx, name, encoded); err != nil {
+			log.Warn("audit record may not have reached the master", "action", r.Action, "principal", r.Principal, "error", err)
+		}
+	}
+}
+
+// pendingRecord is the one audit record that a request can get. An agent can fill it in, but it can't choose the person or write a second.
+type pendingRecord struct {
+	// name is random, and only the request's agent learns it.
+	name  string
+	agent audit.Daemon
+	// posted is set if the request may be a change.
+	posted bool
+
+	mu sync.Mutex
+	// entry is what the master knows by itself.
+	entry auth.Entry
+	// asked is set once the agent has asked about a change, which entry then describes.
+	asked bool
+}
+
+func (p *Proxy) expectRecord(who auth.Principal, agent string, r *http.Request) *pendingRecord {
+	pending := &pendingRecord{
+		name: rand.Text(), agent: audit.Daemon{Kind: audit.Agent, Name: agent}, posted: r.Method == http.MethodPost, entry: audit.OfRequest(r),
+	}
+	pending.entry.Principal.Name = who.String()
+	p.records.Store(pending.name, pending)
+	return pending
+}
+
+// take returns the record's entry if nobody has taken it yet.
+func (p *Proxy) take(pending *pendingRecord) (e auth.Entry, asked, ok bool) {
+	_, ok = p.records.LoadAndDelete(pending.name)
+	pending.mu.Lock()
+	defer pending.mu.Unlock()
+	return pending.entry, pending.asked, ok
+}
+
+// keepReport writes the record that an agent has reported.
+func (p *Proxy) keepReport(pending *pendingRecord, encoded []byte) error {
+	var r report
+	if len(encoded) > maxReport || json.Unmarshal(encoded, &r) != nil {
+		return errors.New("invalid audit record")
+	}
+	if e, _, ok := p.take(pending); ok {
+		e.Action, e.Object, e.Command, e.Denied, e.Revision = r.Action, r.Object, r.Command, r.Reason, r.Revision
+		p.config.Audit.Keep(pending.agent, e)
+	}
+	return nil
+}
+
+// settle writes what the master knows about a change or a refusal that the agent hasn't reported. resp is nil if none has come.
+func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
+	e, changes, ok := p.take(pending)
+	switch {
+	case !ok:
+		return
+	case resp == nil:
+	case resp.StatusCode == http.StatusForbidden:
+		e.Denied = cmp.Or(e.Denied, "refused by the agent")
+	case resp.Header.Get(reportsHeader) != "":
+		changes = changes && resp.StatusCode < http.StatusBadRequest // otherwise it has failed before the agent could decide
+	case !p.config.Control.Enabled(): // there are no questions then, and the master can't tell the POST of a read from a change
+		changes = pending.posted && resp.StatusCode < http.StatusBadRequest
+	}
+	if changes || e.Denied != "" {
+		p.config.Audit.Keep(pending.agent, e)
+	}
+}
+
+// note learns from an agent's question what the request is. The first change names it, and any denial decides it.
+func (pending *pendingRecord) note(q auth.Question, o auth.Opinion) {
+	if !isChange(q) {
+		return
+	}
+	pending.mu.Lock()
+	defer pending.mu.Unlock()
+	if !pending.asked && q.Action != authorizer.GetEndpointWithPath {
+		pending.entry.Action, pending.entry.Object = strings.ToUpper(string(q.Action)), cmp.Or(describe(q.Object), pending.entry.Object)
+	}
+	pending.asked = true
+	if !o.Allowed {
+		pending.entry.Denied = auth.RefusedBy(auth.TheMaster, cmp.Or(strings.Clone(display.Excerpt(o.Reason, 1024)), "not authorized"))
+	}
+}
+
+func isChange(q auth.Question) bool {
+	verb, _, _ := strings.Cut(string(q.Action), "_")
+	if q.Action == authorizer.GetEndpointWithPath {
+		return q.Object["method"] == http.MethodPost
+	}
+	return q.Object != nil && !slices.Contains([]string{"view", "get", "access", "wait"}, verb)
+}
+
+// describe lists the texts in an object for policies, and the IDs of the objects in it.
+func describe(object map[string]any) string {
+	var parts []string
+	for _, field := range slices.Sorted(maps.Keys(object)) {
+		value := object[field]
+		if inner, ok := value.(map[string]any); ok {
+			value = inner["id"]
+		}
+		if text, _ := value.(string); text != "" {
+			parts = append(parts, fmt.Sprintf("%s=%s", field, auth.ID(text)))
+		}
+	}
+	return display.Excerpt(strings.Join(parts, " "), 1024)
+}
