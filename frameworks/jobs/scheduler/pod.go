@@ -21,7 +21,8 @@ func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.O
 		group.Tasks, used = append(group.Tasks, t.withNames(l, t.describeContainer(l, c, own))), used.Minus(own)
 	}
 	executor := &mesos.ExecutorInfo{
-		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &l.Instance.ID}, Container: pod.container(), Labels: labelsOf(pod.Labels),
+		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &l.Instance.ID},
+		Container: pod.container(), Labels: withoutClaims(labelsOf(pod.Labels)),
 		FrameworkId: &mesos.FrameworkID{Value: new(t.State().Framework)}, Resources: wire.ToMesos(used, wire.Format{RefinedReservations: true, AllocationInfo: true}),
 	}
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group}}
@@ -42,7 +43,7 @@ func containerLaunch(l placement.Launch, c *job.Container, ownPorts bool) placem
 func (t *Team) describeContainer(pod placement.Launch, c *job.Container, used resource.Resources) *mesos.TaskInfo {
 	l := containerLaunch(pod, c, false)
 	l.Version.Spec.Task.Args = nil // they would make it a container of type DOCKER, which a group can't have
-	info := describe(l, used, t.User, t.DefaultUser())
+	info := t.withClaims(l, describe(l, used, t.User, t.DefaultUser()))
 	if info.Name = &c.Name; info.Discovery != nil {
 		ports := info.Discovery.Ports
 		ports.Ports = slices.DeleteFunc(ports.Ports, func(p *mesos.Port) bool { return !slices.Contains(c.Ports, p.GetName()) })
