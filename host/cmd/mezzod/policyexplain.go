@@ -32,12 +32,14 @@ docs/reference/policy-input.md lists the actions and the fields of their objects
 
 Describe the object that the request is about with --set, --object, or both. --role and --user set
 the object's role and user, so you don't need to know the field names for each kind of object.
+For the job scheduler's actions, there are --team, --job and --membership.
 
 --principal names whose request it is. So to sign in for --shared, use a saved login or MEZZO_PRINCIPAL.
 
 Exit codes: 0 success, 1 failure (or request denied, with --fail-denied), 2 invalid usage.`,
 		Example: `  mezzo policy explain ./policies --principal web --action register_framework --role eng/web
   mezzo policy explain --config /etc/mezzo/master.hcl --principal web --action run_task --user root
+  mezzo policy explain ./policies --principal ci --action scale_job --team web --job shop --set count=20
   mezzo policy explain ./policies --action view_task --object '{"labels": {"tier": "gold"}}'`,
 		RunE: func(cmd *cobra.Command, paths []string) error {
 			r, err := q.request(cmd.InOrStdin())
@@ -70,6 +72,9 @@ Exit codes: 0 success, 1 failure (or request denied, with --fail-denied), 2 inva
 	f.StringArrayVar(&q.set, "set", nil, "set a field of the object, `FIELD=VALUE`, such as framework.principal=web (repeatable)")
 	f.StringVar(&q.role, "role", "", "`ROLE` of the object")
 	f.StringVar(&q.user, "user", "", "operating system `USER` of the object")
+	f.StringVar(&q.team, "team", "", "`TEAM` of the job, the secret or the identity")
+	f.StringVar(&q.job, "job", "", "`NAME` of the job")
+	f.StringVar(&q.membership, "membership", "", "`WHAT` the job scheduler's settings make the principal: admin, member, balancer or monitor")
 	f.BoolVar(&failDenied, "fail-denied", false, "exit with 1 if the request is denied")
 	return cmd
 }

@@ -19,11 +19,12 @@ import (
 
 // question is a request to evaluate policies for, from the flags of `mezzo policy explain`.
 type question struct {
-	action, principal  string
-	claims             map[string]string
-	object, objectFile string
-	groups, set        []string
-	role, user         string
+	action, principal     string
+	claims                map[string]string
+	object, objectFile    string
+	groups, set           []string
+	role, user            string
+	team, job, membership string
 }
 
 // request turns the flags into a request. Its errors are usage errors, except for files that can't be read.
@@ -31,6 +32,10 @@ func (q question) request(in io.Reader) (contract.Request, error) {
 	info, err := q.actionInfo()
 	if err != nil {
 		return contract.Request{}, err
+	}
+	memberships := []string{contract.MembershipAdmin, contract.MembershipMember, contract.MembershipBalancer, contract.MembershipMonitor}
+	if q.membership != "" && !slices.Contains(memberships, q.membership) {
+		return contract.Request{}, cli.UsageError{Err: fmt.Errorf("unknown --membership %q; pass one of %s", q.membership, strings.Join(memberships, ", "))}
 	}
 	fields, err := q.fields(in)
 	if err != nil {
@@ -98,7 +103,7 @@ func (q question) fields(in io.Reader) (map[string]any, error) {
 	return fields, nil
 }
 
-// short returns --role and --user as FIELD=VALUE for an object of the kind.
+// short returns --role, --user and the flags for jobs as FIELD=VALUE for an object of the kind.
 func (q question) short(kind contract.Kind) []string {
 	var out []string
 	if q.role != "" {
@@ -111,8 +116,17 @@ func (q question) short(kind contract.Kind) []string {
 		}
 		out = append(out, name+"="+q.role)
 	}
-	if q.user != "" {
-		out = append(out, "user="+q.user)
+	user, job := "user", "job"
+	if kind == contract.JobKind {
+		user, job = "users", "name"
+	}
+	for _, flag := range [][2]string{{user, q.user}, {"team", q.team}, {job, q.job}, {"membership", q.membership}} {
+		if flag[1] != "" {
+			out = append(out, flag[0]+"="+flag[1])
+		}
+	}
+	if kind == contract.JobKind && q.user != "" {
+		out = append(out, "task.user="+q.user)
 	}
 	return out
 }

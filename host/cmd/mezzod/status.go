@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -190,8 +191,26 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 	for _, p := range plugins {
 		name, why := fmt.Sprintf("%s %q", p.Kind, p.Name), cli.FirstLine(cmp.Or(p.Error, p.Problem, string(p.State)))
 		s.problem((p.State != plugin.Ready || p.Problem != "") && !strings.Contains(reported, name), name+": "+why+" (see `mezzo plugin list`)")
+		if why := ungoverned(p, s.Version); why != "" {
+			s.Warnings = append(s.Warnings, "the policies don't govern jobs: "+why)
+		}
 	}
 	return nil
+}
+
+// ungoverned says why an authorizer doesn't govern jobs, and what decides instead. It returns "" if it does, and for other plugins.
+func ungoverned(p plugin.Status, masterVersion string) string {
+	switch {
+	case p.Kind != "authorizer" || p.State != plugin.Ready:
+		return ""
+	case p.Policies == nil:
+		return "the master, of version " + masterVersion + ", can't ask them, so a team's members may do everything with its jobs; upgrade the masters"
+	case p.Policies.Jobs == string(authorizer.JobsGoverned) || p.Policies.Revision == authorizer.NoPolicy:
+		return ""
+	case p.Policies.Jobs == string(authorizer.JobsUnknown):
+		return "the authorizer " + p.Name + " doesn't know their actions, so membership in a team stands in for allow rules; upgrade the authorizer"
+	}
+	return "they lack `governs_jobs := true`, so membership in a team stands in for allow rules, and only deny rules apply (see docs/policies.md#jobs)"
 }
 
 func (s *clusterStatus) problem(is bool, text string) {

@@ -20,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 )
 
 // realmScheduler is the authentication realm of schedulers. The name is Mesos's.
@@ -127,6 +128,9 @@ func NewMaster(c MasterConfig) *Master {
 	}, endpoint.Route{Path: scheduler.ChoicesPath, Exact: true, Methods: []string{http.MethodPost}, Realm: realmScheduler, Handler: calls.Choices}, endpoint.Route{
 		Path: scheduler.LaunchesPath, Exact: true, Methods: []string{http.MethodGet}, Realm: masterapi.RealmRead,
 		Handler: endpoint.LeaderOnly(c.Leadership, calls.Launches),
+	}, endpoint.Route{
+		Path: signin.AuthorizePath, Exact: true, Methods: []string{http.MethodPost}, Realm: masterapi.RealmRead,
+		Class: endpoint.In(admit.Reads), Apart: " (authorize)", Handler: endpoint.LeaderOnly(c.Leadership, calls.Consult),
 	})
 	if c.Proxy != nil {
 		mux.Handle(endpoint.Route{

@@ -30,6 +30,8 @@ const RetryAfter = 2 * time.Second
 type Control struct {
 	// Daemon is what denials call the daemon: TheMaster, or "agent NAME". Set it before the first decision.
 	Daemon string
+	// IsOPA reports whether the authorizer is authorizer-opa. It may be nil.
+	IsOPA func() bool
 
 	auth  authorizer.Authorizer
 	cache *cache
@@ -101,6 +103,8 @@ type Verdict struct {
 	Decisions []authorizer.Decision
 	// Revision is the revision of the policies. It is empty without an authorizer.
 	Revision string
+	// ValidUntil is how long the decisions hold unless the policies change. It may be zero.
+	ValidUntil time.Time
 	// overruled is set if the master has denied an object that this daemon allows.
 	overruled bool
 }
@@ -156,7 +160,7 @@ func (c *Control) decideMany(ctx context.Context, who Principal, action authoriz
 	if answer.NeedsBatch {
 		return c.ask(ctx, who, action, objects)
 	}
-	v := Verdict{Decisions: make([]authorizer.Decision, len(objects)), Revision: answer.Revision}
+	v := Verdict{Decisions: make([]authorizer.Decision, len(objects)), Revision: answer.Revision, ValidUntil: answer.ValidUntil}
 	var denied []Object
 	var places []int
 	for i, o := range objects {
@@ -264,7 +268,7 @@ func (c *Control) ask(ctx context.Context, who Principal, action authorizer.Acti
 			}
 			all.Decisions = append(all.Decisions, d)
 		}
-		all.Revision, objects = answer.Revision, objects[len(answer.Decisions):]
+		all.Revision, all.ValidUntil, objects = answer.Revision, answer.ValidUntil, objects[len(answer.Decisions):]
 	}
 	return all, nil
 }

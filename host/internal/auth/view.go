@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -18,8 +19,9 @@ type View struct {
 	second    Second                // nil unless it must be asked about each object, too
 	err       error
 	// fields are those that the authorizer needs in that revision. Empty means all.
-	fields   []string
-	revision string
+	fields     []string
+	revision   string
+	validUntil time.Time
 }
 
 // View returns a View of the objects that a principal may see. The error is an *UnavailableError or ctx's.
@@ -38,7 +40,7 @@ func (c *Control) View(ctx context.Context, who Principal, action authorizer.Act
 		}
 		c.cache.put(asked, who, action, answer)
 	}
-	v.fields, v.revision = answer.Fields, answer.Revision
+	v.fields, v.revision, v.validUntil = answer.Fields, answer.Revision, answer.ValidUntil
 	if !answer.NeedsBatch {
 		v.predicate = &answer.Predicate
 		v.all = answer.Predicate.Op == authorizer.True

@@ -48,6 +48,8 @@ type Policies struct {
 	Revision    string `json:"revision"`
 	Shared      bool   `json:"shared"`
 	SharedTeams bool   `json:"shared_teams"`
+	// Jobs is an authorizer.JobRules.
+	Jobs string `json:"jobs"`
 }
 
 // List returns the status of all plugins, in the order in which Start got them.

@@ -174,9 +174,10 @@ func (a *Authorizer) Revisions(ctx context.Context, _ authorizer.RevisionsReques
 		logProblem, logChanged := a.decisions.Problem()
 		r := authorizer.Revision{
 			ID: authorizer.NoPolicy, Problem: problem, LogProblem: logProblem, SharedPolicies: a.config.takesPushes(), SharedTeams: a.config.Shared,
+			Jobs: authorizer.JobsDenyOnly,
 		}
 		if p != nil {
-			r.ID, r.Loaded = p.revision, p.loaded
+			r.ID, r.Loaded, r.Jobs = p.revision, p.loaded, p.jobs
 		}
 		if err := emit(r); err != nil {
 			return err

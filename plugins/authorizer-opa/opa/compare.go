@@ -243,6 +243,12 @@ func difference(e *decisionlog.Entry, change, reason string) authorizer.Differen
 			break
 		}
 	}
+	if audience, ok := e.Input.Object["audience"].(string); ok {
+		object += " for " + audience
+	}
+	if team, ok := e.Input.Object["team"].(string); ok {
+		object += " of team " + team
+	}
 	short := func(text string) string { return strings.ToValidUTF8(fmt.Sprintf("%.255s", text), "?") }
 	return authorizer.Difference{
 		Change: change, Principal: short(e.Input.Subject.Principal), Action: short(string(e.Input.Action)), Object: short(object),

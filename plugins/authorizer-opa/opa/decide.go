@@ -54,30 +54,42 @@ func action(name authorizer.Action) (authorizer.ActionInfo, error) {
 
 // decideOn evaluates the policy for one object.
 func (p *policy) decideOn(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, opts ...rego.EvalOption) (authorizer.Decision, error) {
+	r, err := p.evaluate(ctx, subject, action, o, opts...)
+	switch {
+	case err != nil:
+		return authorizer.Decision{}, err
+	case p.byMembership(o.Kind):
+		return p.memberDecision(ctx, subject, action, o, r.deny), nil
+	case len(r.deny) > 0:
+		return authorizer.Decision{Reason: strings.Join(r.deny, "; ")}, nil
+	case !r.allow:
+		return authorizer.Decision{Reason: fmt.Sprintf("no rule in package %s allows %s", p.entry, action)}, nil
+	}
+	return authorizer.Decision{Allowed: true, Reason: strings.Join(r.reason, "; ")}, nil
+}
+
+// entryValues are the values of the rules allow, deny and reason.
+type entryValues struct {
+	allow        bool
+	deny, reason []string
+}
+
+func (p *policy) evaluate(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, opts ...rego.EvalOption) (entryValues, error) {
 	object, err := fieldsTerm(o.Fields)
 	if err != nil {
-		return authorizer.Decision{}, err
+		return entryValues{}, err
 	}
 	opts = append(opts, rego.EvalParsedInput(input(subject, action, o.Kind, object)))
 	results, err := p.decide.Eval(ctx, opts...)
 	if err != nil {
-		return authorizer.Decision{}, err
+		return entryValues{}, err
 	}
 	if len(results) != 1 {
-		return authorizer.Decision{}, fmt.Errorf("the policy returned %d results, want 1", len(results))
+		return entryValues{}, fmt.Errorf("the policy returned %d results, want 1", len(results))
 	}
 	b := results[0].Bindings
-	allowed := false
-	if values, ok := b["allow"].([]any); ok && len(values) == 1 {
-		allowed = values[0] == true
-	}
-	if denied := texts(b["deny"]); len(denied) > 0 {
-		return authorizer.Decision{Reason: strings.Join(denied, "; ")}, nil
-	}
-	if !allowed {
-		return authorizer.Decision{Reason: fmt.Sprintf("no rule in package %s allows %s", p.entry, action)}, nil
-	}
-	return authorizer.Decision{Allowed: true, Reason: strings.Join(texts(b["reason"]), "; ")}, nil
+	allow, _ := b["allow"].([]any)
+	return entryValues{allow: len(allow) == 1 && allow[0] == true, deny: texts(b["deny"]), reason: texts(b["reason"])}, nil
 }
 
 // input returns the input document for the policies. object is nil if it's unknown.

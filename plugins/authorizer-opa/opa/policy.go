@@ -26,6 +26,7 @@ type policy struct {
 	// deterministic is false if answers can change even though the policy doesn't.
 	deterministic bool
 	entry         string
+	jobs          authorizer.JobRules
 	// findings are problems that don't keep the policy from compiling.
 	findings []authorizer.Finding
 	// paths are the files and folders that it was read from. Bundles and pushed policies have none.
@@ -78,13 +79,14 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 		return err
 	}
 	p.modules, p.store, modules = modules, inmem.NewFromObject(data), maps.Clone(modules)
+	p.jobs = jobRules(modules, p.entry)
 	p.deterministic = len(nondeterministic(modules)) == 0
 	p.inexact = cmp.Or(ambiguous(modules, p.entry), usesWith(modules))
 	if p.deterministic && p.inexact == nil && len(rules(modules, p.entry, "reason")) == 0 {
 		p.shortcuts, _ = lru.New[[sha256.Size]byte, *authorizer.Predicate](maxShortcuts) // the size is valid
 	}
 	compiler, filtering := ast.NewCompiler(), filterCompiler()
-	if modules[verdictFile], err = verdict(p.entry); err != nil {
+	if modules[verdictFile], err = p.verdict(); err != nil {
 		return err
 	}
 	if compiler.Compile(modules); compiler.Failed() {
@@ -97,6 +99,7 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 		p.launchFields = launchFields(compiler, p.entry)
 	}
 	p.readsAccess = readsAccess(compiler)
+	p.findings = p.markerFindings(compiler)
 	p.lint(ctx, compiler)
 	p.compiler = compiler
 	return p.prepare(ctx, compiler, filtering)
@@ -125,16 +128,10 @@ const (
 	verdictPackage = "mezzo_verdict"
 )
 
-func verdict(entry string) (*ast.Module, error) {
-	m, err := ast.ParseModule(verdictFile, fmt.Sprintf(`package %s
-permitted if {
-	data.%s.allow == true
-	not denied
-}
-denied if some _ in data.%s.deny
-`, verdictPackage, entry, entry))
+func (p *policy) verdict() (*ast.Module, error) {
+	m, err := ast.ParseModule(verdictFile, fmt.Sprintf("package %s\n%sdenied if some _ in data.%s.deny\n", verdictPackage, p.verdictRules(), p.entry))
 	if err != nil {
-		return nil, fmt.Errorf("invalid package name %q: %w", entry, err)
+		return nil, fmt.Errorf("invalid package name %q: %w", p.entry, err)
 	}
 	return m, nil
 }

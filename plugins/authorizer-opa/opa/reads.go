@@ -27,6 +27,9 @@ func (p *policy) needsOf(action authorizer.Action) (n needs) {
 	if n.input = inputPaths(all); action == authorizer.GetEndpointWithPath && overlaps(n.input, "access") {
 		n.input = append(n.input, "object.method")
 	}
+	if p.byMembership(kindOf(action)) {
+		n.input = append(n.input, "object.membership")
+	}
 	for _, r := range all {
 		n.conflicts = n.conflicts || hasValue(r) && overlaps(inputPaths(reachable(p.compiler, []*ast.Rule{r}, skip)), "object")
 		ast.WalkExprs(r, func(e *ast.Expr) bool {

@@ -107,6 +107,8 @@ func values(field string) (enum, examples []string) {
 		enum = capabilities()
 	case "privileges":
 		enum = []string{"privileged", "agent_ipc", "agent_pid", "own_cgroups"}
+	case "membership":
+		enum = []string{authorizer.MembershipAdmin, authorizer.MembershipMember, authorizer.MembershipBalancer, authorizer.MembershipMonitor}
 	case "resize":
 		enum = []string{"grow", "shrink"}
 	case "method":

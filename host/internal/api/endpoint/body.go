@@ -1,7 +1,9 @@
 package endpoint
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -94,6 +96,27 @@ func (c *Calls) ReadSized(r *http.Request, _ auth.Principal, call proto.Message)
 		}
 	}
 	return decodeHeld(r.Context(), media, body, call, bodyCost(r))
+}
+
+// ReadJSON reads a body of at most limit bytes into a struct, and books its memory as Calls.Read does.
+func ReadJSON(r *http.Request, limit int64, into any) (done func(), err error) {
+	if r.ContentLength > limit {
+		return nil, tooLong(&http.MaxBytesError{Limit: limit})
+	}
+	r.Body = http.MaxBytesReader(nil, r.Body, limit)
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	size, _ := decodedSize(JSON, body, nil) // it fails only for protobuf
+	if done, err = holdDecoded(r.Context(), size+int64(bytes.Count(body, []byte("["))*valueSize), bodyCost(r)); err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(body, into); err != nil {
+		done()
+		return nil, BadRequest("Failed to parse body into JSON: %v", err)
+	}
+	return done, nil
 }
 
 // Decode decodes a body into call. The results are those of Read.

@@ -40,7 +40,9 @@ func (p *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	all, revision := p.Host.List(), p.Control.Revision()
 	for i := range all {
 		if all[i].Kind == "authorizer" && revision.ID != "" {
-			all[i].Policies = &plugin.Policies{Revision: revision.ID, Shared: revision.SharedPolicies, SharedTeams: revision.SharedTeams}
+			all[i].Policies = &plugin.Policies{
+				Revision: revision.ID, Shared: revision.SharedPolicies, SharedTeams: revision.SharedTeams, Jobs: string(revision.Jobs),
+			}
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -1,0 +1,107 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// Ruling is what the policies say about an action of the job scheduler, or about an identity.
+type Ruling struct {
+	Verdict
+
+	// Filter says which objects are allowed, if the question had none. It's nil if each must be asked about.
+	Filter *authorizer.Predicate
+	// Jobs says how far the policies that have decided govern jobs.
+	Jobs authorizer.JobRules
+}
+
+// Described returns an object that a client has described.
+func Described(kind authorizer.Kind, fields map[string]any) Object {
+	return described{authorizer.FieldsOf(fields), kind}
+}
+
+// Fields returns an object as the authorizer gets it.
+func Fields(o Object) map[string]any { return fieldMap(o) }
+
+// revisionLag is how long the news of a revision may take to arrive after the first answer of that revision.
+const revisionLag = 100 * time.Millisecond
+
+// Rule decides about an action that the authorizer may be too old to know. Without objects, it returns a filter. The error is an
+// *UnavailableError or ctx's.
+func (c *Control) Rule(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
+	for range 2 {
+		// What an answer means depends on whether its policies govern jobs, so the two must be of the same revision.
+		revision := c.Revision()
+		if revision.ID != "" || !c.Enabled() {
+			r, err := c.ruleAt(ctx, revision, who, action, objects)
+			if r.Jobs = revision.Jobs; err != nil || r.Revision == revision.ID {
+				return r, err
+			}
+		}
+		time.Sleep(revisionLag)
+	}
+	return Ruling{}, &UnavailableError{Err: errors.New("the revision of its policies isn't known yet")}
+}
+
+func (c *Control) ruleAt(ctx context.Context, at authorizer.Revision, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
+	switch old := at.Jobs == authorizer.JobsUnknown; {
+	case !c.Enabled():
+		return uniform(Verdict{}, authorizer.Decision{Allowed: true}, len(objects)), nil
+	case old && action == authorizer.IssueIdentity:
+		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Reason: "the authorizer doesn't know identities; upgrade it"}, len(objects)), nil
+	case old && (c.IsOPA == nil || !c.IsOPA()): // there's no telling its deny rules from a lack of allow rules
+		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Allowed: true}, len(objects)), nil
+	case old:
+		reason, v, err := c.ban(ctx, who, action.Access(""))
+		return uniform(v, authorizer.Decision{Allowed: reason == "", Reason: reason}, len(objects)), err
+	case len(objects) > 0:
+		v, err := c.Decide(ctx, who, action, objects...)
+		return Ruling{Verdict: v}, err
+	}
+	view, err := c.View(ctx, who, action)
+	if err != nil {
+		return Ruling{}, err
+	}
+	return Ruling{Verdict: Verdict{Revision: view.revision, ValidUntil: view.validUntil}, Filter: view.predicate}, nil
+}
+
+// uniform returns the same decision about each object, or as a filter if there are none.
+func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
+	v.Decisions = slices.Repeat([]authorizer.Decision{d}, objects)
+	switch {
+	case objects > 0:
+		return Ruling{Verdict: v}
+	case d.Allowed:
+		return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.True}}
+	}
+	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
+}
+
+// ban returns the deny rules with which authorizer-opa 0.1.0 keeps a principal from reading, or from changing, anything. That version
+// refuses actions that it doesn't know, so ban asks about two unrelated ones. A reason that both decisions have is about the principal.
+func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
+	const noAllowRule, separator = "no rule in package ", "; "
+	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask
+	if access == authorizer.Read {
+		onCluster, onTask = authorizer.ViewFlags, authorizer.ViewTask
+	}
+	first, err := c.Decide(ctx, who, onCluster, Described(authorizer.ClusterKind, nil))
+	if denied, why := first.Denied(); err != nil || denied < 0 || strings.HasPrefix(why, noAllowRule) {
+		return "", first, err
+	}
+	own := map[string]any{"user": "nobody", "framework": map[string]any{"principal": who.Name}}
+	second, err := c.Decide(ctx, who, onTask, Described(authorizer.TaskKind, own))
+	if denied, _ := second.Denied(); err != nil || denied < 0 {
+		return "", second, err
+	}
+	// A reason may quote the action.
+	others := strings.Split(strings.ReplaceAll(second.Decisions[0].Reason, string(onTask), "this"), separator)
+	reasons := strings.Split(strings.ReplaceAll(first.Decisions[0].Reason, string(onCluster), "this"), separator)
+	both := slices.DeleteFunc(reasons, func(r string) bool { return !slices.Contains(others, r) })
+	return strings.Join(both, separator), first, nil
+}

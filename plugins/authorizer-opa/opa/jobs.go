@@ -1,0 +1,144 @@
+package opa
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/open-policy-agent/opa/v1/ast"
+
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// Policies that were written before the job scheduler asked them allow none of its actions, so policies opt in with a marker.
+// Without it, the object's membership stands in for `allow`.
+
+const (
+	marker     = "governs_jobs"
+	markerRule = "`" + marker + " := true`"
+)
+
+// jobRules returns how far policies decide about jobs. The marker must be a constant, because it's a property of the revision.
+func jobRules(modules map[string]*ast.Module, entry string) authorizer.JobRules {
+	if all := rules(modules, entry, marker); len(all) > 0 && !slices.ContainsFunc(all, func(r *ast.Rule) bool { return !always(r, true) }) {
+		return authorizer.JobsGoverned
+	}
+	return authorizer.JobsDenyOnly
+}
+
+// always reports whether a rule has a value without any condition.
+func always(r *ast.Rule, value bool) bool {
+	return len(r.Head.Ref()) == 1 && len(r.Head.Args) == 0 && r.Head.Value != nil && r.Head.Value.Equal(ast.BooleanTerm(value)) &&
+		r.Body.Equal(ast.NewBody(ast.NewExpr(ast.BooleanTerm(true))))
+}
+
+// byMembership reports whether membership stands in for `allow` in decisions about a kind.
+func (p *policy) byMembership(kind authorizer.Kind) bool {
+	return p.jobs != authorizer.JobsGoverned && kind.OfScheduler()
+}
+
+// memberDecision decides about an object of the job scheduler without the marker. denied has the reasons of the deny rules.
+func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, denied []string) authorizer.Decision {
+	if len(denied) > 0 {
+		excused := p.excused(ctx, subject, action)
+		denied = slices.DeleteFunc(denied, func(reason string) bool { return slices.Contains(excused, reason) })
+	}
+	switch {
+	case len(denied) > 0:
+		return authorizer.Decision{Reason: strings.Join(denied, "; ")}
+	case o.Fields["membership"] == nil:
+		return authorizer.Decision{Reason: "the policies don't have " + markerRule + ", so only members are allowed"}
+	}
+	return authorizer.Decision{Allowed: true, Reason: "the policies don't have " + markerRule + ", so membership stands in for allow"}
+}
+
+// excused returns the reasons of deny rules that were meant for something else, such as "teams may only launch tasks". Those match any
+// action that their author didn't know, but let the subject launch, or see, a task of its own. If they counted, an upgrade would lock
+// teams out of their jobs.
+func (p *policy) excused(ctx context.Context, subject *ast.Term, action authorizer.Action) []string {
+	unknown, onTask := authorizer.Action("change_unknown"), authorizer.RunTask
+	if action.Access("") == authorizer.Read {
+		unknown, onTask = "view_unknown", authorizer.ViewTask
+	}
+	strange, err := p.evaluate(ctx, subject, unknown, authorizer.Object{Kind: "unknown"})
+	if err != nil || len(strange.deny) == 0 {
+		return nil
+	}
+	framework := map[string]any{}
+	if name := subject.Get(ast.StringTerm("principal")); name != nil {
+		framework["principal"], _ = ast.JSON(name.Value) // it's a string
+	}
+	task := authorizer.Object{Kind: authorizer.TaskKind, Fields: map[string]any{"user": "nobody", "framework": framework}}
+	own, err := p.evaluate(ctx, subject, onTask, task)
+	if err != nil {
+		return nil
+	}
+	var excused []string
+	for _, reason := range strange.deny { // a reason may quote the action
+		if !slices.Contains(own.deny, strings.ReplaceAll(reason, string(unknown), string(onTask))) {
+			excused = append(excused, strings.ReplaceAll(reason, string(unknown), string(action)))
+		}
+	}
+	return excused
+}
+
+// errExcused means that there is no filter, because partial evaluation can't leave out the deny rules that are excused.
+var errExcused = errors.New("without " + markerRule + ", some of the deny rules don't count for jobs")
+
+// verdictRules returns the rules for `permitted` in the module of the verdict.
+func (p *policy) verdictRules() string {
+	if p.jobs == authorizer.JobsGoverned {
+		return fmt.Sprintf("permitted if {\n\tdata.%s.allow == true\n\tnot denied\n}\n", p.entry)
+	}
+	kinds := fmt.Sprintf("{%q, %q, %q}", authorizer.JobKind, authorizer.SecretKind, authorizer.SchedulerKind)
+	return fmt.Sprintf(`permitted if {
+	not input.kind in %[1]s
+	data.%[2]s.allow == true
+	not denied
+}
+permitted if {
+	input.kind in %[1]s
+	input.object.membership != null
+	not denied
+}
+`, kinds, p.entry)
+}
+
+// markerFindings reports a marker that has no effect, and allow rules about jobs in policies without the marker.
+func (p *policy) markerFindings(c *ast.Compiler) (out []authorizer.Finding) {
+	if p.jobs == authorizer.JobsGoverned {
+		return nil
+	}
+	for _, m := range p.modules {
+		if name := strings.TrimPrefix(m.Package.Path.String(), "data."); name != p.entry && len(rules(p.modules, name, "allow")) > 0 {
+			continue // another daemon may use that package
+		}
+		for _, r := range m.Rules {
+			if r.Head.Ref().String() == marker && !always(r, false) {
+				out = append(out, warning("no_marker", r.Location,
+					"this rule doesn't make the policies govern jobs; package %s needs exactly %s, without conditions", p.entry, markerRule))
+			}
+		}
+	}
+	allow := c.GetRulesExact(ast.MustParseRef("data." + p.entry + ".allow")) // the module of the verdict has been parsed with this name
+	for _, r := range reachable(c, allow, func(*ast.Rule) bool { return false }) {
+		if name := jobActionIn(r); name != "" {
+			out = append(out, warning("no_marker", r.Location,
+				"allow rules have no effect on %s, because the policies don't govern jobs; add %s to package %s", name, markerRule, p.entry))
+		}
+	}
+	return out
+}
+
+// jobActionIn returns the first action of the job scheduler that a rule names, or "".
+func jobActionIn(r *ast.Rule) (found string) {
+	ast.WalkTerms(r, func(t *ast.Term) bool {
+		if name, ok := t.Value.(ast.String); ok && found == "" && kindOf(authorizer.Action(name)).OfScheduler() {
+			found = string(name)
+		}
+		return found != ""
+	})
+	return found
+}
