@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -40,14 +42,32 @@ func addProgress(c *cobra.Command) {
 	}
 	c.RunE = func(cmd *cobra.Command, a []string) error {
 		out, messages := cmd.OutOrStdout(), cmd.ErrOrStderr()
-		if _, ok := screen(messages); ok && !slices.ContainsFunc([]string{"quiet", "tty", "interactive"}, cmd.Flags().Changed) {
+		if _, ok := screen(messages); ok && wantsProgress(cmd, a) {
 			stop := spin(messages, cmd.CommandPath())
 			defer stop()
 			cmd.SetOut(afterProgress{out, stop})
 			cmd.SetErr(afterProgress{messages, stop})
 		}
+		cmd.SetContext(context.WithValue(cmd.Context(), messagesKey{}, cmd.ErrOrStderr()))
 		return run(cmd, a)
 	}
+}
+
+// wantsProgress reports whether a command line leaves the terminal free for the progress line. With the file "-", the user may be typing.
+func wantsProgress(cmd *cobra.Command, args []string) bool {
+	cmd.Flags().Visit(func(f *pflag.Flag) { args = append(slices.Clip(args), f.Value.String()) })
+	return !slices.Contains(args, "-") && !slices.ContainsFunc([]string{"quiet", "tty", "interactive", "foreground"}, cmd.Flags().Changed)
+}
+
+type messagesKey struct{}
+
+// Messages returns the standard error of the command that a context belongs to. Questions and warnings must go there and not to os.Stderr,
+// or the progress line overwrites them.
+func Messages(ctx context.Context) io.Writer {
+	if w, ok := ctx.Value(messagesKey{}).(io.Writer); ok {
+		return w
+	}
+	return os.Stderr
 }
 
 // endProgress removes the progress line of a command that is now waiting for things to happen.

@@ -100,7 +100,7 @@ func (c *loginCommand) target(ctx context.Context, args []string) (l savedlogin.
 	case c.fingerprint != "":
 		err = cli.UsageError{Err: errors.New("an address with http:// has no CA to check against --fingerprint")}
 	case !signin.IsLoopback(master.Host):
-		fmt.Fprintln(os.Stderr, "Warning: with http://, your secret isn't encrypted, and nothing proves that the master is the right one.")
+		fmt.Fprintln(cli.Messages(ctx), "Warning: with http://, your secret isn't encrypted, and nothing proves that the master is the right one.")
 	}
 	return l, err
 }

@@ -12,13 +12,15 @@ import (
 	"strings"
 
 	"github.com/moby/term"
+
+	"github.com/mezzo-cluster/mezzo/cli"
 )
 
 func hasTerminal() bool { return term.IsTerminal(os.Stdin.Fd()) }
 
 // ask prints a question, and returns the next line of the standard input.
 func ask(ctx context.Context, question string) (string, error) {
-	fmt.Fprint(os.Stderr, question)
+	fmt.Fprint(cli.Messages(ctx), question)
 	type result struct {
 		line string
 		err  error
@@ -59,7 +61,7 @@ func askSecret(ctx context.Context, question string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("hide the secret while you type it: %w", err)
 	}
-	defer fmt.Fprintln(os.Stderr)
+	defer fmt.Fprintln(cli.Messages(ctx))
 	defer term.RestoreTerminal(os.Stdin.Fd(), state) //nolint:errcheck // the terminal is gone
 	return ask(ctx, question)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 
@@ -58,7 +57,7 @@ func (c *loginCommand) signOn(ctx context.Context, masters *leader.Client, provi
 	if err != nil {
 		return nil, fmt.Errorf("begin the single sign-on: %w", err)
 	}
-	fmt.Fprintf(os.Stderr, signOnPrompt, cli.Escape(providers[step.Provider]), cli.Escape(string(page)))
+	fmt.Fprintf(cli.Messages(ctx), signOnPrompt, cli.Escape(providers[step.Provider]), cli.Escape(string(page)))
 	if step.Code, err = ask(ctx, ""); err != nil {
 		return nil, err
 	}

@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
 )
 
@@ -36,7 +36,7 @@ func (c *loginCommand) findCA(ctx context.Context, master *url.URL) (string, err
 			if handshake(ctx, address, l.CA) == nil {
 				return l.CA, nil
 			}
-			fmt.Fprintf(os.Stderr, "Warning: %s doesn't answer with the CA of your login %q.\n", address, l.Name)
+			fmt.Fprintf(cli.Messages(ctx), "Warning: %s doesn't answer with the CA of your login %q.\n", address, l.Name)
 		}
 	}
 	err := handshake(ctx, address, "")
