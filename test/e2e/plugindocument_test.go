@@ -19,11 +19,14 @@ func TestPluginsShareDocuments(t *testing.T) {
 	block := fmt.Sprintf("plugin \"hook\" \"mesh\" {\n  binary = %q\n  sha256 = %q\n}\n", plugin, cluster.Checksum(t, plugin))
 	c := cluster.New(t, cluster.Site{Isolators: func(*cluster.Cluster) string { return block }})
 	cluster.Write(t, c.Dir, "master.hcl", c.MasterConfig()+block)
-	c.Start()
 	a := c.Agents[0]
 	const journal, both = "plugins/hook-mesh/journal", `\[mesh/agents/[\w.-]+@\d+:5 mesh/leader@\d+:5\]`
 	onMaster, onAgent := textOf(c.Dir, "master", journal), textOf(a.WorkDir(), journal)
+	t.Cleanup(c.Stop)
+	c.Master.Start()
 	awaitText(t, onMaster, `rights: \{Leading:true Entry:\}`)
+	awaitText(t, onMaster, `wrote mesh/leader.*error <nil>`) // an agent's entry can't be the first document
+	a.Start()
 	awaitText(t, onAgent, `wrote mesh/agents/.*error <nil>`)
 	awaitText(t, onMaster, both)
 	awaitText(t, onAgent, both)

@@ -65,6 +65,8 @@ type Client struct {
 	log     *slog.Logger
 	// subscriber is nil without Subscribe.
 	subscriber *Subscriber
+	// epoch is the latest that the agent has seen. Only Run uses it.
+	epoch uint64
 
 	mu      sync.Mutex
 	live    *connection
@@ -258,7 +260,9 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 		return false, err
 	}
 	s := &connection{id: first.GetWelcome().GetConnection(), master: addr, cancel: cancel, over: make(chan struct{})}
-	if c.subscriber != nil && slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Documents) {
+	// The state machine ignores a former leader, but documents don't pass through it.
+	c.epoch = max(c.epoch, first.Epoch)
+	if c.subscriber != nil && first.Epoch == c.epoch && slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Documents) {
 		s.subscriber, s.written = c.subscriber, make(chan *linkv1.DocumentsWritten, 1)
 		defer c.subscriber.use(nil)
 	}
@@ -304,6 +308,7 @@ func (c *Client) greet(r *receiver) (*linkv1.ToAgent, error) {
 		quiet, silence = failoverHeartbeat, failoverPatience
 	}
 	own := c.agent.Hello()
+	c.epoch = max(c.epoch, own.GetEpoch())
 	own.Capabilities = append(own.Capabilities, linkv1.OmittedDescriptions)
 	hello, err := appendMessage(append([]byte(preface), byte(quiet.Seconds())), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: own}})
 	if err != nil {

@@ -104,6 +104,7 @@ type borrower struct {
 	*replica.Replica
 
 	id         string
+	epoch      uint64
 	client     *link.Client
 	subscriber *link.Subscriber
 	messages   chan *linkv1.ToAgent
@@ -118,7 +119,7 @@ func newBorrower(id string) *borrower {
 	return b
 }
 
-func (b *borrower) Hello() *linkv1.Hello                             { return &linkv1.Hello{AgentId: b.id} }
+func (b *borrower) Hello() *linkv1.Hello                             { return &linkv1.Hello{AgentId: b.id, Epoch: b.epoch} }
 func (b *borrower) Welcomed(string, string, uint64, *linkv1.Welcome) {}
 func (b *borrower) Received(_ string, msg *linkv1.ToAgent)           { b.messages <- msg }
 func (b *borrower) Gone(string)                                      {}
@@ -388,4 +389,20 @@ func TestNextLeaderGetsSubscriptionAndRevisions(t *testing.T) {
 	l.server.Lead(2, &linkv1.Welcome{}, l)
 	holds(t, b.Replica, "p/d@1=new")
 	eventually(t, "r2", reported)
+}
+
+func TestAgentTakesNoDocumentsFromFormerLeader(t *testing.T) {
+	t.Parallel()
+	l := newLibrary(t, true)
+	put(l.Replica, "opa/policies", 1, document.Cluster, "old")
+	b := newBorrower("a1")
+	b.epoch = 2
+	put(b.Replica, "opa/policies", 2, document.Cluster, "new")
+	b.connect(t, l, "opa")
+	entry := document.Change{Key: key("opa/agents/a1"), Audience: document.Cluster}
+	if _, err := b.subscriber.Write(t.Context(), entry); !errors.Is(err, replica.ErrNoLeader) {
+		t.Errorf("a write to the former leader returns %v", err)
+	}
+	holds(t, newBorrower("a2").connect(t, l, "opa").Replica, "opa/policies@1=old")
+	holds(t, b.Replica, "opa/policies@2=new")
 }

@@ -39,6 +39,10 @@ const (
 // ErrOldMembers means that the first document can't be written yet.
 var ErrOldMembers = errors.New("shared documents need all masters to be upgraded and running")
 
+// errEntryFirst keeps an agent from changing the registry's format, after which the masters can't go back to release 0.1.0.
+var errEntryFirst = errors.New("an agent's entry can't be the cluster's first shared document; " +
+	"try again when an administrator or a master's plugin has stored one")
+
 // sharing is what the store has passed on from the registry.
 type sharing struct {
 	mu sync.Mutex
@@ -91,6 +95,9 @@ func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments)
 		return 0, err
 	}
 	if s.fsm.format() < registry.DocumentFormat {
+		if op.OnlyAgentEntries() {
+			return 0, errEntryFirst
+		}
 		s.changing.Lock() // no older master may join meanwhile
 		defer s.changing.Unlock()
 		if err := s.checkAllRead(ctx, registry.DocumentFormat); err != nil {

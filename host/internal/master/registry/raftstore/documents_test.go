@@ -238,3 +238,18 @@ func TestRecoveryToken(t *testing.T) {
 		t.Errorf("two masters of one cluster, and one of another with the same secret, have %q", tokens)
 	}
 }
+
+func TestAgentCannotWriteFirstDocument(t *testing.T) {
+	t.Parallel()
+	s := open(t, t.TempDir())
+	defer s.Close()
+	nextEpoch(t, s)
+	entry := document.Change{Key: document.Key{Owner: "net", Name: document.AgentEntry("a1")}, Audience: document.Cluster}
+	if _, err := s.Write(t.Context(), entry); !errors.Is(err, errEntryFirst) || s.fsm.format() >= registry.DocumentFormat {
+		t.Errorf("got %v and format %d", err, s.fsm.format())
+	}
+	_, err := s.Write(t.Context(), document.Change{Key: replica.Logins, Audience: document.Masters})
+	must(t, err)
+	_, err = s.Write(t.Context(), entry)
+	must(t, err)
+}
