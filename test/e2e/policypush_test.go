@@ -174,19 +174,10 @@ func TestPolicyLockOutAndRecovery(t *testing.T) {
 		t.Fatalf("refused pushes are in the history: %+v", h)
 	}
 
-	awaitHistory := func(status int) {
-		t.Helper()
-		cluster.Eventually(t, fmt.Sprint("exit status ", status), func() error {
-			if r := c.Mezzo("policy", "history"); r.Status != status || status != 0 && !strings.Contains(r.Stderr, "--recover") {
-				return fmt.Errorf("%s", r)
-			}
-			return nil
-		})
-	}
-	saysAll(t, recovered("push", work), 0, "Pushed")
-	awaitHistory(1)
+	saysAll(t, recovered("push", work), 0, "Pushed", "in force on the leading master")
+	mustSay(t, c.Mezzo("policy", "history"), 1, "--recover")
 	saysAll(t, recovered("rollback"), 0, "changed  data.json", "Pushed")
-	awaitHistory(0)
+	saysAll(t, c.Mezzo("policy", "history"), 0, "rollback")
 
 	c.setTeams(`{"admins": ["operator"]}`)
 	saysAll(t, c.Mezzo("policy", "push", "--yes", work), 0, "in force on 1 master and 1 agent")

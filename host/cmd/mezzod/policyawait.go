@@ -15,9 +15,12 @@ const pushPoll = 250 * time.Millisecond
 
 // awaitMachines waits until all connected daemons with an authorizer use the pushed revision, and names those that don't.
 func (x *push) awaitMachines(ctx context.Context) error {
-	if x.cluster.recovering || x.timeout <= 0 {
+	if x.timeout <= 0 {
 		x.sayf("`mezzo status` shows which machines use it.")
 		return nil
+	}
+	if x.cluster.recovering {
+		return x.awaitLeader(ctx)
 	}
 	using, err := x.surveyMachines(ctx)
 	for end := time.Now().Add(x.timeout); (err != nil || len(x.result.Behind) > 0) && time.Now().Before(end); {
@@ -39,6 +42,21 @@ func (x *push) awaitMachines(ctx context.Context) error {
 		return nil
 	}
 	x.showBehind()
+	return cli.ExitError(exitIncomplete)
+}
+
+// awaitLeader waits until the leading master uses the pushed revision. The recovery token can't ask about other machines.
+func (x *push) awaitLeader(ctx context.Context) error {
+	for end := time.Now().Add(x.timeout); time.Now().Before(end); {
+		if revision, err := x.cluster.documents.LeaderPolicies(ctx); err == nil && revision == x.result.Revision {
+			x.sayf("It's in force on the leading master. `mezzo status` shows which machines use it.")
+			return nil
+		}
+		if err := backoff.Sleep(ctx, pushPoll); err != nil {
+			return err
+		}
+	}
+	x.warn("The leading master doesn't use the policies yet. Its log says whether its authorizer has rejected them.")
 	return cli.ExitError(exitIncomplete)
 }
 

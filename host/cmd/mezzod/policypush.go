@@ -33,7 +33,7 @@ First, the command checks the policies and runs their tests. It shows which file
 and with --log, which past decisions would change. It refuses policies under which you couldn't push again. After the push, it waits until
 all connected machines use the policies.
 
-With --recover, neither a failed test nor a lock-out stops the push, and the command doesn't look at tasks or machines. If your
+With --recover, neither a failed test nor a lock-out stops the push; the command doesn't look at tasks, and waits only for the leader. If your
 authorizer has other settings than shared, such as package, pass its configuration with --config.
 
 ` + policyPushExitCodes

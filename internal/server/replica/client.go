@@ -16,6 +16,9 @@ import (
 // Path is the masters' endpoint for documents. A GET lists them, a GET of Path/OWNER/NAME returns one, and a POST changes some.
 const Path = "/documents"
 
+// PoliciesHeader, in the answer to a GET of Path, has the revision of the policies that the leader uses.
+const PoliciesHeader = "Mezzo-Policies"
+
 // WriteRequest is the body of a POST to Path.
 type WriteRequest struct {
 	Changes []document.Change `json:"changes"`
@@ -47,6 +50,16 @@ type Client struct{ Masters *leader.Client }
 func (c Client) List(ctx context.Context) (all []Summary, err error) {
 	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: Path}, &all)
 	return all, err
+}
+
+// LeaderPolicies returns the revision of the policies that the leader uses. It works with the recovery token.
+func (c Client) LeaderPolicies(ctx context.Context) (string, error) {
+	resp, err := c.Masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: Path})
+	if err != nil {
+		return "", err
+	}
+	_, err = leader.Read(resp)
+	return resp.Header.Get(PoliciesHeader), err
 }
 
 // Get returns a document. Its version is 0 if it doesn't exist.

@@ -100,6 +100,7 @@ func (a *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 			all = append(all, replica.Summary{Key: d.Key, Version: d.Version, Audience: d.Audience, Revision: d.Revision(), Size: len(d.Data)})
 		}
 	}
+	w.Header().Set(replica.PoliciesHeader, a.Control.Revision().ID)
 	return respond(w, r, all)
 }
 
