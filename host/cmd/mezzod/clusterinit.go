@@ -37,7 +37,7 @@ type setUpFlags struct {
 func addSetUpFlags(cmd *cobra.Command, defaultPort string) *setUpFlags {
 	s, f := &setUpFlags{}, cmd.Flags()
 	f.StringVar(&s.Address, "address", "", "`HOST` at which other machines reach this one: an IP address or a name (default: chosen and printed)")
-	f.IntVar(&s.Port, "port", 0, "the first of the machine's seven ports, a `NUMBER` that must be the same on all masters (default: "+defaultPort+")")
+	f.IntVar(&s.Port, "port", 0, "the first of the machine's seven ports, a `NUMBER` that must be the same on all masters, but not on agents (default: "+defaultPort+")")
 	f.StringVar(&s.Resources, "resources", "", "`LIST` of what the agent offers, such as 'cpus:6;mem:12000' (default: what the machine has)")
 	f.StringArrayVar(&s.attributes, "attribute", nil, "a fact about the machine for jobs' constraints, as `NAME=VALUE` (repeatable)")
 	f.StringVar(&s.dir, "dir", "", "keep the configuration, data and logs in this `FOLDER`; needs --foreground")
@@ -90,7 +90,7 @@ func newClusterInit(o *cli.Options) *cobra.Command {
 		if err := savedlogin.CheckName(*name); err != nil && *name != "" {
 			return cli.UsageError{Err: err}
 		}
-		m, err := flags.open(cmd, o, describeInit)
+		m, err := flags.open(cmd, o, flags.describeInit)
 		if err != nil {
 			return err
 		}
@@ -99,9 +99,13 @@ func newClusterInit(o *cli.Options) *cobra.Command {
 	return cmd
 }
 
-func describeInit(r machine.Result) string {
+func (s *setUpFlags) describeInit(r machine.Result) string {
 	if !r.New {
 		return describeMember(r) + "To add a machine, run `mezzo cluster token`.\n"
+	}
+	var withoutSystemd string
+	if s.Foreground {
+		withoutSystemd = "To run it without systemd, like this one, add \"--dir FOLDER --foreground\".\n"
 	}
 	return fmt.Sprintf(`The cluster is ready, and you are signed in as %[1]s. Its web UI is at https://%[2]s.
 The secret of %[1]s is in %[3]s.
@@ -110,11 +114,11 @@ To add a machine, run this on it before %[4]s:
 
   mezzo cluster join %[5]s
 
-For a later machine, or for another master, get a token with "mezzo cluster token".
+%[7]sFor a later machine, or for another master, get a token with "mezzo cluster token".
 To use the cluster from elsewhere, or as another user, run:
 
   mezzo login %[2]s --fingerprint %[6]s
-`, machine.Admin, r.Masters[0], r.SecretFile, r.TokenExpires.Local().Format("2006-01-02 15:04 MST"), r.Token, r.Fingerprint)
+`, machine.Admin, r.Masters[0], r.SecretFile, r.TokenExpires.Local().Format("2006-01-02 15:04 MST"), r.Token, r.Fingerprint, withoutSystemd)
 }
 
 // describeMember describes a machine that was set up earlier.

@@ -52,7 +52,7 @@ func newClusterLeave(o *cli.Options) *cobra.Command {
 		case o.Output == "json":
 			return o.Print(cmd.OutOrStdout(), cli.Rows{Value: d})
 		case err == nil:
-			fmt.Fprintln(text, describeDeparture(d))
+			fmt.Fprintln(text, f.describeDeparture(d))
 		}
 		return nil
 	}
@@ -87,8 +87,10 @@ func (f leaveFlags) leave(cmd *cobra.Command, o *cli.Options, names []string, ho
 	return machine.Remove(cmd.Context(), c, names[0], how)
 }
 
-func describeDeparture(d machine.Departure) string {
+func (f leaveFlags) describeDeparture(d machine.Departure) string {
 	switch {
+	case !d.Changed && f.dir == "":
+		return "This machine belongs to no cluster. Nothing changed. If you have set it up with --dir, pass the same --dir here."
 	case !d.Changed:
 		return "This machine belongs to no cluster. Nothing changed."
 	case len(d.Folders) == 0:

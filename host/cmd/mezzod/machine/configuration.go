@@ -23,6 +23,7 @@ const authorizer = "opa"
 // In these files, each $NAME stands for a value in HCL.
 const (
 	masterFile = `# This machine's master. You can edit this file; then restart the master.
+# $RESTART
 master {
   listen       = $MASTER
   agent_listen = $LINK
@@ -53,6 +54,7 @@ plugin "allocator" "drf" {
 ` + authorizerBlock
 
 	agentFile = `# This machine's agent. You can edit this file; then restart the agent.
+# $RESTART
 agent {
   listen   = $AGENT
   work_dir = $AGENT_DATA
@@ -90,6 +92,7 @@ plugin "authorizer" "` + authorizer + `" {
 `
 
 	jobsFile = `# This machine's job scheduler. You can edit this file; then restart the scheduler.
+# $RESTART
 listen      = $JOBS
 raft_listen = $GROUP
 masters     = $MASTERS
@@ -125,7 +128,15 @@ func (m *Machine) render(r *record, d daemon) []byte {
 		text = strings.Replace(text, "  $OFFER\n", "", 1)
 	}
 	values := m.values(r)
+	values["RESTART"] = m.howToRestart(d)
 	return hclwrite.Format([]byte(os.Expand(text, func(name string) string { return values[name] })))
+}
+
+func (m *Machine) howToRestart(d daemon) string {
+	if m.installed() && hasSystemd() {
+		return `To do that, run "systemctl restart ` + d.unit() + `".`
+	}
+	return `To do that, stop the command "mezzo cluster", and run it again. Tasks keep running.`
 }
 
 func (m *Machine) values(r *record) map[string]string {

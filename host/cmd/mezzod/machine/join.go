@@ -77,7 +77,23 @@ func checkNewMaster(ctx context.Context, r *record, cluster enroll.Joined) error
 	if err == nil && skew > maxMasterSkew {
 		return fmt.Errorf("this machine's clock differs from the leader's by %s: synchronize both, as with `timedatectl set-ntp true`, and try again", skew)
 	}
-	return err
+	return cmp.Or(err, checkSamePorts(r, cluster.Masters))
+}
+
+// checkSamePorts returns an error if a new master has other ports than the rest. The masters wouldn't mind, but a job scheduler tells tasks
+// to ask all schedulers for names at its own port.
+func checkSamePorts(r *record, masters []string) error {
+	var theirs string
+	for _, address := range masters {
+		if _, theirs, _ = net.SplitHostPort(address); theirs == strconv.Itoa(r.Port) {
+			return nil
+		}
+	}
+	if theirs == "" {
+		return nil
+	}
+	return fmt.Errorf("all masters need the same ports, or tasks can't resolve the names of jobs after a failover: pass --port %s. "+
+		"For a second master on one machine, pass another --address", theirs)
 }
 
 func clockSkew(ctx context.Context, cluster enroll.Joined) (time.Duration, error) {

@@ -89,6 +89,9 @@ func (m *Machine) caFile(r *record) string {
 // command returns a command line for messages, with --dir if the machine needs it.
 func (m *Machine) command(arguments string) string {
 	if !m.installed() {
+		if arguments == "init" || arguments == "join" {
+			arguments += " --foreground"
+		}
 		arguments += " --dir " + m.config
 	}
 	return "`mezzo cluster " + arguments + "`"

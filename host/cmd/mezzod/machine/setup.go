@@ -64,8 +64,11 @@ func (m *Machine) setUp(ctx context.Context, o Options, p procedure) (err error)
 	unlock = sync.OnceFunc(unlock)
 	defer unlock()
 	if r.State == member && supervisor.anyRunning(ctx) {
-		m.say("The machine is already running, in another process.")
-		return o.Report(m.resultOf(r))
+		result, err := m.startStopped(ctx, o, p, r, unlock)
+		if err != nil {
+			return err
+		}
+		return o.Report(result)
 	}
 	if o.Foreground {
 		defer func() { err = errors.Join(err, supervisor.close(ctx)) }()
@@ -183,7 +186,7 @@ func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record
 			return Result{}, err
 		}
 	}
-	stopped := slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.services.running(ctx, d) })
+	stopped := m.stopped(ctx, r)
 	if err := checkPorts(r, stopped); err != nil {
 		return Result{}, err
 	}
@@ -210,6 +213,11 @@ func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record
 	result := m.resultOf(r)
 	result.Changed = len(stopped) > 0
 	return result, m.await(ctx, r, o.Timeout, m.healthChecks(r)...)
+}
+
+// stopped returns the machine's daemons that aren't running.
+func (m *Machine) stopped(ctx context.Context, r *record) []daemon {
+	return slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.services.running(ctx, d) })
 }
 
 // complete makes a machine whose daemons have started a member.

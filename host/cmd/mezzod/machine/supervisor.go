@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,13 +26,16 @@ const (
 	stopTimeout = 30 * time.Second
 )
 
-// supervisor runs the daemons as children of this process, for --foreground. Like systemd, it restarts those that fail.
+// supervisor runs the daemons as children of this process, for --foreground. Like systemd, it restarts those that fail, and
+// leaves those alone that somebody has stopped, until another init or join asks for them.
 //
 // While a daemon runs, its supervisor locks a file with the daemon's process ID. So the supervisor in another command, such as `leave`,
 // can find and stop it, and never signals a process that has only inherited the ID.
 type supervisor struct {
 	machine  *Machine
 	children sync.WaitGroup
+	// kept has the daemons that are running, or about to be restarted.
+	kept sync.Map
 	// closed ends the restarts.
 	closed chan struct{}
 }
@@ -57,24 +61,48 @@ func (s *supervisor) start(ctx context.Context, d daemon) error {
 	if err != nil {
 		return fmt.Errorf("start %s: %w", d.title(), err)
 	}
+	s.kept.Store(d, true)
 	s.children.Go(func() {
+		defer s.kept.Delete(d)
 		defer log.Close()
-		for failure := wait(); failure != nil && s.mayRestart(); {
-			s.machine.say("Restarting %s (%v): %s.", d.title(), failure, s.whyEnded(context.WithoutCancel(ctx), d))
-			if wait, failure = s.launch(d, log); failure == nil {
-				failure = wait()
-			}
-		}
+		s.keep(context.WithoutCancel(ctx), d, log, wait)
 	})
 	return nil
+}
+
+// keep restarts a daemon until it ends without a failure, or the machine no longer needs it.
+func (s *supervisor) keep(ctx context.Context, d daemon, log *lumberjack.Logger, wait func() error) {
+	failure := wait()
+	for failure != nil && s.mayRestart() {
+		s.machine.say("Restarting %s (%v): %s.", d.title(), failure, s.whyEnded(ctx, d))
+		if wait, failure = s.launch(d, log); failure == nil {
+			failure = wait()
+		}
+	}
+	if failure == nil && s.needsDaemons() {
+		s.machine.say("Not restarting %s, because it was stopped. To start it, run %s.", d.title(), s.machine.command("join --foreground"))
+	}
+}
+
+func (s *supervisor) keeps(d daemon) bool {
+	_, found := s.kept.Load(d)
+	return found
 }
 
 // mayRestart waits for a while, and then reports whether the machine still needs its daemons.
 func (s *supervisor) mayRestart() bool {
 	select {
 	case <-s.closed:
-		return false
 	case <-time.After(restartDelay):
+	}
+	return s.needsDaemons()
+}
+
+func (s *supervisor) needsDaemons() bool {
+	select {
+	case <-s.closed:
+		return false
+	default:
 	}
 	r, err := s.machine.load()
 	return err != nil || r != nil && (r.State == starting || r.State == member)
@@ -172,16 +200,12 @@ func (s *supervisor) whyEnded(_ context.Context, d daemon) string {
 	return lastError(log[max(0, len(log)-tail):]) + "see " + s.logFile(d)
 }
 
-// wait returns when ctx ends, or when all daemons have ended for good.
+// wait starts the daemons that other commands ask for. It returns when ctx ends, or when all daemons have stopped.
 func (s *supervisor) wait(ctx context.Context) {
-	ended := make(chan struct{})
-	go func() {
-		s.children.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ctx.Done():
-	case <-ended:
+	for slices.ContainsFunc(allDaemons(), s.keeps) && backoff.Sleep(ctx, poll) == nil {
+		for _, d := range allDaemons() {
+			s.serveRequest(ctx, d)
+		}
 	}
 }
 
