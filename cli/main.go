@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/signal"
 	"runtime"
@@ -18,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 )
 
 // Exit codes that scripts can rely on, besides 0 for success. `mezzo run` exits with the exit code of its task.
@@ -75,8 +74,8 @@ func Main(root *cobra.Command) {
 		os.Exit(exitInterrupted)
 	case errors.Is(err, syscall.EPIPE):
 		os.Exit(exitNotRead)
-	case leader.IsStatus(err, http.StatusUnauthorized) && !daemon:
-		fmt.Fprintf(os.Stderr, "mezzo: %s; or run 'mezzo login'\n", escapeLines(err.Error()))
+	case !daemon:
+		fmt.Fprintf(os.Stderr, "mezzo: %s\n", escapeLines(savedlogin.Advise(err).Error()))
 		os.Exit(ExitFailed)
 	default:
 		fmt.Fprintf(os.Stderr, "mezzo: %s\n", escapeLines(err.Error()))

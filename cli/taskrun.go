@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -86,8 +87,11 @@ func (r *taskRun) run(ctx context.Context, f *runFlags, job client.Job) error {
 	case err != nil && len(r.started) > 0:
 		r.complain("lost contact with the task, which may still be running (see `mezzo ps`): %v", err)
 		return ExitError(exitNotRun)
+	case err != nil && strings.Contains(err.Error(), "to register_framework"):
+		r.complain("%v. This command starts a framework of its own; members of a team run jobs instead, with `mezzo job run`", err)
+		return ExitError(exitNotRun)
 	case err != nil:
-		r.complain("%v", err)
+		r.complain("%v", savedlogin.Advise(err))
 		return ExitError(exitNotRun)
 	}
 	return r.exit(status)
@@ -131,7 +135,7 @@ func (r *taskRun) checkRoom(ctx context.Context, job client.Job) error {
 		r.complain("%v; pass --wait to wait for a suitable agent", err)
 		return ExitError(exitNotRun)
 	case err != nil:
-		r.complain("%v", err)
+		r.complain("%v", savedlogin.Advise(err))
 		return ExitError(exitNotRun)
 	case active == 0:
 		r.say("all agents that can run the task are disconnected; waiting for one")

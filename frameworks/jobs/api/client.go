@@ -41,6 +41,8 @@ type Client struct {
 	turn atomic.Uint32
 	// reached is set once a scheduler has answered. From then on, it's worth waiting for one.
 	reached atomic.Bool
+	// listed is set once the masters have named schedulers.
+	listed atomic.Bool
 }
 
 // NewClient returns a client with the credentials for the masters. The team can be empty.
@@ -80,6 +82,7 @@ func (c *Client) lookUp(ctx context.Context, known []*url.URL) (listed []*url.UR
 	ctx, cancel := context.WithTimeout(ctx, lookUpTime)
 	defer cancel()
 	addresses, _ := group.Client{Login: c.login}.Listed(ctx) // the schedulers' error says more
+	c.listed.Store(len(addresses) > 0)
 	var others bool
 	for _, address := range addresses {
 		if u, err := c.login.Parse(address); err == nil {
@@ -129,7 +132,7 @@ func (c *Client) call(ctx context.Context, r leader.Request, patience time.Durat
 		case err == nil:
 			return json.Unmarshal(body, into)
 		case !answered:
-			err = fmt.Errorf("no job scheduler answers at %s (%w); start one with `mezzo job scheduler`, or pass --scheduler HOST:PORT", u.Host, err)
+			err = fmt.Errorf("no job scheduler answers at %s (%w)", u.Host, err)
 		case status.Status == http.StatusUnauthorized:
 			return fmt.Errorf("sign in at %s: %w; use --principal and --secret-file, or --token-file", u.Host, plainError{status})
 		case status.Status != http.StatusServiceUnavailable:
@@ -144,9 +147,20 @@ func (c *Client) call(ctx context.Context, r leader.Request, patience time.Durat
 		}
 		over := time.Since(began) > electionTime || !c.reached.Load() && time.Since(began) > time.Second
 		if attempt >= len(schedulers) && (over || backoff.Sleep(ctx, 100*time.Millisecond) != nil) {
+			if !answered {
+				return fmt.Errorf("%w; %s", err, c.howToStart())
+			}
 			return err
 		}
 	}
+}
+
+// howToStart says what to do if no scheduler answers.
+func (c *Client) howToStart() string {
+	if c.listed.Load() {
+		return group.HowToStart
+	}
+	return "start one with `mezzo job scheduler`, or pass --scheduler HOST:PORT. To use another cluster, run `mezzo login ADDRESS`"
 }
 
 func (c *Client) send(ctx context.Context, u *url.URL, r leader.Request, patience time.Duration) ([]byte, error) {

@@ -54,7 +54,7 @@ can't be shown again. Machines that have joined don't need their token anymore, 
 		return printToken(o, cmd, token, options.Uses)
 	}
 	cmd.AddCommand(newClusterTokenList(o), newClusterTokenRevoke(o))
-	return cmd
+	return forAdministrators(cmd)
 }
 
 // tokenOptions turns the flags into options, which may be invalid.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"os"
 	"strings"
 
@@ -39,6 +40,26 @@ func documentClient(o *cli.Options, cmd *cobra.Command) func() (replica.Client, 
 		}
 		return replica.Client{Masters: c.Client}, nil
 	}
+}
+
+// forAdministrators makes a command and its subcommands say whom they're for when the policies refuse them.
+func forAdministrators(c *cobra.Command) *cobra.Command {
+	for _, sub := range c.Commands() {
+		forAdministrators(sub)
+	}
+	run := c.RunE
+	if run == nil {
+		return c
+	}
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		err := run(cmd, args)
+		ownSecret := cmd.Name() == "passwd" && len(args) == 0
+		if leader.IsStatus(err, http.StatusForbidden) && recoverFile(cmd) == "" && !ownSecret {
+			return fmt.Errorf("`%s` is for administrators: %w", cmd.CommandPath(), err)
+		}
+		return err
+	}
+	return c
 }
 
 // loadMaster returns the master block of a configuration.

@@ -93,11 +93,13 @@ func readMachines(ctx context.Context, c *client.Client) ([]daemonStatus, error)
 // guessTimeout is how long status looks for job schedulers in a cluster that may have none. A firewall can drop the attempts.
 const guessTimeout = 4 * time.Second
 
-// readSchedulers returns the job schedulers, if the user may see them, and warnings about those that should answer but don't.
-func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStatus, warnings []string) {
+// readSchedulers returns the job schedulers, if the user may see them, and warnings about those that should answer but don't. If the
+// cluster lists some and none answers, that is a problem.
+func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStatus, problems, warnings []string) {
 	schedulers := group.Client{Login: c.Client}
 	apis := strings.Fields(strings.ReplaceAll(os.Getenv("MEZZO_SCHEDULER"), ",", " "))
-	if len(apis) == 0 {
+	named := len(apis) > 0
+	if !named {
 		apis, _ = schedulers.Listed(ctx) // earlier masters have no list
 	}
 	expected := len(apis) > 0
@@ -108,8 +110,12 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStat
 		apis, _ = schedulers.Find(ctx) // without any, Members fails
 	}
 	found, err := schedulers.Members(ctx, apis...)
-	if err != nil && expected && !leader.IsStatus(err, http.StatusForbidden) {
-		return nil, []string{cli.FirstLine(err.Error())}
+	switch {
+	case err == nil || !expected || leader.IsStatus(err, http.StatusForbidden):
+	case named || group.Answered(err):
+		return nil, nil, []string{cli.FirstLine(err.Error())}
+	default:
+		return nil, []string{cli.FirstLine(err.Error()) + "; " + group.HowToStart}, nil
 	}
 	for _, m := range found {
 		name := cmp.Or(m.API, m.Address)
@@ -125,7 +131,7 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStat
 		}
 		daemons = append(daemons, daemonStatus{Kind: schedulerKind, Name: name, Leader: m.Role == group.Leader, daemonSetup: setup})
 	}
-	return daemons, warnings
+	return daemons, nil, warnings
 }
 
 // noTeamsYet is the revision of a job scheduler that follows the shared teams, but has none.

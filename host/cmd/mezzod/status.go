@@ -51,7 +51,8 @@ func newStatus(o *cli.Options) *cobra.Command {
 Tasks that have ended are counted since the leader was elected. It asks each agent about its plugins, through the master.
 
 It also shows each daemon's version, and the revisions of its policies, teams and logins. Differences between them are problems, except
-for other versions and for agents with their own logins, which are warnings. Only administrators see the job schedulers.
+for other versions and for agents with their own logins, which are warnings. Only administrators see the job schedulers. It's a problem if the
+cluster lists job schedulers, and none of them answers.
 
 The exit code is 1 if the cluster isn't healthy, except with --watch or --leader.`,
 		Example: "  mezzo status\n  mezzo status --watch\n  mezzo status --leader      # only the leading master's address",
@@ -109,9 +110,10 @@ func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client) err
 		if err != nil {
 			return err
 		}
-		schedulers, silent := readSchedulers(ctx, c)
+		schedulers, down, silent := readSchedulers(ctx, c)
 		s.Daemons = append(machines, schedulers...)
 		problems, warnings := drift(s.Daemons)
+		problems = slices.Concat(down, problems)
 		if len(problems) == 0 || time.Since(began) >= settleTime {
 			s.Problems, s.Warnings = append(s.Problems, problems...), append(s.Warnings, slices.Concat(silent, warnings)...)
 			return nil

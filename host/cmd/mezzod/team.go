@@ -36,7 +36,7 @@ func newTeam(o *cli.Options) *cobra.Command {
 		Example: "  mezzo team apply teams.hcl\n  mezzo team list\n  mezzo team export >teams.hcl",
 	}
 	cmd.AddCommand(newTeamApply(o), newTeamRemove(o), newTeamList(o), newTeamExport(o))
-	return cmd
+	return forAdministrators(cmd)
 }
 
 // teamCluster is a cluster whose teams have been read.

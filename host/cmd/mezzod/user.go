@@ -7,4 +7,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/account"
 )
 
-func newUser(o *cli.Options) *cobra.Command { return account.NewUser(o, documentClient) }
+func newUser(o *cli.Options) *cobra.Command {
+	return forAdministrators(account.NewUser(o, documentClient))
+}

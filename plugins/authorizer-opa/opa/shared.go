@@ -18,8 +18,8 @@ import (
 var _ document.Reader = (*Authorizer)(nil)
 
 // errNotPushed is the problem of an authorizer that waits for its first shared policies.
-var errNotPushed = errors.New("no shared policies have arrived from the masters yet; " +
-	"if nobody has pushed any, run `mezzo policy push --recover /etc/mezzo/master.hcl FOLDER` on a master's machine")
+var errNotPushed = errors.New("no shared policies have arrived from the masters yet; they arrive once this machine has joined its cluster. " +
+	"Only if that cluster has never had any, run `mezzo policy push --recover /etc/mezzo/master.hcl FOLDER` on a master's machine")
 
 // takesPushes reports whether pushed policies apply. They never replace a bundle, or a push would get around the bundle's signature.
 func (c Config) takesPushes() bool { return c.Shared && c.Bundle == nil }

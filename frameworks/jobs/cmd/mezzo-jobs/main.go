@@ -58,6 +58,9 @@ func main() {
 		fmt.Fprintf(os.Stderr, "mezzo: %s\nSee '%s --help'.\n", printable(err.Error()), cmd.CommandPath())
 		os.Exit(2)
 	default:
+		if cmd.Name() != "scheduler" { // a daemon uses no saved login
+			err = savedlogin.Advise(err)
+		}
 		fmt.Fprintln(os.Stderr, "mezzo:", printable(err.Error()))
 		os.Exit(1)
 	}

@@ -31,9 +31,20 @@ func (a *app) list(ctx context.Context) error {
 	return fetch(ctx, a, "/v1/jobs", func(all []api.Status) {
 		if len(all) == 0 {
 			say("No jobs. Start one with `mezzo job run FILE` or `mezzo install NAME`.")
+			a.mentionTeams(ctx)
 		}
 		table("JOB TYPE STATUS", all, func(s api.Status) []any { return []any{s.Name, s.Type, summary(s)} })
 	})
+}
+
+// mentionTeams tells somebody who may use several teams that a list has the jobs of only one.
+func (a *app) mentionTeams(ctx context.Context) {
+	var viewer struct {
+		Teams []struct{} `json:"teams"`
+	}
+	if a.team == "" && a.client.Get(ctx, "/v1/teams", &viewer) == nil && len(viewer.Teams) > 1 {
+		say("This is only one of the %d teams that you may use. To see the jobs of another, pass --team NAME.", len(viewer.Teams))
+	}
 }
 
 func (a *app) printStatus(s api.Status) {

@@ -10,6 +10,10 @@ import (
 
 // NotMember says what to do about a master that belongs to no cluster.
 func NotMember(c *config.Master) string {
+	if c.TLS.Renews() { // its certificate is from a cluster that exists
+		return fmt.Sprintf("this master is waiting to be added to its cluster: `mezzo cluster join` does that for a new machine; after a restore, "+
+			"run `mezzo master join %s` on the restored master's machine", c.RaftAddress())
+	}
 	return fmt.Sprintf("this master belongs to no cluster: add it with `mezzo master join %s`, or stop it and create one with `mezzo master init`", c.RaftAddress())
 }
 

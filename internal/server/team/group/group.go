@@ -25,6 +25,8 @@ const (
 	DefaultPort = "5055"
 	// Path is a scheduler's endpoint that lists the members.
 	Path = "/v1/members"
+	// HowToStart says what to do about a listed scheduler that doesn't answer.
+	HowToStart = "on its machine, start it with `systemctl start mezzo-jobs`, or run `mezzo cluster init` or `join` again, as the first time"
 	// patience is how long one scheduler may take. It waits up to 3 seconds for the others.
 	patience = 6 * time.Second
 )
@@ -104,7 +106,9 @@ func (c Client) Members(ctx context.Context, apis ...string) (members []Member, 
 	for _, api := range apis {
 		var seen []Member
 		if err := c.Get(ctx, api, Path, &seen); err != nil {
-			failure = cmp.Or(failure, err)
+			if failure == nil || Answered(err) && !Answered(failure) {
+				failure = err
+			}
 			continue
 		}
 		if members = seen; hasLeader(members) {
@@ -115,6 +119,12 @@ func (c Client) Members(ctx context.Context, apis ...string) (members []Member, 
 		return nil, cmp.Or(failure, errors.New("no job scheduler is known"))
 	}
 	return members, nil
+}
+
+// Answered reports whether an error is a scheduler's own answer. Members prefers such an error to that of a scheduler that is down.
+func Answered(err error) bool {
+	_, answered := errors.AsType[*leader.StatusError](err)
+	return answered
 }
 
 // Get reads JSON from the API of one scheduler.
