@@ -22,6 +22,8 @@ type Cluster struct {
 	Address string // of the master's HTTP listener
 	Master  *Daemon
 	Agents  []*Agent
+
+	masters []string // the addresses of all masters, if there are several
 }
 
 // Agent is an agent's process, with its folder and address.

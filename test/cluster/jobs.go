@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -21,7 +22,8 @@ type Jobs struct {
 func (c *Cluster) NewJobs(settings string) *Jobs {
 	dir := c.T.TempDir()
 	s := &Jobs{Address: FreeAddress(c.T), DataDir: filepath.Join(dir, "data")}
-	s.Config = Write(c.T, dir, "jobs.hcl", fmt.Sprintf("data_dir = %q\nlisten = %q\nmasters = [%q]\n%s\n", s.DataDir, s.Address, c.Address, settings))
+	masters := cmp.Or(strings.Join(c.masters, `", "`), c.Address)
+	s.Config = Write(c.T, dir, "jobs.hcl", fmt.Sprintf("data_dir = %q\nlisten = %q\nmasters = [\"%s\"]\n%s\n", s.DataDir, s.Address, masters, settings))
 	s.Daemon = NewDaemon(c.T, "jobs", dir, "job", "scheduler", s.Config)
 	c.T.Cleanup(func() {
 		if s.Running() {

@@ -32,7 +32,7 @@ func StartThreeMasters(t *testing.T, s Site) (c *Cluster, all []string) {
 	host := fmt.Sprintf("127.%d.%d.1", 1+mathrand.N(254), mathrand.N(256)) // all its ports are free
 	s.Master += "\n" + `election_timeout = "2s"`
 	c, all = New(t, s), []string{host + ":5050", host + ":5060", host + ":5070"}
-	c.Address = all[0]
+	c.Address, c.masters = all[0], all
 	text := regexp.MustCompile(`sha256 = .*`).ReplaceAllString(c.MasterConfig()+c.AgentConfig(c.Agents[0]), "")
 	d := NewDaemon(t, "local", c.Dir, "local", "--masters", "3", Write(t, c.Dir, "local.hcl", text))
 	c.Master, c.Agents[0].Daemon = d, d
@@ -50,7 +50,7 @@ func (c *Cluster) AwaitLeader(all []string, not string) {
 	c.T.Helper()
 	Eventually(c.T, "there is a leader", func() error {
 		for _, address := range all {
-			if m := map[string]float64{}; address != not && GetJSON(address, "/metrics/snapshot", &m) == nil && m["master/elected"] == 1 && m["master/slaves_active"] == 1 {
+			if m := map[string]float64{}; address != not && GetJSON(address, "/metrics/snapshot", &m, c.Site.Operator.Header()...) == nil && m["master/elected"] == 1 && m["master/slaves_active"] == 1 {
 				c.Address = address
 				return nil
 			}

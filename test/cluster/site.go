@@ -20,6 +20,8 @@ type Site struct {
 	Resources string
 	// Policies is the folder with the authorizer's policies; empty for a copy of the shipped ones.
 	Policies string
+	// SharedPolicies makes the authorizer follow the shared policies and teams.
+	SharedPolicies bool
 	// Permissions is a permissions file for the Python authorizer, which then replaces the shipped one.
 	Permissions string
 	// Plugins is the plugin_dir; empty for the shipped plugins.
@@ -69,7 +71,11 @@ func (c *Cluster) authorizer() string {
 	if c.Site.Permissions != "" {
 		return c.Plugin("authorizer", "python", fmt.Sprintf("config {\n    permissions = %q\n    interval = \"20ms\"\n  }", c.Site.Permissions))
 	}
-	return c.Plugin("authorizer", "opa", c.Site.Authorizer+fmt.Sprintf("\n  config {\n    policies = %q\n  }", c.Site.Policies))
+	settings := fmt.Sprintf("policies = %q", c.Site.Policies)
+	if c.Site.SharedPolicies {
+		settings += "\n    shared = true"
+	}
+	return c.Plugin("authorizer", "opa", c.Site.Authorizer+"\n  config {\n    "+settings+"\n  }")
 }
 
 // AgentConfig returns an agent's configuration file.

@@ -34,16 +34,8 @@ type sharedSite struct {
 }
 
 func startSharedSite(t *testing.T) *sharedSite {
-	dir := t.TempDir()
-	s := &sharedSite{key: filepath.Join(dir, "cluster.key")}
-	must(t, os.WriteFile(s.key, []byte(strings.Repeat("5a", 32)+"\n"), 0o600))
-	var entries []string
-	for _, name := range []string{"operator", "alice", "bob", "old"} {
-		entries = append(entries, fmt.Sprintf(`{"principal": %q, "secret": "%[1]s-secret"}`, name))
-	}
-	logins := fmt.Sprintf("authentication \"basic\" { credentials_file = %q }\n", cluster.Write(t, dir, "credentials", `{"credentials": [`+strings.Join(entries, ",")+`]}`))
-	s.Cluster = newCluster(t, cluster.Site{Master: logins + fmt.Sprintf("authentication \"shared\" { scheduler_key_file = %q }", s.key)})
-	cluster.Write(t, s.Dir, "master.hcl", strings.Replace(s.MasterConfig(), "policies = ", "shared = true\n    policies = ", 1))
+	s := &sharedSite{}
+	s.Cluster = newCluster(t, cluster.Site{Master: s.writeLogins(t), SharedPolicies: true})
 	t.Cleanup(func() {
 		s.Agents[0].End(syscall.SIGUSR1)
 		s.Master.End(syscall.SIGTERM)
@@ -51,12 +43,30 @@ func startSharedSite(t *testing.T) *sharedSite {
 	})
 	s.Master.Start()
 	s.Agents[0].Start()
-	masters, err := leader.New(leader.Config{Masters: []string{s.Address}, Principal: "operator", Secret: "operator-secret"})
-	must(t, err)
-	s.documents = replica.Client{Masters: masters}
+	s.connect(s.Address)
 	says(t, s.as("operator", "wait"), 0)
 	says(t, s.apply(`admins = ["operator"]`, "--yes"), 0, "Applied", "no job scheduler answers")
 	return s
+}
+
+// writeLogins writes the cluster's key and some people's credentials, and returns the master's settings for both.
+func (s *sharedSite) writeLogins(t *testing.T) string {
+	dir := t.TempDir()
+	s.key = filepath.Join(dir, "cluster.key")
+	must(t, os.WriteFile(s.key, []byte(strings.Repeat("5a", 32)+"\n"), 0o600))
+	var entries []string
+	for _, name := range []string{"operator", "alice", "bob", "old", "ci"} {
+		entries = append(entries, fmt.Sprintf(`{"principal": %q, "secret": "%[1]s-secret"}`, name))
+	}
+	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [`+strings.Join(entries, ",")+`]}`)
+	return fmt.Sprintf("authentication \"basic\" { credentials_file = %q }\nauthentication \"shared\" { scheduler_key_file = %q }", credentials, s.key)
+}
+
+// connect prepares the client for the shared documents.
+func (s *sharedSite) connect(addresses ...string) {
+	masters, err := leader.New(leader.Config{Masters: addresses, Principal: "operator", Secret: "operator-secret"})
+	must(s.T, err)
+	s.documents = replica.Client{Masters: masters}
 }
 
 // as runs a command that knows only the master's address.

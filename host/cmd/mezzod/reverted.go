@@ -111,8 +111,9 @@ func revertedTeams(now, then team.Document) []string {
 		case !existed:
 			lines = append(lines, fmt.Sprintf("team %s is newer than the backup, and is lost", name))
 		default:
-			lines = append(lines, revertedNames("the members of team "+name, is.Members, was.Members)...)
-			is.Members, was.Members = nil, nil
+			lines = slices.Concat(lines, revertedNames("the owners of team "+name, is.Owners, was.Owners),
+				revertedNames("the members of team "+name, is.Members, was.Members), revertedNames("the viewers of team "+name, is.Viewers, was.Viewers))
+			is.Owners, is.Members, is.Viewers = was.Owners, was.Members, was.Viewers
 			if !reflect.DeepEqual(is, was) {
 				lines = append(lines, fmt.Sprintf("team %s gets its earlier rights and settings back", name))
 			}

@@ -48,6 +48,9 @@ func TestMistakes(t *testing.T) {
 		`team "a" { members = "alice" }`:                     "members must be a list of strings",
 		`team "a" { members = [alice] }`:                     "teams.hcl:1: Unknown variable",
 		`team "a" { members = ["group:"] }`:                  "is empty",
+		`team "a" { deployers = ["ci"] }`:                    "a list of jobs for each principal",
+		`team "a" { deployers = { ci = [] } }`:               `"ci" has no jobs`,
+		`team "a" { deployers = { ci = ["*-test"] } }`:       "followed by *",
 		`admins = ["group:sre"]`:                             "admin_groups",
 		`team "a" { users = ["root"] }`:                      "only administrators",
 		`team "a" { roles = [] }`:                            "roles must have that role",
@@ -87,7 +90,8 @@ func TestExportChangesNothing(t *testing.T) {
 	const text = `monitors = ["prometheus"]
 		team "a" {;role = "eng/a";roles = ["eng"];dns = false;images = [];limits = [];users = [];volumes = [];user_namespaces = false;gpus = true;}
 		team "b" {;role = "x";user = "u";members = ["$${odd}\"", "group:b"];quota {;guarantee = { cpus = 0.12345, gpus = 0 };limit = { gpus = 0, "a.b/c" = 1 };};}
-		team "c" {;roles = ["c", "d"];user = "u";users = ["nobody"];}`
+		team "c" {;roles = ["c", "d"];user = "u";users = ["nobody"];}
+		team "d" {;owners = ["o"];viewers = ["v"];deployers = { ci = ["a", "b-*"], "group:bots" = ["*"] };audiences = [];}`
 	apply(t, c, text)
 	exported := string(Format(*c))
 	for _, again := range []string{text, exported} {
