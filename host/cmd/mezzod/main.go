@@ -14,7 +14,7 @@ func main() { cli.Main(newRoot()) }
 func newRoot() *cobra.Command {
 	return addVariableFlags(cli.NewRoot(
 		newPod, account.NewLogin, account.NewLogout, newUser, newStatus, newWait,
-		newLocal, newCluster, newMaster, newRegistry, newDocument, newAgent,
+		newLocal, newCluster, newMaster, newRegistry, newDocument, newIdentity, newAgent,
 		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newTeam, newLogLevel, newProfile, newMigrate,
 	))
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
@@ -16,7 +17,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-func (m *Master) fields() []field { return append(m.ownFields(), m.joinFields()...) }
+func (m *Master) fields() []field {
+	return slices.Concat(m.ownFields(), m.joinFields(), m.identityFields())
+}
 
 func (m *Master) ownFields() []field {
 	return []field{

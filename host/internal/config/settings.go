@@ -128,6 +128,18 @@ type Master struct {
 	// which revokes the token and all agents that joined with it.
 	RevokedAgents []string
 
+	// IdentityIssuer is the URL that tasks' identity tokens name as their issuer, such as that of a load balancer for all masters. By
+	// default, it's the URL of the master that made the first key. That is stored with the keys, so it stays the same after a failover.
+	IdentityIssuer string
+	// IdentityTokenLifetime is how long an identity token is valid. Agents renew a token within the first third of that time, so tasks
+	// can do without a master for the other two thirds.
+	IdentityTokenLifetime time.Duration
+	// IdentityKeyLifetime is how long a key signs identity tokens. Its successor is published for just as long before it signs.
+	IdentityKeyLifetime time.Duration
+	// IdentityTeams has the principal of each `team` block in the job scheduler's configuration, as in `{ web = "web-jobs" }`. Only the
+	// tasks of that principal get tokens that name the team. Teams from `mezzo team` need no entry.
+	IdentityTeams map[string]string
+
 	// AgentPingTimeout is the time between pings to an agent.
 	AgentPingTimeout time.Duration
 	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
@@ -405,6 +417,8 @@ func newMaster() *Master {
 		MaxAgentsPerCertificate:         20,
 		JoinCertificateLifetime:         30 * 24 * time.Hour,
 		AuditSize:                       audit.DefaultSize,
+		IdentityTokenLifetime:           30 * time.Minute,
+		IdentityKeyLifetime:             7 * 24 * time.Hour,
 		SessionLifetime:                 12 * time.Hour,
 		RootSubmissions:                 true,
 	}

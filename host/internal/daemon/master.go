@@ -20,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/proxy"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/identity"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
@@ -68,6 +69,7 @@ type masterDaemon struct {
 	linkErr    chan error
 	api        *api.Master
 	members    *members.API
+	issuer     *identity.Issuer
 	web        *api.Server
 	measured   *metrics.HTTP
 

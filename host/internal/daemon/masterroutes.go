@@ -36,7 +36,7 @@ func (m *masterDaemon) routes() error {
 	}
 	shared := &documents.API{Leadership: m, Store: m.store, Replica: m.documents, Control: m.control, Audit: m.audit}
 	machines := members.Machines{API: m.members, Documents: m.documents, Revisions: m.agentRevisions}
-	m.ui = m.newUI()
+	m.ui, m.issuer = m.newUI(), m.newIssuer()
 	plugins := &admin.API{
 		Path: m.Path, Host: m.plugins, Dir: m.conf.PluginDir, Control: m.control, Audit: m.audit,
 		Read: masterapi.RealmRead, Write: masterapi.RealmWrite,
@@ -52,7 +52,7 @@ func (m *masterDaemon) routes() error {
 			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.members.Problems), Flags: about.Flags(m.conf), Started: m.started,
 			Metrics: []metrics.Source{m.metrics}, Registry: prometheusRegistry(m.plugins, m.measured),
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
-			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), machines.Routes(), shared.Routes(), m.joinRoutes(), signIn.Routes()), endpoint.Route{
+			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), machines.Routes(), shared.Routes(), m.joinRoutes(), m.issuer.Routes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
 			}, m.members.AuditRoute(), endpoint.Route{
 				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -90,7 +91,8 @@ func (j *JWT) checkClaims(text string) (payload []byte, expires time.Time, err e
 	}
 	var token struct { // encoding/json would take EXP for exp
 		jwt.Claims
-		Audience audience `json:"aud"`
+		Audience audience             `json:"aud"`
+		Use      exactjson.RawMessage `json:"token_use"`
 	}
 	payload, err = base64.RawURLEncoding.DecodeString(parts[1])
 	if partsIn(payload) > maxClaimParts {
@@ -98,6 +100,9 @@ func (j *JWT) checkClaims(text string) (payload []byte, expires time.Time, err e
 	}
 	if err != nil || exactjson.Unmarshal(payload, &token) != nil {
 		return nil, expires, errMalformed
+	}
+	if string(token.Use) == strconv.Quote(auth.TaskTokenUse) {
+		return nil, expires, errors.New("the identity token of a task isn't a login (claim token_use)")
 	}
 	token.Claims.Audience = jwt.Audience(token.Audience)
 	return payload, token.Expiry.Time(), j.validate(token.Claims)

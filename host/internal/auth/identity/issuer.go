@@ -1,0 +1,113 @@
+package identity
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// maintenanceInterval is how often the leader looks whether the keys have to change.
+const maintenanceInterval = 500 * time.Millisecond
+
+// Settings are those of a master.
+type Settings struct {
+	// Issuer is the claim iss. If it's empty, that is the URL of the master that made the first key.
+	Issuer string
+	// URL is where clients reach this master.
+	URL                        string
+	TokenLifetime, KeyLifetime time.Duration
+	// Teams has the principals of the job scheduler's teams that aren't shared, by the teams' names.
+	Teams map[string]string
+	// NoLogins is set if the master doesn't authenticate frameworks. Anybody can then be any team's scheduler.
+	NoLogins bool
+}
+
+// Config has what an Issuer uses.
+type Config struct {
+	Settings
+	endpoint.Leadership
+
+	Documents *replica.Replica
+	Control   *auth.Control
+	Audit     *auth.Auditor
+	Gate      *admit.Gate
+	Log       *slog.Logger
+}
+
+// Issuer is one master's part in tasks' identities. It is safe for concurrent use.
+type Issuer struct {
+	Config
+
+	keys  *replica.Decoded[keyring]
+	teams *replica.Decoded[team.Document]
+	// editing is held during a change of the keys.
+	editing sync.Mutex
+}
+
+// New returns an Issuer. It writes nothing yet.
+func New(c Config) *Issuer {
+	return &Issuer{Config: c, keys: replica.Decode[keyring](c.Documents, DocumentKey), teams: replica.Decode[team.Document](c.Documents, replica.Teams)}
+}
+
+// name returns the claim iss. It's empty if there are neither keys nor a setting.
+func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
+
+// Maintain makes and rotates the keys until ctx ends. Call it while this master is the leader. A cluster without any documents gets keys only
+// with its first token or by a command, because releases without documents couldn't open its registry anymore.
+func (i *Issuer) Maintain(ctx context.Context) {
+	for shares := false; backoff.Sleep(ctx, maintenanceInterval) == nil; {
+		if shares = shares || len(i.Documents.All()) > 0; !shares {
+			continue
+		}
+		if _, err := i.edit(ctx, nil); err != nil {
+			i.Log.Debug("cannot maintain the identity keys; trying again", "error", err)
+		}
+	}
+}
+
+// edit makes a change, unless that is nil, and does what is due. It writes the keys if they differ afterward.
+func (i *Issuer) edit(ctx context.Context, change func(r *keyring, now time.Time) error) (keyring, error) {
+	i.editing.Lock()
+	defer i.editing.Unlock()
+	stored, r, now := i.Documents.Get(DocumentKey), keyring{Issuer: cmp.Or(i.Issuer, i.URL)}, time.Now().UTC()
+	if err := json.Unmarshal(stored.Data, &r); err != nil && stored.Version > 0 {
+		return r, fmt.Errorf("decode document %s: %w", DocumentKey, err)
+	}
+	if change != nil {
+		if err := change(&r, now); err != nil {
+			return r, err
+		}
+	}
+	r.maintain(i.Settings, now)
+	data, err := json.Marshal(r)
+	if err != nil || bytes.Equal(data, stored.Data) {
+		return r, err
+	}
+	if _, err := i.Documents.Write(ctx, document.Change{Key: DocumentKey, Replaces: stored.Version, Audience: document.Private, Data: data}); err != nil {
+		return r, fmt.Errorf("store the identity keys: %w", err)
+	}
+	i.Log.Info("identity keys changed", "issuer", i.name(r), "current", r.find(Current).Private.KeyID, "next", r.find(Next).Private.KeyID, "keys", len(r.Keys))
+	return r, nil
+}
+
+// signingKeys returns keys whose Current one may sign for the configured lifetime.
+func (i *Issuer) signingKeys(ctx context.Context) (keyring, error) {
+	r, _ := i.keys.Get() // edit reports an invalid document
+	if current := r.find(Current); current != nil && current.TokenLifetime >= i.TokenLifetime {
+		return r, nil
+	}
+	return i.edit(ctx, nil)
+}

@@ -1,0 +1,120 @@
+// Package identity signs the tokens with which tasks prove who they are. It also keeps the keys for them, and publishes those as an
+// OpenID Connect issuer does. It runs beside the master's state machine, and reads the published state.
+//
+// It may import host/internal/auth, the master, the link and the packages of host/internal/api.
+package identity
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// DocumentKey names the private document with the keys.
+var DocumentKey = document.Key{Owner: document.Host, Name: "identity"}
+
+// algorithm is accepted by Vault, AWS and Google Cloud. It signs much faster than RSA.
+const algorithm = jose.ES256
+
+// clockSkew is how far the clocks of the masters and of the services that check tokens may differ.
+const clockSkew = time.Minute
+
+// KeyState says what a key is used for. Keys are published in all states.
+type KeyState string
+
+// The states of a key, in the order in which it has them.
+const (
+	// Next signs nothing yet. It's published early, so that services have it before they see a token from it.
+	Next KeyState = "next"
+	// Current signs all new tokens.
+	Current KeyState = "current"
+	// Retired has signed tokens that may still be valid.
+	Retired KeyState = "retired"
+)
+
+// keyring is the content of the document. Once it has been written, it has one Current key and one Next key.
+type keyring struct {
+	// Issuer is the default for the claim iss. It never changes.
+	Issuer string `json:"issuer"`
+	Keys   []key  `json:"keys"`
+}
+
+type key struct {
+	Private jose.JSONWebKey `json:"private"`
+	State   KeyState        `json:"state"`
+	// Since is when the key got its state.
+	Since time.Time `json:"since"`
+	// TokenLifetime is the longest lifetime of the key's tokens. The setting may have become shorter since they were signed.
+	TokenLifetime time.Duration `json:"token_lifetime,omitempty"`
+}
+
+func newKey(now time.Time) key {
+	private, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // never fails
+	k := key{Private: jose.JSONWebKey{Key: private, Algorithm: string(algorithm), Use: "sig"}, State: Next, Since: now}
+	thumbprint, _ := k.Private.Thumbprint(crypto.SHA256) // it knows this kind of key
+	k.Private.KeyID = hex.EncodeToString(thumbprint[:8])
+	return k
+}
+
+// expires returns when the last token of a Retired key has expired on all clocks.
+func (k key) expires() time.Time {
+	return k.Since.Add(k.TokenLifetime + min(clockSkew, k.TokenLifetime))
+}
+
+// find returns the first key in a state, or nil.
+func (r *keyring) find(state KeyState) *key {
+	if i := slices.IndexFunc(r.Keys, func(k key) bool { return k.State == state }); i >= 0 {
+		return &r.Keys[i]
+	}
+	return nil
+}
+
+// retire makes the Current key stop signing, if there is one.
+func (r *keyring) retire(now time.Time) {
+	if current := r.find(Current); current != nil {
+		current.State, current.Since = Retired, now
+	}
+}
+
+// drop removes keys, so that their tokens are no longer accepted.
+func (r *keyring) drop(ids []string) error {
+	for _, id := range ids {
+		if !slices.ContainsFunc(r.Keys, func(k key) bool { return k.Private.KeyID == id }) {
+			return fmt.Errorf("there is no key %.64q; see `mezzo identity keys`", id)
+		}
+	}
+	r.Keys = slices.DeleteFunc(r.Keys, func(k key) bool { return slices.Contains(ids, k.Private.KeyID) })
+	return nil
+}
+
+// maintain does what is due: it rotates, removes the keys whose tokens have expired, and adds those that are missing.
+func (r *keyring) maintain(s Settings, now time.Time) {
+	// If the Next key is younger than the Current one, because its predecessor was dropped, it's still published for the whole time.
+	if next := r.find(Next); next != nil && now.Sub(next.Since) >= s.KeyLifetime {
+		r.retire(now)
+	}
+	r.Keys = slices.DeleteFunc(r.Keys, func(k key) bool { return k.State == Retired && now.After(k.expires()) })
+	if r.find(Current) == nil {
+		r.ensureNext(now)
+		next := r.find(Next)
+		next.State, next.Since = Current, now
+	}
+	r.ensureNext(now)
+	current := r.find(Current)
+	current.TokenLifetime = max(current.TokenLifetime, s.TokenLifetime)
+}
+
+func (r *keyring) ensureNext(now time.Time) {
+	if r.find(Next) == nil {
+		r.Keys = append(r.Keys, newKey(now))
+	}
+}
