@@ -20,8 +20,10 @@ const (
 	// moveBeneath is MOVE_MOUNT_BENEATH, which came with Linux 6.5.
 	moveBeneath   = 0x200
 	byDescriptors = unix.MOVE_MOUNT_F_EMPTY_PATH | unix.MOVE_MOUNT_T_EMPTY_PATH
-	// maxSecretMounts limits the files in a container. Before Linux 6.5, those that were replaced stay below the new ones.
+	// maxSecretMounts limits the files in a container. Before Linux 6.5, those that were replaced stay below the new ones; see overwriteHidden.
 	maxSecretMounts = 500
+	// secretMount is in the lines of mountinfo that are about files which a runtime has made.
+	secretMount = " - ramfs secrets "
 )
 
 // Container is a running container. Call its methods as root, on a locked thread that is in the container's mount namespace and shares no
@@ -52,12 +54,16 @@ func (c Container) replaceFile(path, content string) error {
 		return err
 	}
 	defer closeFD(old)
-	self := "thread-self/fd/" + strconv.Itoa(old)
-	if info.Size == uint64(len(content)) && readIn(c.Proc, self) == content {
+	if info.Size == uint64(len(content)) && readIn(c.Proc, pathOf(old)) == content {
 		return nil
 	}
-	if strings.Count(readIn(c.Proc, "thread-self/mountinfo"), " - ramfs secrets ") >= maxSecretMounts {
-		return errors.New("the container's files have changed too often for a kernel before Linux 6.5")
+	if strings.Count(readIn(c.Proc, "thread-self/mountinfo"), secretMount) >= maxSecretMounts {
+		switch err := c.apart(func() error { return c.overwriteHidden(path, content) }); {
+		case err == nil:
+			return c.unmount(old)
+		case !errors.Is(err, errNoneHidden):
+			return err
+		}
 	}
 	fresh, err := c.newSecret(content, info)
 	if err != nil {
@@ -68,13 +74,42 @@ func (c Container) replaceFile(path, content string) error {
 	if errors.Is(err, unix.EINVAL) {
 		return unix.MoveMount(fresh, "", old, "", byDescriptors)
 	}
-	if err == nil {
-		err = unix.Fchdir(c.Proc)
-	}
 	if err != nil {
 		return err
 	}
-	return unix.Unmount(self, unix.MNT_DETACH)
+	return c.unmount(old)
+}
+
+// unmount removes the mount of an open file.
+func (c Container) unmount(fd int) error {
+	if err := unix.Fchdir(c.Proc); err != nil {
+		return err
+	}
+	return unix.Unmount(pathOf(fd), unix.MNT_DETACH)
+}
+
+// pathOf returns the path of a descriptor, relative to /proc.
+func pathOf(fd int) string { return "thread-self/fd/" + strconv.Itoa(fd) }
+
+// apart calls f in a private copy of the mount namespace, so the container sees none of its mounts and unmounts.
+func (c Container) apart(f func() error) (err error) {
+	mounts, err := unix.Openat(c.Proc, "thread-self/ns/mnt", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer closeFD(mounts)
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return err
+	}
+	defer func() {
+		if stuck := unix.Setns(mounts, unix.CLONE_NEWNS); stuck != nil {
+			err = stuck
+		}
+	}()
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		return err
+	}
+	return f()
 }
 
 // openSecret opens a file that a runtime has made for a user. All others get the same error, because we can look into folders that the
@@ -89,7 +124,7 @@ func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	var fs unix.Statfs_t
 	fd, err := workdir.Open(top, path, unix.RESOLVE_IN_ROOT)
 	if err == nil {
-		if unix.Fstatfs(fd, &fs) == nil && fs.Type == unix.RAMFS_MAGIC && unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS, &info) == nil &&
+		if unix.Fstatfs(fd, &fs) == nil && fs.Type == unix.RAMFS_MAGIC && unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS|unix.STATX_MNT_ID, &info) == nil &&
 			info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 && info.Mode&unix.S_IFMT == unix.S_IFREG && int(info.Uid) == owner {
 			return fd, &info, nil
 		}
@@ -100,12 +135,7 @@ func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 
 // newSecret makes a read-only file with the owner and the mode of another. Before Linux 6.15, a file can only be copied from a mount that
 // is in our namespace. The container must not see that mount, so this thread leaves its namespace for a moment.
-func (c Container) newSecret(content string, like *unix.Statx_t) (_ int, err error) {
-	mounts, err := unix.Openat(c.Proc, "thread-self/ns/mnt", unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return -1, err
-	}
-	defer closeFD(mounts)
+func (c Container) newSecret(content string, like *unix.Statx_t) (tree int, err error) {
 	folder, err := newRamfs()
 	if err != nil {
 		return -1, err
@@ -120,17 +150,14 @@ func (c Container) newSecret(content string, like *unix.Statx_t) (_ int, err err
 	if err = errors.Join(err, unix.Fchown(fd, int(like.Uid), int(like.Gid)), unix.Fchmod(fd, uint32(like.Mode&0o777)), file.Close()); err != nil {
 		return -1, err
 	}
-	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		return -1, err
-	}
-	defer func() { err = errors.Join(err, unix.Setns(mounts, unix.CLONE_NEWNS)) }()
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return -1, err
-	}
-	if err := unix.MoveMount(folder, "", unix.AT_FDCWD, "/", unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
-		return -1, err
-	}
-	return readOnlyMount(folder, "file", like.Mode&0o111 != 0)
+	err = c.apart(func() (err error) {
+		if err := unix.MoveMount(folder, "", unix.AT_FDCWD, "/", unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+			return err
+		}
+		tree, err = readOnlyMount(folder, "file", like.Mode&0o111 != 0)
+		return err
+	})
+	return tree, err
 }
 
 // newRamfs returns a mount that isn't at any path yet. The kernel never writes its files to a swap partition.

@@ -1,0 +1,56 @@
+//go:build linux
+
+package replace
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+var errNoneHidden = errors.New("the file hides no earlier version")
+
+// overwriteHidden writes into the version of a file that is mounted directly below the current one. Unmounting the current one then
+// replaces the file in one step. So a file can keep changing on a kernel before Linux 6.5, as an identity token must, without more mounts.
+// Call it through apart.
+func (c Container) overwriteHidden(path, content string) error {
+	top, _, err := openSecret(path, c.Owner)
+	if err != nil {
+		return err
+	}
+	defer closeFD(top)
+	if err := c.unmount(top); err != nil {
+		return err
+	}
+	hidden, info, err := openSecret(path, c.Owner)
+	if err != nil {
+		return errNoneHidden
+	}
+	defer closeFD(hidden)
+	if !c.isSecretMount(info.Mnt_id) { // it could be a read-only volume from a ramfs of the machine
+		return errNoneHidden
+	}
+	if err := unix.MountSetattr(hidden, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY}); err != nil {
+		return err
+	}
+	fd, err := unix.Openat(c.Proc, pathOf(hidden), unix.O_WRONLY|unix.O_TRUNC|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	file := os.NewFile(uintptr(fd), "hidden file")
+	_, err = file.WriteString(content)
+	return errors.Join(err, file.Close())
+}
+
+// isSecretMount reports whether a mount is a file that a runtime has made.
+func (c Container) isSecretMount(id uint64) bool {
+	for line := range strings.Lines(readIn(c.Proc, "thread-self/mountinfo")) {
+		if strings.HasPrefix(line, strconv.FormatUint(id, 10)+" ") {
+			return strings.Contains(line, secretMount)
+		}
+	}
+	return false
+}
