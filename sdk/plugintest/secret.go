@@ -6,7 +6,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"unicode"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -29,6 +31,10 @@ func secretChecks() []check {
 			name: "hostile references", run: checkReferences, read: read,
 			says: "A name or key that leads out of the store fails with NOT_FOUND or INVALID_ARGUMENT.",
 		},
+		{
+			name: "audience", run: checkAudience, read: read,
+			says: "If the plugin lists AudienceService, GetAudience returns an audience without white space, or none.",
+		},
 		concurrently((*bench).probed, read),
 	}
 }
@@ -48,6 +54,19 @@ func probeSecret(ctx context.Context, conn grpc.ClientConnInterface) error {
 		return errors.New("a secret with a random name has a value")
 	default:
 		return err
+	}
+}
+
+func checkAudience(b *bench) {
+	p := b.ready(b.dataDir())
+	if !slices.Contains(p.describe().GetServices(), secretv1.AudienceService_ServiceDesc.ServiceName) {
+		return
+	}
+	ctx, cancel := b.call()
+	defer cancel()
+	response, err := secretv1.NewAudienceServiceClient(p.conn).GetAudience(ctx, &secretv1.GetAudienceRequest{})
+	if err != nil || strings.ContainsFunc(response.GetAudience(), unicode.IsSpace) {
+		b.errorf("GetAudience returns %.80q (%v), want an audience without white space", response.GetAudience(), err)
 	}
 }
 
