@@ -87,7 +87,7 @@ func (r *taskRun) run(ctx context.Context, f *runFlags, job client.Job) error {
 	case err != nil && len(r.started) > 0:
 		r.complain("lost contact with the task, which may still be running (see `mezzo ps`): %v", err)
 		return ExitError(exitNotRun)
-	case err != nil && strings.Contains(err.Error(), "to register_framework"):
+	case err != nil && strings.Contains(err.Error(), "register_framework"):
 		r.complain("%v. This command starts a framework of its own; members of a team run jobs instead, with `mezzo job run`", err)
 		return ExitError(exitNotRun)
 	case err != nil:
