@@ -12,6 +12,8 @@ type (
 	LinkAgent                 = link.Agent
 	LinkClient                = link.Client
 	LinkDial                  = link.Dial
+	TokenRequest              = link.TokenRequest
+	Executor                  = linkv1.Executor
 	ExecutorExited            = linkv1.ExecutorExited
 	FrameworkMessage          = linkv1.FrameworkMessage
 	Hello                     = linkv1.Hello
@@ -43,6 +45,7 @@ const (
 
 // The link, for tests that pose as agents.
 var (
-	NewLinkClient = link.NewClient
-	Executors     = linkv1.Executors
+	ErrTokenRefused = link.ErrTokenRefused
+	NewLinkClient   = link.NewClient
+	Executors       = linkv1.Executors
 )

@@ -92,6 +92,7 @@ func TestBadTokens(t *testing.T) {
 		"issuer":               {with("iss", "them"), "issuer"},
 		"audience":             {with("aud", []string{"wiki"}), "audience"},
 		"no audience":          {with("aud", nil), "audience"},
+		"a task's":             {with("token_use", auth.TaskTokenUse), "isn't a login"},
 		"nameless":             {with("sub", nil), "no principal"},
 		"line break":           {with("sub", "a\nb"), "control"},
 		"large":                {with("x", strings.Repeat("x", 17000)), "limit"},
