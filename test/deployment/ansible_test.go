@@ -47,7 +47,7 @@ func TestAnsible(t *testing.T) {
 }
 
 // The role changes nothing on a machine that the role of 0.1.0 has set up, and starts no second cluster next to it.
-func TestAnsibleLeavesEarlierClusters(t *testing.T) {
+func TestAnsibleSparesOldCluster(t *testing.T) {
 	s := newSite(t)
 	s.boot("old", "new")
 	s.on(1, `dpkg --install /releases/1.0.0/*.deb
