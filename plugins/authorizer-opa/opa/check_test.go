@@ -35,7 +35,7 @@ func TestCheck(t *testing.T) {
 		"time":               {`allow if { input.action == "run_task"; time.now_ns() > 0 }`, []string{"p.rego:2:40: warning: time.now_ns can return a different result each time, so answers can't be cached [not_steady]"}},
 		"call":               {"allow if {\n\tinput.action == \"view_task\"\n\tcount(input.object.roles) > 1\n}", []string{"p.rego:4:2: warning: the result of a function can't become a filter (view_task), so lists are filtered by evaluating"}},
 		"call without lists": {"allow if {\n\tinput.action == \"run_task\"\n\tcount(input.object.images) > 1\n}", nil},
-		"deny's text":        {"allow if true\ndeny contains msg if {\n\tinput.object.name == \"a\"\n\tmsg := sprintf(\"not %s\", [input.object.name])\n}", []string{"p.rego:5:9: warning: a variable computed from the object can't become a filter (get_endpoint_with_path, view_role, get_quota, 11 more actions)"}},
+		"deny's text":        {"allow if true\ndeny contains msg if {\n\tinput.object.name == \"a\"\n\tmsg := sprintf(\"not %s\", [input.object.name])\n}", []string{"p.rego:5:9: warning: a variable computed from the object can't become a filter (get_endpoint_with_path, view_role, get_quota, 15 more actions)"}},
 		"several":            {"allow if lower(input.object.name) == \"a\"\nallow if regex.match(\"x\", input.object.name)", []string{"p.rego:2:", "p.rego:3:"}},
 		"else":               {"allow if own\nown if input.object.name == \"a\" else := true if input.object.name == \"b\"", []string{"p.rego:2:10: warning: a rule with `else` or `default` that depends on the object"}},
 		// Some conditions only matter for one subject, whose name is in the policy.

@@ -76,6 +76,7 @@ func TestDenyRulesOfTheGuide(t *testing.T) {
 		{allowed: `{"labels": {"runtime": "runsc"}}`, denied: `{}`, exempt: "platform"},
 		{allowed: `{"user": "root", "image": "debian"}`, denied: `{"user": "root", "images": ["debian"]}`},
 		{allowed: `{"limit_amounts": {"cpus": 4}}`, denied: `{"limit_amounts": {"cpus": 4.5}}`},
+		{action: authorizer.ScaleJob, allowed: `{"count": 100}`, denied: `{"count": 101}`},
 	}
 	rules := regoBlocks(t, "docs/policies.md")[2:]
 	if len(rules) != len(cases) {
