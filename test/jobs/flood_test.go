@@ -26,6 +26,10 @@ import (
 // never answers a subscription, so they stay without any agents.
 func withInstances(t *testing.T, counts ...int) victim {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/authorize" {
+			http.NotFound(w, r)
+			return
+		}
 		if r.URL.Path != "/auth/session" {
 			_, _ = io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()

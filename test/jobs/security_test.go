@@ -73,8 +73,8 @@ func TestTeams(t *testing.T) {
 	says(t, as("mallory").mezzo("job", "status"), 1, "isn't a member")
 	for _, line := range []string{
 		`msg=audit principal=alice .* action=RUN_JOB object="team web: job site" decision=allowed`,
-		`msg=audit principal=haproxy .* object="POST /v1/jobs" reason=.* decision=denied`,
-		`msg=audit principal=alice .* object="GET /v1/backup" reason=.* decision=denied`,
+		`msg=audit principal=haproxy .* action=STOP_JOB object="job site" reason=.* decision=denied`,
+		`msg=audit principal=alice .* action=BACKUP object="all teams" reason=.* decision=denied`,
 	} {
 		cluster.Eventually(t, "the audit log has one line like "+line, func() error {
 			if n := len(regexp.MustCompile(line).FindAllString(all[0].Output()+all[1].Output(), -1)); n != 1 {

@@ -1,67 +1,89 @@
 package api
 
 import (
-	"context"
 	"errors"
-	"maps"
 	"net/http"
-	"slices"
+	"strings"
+	"sync"
+	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 )
 
 // from adds the caller to a request's context. team is empty for a request that concerns all teams.
-func (s *Server) from(r *http.Request, who signin.Identity, team string) *http.Request {
+func (s *Server) from(r *http.Request, who access.Caller, team string) *http.Request {
 	c := rest.Caller{Principal: server.Principal{Name: who.Principal, Groups: who.Groups}, Address: r.RemoteAddr, Auditor: s.Audit}
 	if team != "" {
-		c.Scope = "team " + team
+		c.Scope = "team " + audit.ID(team)
 	}
 	return rest.WithCaller(r, c)
 }
 
-func auditJob(r *http.Request, action string) {
-	rest.Audit(r.Context(), action, "job "+audit.ID(r.PathValue("name")))
-}
-
-// AuditSubmission is rest.Audit for each kind of change in a submission. It records the names of secrets, but not their values.
-func AuditSubmission(ctx context.Context, s job.Submission) {
-	list := func(action, kind string, names []string) {
-		ids := make([]string, len(names))
-		for n, name := range names {
-			ids[n] = kind + " " + audit.ID(name)
-		}
-		if len(ids) > 0 {
-			rest.Audit(ctx, action, display.List(ids))
-		}
-	}
-	var jobs []string
-	for _, spec := range s.Jobs {
-		jobs = append(jobs, spec.Name)
-	}
-	list("RUN_JOB", "job", jobs)
-	if s.Purge {
-		list("PURGE_JOB", "job", s.Stop)
-	} else {
-		list("STOP_JOB", "job", s.Stop)
-	}
-	list("SCALE_JOB", "job", slices.Sorted(maps.Keys(s.Scale)))
-	list("KILL_INSTANCE", "instance", s.Kill)
-	list("WIPE_INSTANCE", "instance", s.Wipe)
-	list("SET_SECRET", "secret", slices.Sorted(maps.Keys(s.Secrets)))
-	list("SET_NOTE", "note", slices.Sorted(maps.Keys(s.Notes)))
-}
-
-// deny returns err. If that forbids a change or a backup, it records the denial.
-func (s *Server) deny(r *http.Request, who signin.Identity, err error) error {
+// authenticate returns who has sent a request. It records wrong credentials, but not missing ones: many clients first try without.
+func (s *Server) authenticate(r *http.Request) (access.Caller, error) {
+	identity, err := s.signIn.Authenticate(r)
+	who := access.Caller{Identity: identity, Credentials: r.Header.Get("Authorization")}
 	refused, _ := errors.AsType[rest.Error](err)
-	if refused.Status == http.StatusForbidden && (r.Method != http.MethodGet || r.URL.Path == "/v1/backup") {
-		object := audit.ID(r.Method) + " " + audit.ID(r.URL.Path)
-		rest.Record(s.from(r, who, "").Context(), audit.Entry{Action: "REQUEST", Object: object, Denied: refused.Text})
+	wrong := refused.Status == http.StatusUnauthorized && who.Credentials != "" || refused.Status == http.StatusForbidden
+	if wrong && s.wrongSecrets.allow(server.Address(r.RemoteAddr)) {
+		e := audit.OfRequest(r)
+		e.Action, e.Denied = "SIGN_IN", refused.Text
+		if name, _, ok := r.BasicAuth(); ok { // it's only a claim, so it isn't the record's principal
+			e.Object = "login " + audit.ID(name) + ": " + e.Object
+		}
+		rest.Record(s.from(r, access.Caller{}, "").Context(), e)
 	}
-	return err
+	return who, err
+}
+
+// refuseWithoutTeam refuses a request that has no team. The routes of the scheduler's own API still read it, so that the record says what
+// it was for.
+func (s *Server) refuseWithoutTeam(w http.ResponseWriter, r *http.Request, who access.Caller, refusal rest.Error) error {
+	r = s.from(r, who, teamIn(r))
+	if _, pattern := s.noTeam.Routes.Handler(r); pattern != "" && !strings.Contains(r.URL.Path, "..") {
+		return s.admitted(guest(who), s.noTeam.serve)(w, r.WithContext(access.With(r.Context(), access.NoTeam(who, refusal.Text))))
+	}
+	e := audit.OfRequest(r)
+	e.Denied = refusal.Text
+	rest.Record(r.Context(), e)
+	return refusal
+}
+
+// Strangers must not be able to push other records out of the audit files. So wrong credentials get a burst of records, and then one at
+// each interval: for each address, and for all together.
+const (
+	burstOfOne, intervalOfOne = 10, time.Minute
+	burstOfAll, intervalOfAll = 100, 6 * time.Second
+	// maxAddresses is how many addresses have their own limit.
+	maxAddresses = 1000
+)
+
+// wrongSecrets limits the audit records of wrong credentials.
+type wrongSecrets struct {
+	mu        sync.Mutex
+	all       *rate.Limiter
+	addresses *lru.Cache[string, *rate.Limiter]
+}
+
+func newWrongSecrets() *wrongSecrets {
+	addresses, _ := lru.New[string, *rate.Limiter](maxAddresses) // the size is valid
+	return &wrongSecrets{all: rate.NewLimiter(rate.Every(intervalOfAll), burstOfAll), addresses: addresses}
+}
+
+// allow reports whether an attempt from an address gets a record.
+func (w *wrongSecrets) allow(address string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	own, known := w.addresses.Get(address)
+	if !known {
+		own = rate.NewLimiter(rate.Every(intervalOfOne), burstOfOne)
+		w.addresses.Add(address, own)
+	}
+	return own.Allow() && w.all.Allow()
 }

@@ -8,15 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
-	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
@@ -61,31 +60,42 @@ type Revision struct {
 	Changes []string `json:"changes,omitempty"`
 }
 
-func (t *Team) addRoutes() {
-	for pattern, answer := range map[string]func(*http.Request) (any, error){
-		"GET /v1/jobs":                t.list,
-		"POST /v1/jobs":               submission(t.submit),
-		"POST /v1/plan":               submission(t.Plan),
-		"GET /v1/jobs/{name...}":      t.status,
-		"GET /v1/history/{name...}":   t.history,
-		"POST /v1/rollback/{name...}": t.rollback,
-		"POST /v1/promote/{name...}":  t.promote,
-		"POST /v1/abandon/{name...}":  t.abandon,
-		"POST /v1/dispatch/{name...}": t.dispatch,
-		"GET /v1/secrets": func(*http.Request) (any, error) {
-			return append([]string{}, slices.Sorted(maps.Keys(t.State().Secrets))...), nil
-		},
-	} {
-		t.Routes.Handle(pattern, handler(func(w http.ResponseWriter, r *http.Request) error {
-			value, err := answer(r)
-			return rest.Reply(w, value, err)
-		}))
-	}
-	t.Routes.Handle("GET "+endpointsPath+"{name...}", handler(t.endpoints))
+// route answers a request. It gets the team only as the caller may use it, so it can't forget to ask the policies.
+type route func(*access.Team, *http.Request) (any, error)
+
+func (answer route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	handler(func(w http.ResponseWriter, r *http.Request) error {
+		value, err := answer(access.From(r.Context()), r)
+		return rest.Reply(w, value, err)
+	}).ServeHTTP(w, r)
 }
 
-func submission[T any](call func(context.Context, job.Submission) (T, error)) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
+func (t *Team) routes() map[string]http.Handler {
+	return map[string]http.Handler{
+		"GET /v1/jobs":                       route(list),
+		"POST /v1/jobs":                      submission(submit),
+		"POST /v1/plan":                      submission(plan),
+		"GET /v1/jobs/{name...}":             route(status),
+		"GET /v1/history/{name...}":          route(history),
+		"POST /v1/rollback/{name...}":        route(rollback),
+		"POST /v1/promote/{name...}":         route(promote),
+		"POST /v1/abandon/{name...}":         route(abandon),
+		"POST /v1/dispatch/{name...}":        route(dispatch),
+		"GET /v1/secrets":                    route(listSecrets),
+		"GET " + endpointsPath + "{name...}": handler(t.endpoints),
+	}
+}
+
+func (t *Team) addRoutes() {
+	for pattern, h := range t.routes() {
+		t.Routes.Handle(pattern, h)
+	}
+}
+
+func listSecrets(t *access.Team, r *http.Request) (any, error) { return t.Secrets(r.Context()) }
+
+func submission[T any](call func(context.Context, *access.Team, job.Submission) (T, error)) route {
+	return func(t *access.Team, r *http.Request) (any, error) {
 		var body struct {
 			job.Submission
 
@@ -95,8 +105,8 @@ func submission[T any](call func(context.Context, job.Submission) (T, error)) fu
 			return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 		}
 		s := body.Submission
-		s.Jobs, s.Author = body.Jobs, rest.Principal(r.Context())
-		return call(r.Context(), s)
+		s.Jobs = body.Jobs
+		return call(r.Context(), t, s)
 	}
 }
 
@@ -129,21 +139,31 @@ func (l *specs) UnmarshalJSON(data []byte) error {
 }
 
 // submit lets a job keep a definition from Marathon's API, but not bring its own: that API hasn't checked it.
-func (t *Team) submit(ctx context.Context, s job.Submission) (job.Receipt, error) {
+func submit(ctx context.Context, t *access.Team, s job.Submission) (job.Receipt, error) {
 	for _, spec := range s.Jobs {
-		text, j := spec.Meta[job.AppKey], t.State().Job(spec.Name)
-		if text != "" && (j == nil || !slices.ContainsFunc(j.Versions, func(v *job.Version) bool { return v.Spec.Meta[job.AppKey] == text })) {
+		text := spec.Meta[job.AppKey]
+		if text == "" {
+			continue
+		}
+		j, _, err := t.Job(ctx, spec.Name)
+		if err != nil && !errors.Is(err, job.ErrNotFound) {
+			return job.Receipt{}, err
+		}
+		if j == nil || !slices.ContainsFunc(j.Versions, func(v *job.Version) bool { return v.Spec.Meta[job.AppKey] == text }) {
 			return job.Receipt{}, fmt.Errorf("%w %.130q: only Marathon's API can set meta.%s; use another key", job.ErrInvalid, spec.Name, job.AppKey)
 		}
 	}
-	AuditSubmission(ctx, s)
-	return t.Submit(ctx, s)
+	return t.Submit(ctx, access.Change{Submission: s})
 }
 
-func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
+func plan(ctx context.Context, t *access.Team, s job.Submission) ([]job.Plan, error) {
+	return t.Plan(ctx, access.Change{Submission: s})
+}
+
+func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	v := j.Current()
 	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
-	s.Versions, s.Waiting, s.Demand = nil, cmp.Or(t.Problem(), s.Waiting, t.NameProblem(&v.Spec, s.Instances)), demandOf(j)
+	s.Versions, s.Waiting, s.Demand = nil, t.Waiting(j, s.Instances), demandOf(j)
 	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
 		s.Parameters = v.Spec.Parameters
 	}
@@ -169,31 +189,30 @@ func (t *Team) describe(state *job.State, j *job.Job, brief bool) Status {
 	return s
 }
 
-func (t *Team) list(*http.Request) (any, error) {
-	state, all := t.State(), []Status{}
-	positions := state.Positions()
-	for _, j := range state.Jobs() {
-		s := t.describe(state, j, true)
+func list(t *access.Team, r *http.Request) (any, error) {
+	view, err := t.List(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	all, positions := []Status{}, view.Whole.Positions()
+	for _, j := range view.Visible.Jobs() {
+		s := describe(t, view.Visible, j, true)
 		s.Position = positions[j.Name]
 		all = append(all, s)
 	}
 	return all, nil
 }
 
-func (t *Team) missing(r *http.Request) error {
-	return fmt.Errorf("job %.130q of team %s: %w; `mezzo job status` lists the jobs", r.PathValue("name"), t.Name, job.ErrNotFound)
-}
-
-func (t *Team) status(r *http.Request) (any, error) {
-	state := t.State()
-	if j := state.Job(r.PathValue("name")); j != nil {
-		s := t.describe(state, j, r.URL.Query().Has("brief"))
-		if j.Queued {
-			s.Position = state.Positions()[j.Name]
-		}
-		return s.pieces(), nil
+func status(t *access.Team, r *http.Request) (any, error) {
+	j, state, err := t.Job(r.Context(), r.PathValue("name"))
+	if err != nil {
+		return nil, err
 	}
-	return nil, t.missing(r)
+	s := describe(t, state, j, r.URL.Query().Has("brief"))
+	if j.Queued {
+		s.Position = state.Positions()[j.Name]
+	}
+	return s.pieces(), nil
 }
 
 // pieces returns the status in a form that encodes one instance at a time.
@@ -210,10 +229,10 @@ func (s Status) pieces() any {
 	}
 }
 
-func (t *Team) history(r *http.Request) (any, error) {
-	j := t.State().Job(r.PathValue("name"))
-	if j == nil {
-		return nil, t.missing(r)
+func history(t *access.Team, r *http.Request) (any, error) {
+	j, _, err := t.Job(r.Context(), r.PathValue("name"))
+	if err != nil {
+		return nil, err
 	}
 	return revisions(j), nil
 }
@@ -226,7 +245,7 @@ func revisions(j *job.Job) rest.LongList {
 	}}
 }
 
-func (t *Team) rollback(r *http.Request) (any, error) {
+func rollback(t *access.Team, r *http.Request) (any, error) {
 	version, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("version"), "0"))
 	if err != nil {
 		return nil, rest.NewError(http.StatusBadRequest, "the version must be a number")
@@ -239,20 +258,23 @@ func (t *Team) rollback(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, rest.NewError(http.StatusBadRequest, "old_secrets must be true or false")
 	}
-	auditJob(r, "ROLL_BACK_JOB")
-	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old, Author: rest.Principal(r.Context())}, expect)
+	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old}, expect)
 }
 
-func (t *Team) abandon(r *http.Request) (any, error) {
+func abandon(t *access.Team, r *http.Request) (any, error) {
 	host := r.URL.Query().Get("host")
 	if host == "" {
 		return nil, rest.NewError(http.StatusBadRequest, "name the agent with ?host=HOSTNAME")
 	}
-	rest.Audit(r.Context(), "ABANDON_HOST", "host "+audit.ID(host)+" for job "+audit.ID(r.PathValue("name")))
 	return t.Abandon(r.Context(), r.PathValue("name"), host)
 }
 
 func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {
+	if err := access.From(r.Context()).CheckEndpoints(r.Context(), r.PathValue("name")); errors.Is(err, job.ErrNotFound) && !t.Store.CaughtUp() {
+		return errNoLeader // a load balancer would drop all endpoints
+	} else if err != nil {
+		return err
+	}
 	wait := longestWatch
 	if d := job.Duration(r.URL.Query().Get("wait")).Value(); d > 0 {
 		wait = min(wait, d)
@@ -271,11 +293,10 @@ func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (t *Team) dispatch(r *http.Request) (any, error) {
+func dispatch(t *access.Team, r *http.Request) (any, error) {
 	var d job.Dispatch
 	if err := strictDecoder(r.Body).Decode(&d); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
 	}
-	auditJob(r, "DISPATCH_JOB")
-	return t.Dispatch(r.Context(), r.PathValue("name"), d, rest.Principal(r.Context()))
+	return t.Dispatch(r.Context(), r.PathValue("name"), d)
 }

@@ -1,51 +1,78 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // serveMetrics never passes a request on to the leader: each scheduler answers for itself. Admins and monitors get all metrics. Members get
 // those of their teams, and none of the shared ones, which name other teams.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) error {
-	who, err := s.signIn.Authenticate(r)
+	who, err := s.authenticate(r)
 	if err != nil {
 		return err
 	}
 	roster := s.Roster()
-	all := who.In(roster.Admins) || who.In(roster.Monitors)
-	var teams []*Team
-	for _, t := range roster.Teams {
-		if all || t.admits(who) && t.CheckOwner() == nil {
-			teams = append(teams, t)
-		}
+	r = s.from(r, who, "")
+	permit, err := s.policies.ForScheduler(r.Context(), who, roster.membership(who, access.Metrics), access.Metrics)
+	if err != nil {
+		return err
 	}
-	if len(teams) == 0 && !all {
-		return rest.NewError(http.StatusForbidden, "to read metrics, you must be among the monitors, the admins or a team's members in the scheduler's configuration")
+	if permit.Allowed() {
+		return s.admitted(admins, s.scrapeAll(roster))(w, r)
 	}
-	if all || who.Principal == "" && len(teams) == len(roster.Teams) {
-		return s.admitted(admins, s.scrape(teams, true))(w, r)
-	}
-	return s.admitted(teams[0].Name, s.scrape(teams, false))(w, r)
-}
-
-func (s *Server) scrape(teams []*Team, shared bool) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		scrape := metrics.Scrape{Now: time.Now(), Raft: s.Store.Status()}
-		if shared {
-			scrape.Shared = s.Metrics
-		}
-		for _, t := range teams {
-			scrape.Teams = append(scrape.Teams, metrics.Team{Name: t.Name, State: t.State(), Problem: t.Problem()})
-		}
-		if err := admit.From(r.Context()).Hold(scrape.Size()); err != nil {
+	return s.admitted(guest(who), func(w http.ResponseWriter, r *http.Request) error {
+		teams, err := s.measurable(r.Context(), who, roster)
+		if err != nil {
 			return err
 		}
-		scrape.ServeHTTP(w, r)
-		return nil
+		if len(teams) == 0 {
+			return permit.Refuse(r.Context(), "to read metrics, you must be among the monitors, the admins or a team's members in the scheduler's configuration")
+		}
+		return s.scrape(w, r, metrics.Scrape{Teams: teams})
+	})(w, r)
+}
+
+func (s *Server) scrapeAll(roster *Roster) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		scrape := metrics.Scrape{Shared: s.Metrics}
+		for _, t := range roster.Teams {
+			scrape.Teams = append(scrape.Teams, metrics.Team{Name: t.Name, State: t.State(), Problem: t.Problem()})
+		}
+		return s.scrape(w, r, scrape)
 	}
+}
+
+// measurable returns the teams whose metrics somebody may read, with only the jobs that they may view.
+func (s *Server) measurable(ctx context.Context, who access.Caller, roster *Roster) (teams []metrics.Team, _ error) {
+	guards := s.guards(who, roster)
+	shown, err := s.policies.ShowsMetrics(ctx, who, guards)
+	if err != nil {
+		return nil, err
+	}
+	for n, t := range roster.Teams {
+		if !shown[n] || t.CheckOwner() != nil {
+			continue
+		}
+		view, err := guards[n].View(ctx)
+		if err != nil {
+			return nil, err
+		}
+		teams = append(teams, metrics.Team{Name: t.Name, State: view.Visible, Problem: t.Problem()})
+	}
+	return teams, nil
+}
+
+func (s *Server) scrape(w http.ResponseWriter, r *http.Request, scrape metrics.Scrape) error {
+	scrape.Now, scrape.Raft = time.Now(), s.Store.Status()
+	if err := admit.From(r.Context()).Hold(scrape.Size()); err != nil {
+		return err
+	}
+	scrape.ServeHTTP(w, r)
+	return nil
 }

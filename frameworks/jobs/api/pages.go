@@ -1,12 +1,14 @@
 package api
 
 import (
+	"context"
 	"embed"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/internal/server/webui"
@@ -25,16 +27,19 @@ func isEntrance(r *http.Request) bool {
 	return r.Method == http.MethodGet && (r.URL.Path == "/" || strings.HasPrefix(r.URL.EscapedPath(), oidcPath))
 }
 
-func (s *Server) addPages(mux *http.ServeMux) {
+// pages returns the routes of the pages. They have no data, and no actions of their own.
+func (s *Server) pages() map[string]http.Handler {
 	client := webui.New(static)
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { client.ServePage(w) })
-	mux.HandleFunc("GET "+webui.StaticPath+"/", func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))
-		if !client.ServeFile(w, r.URL.Path, strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")) {
-			http.NotFound(w, r)
-		}
-	})
-	mux.Handle("GET "+oidcPath, s.forStrangers(s.signIn.Serve))
+	return map[string]http.Handler{
+		"GET /{$}": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { client.ServePage(w) }),
+		"GET " + webui.StaticPath + "/": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))
+			if !client.ServeFile(w, r.URL.Path, strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")) {
+				http.NotFound(w, r)
+			}
+		}),
+		"GET " + oidcPath: s.forStrangers(s.signIn.Serve),
+	}
 }
 
 // viewer says what a client can use.
@@ -53,26 +58,39 @@ type listedTeam struct {
 }
 
 func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
-	who, err := s.signIn.Authenticate(r)
+	who, err := s.authenticate(r)
 	if err != nil {
 		return err
 	}
-	v := viewer{Principal: who.Principal, Master: s.Masters.Last().String(), Teams: []listedTeam{}}
-	roster := s.Roster()
-	for _, t := range roster.Teams {
-		if t.admits(who) || who.In(roster.Admins) {
-			v.Teams = append(v.Teams, listedTeam{t.Name, t.State().Framework, who.Principal == t.Principal})
-		}
-	}
-	payer := outsiders
-	if len(v.Teams) > 0 {
-		payer = v.Teams[0].Name
-	}
-	return s.admitted(payer, func(w http.ResponseWriter, _ *http.Request) error { return rest.Reply(w, v, nil) })(w, r)
+	return s.admitted(guest(who), func(w http.ResponseWriter, r *http.Request) error {
+		teams, err := s.usable(r.Context(), who, teamIn(r))
+		return rest.Reply(w, viewer{Principal: who.Principal, Master: s.Masters.Last().String(), Teams: teams}, err)
+	})(w, r)
 }
 
-// outsiders is the gate's principal for clients without a team.
-const outsiders = "(outsiders)"
+// usable returns the teams that somebody belongs to, or may view. If that is only some of a team's jobs, the team must be the chosen one.
+func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) ([]listedTeam, error) {
+	roster, teams := s.Roster(), []listedTeam{}
+	guards := s.guards(who, roster)
+	seen, err := s.policies.SeesWhole(ctx, who, guards)
+	if err != nil {
+		return nil, err
+	}
+	for n, t := range roster.Teams {
+		usable := seen[n] || !guards[n].IsOutsider()
+		if !usable && (t.Name == chosen || len(roster.Teams) == 1) {
+			view, err := guards[n].View(ctx)
+			if err != nil {
+				return nil, err
+			}
+			usable = len(view.Visible.Jobs()) > 0
+		}
+		if usable {
+			teams = append(teams, listedTeam{t.Name, t.State().Framework, who.Principal == t.Principal})
+		}
+	}
+	return teams, nil
+}
 
 // Demand is what a job in the queue asks for. The resources are those of each instance.
 type Demand struct {
@@ -112,11 +130,10 @@ func expected(r *http.Request) (map[string]int, error) {
 	return map[string]int{r.PathValue("name"): version}, nil
 }
 
-func (t *Team) promote(r *http.Request) (any, error) {
+func promote(t *access.Team, r *http.Request) (any, error) {
 	expect, err := expected(r)
 	if err != nil {
 		return nil, err
 	}
-	auditJob(r, "PROMOTE_JOB")
 	return t.Promote(r.Context(), r.PathValue("name"), expect)
 }

@@ -5,10 +5,48 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
+
+// Team is a team, and who belongs to it. The policies decide what each of them may do.
+type Team struct {
+	*scheduler.Team
+
+	// These have principals, and groups as "group:NAME". The team's own principal is a member, too.
+	Members, Viewers, Balancers []string
+	// Deployers has the patterns of the jobs that each deploys.
+	Deployers map[string][]string
+	Directory *discovery.Directory
+	// Routes gets the team's requests, with an access.Team in their context. Other APIs can be added.
+	Routes http.ServeMux
+}
+
+// admits reports whether somebody is a member. Anonymous clients never get the rights of a principal.
+func (t *Team) admits(who access.Caller) bool {
+	return who.Principal == t.Principal || who.In(t.Members)
+}
+
+// standing returns what the team's own lists make somebody. Being a balancer counts only in a request for endpoints.
+func (t *Team) standing(who access.Caller, endpoints bool) access.Standing {
+	s := access.Standing{Viewer: who.In(t.Viewers)}
+	for deployer, patterns := range t.Deployers {
+		if who.In([]string{deployer}) {
+			s.Deploys = append(s.Deploys, patterns...)
+		}
+	}
+	slices.Sort(s.Deploys)
+	if t.admits(who) {
+		s.Membership = authorizer.MembershipMember
+	} else if endpoints && who.In(t.Balancers) {
+		s.Membership = authorizer.MembershipBalancer
+	}
+	return s
+}
 
 // Roster says which teams there are, and who may use them.
 type Roster struct {
@@ -27,6 +65,7 @@ func (s *Server) SetRoster(r *Roster) {
 		t.addRoutes()
 	}
 	s.roster.Store(r)
+	s.rosters.Add(1)
 }
 
 // Roster returns the current roster.
@@ -42,19 +81,42 @@ func (s *Server) lacksTeams() bool {
 	return len(s.Roster().Teams) == 0 && s.AwaitsTeams != nil && s.AwaitsTeams()
 }
 
-// lists reports whether the roster gives somebody any rights.
-func (r *Roster) lists(who signin.Identity) bool {
-	return who.In(r.Admins) || who.In(r.Monitors) || slices.ContainsFunc(r.Teams, func(t *Team) bool { return t.admits(who) || who.In(t.Balancers) })
+// lists reports whether the roster names somebody.
+func (r *Roster) lists(who access.Caller) bool {
+	return who.In(r.Admins) || who.In(r.Monitors) || slices.ContainsFunc(r.Teams, func(t *Team) bool {
+		return t.standing(who, false).InTeam() || who.In(t.Balancers)
+	})
 }
 
-// checkStillMember returns an error if somebody may no longer use a team of an earlier roster.
-func (r *Roster) checkStillMember(who signin.Identity, earlier *Team) error {
+// standing is like that of the team, but knows the admins.
+func (r *Roster) standing(who access.Caller, t *Team, endpoints bool) access.Standing {
+	if who.In(r.Admins) {
+		return access.Standing{Membership: authorizer.MembershipAdmin}
+	}
+	return t.standing(who, endpoints)
+}
+
+// membership returns what somebody is for a part of the scheduler that concerns all teams. An anonymous client is an admin if all teams
+// are open to it.
+func (r *Roster) membership(who access.Caller, part string) string {
+	open := who.Principal == "" && len(r.Teams) > 0 && !slices.ContainsFunc(r.Teams, func(t *Team) bool { return !t.admits(who) })
+	switch {
+	case open, who.In(r.Admins):
+		return authorizer.MembershipAdmin
+	case part == access.Metrics && who.In(r.Monitors):
+		return authorizer.MembershipMonitor
+	}
+	return ""
+}
+
+// checkStanding returns an error if somebody has lost a standing in a team of an earlier roster.
+func (r *Roster) checkStanding(who access.Caller, earlier *Team, had access.Standing) error {
 	at := slices.IndexFunc(r.Teams, func(t *Team) bool { return t.Name == earlier.Name })
 	switch {
 	case at < 0:
 		return rest.NewError(http.StatusForbidden, "this team has been removed")
-	case !r.Teams[at].admits(who) && !who.In(r.Admins):
-		return rest.NewError(http.StatusForbidden, "you are no longer a member of this team")
+	case !r.standing(who, r.Teams[at], false).Covers(had):
+		return rest.NewError(http.StatusForbidden, "you are no longer a member of this team, or have other rights in it now")
 	}
 	return r.Teams[at].CheckOwner()
 }

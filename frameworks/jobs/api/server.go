@@ -1,14 +1,14 @@
-// Package api is the scheduler's HTTP API, and a client for it. It decides who may use which team. What a team's tasks may do is
-// up to the master.
+// Package api is the scheduler's HTTP API, and a client for it. It finds a request's caller and team. Package access then asks the
+// policies about whatever a route reads or changes.
 package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,9 +18,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
@@ -35,22 +34,6 @@ const (
 	teamHeader    = "Mezzo-Team"
 	endpointsPath = "/v1/endpoints/"
 )
-
-// Team is a team, and who may use it.
-type Team struct {
-	*scheduler.Team
-
-	// Members may do everything, like the team's own principal. Balancers may only get endpoints.
-	Members, Balancers []string
-	Directory          *discovery.Directory
-	// Routes gets the requests of those who are admitted. Other APIs can be added.
-	Routes http.ServeMux
-}
-
-// admits reports whether somebody is a member. Anonymous clients never get the rights of a principal.
-func (t *Team) admits(who signin.Identity) bool {
-	return who.Principal == t.Principal || who.In(t.Members)
-}
 
 // Server has the settings of the API.
 type Server struct {
@@ -67,28 +50,32 @@ type Server struct {
 	Insecure bool
 	// Gate admits the requests. Without one, there are no limits.
 	Gate *admit.Gate
-	// Audit records changes and backups.
+	// Audit records changes, backups and refusals.
 	Audit *audit.Auditor
 
-	signIn *signin.Checker
-	roster atomic.Pointer[Roster]
+	signIn   *signin.Checker
+	policies *access.Policies
+	roster   atomic.Pointer[Roster]
+	// rosters counts the calls of SetRoster.
+	rosters      atomic.Int64
+	wrongSecrets *wrongSecrets
+	// noTeam has the routes for requests that have no team; see refuseWithoutTeam.
+	noTeam Team
 }
 
 // Handler returns the API. Call it once.
 func (s *Server) Handler() http.Handler {
 	s.signIn = signin.New(signin.Config{
 		Masters: s.Masters, Transport: s.Peers, Gate: s.Gate, Insecure: s.Insecure, Unavailable: job.ErrUnavailable,
-		Remember: func(who signin.Identity) bool { return s.Roster().lists(who) },
+		Remember: func(who signin.Identity) bool { return s.Roster().lists(access.Caller{Identity: who}) },
 	})
+	s.policies = access.NewPolicies(s.signIn.Authorize, &s.rosters)
+	s.wrongSecrets = newWrongSecrets()
+	s.noTeam.addRoutes()
 	mux := http.NewServeMux()
-	mux.Handle("GET /health", handler(s.health))
-	mux.Handle("GET /metrics", handler(s.serveMetrics))
-	mux.Handle("GET /v1/members", s.forAdmins(s.members, team.Scheduler)) // `mezzo cluster join` has only the cluster's key
-	mux.Handle("GET /v1/backup", s.forAdmins(s.onLeader(s.backup)))
-	mux.Handle("GET /v1/teams", handler(s.listTeams))
-	mux.Handle(signin.SessionPath, s.forStrangers(s.signIn.Serve))
-	mux.Handle("/", handler(s.serveTeam))
-	s.addPages(mux)
+	for pattern, h := range s.routes() {
+		mux.Handle(pattern, h)
+	}
 	return rest.Limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if origin.Foreign(w, r) && !isEntrance(r) {
 			http.Error(w, origin.Refusal, http.StatusForbidden)
@@ -101,6 +88,27 @@ func (s *Server) Handler() http.Handler {
 		signin.UseSession(r)
 		mux.ServeHTTP(w, r)
 	}), isRead)
+}
+
+// routes returns the routes that don't belong to one team, by their patterns. The route / has all others.
+func (s *Server) routes() map[string]http.Handler {
+	all := map[string]http.Handler{
+		"GET /health":                handler(s.health),
+		"GET /metrics":               handler(s.serveMetrics),
+		"GET /v1/members":            s.forAdmins(access.Members, s.members, team.Scheduler), // `mezzo cluster join` has only the cluster's key
+		"GET /v1/backup":             s.forAdmins(access.Backup, s.onLeader(s.backup)),
+		"GET " + audit.SchedulerPath: s.forAdmins(access.Audit, s.searchAudit),
+		"GET /v1/teams":              handler(s.listTeams),
+		signin.SessionPath:           s.forStrangers(s.signIn.Serve),
+		"/":                          handler(s.serveTeam),
+	}
+	maps.Copy(all, s.pages())
+	return all
+}
+
+// Patterns returns the patterns of all routes, including those of a team, but not Marathon's.
+func (s *Server) Patterns() []string {
+	return slices.Concat(slices.Collect(maps.Keys(s.routes())), slices.Collect(maps.Keys(s.noTeam.routes())))
 }
 
 func (s *Server) health(w http.ResponseWriter, _ *http.Request) error {
@@ -119,97 +127,64 @@ func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
-	rest.Audit(r.Context(), "BACKUP", "all teams")
+	permit, _ := r.Context().Value(permitKey{}).(access.Permit)
+	permit.Record(r.Context())
 	return s.Store.Backup(w)
 }
 
-// forAdmins serves the admins, and some other principals.
-func (s *Server) forAdmins(next handler, others ...string) handler {
+type permitKey struct{}
+
+// forAdmins serves a part of the scheduler that concerns all teams. It also serves some other principals, whatever the policies say.
+func (s *Server) forAdmins(part string, next handler, others ...string) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		who, err := s.signIn.Authenticate(r)
+		who, err := s.authenticate(r)
 		if err != nil {
 			return err
 		}
-		roster := s.Roster()
-		open := who.Principal == "" && len(roster.Teams) > 0 && !slices.ContainsFunc(roster.Teams, func(t *Team) bool { return !t.admits(who) })
-		if !open && !who.In(roster.Admins) && !who.In(others) {
-			if s.lacksTeams() {
-				return errNoTeams
-			}
-			return s.deny(r, who, rest.NewError(http.StatusForbidden, "only the admins in the scheduler's configuration may do this"))
+		if r = s.from(r, who, ""); who.In(others) {
+			return s.admitted(admins, next)(w, r)
 		}
-		return s.admitted(admins, next)(w, s.from(r, who, ""))
-	}
-}
-
-// teamOf returns the team that a request names, or else its sender's own. It doesn't guess among several: the wrong team's members could
-// read the sender's jobs and secrets, and whoever manages a team's group can add the sender to it.
-func (s *Server) teamOf(r *http.Request, who signin.Identity, endpoints bool) (*Team, error) {
-	name := cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
-	roster := s.Roster()
-	var joined, others []*Team
-	for _, t := range roster.Teams {
+		permit, err := s.policies.ForScheduler(r.Context(), who, s.Roster().membership(who, part), part)
 		switch {
-		case name != "" && name != t.Name:
-		case who.Principal == t.Principal:
-			return t, nil
-		case t.admits(who) || endpoints && who.In(t.Balancers):
-			joined = append(joined, t)
-		default:
-			others = append(others, t)
+		case err != nil:
+			return err
+		case permit.Allowed():
+			return s.admitted(admins, next)(w, r.WithContext(context.WithValue(r.Context(), permitKey{}, permit)))
+		case s.lacksTeams():
+			return errNoTeams
 		}
+		return permit.Refuse(r.Context(), "only the admins in the scheduler's configuration may do this")
 	}
-	if len(joined) == 0 && who.In(roster.Admins) {
-		joined = others
-	}
-	if len(joined) == 1 {
-		return joined[0], nil
-	}
-	if len(joined) > 1 {
-		return nil, rest.NewError(http.StatusBadRequest, fmt.Sprintf("%s may use several teams, such as %s and %s; choose one with --team, MEZZO_TEAM or the header %s",
-			who.Principal, joined[0].Name, joined[1].Name, teamHeader))
-	}
-	if s.lacksTeams() {
-		return nil, errNoTeams
-	}
-	which := "any team"
-	if name != "" {
-		which = fmt.Sprintf("a team %.64q", name)
-	}
-	where := " in the scheduler's configuration"
-	if s.AwaitsTeams != nil {
-		where = "; an administrator can see the teams with `mezzo team list`, and change them with `mezzo team apply`"
-	}
-	return nil, rest.NewError(http.StatusForbidden, fmt.Sprintf("%s isn't a member of %s%s", cmp.Or(who.Principal, "an anonymous client"), which, where))
 }
 
 func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
-	who, err := s.signIn.Authenticate(r)
+	who, err := s.authenticate(r)
 	if err != nil {
 		return err
 	}
-	endpoints := isWatch(r)
-	t, err := s.teamOf(r, who, endpoints)
-	if err != nil {
-		return s.deny(r, who, err)
-	}
-	if err := t.CheckOwner(); err != nil {
+	t, err := s.chooseTeam(r, who)
+	if refused, _ := errors.AsType[rest.Error](err); refused.Status == http.StatusForbidden {
+		return s.refuseWithoutTeam(w, r, who, refused)
+	} else if err != nil {
 		return err
 	}
-	if r = s.from(r, who, t.Name); endpoints {
-		return s.admitted(t.Name, t.serve)(w, r)
+	standing := s.Roster().standing(who, t, isWatch(r))
+	r = s.from(r, who, t.Name)
+	r = r.WithContext(access.With(r.Context(), s.policies.Team(t.Team, who, standing, s.notAMember(who, teamIn(r)))))
+	if isWatch(r) {
+		return s.admitted(payer(who, standing, t), t.serve)(w, r)
 	}
 	// Any request can outlast its credentials, if its client reads slowly.
-	remote, credentials := r.RemoteAddr, r.Header.Get("Authorization")
+	remote := r.RemoteAddr
 	ctx, cancel := rest.While(r.Context(), time.Second, func(ctx context.Context) error {
-		who, err := s.signIn.Identify(ctx, remote, credentials)
+		now, err := s.signIn.Identify(ctx, remote, who.Credentials)
 		if err != nil {
 			return err
 		}
-		return s.Roster().checkStillMember(who, t)
+		return s.Roster().checkStanding(access.Caller{Identity: now}, t, standing)
 	})
 	defer cancel()
-	return s.admitted(t.Name, s.onLeader(t.serve))(w, r.WithContext(ctx))
+	return s.admitted(payer(who, standing, t), s.onLeader(t.serve))(w, r.WithContext(ctx))
 }
 
 // serve passes an admitted request to the team's routes.
@@ -222,7 +197,7 @@ func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if r.Method == http.MethodGet || r.URL.Path == "/v1/plan" {
+	if t.Team != nil && (r.Method == http.MethodGet || r.URL.Path == "/v1/plan") {
 		go t.holdReplaced(r.Context())
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))

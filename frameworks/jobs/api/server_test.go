@@ -16,19 +16,24 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
 // The first team must not get the jobs and secrets that were meant for another.
 func TestWhichTeamGetsARequest(t *testing.T) {
 	t.Parallel()
 	both := []*Team{
-		{Team: &scheduler.Team{Name: "web", Principal: "web"}, Members: []string{"group:web"}, Balancers: []string{"haproxy"}},
-		{Team: &scheduler.Team{Name: "ops", Principal: "operator"}, Members: []string{"alice", "bob"}, Balancers: []string{"haproxy", "envoy"}},
+		{
+			Team: &scheduler.Team{Name: "web", Principal: "web"}, Members: []string{"group:web"}, Balancers: []string{"haproxy"},
+			Viewers: []string{"vera"}, Deployers: map[string][]string{"ci": {"shop"}},
+		},
+		{Team: &scheduler.Team{Name: "ops", Principal: "operator"}, Members: []string{"alice", "bob", "group:ops"}, Balancers: []string{"haproxy", "envoy"}},
 	}
 	inWeb := []string{"web"}
 	for name, c := range map[string]struct {
@@ -45,16 +50,34 @@ func TestWhichTeamGetsARequest(t *testing.T) {
 		"an admin of the only team":            {signin.Identity{Principal: "root"}, 1, "", false, "web"},
 		"a member of two teams":                {signin.Identity{Principal: "bob", Groups: inWeb}, 2, "", false, "400"},
 		"a member of two teams who names one":  {signin.Identity{Principal: "bob", Groups: inWeb}, 2, "ops", false, "ops"},
-		"a member who names another team":      {signin.Identity{Principal: "bob"}, 2, "web", false, "403"},
+		"a member who names another team":      {signin.Identity{Principal: "bob"}, 2, "web", false, "web"},
 		"a balancer of one team":               {signin.Identity{Principal: "envoy"}, 2, "", true, "ops"},
 		"a balancer of two teams":              {signin.Identity{Principal: "haproxy"}, 2, "", true, "400"},
 		"a balancer that is another's member":  {signin.Identity{Principal: "envoy", Groups: inWeb}, 2, "", true, "400"},
 		"a balancer that asks for other paths": {signin.Identity{Principal: "envoy"}, 2, "", false, "403"},
+		"a deployer":                           {signin.Identity{Principal: "ci"}, 2, "", false, "web"},
+		"a deployer that is another's member":  {signin.Identity{Principal: "ci", Groups: []string{"ops"}}, 2, "", false, "400"},
+		"a viewer":                             {signin.Identity{Principal: "vera"}, 2, "", false, "web"},
+		"a viewer that is another's member":    {signin.Identity{Principal: "vera", Groups: []string{"ops"}}, 2, "", false, "ops"},
+		"an outsider whom a rule shows a team": {signin.Identity{Principal: "auditor"}, 2, "", false, "ops"},
+		"an outsider of the only team":         {signin.Identity{Principal: "mallory"}, 1, "", false, "web"},
+		"an outsider who names no real team":   {signin.Identity{Principal: "mallory"}, 1, "nope", false, "403"},
 		"an anonymous client":                  {signin.Identity{}, 2, "", false, "403"},
 	} {
 		s, got := &Server{}, ""
 		s.roster.Store(&Roster{Teams: both[:c.teams], Admins: []string{"operator", "alice", "root"}})
-		team, err := s.teamOf(httptest.NewRequest(http.MethodGet, "/?team="+c.named, nil), c.who, c.endpoints)
+		s.policies = access.NewPolicies(func(context.Context, string, signin.Question) (signin.Answer, error) {
+			filter := authorizer.Never()
+			if c.who.Principal == "auditor" {
+				filter = authorizer.Compare(authorizer.Eq, authorizer.Field("team"), authorizer.Const(authorizer.StringValue("ops")))
+			}
+			return signin.Answer{GovernsJobs: true, Filter: &filter}, nil
+		}, &s.rosters)
+		path := "/"
+		if c.endpoints {
+			path = endpointsPath + "site"
+		}
+		team, err := s.chooseTeam(httptest.NewRequest(http.MethodGet, path+"?team="+c.named, nil), access.Caller{Identity: c.who})
 		if refused, ok := errors.AsType[rest.Error](err); ok {
 			got = strconv.Itoa(refused.Status)
 		} else {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
@@ -17,6 +16,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
+
+// Job returns the job with a name, or nil. It may have changes that aren't stored yet.
+func (c *Core) Job(name string) *job.Job {
+	if e := c.cache.Jobs[name]; e != nil {
+		return &e.Job
+	}
+	return nil
+}
 
 // Submit applies a submission whose jobs are normalized. After an error, nothing has changed.
 func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
@@ -183,7 +190,7 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 	if err != nil {
 		return job.Receipt{}, err
 	}
-	earlier := e.Version(cmp.Or(r.Version, e.Current().Previous, e.Current().Number-1))
+	earlier := r.Target(&e.Job)
 	if earlier == nil {
 		return job.Receipt{}, fmt.Errorf("earlier version of job %q: %w; see `mezzo job history %[1]s`", name, job.ErrNotFound)
 	}
@@ -267,7 +274,7 @@ func (c *Core) abandonInstances(e *cache.Entry, host string) (found bool) {
 
 // wipe ends an instance, and releases its reservation. It doesn't wait for an unreachable one, whose replacement gets other volumes.
 func (c *Core) wipe(id string) {
-	e := c.cache.Jobs[strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")]
+	e := c.cache.Jobs[job.NameOfInstance(id)]
 	if e == nil {
 		return
 	}

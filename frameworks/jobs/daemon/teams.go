@@ -52,6 +52,9 @@ type wanted struct {
 
 	// id is empty for a team block.
 	id string
+	// Only a shared team has viewers and deployers.
+	viewers   []string
+	deployers map[string][]string
 }
 
 // sameFramework reports whether two teams differ only in who may use them.
@@ -110,7 +113,7 @@ func (t *teams) update() error {
 			return fmt.Errorf("team %q: %w", w.Name, err)
 		}
 		open[w.Name] = o
-		served := &api.Team{Team: o.team, Members: w.Members, Balancers: w.Balancers, Directory: o.directory}
+		served := &api.Team{Team: o.team, Members: w.Members, Balancers: w.Balancers, Viewers: w.viewers, Deployers: w.deployers, Directory: o.directory}
 		served.Routes.Handle("/v2/", o.marathon)
 		served.Routes.Handle("GET /ping", o.marathon)
 		roster.Teams = append(roster.Teams, served)
@@ -128,9 +131,7 @@ func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted)
 		all = append(all, wanted{Team: block})
 	}
 	for _, name := range slices.Sorted(maps.Keys(shared.Teams)) {
-		s := shared.Teams[name]
-		w := wanted{Team{Name: name, Principal: name, Role: s.Role, User: s.User, Members: s.Members, Balancers: s.Balancers, DNS: s.DNS}, cmp.Or(s.ID, name)}
-		w.LocalUser = usualUser(s.Users)
+		w := wantedOf(name, shared.Teams[name])
 		at := slices.IndexFunc(blocks, func(b Team) bool { return b.Name == name || b.Principal == name })
 		switch err := team.ValidateName(name); {
 		case err != nil:
@@ -145,6 +146,18 @@ func merge(blocks []Team, shared team.Document, log *slog.Logger) (all []wanted)
 		}
 	}
 	return all
+}
+
+// wantedOf returns a shared team. For the scheduler, its owners are members.
+func wantedOf(name string, s team.Team) wanted {
+	w := wanted{id: cmp.Or(s.ID, name), viewers: slices.Clone(s.Viewers), deployers: s.Deployers, Team: Team{
+		Name: name, Principal: name, Role: s.Role, User: s.User, LocalUser: usualUser(s.Users), DNS: s.DNS,
+		Members: slices.Concat(s.Owners, s.Members), Balancers: s.Balancers,
+	}}
+	for _, group := range s.ViewerGroups {
+		w.viewers = append(w.viewers, "group:"+group)
+	}
+	return w
 }
 
 // usualUser returns who runs a shared team's tasks that have neither an image nor a user. The scheduler doesn't ask the master, as it does

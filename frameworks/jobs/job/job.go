@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -299,13 +300,18 @@ type Rollback struct {
 	Author     string
 }
 
+// Target returns the version that a job would go back to, or nil.
+func (r Rollback) Target(j *Job) *Version {
+	return j.Version(cmp.Or(r.Version, j.Current().Previous, j.Current().Number-1))
+}
+
 // Receipt is the result of a Submission.
 type Receipt struct {
 	Deployment string    `json:"deployment"`
 	Time       time.Time `json:"time"`
-	// Versions has the current version of each job that was submitted, updated or stopped.
+	// Versions has the current version of each job that was submitted, updated or stopped. It leaves out jobs that you may not view.
 	Versions map[string]int `json:"versions"`
-	// Note says which values a rollback has chosen for secrets that have changed.
+	// Note says which values a rollback has chosen for secrets that have changed, or why Versions lacks some jobs.
 	Note string `json:"note,omitempty"`
 }
 
@@ -332,4 +338,6 @@ type Plan struct {
 	Notes []string `json:"notes,omitempty"`
 	// Problem says what wouldn't fit, and why.
 	Problem string `json:"problem,omitempty"`
+	// Denied says what the policies would deny: the change itself, the job's tasks, or their identity tokens.
+	Denied []string `json:"denied,omitempty"`
 }

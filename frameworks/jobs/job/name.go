@@ -5,6 +5,11 @@ import (
 	"strings"
 )
 
+// NameOfInstance returns the name of the job that an instance's ID belongs to.
+func NameOfInstance(id string) string {
+	return strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")
+}
+
 // InstanceDNSName returns an instance's own name in DNS, without its team and domain: k3j2h4g5-17.train for train.k3j2h4g5-17.
 func InstanceDNSName(i *Instance) string {
 	return i.ID[strings.LastIndexByte(i.ID, '.')+1:] + "." + DNSName(i.Job)

@@ -14,10 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 const (
@@ -31,7 +30,7 @@ const (
 
 // change collects what a request does. Its Submission gets the Jobs from apps.
 type change struct {
-	job.Submission
+	access.Change
 	apps     map[string]*definition
 	size     int // of their definitions; see count
 	warnings []warning
@@ -46,7 +45,8 @@ func (ch *change) count(text string) bool {
 }
 
 func newChange(apps ...*definition) *change {
-	ch := &change{Submission: job.Submission{Purge: true, Expect: map[string]int{}, Notes: map[string]string{}}, apps: map[string]*definition{}}
+	ch := &change{apps: map[string]*definition{}}
+	ch.Purge, ch.Expect, ch.Notes = true, map[string]int{}, map[string]string{}
 	for _, d := range apps {
 		ch.apps[d.ID] = d
 	}
@@ -143,6 +143,12 @@ func (c *call) commit(ch *change) (any, error) {
 	if err := c.prepare(ch); err != nil {
 		return nil, err
 	}
+	// These problems tell something about the team's other jobs and its secrets, so a denial comes first.
+	if problem := cmp.Or(c.checkTree(ch), c.checkSecrets(ch)); problem != nil || c.flag("dryRun") {
+		if err := cmp.Or(c.guard.Check(c.request.Context(), ch.Change), problem); err != nil {
+			return nil, err
+		}
+	}
 	if c.flag("dryRun") {
 		if err := c.checkPlacement(ch); err != nil {
 			return nil, err
@@ -150,20 +156,20 @@ func (c *call) commit(ch *change) (any, error) {
 		c.status = http.StatusOK
 		return c.withWarnings(ch, object{"steps": []object{{"actions": c.foresee(ch)}}}), nil
 	}
-	ch.Author = rest.Principal(c.request.Context())
-	api.AuditSubmission(c.request.Context(), ch.Submission)
-	r, err := c.team.Submit(c.request.Context(), ch.Submission)
+	r, err := c.guard.Submit(c.request.Context(), ch.Change)
 	if err != nil {
 		return nil, err
 	}
-	c.state = c.team.State()
+	if view, err := c.guard.View(c.request.Context()); err == nil { // the change is made, so the earlier state has to do otherwise
+		c.state, c.whole = view.Visible, view.Whole
+	}
 	c.header.Set("Marathon-Deployment-Id", r.Deployment)
 	if strings.HasPrefix(c.request.URL.Path, "/v2/groups") {
-		c.broadcast("group_change_success", object{"groupId": c.id, "version": stamp(r.Time)})
+		c.broadcast("group_change_success", object{"groupId": c.id, "version": stamp(r.Time)}, access.GroupName(c.id))
 	} else if d := ch.apps[c.id]; d != nil && d.pod == nil {
-		c.broadcast("api_post_event", object{"uri": "/v2/apps" + d.ID, "appDefinition": d})
+		c.broadcast("api_post_event", object{"uri": "/v2/apps" + d.ID, "appDefinition": d}, d.ID[1:])
 	}
-	if len(r.Versions)+len(ch.Kill) == 0 { // scripts wait for the end of a deployment even if it has nothing to do
+	if len(ch.Jobs)+len(ch.Stop)+len(ch.Kill) == 0 { // scripts wait for the end of a deployment even if it has nothing to do
 		c.broadcast("deployment_success", (&deployment{id: r.Deployment, version: stamp(r.Time)}).event())
 	}
 	return c.withWarnings(ch, object{"deploymentId": r.Deployment, "version": stamp(r.Time)}), nil
@@ -171,14 +177,20 @@ func (c *call) commit(ch *change) (any, error) {
 
 // prepare completes a change's submission. It leaves out the apps that stay the same.
 func (c *call) prepare(ch *change) error {
-	if err := cmp.Or(c.checkTree(ch), c.assignServicePorts(ch)); err != nil {
+	if err := c.assignServicePorts(ch); err != nil {
 		return err
 	}
 	maps.DeleteFunc(ch.apps, func(id string, d *definition) bool {
 		j := c.app(id)
-		return j != nil && !ch.Restart && definitionOf(j.Current()).encode() == d.encode()
+		same := j != nil && !ch.Restart && definitionOf(j.Current()).encode() == d.encode()
+		if same {
+			ch.Unchanged = append(ch.Unchanged, j.Name)
+		} else if j != nil && scales(j, d) {
+			ch.Scaled = append(ch.Scaled, j.Name)
+		}
+		return same
 	})
-	ids, members, groups := slices.Sorted(maps.Keys(ch.apps)), map[string][]string{}, groupsIn(job.Merge(c.state.Notes, ch.Notes))
+	ids, members, groups := slices.Sorted(maps.Keys(ch.apps)), map[string][]string{}, groupsIn(job.Merge(c.whole.Notes, ch.Notes))
 	for _, id := range ids {
 		for _, above := range lineage(id) {
 			members[above] = append(members[above], id[1:])
@@ -214,11 +226,6 @@ func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
 	if d.warnings = nil; err != nil && (ch.Restart || !c.onlyScales(d)) { // an earlier release may have accepted it
 		return spec, err
 	}
-	for _, s := range spec.Task.AllSecrets() { // the core doesn't see a dry run
-		if len(c.state.Secrets[s.Name]) == 0 {
-			return spec, invalid("secrets", "the team has no secret %q; see `mezzo job secret --help`", s.Name)
-		}
-	}
 	// An earlier release may have made another task of the same definition. Scaling the app must not replace its tasks.
 	if j := c.app(d.ID); j != nil && !ch.Restart {
 		before, _ := definitionOf(j.Current()).spec(c.team.FrameworkRole()) // see above
@@ -229,12 +236,26 @@ func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
 	return spec, nil
 }
 
+// checkSecrets refuses apps whose secrets don't exist. The core doesn't see a dry run.
+func (c *call) checkSecrets(ch *change) error {
+	for _, spec := range ch.Jobs {
+		for _, s := range spec.Task.AllSecrets() {
+			if len(c.whole.Secrets[s.Name]) == 0 {
+				return fmt.Errorf("%w (app /%s)", invalid("secrets", "the team has no secret %q; see `mezzo job secret --help`", s.Name), spec.Name)
+			}
+		}
+	}
+	return nil
+}
+
 // onlyScales reports whether a definition changes only the number of instances, to a valid one.
 func (c *call) onlyScales(d *definition) bool {
 	j := c.app(d.ID)
-	if j == nil || isPod(j) || d.Instances < 0 || d.Instances > job.MaxCount {
-		return false
-	}
+	return j != nil && !isPod(j) && d.Instances >= 0 && d.Instances <= job.MaxCount && scales(j, d)
+}
+
+// scales reports whether a definition is that of a job, except for the number of instances.
+func scales(j *job.Job, d *definition) bool {
 	before := definitionOf(j.Current())
 	before.Instances = d.Instances
 	return before.encode() == d.encode()
@@ -288,7 +309,7 @@ func (c *call) claim(ch *change) error {
 // checkTree refuses an ID that would be both an app and a group with apps.
 func (c *call) checkTree(ch *change) error {
 	all := maps.Clone(ch.apps)
-	for _, j := range c.state.Jobs() {
+	for _, j := range c.whole.Jobs() {
 		if (scope{}).has(j) {
 			all["/"+j.Name] = nil
 		}
@@ -328,11 +349,7 @@ func (c *call) assignServicePorts(ch *change) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	for _, j := range c.apps("/") {
-		for _, p := range definitionOf(j.Current()).servicePorts() {
-			used[*p] = true
-		}
-	}
+	c.addServicePorts(used)
 	for free := firstServicePort; len(missing) > 0; free++ {
 		if free > lastServicePort {
 			return invalid("portDefinitions", "all service ports from %d to %d are in use", firstServicePort, lastServicePort)
@@ -342,6 +359,18 @@ func (c *call) assignServicePorts(ch *change) error {
 		}
 	}
 	return nil
+}
+
+// addServicePorts adds those of all apps, also of the hidden ones.
+func (c *call) addServicePorts(used map[int]bool) {
+	for _, j := range c.whole.Jobs() {
+		if !c.scope.has(j) {
+			continue
+		}
+		for _, p := range definitionOf(j.Current()).servicePorts() {
+			used[*p] = true
+		}
+	}
 }
 
 // foresee returns the actions of a change that is prepared.

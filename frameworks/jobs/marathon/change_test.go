@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
@@ -33,8 +35,13 @@ func stateWith(t *testing.T, ids ...string) *job.State {
 // dryRun returns a request that is checked against a state, and not submitted.
 func dryRun(s *job.State, method, id, body string) *call {
 	r := httptest.NewRequest(method, "/?dryRun=true", strings.NewReader(body))
-	return &call{server: &server{team: &scheduler.Team{Role: "*"}}, request: r, query: r.URL.Query(), state: s, id: id, header: http.Header{}}
+	return &call{server: &server{team: &scheduler.Team{Role: "*"}}, request: r, query: r.URL.Query(), guard: lenient{}, state: s, whole: s, id: id, header: http.Header{}}
 }
+
+// lenient allows every dry run.
+type lenient struct{ guard }
+
+func (lenient) Check(context.Context, access.Change) error { return nil }
 
 // The lists in a group's description replace those of the group. The other apps stay.
 func TestGroupUpdates(t *testing.T) {

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/audit"
-	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // abandonedNote names the note with the IDs of the deployments that were deleted without a rollback.
@@ -111,6 +109,16 @@ func (d *deployment) clone() *deployment {
 	return &deployment{id: d.id, version: d.version, actions: d.actions, open: slices.Clone(d.open)}
 }
 
+// without returns a copy that lacks some jobs.
+func (d *deployment) without(hidden func(name string) bool) *deployment {
+	c := d.clone()
+	c.open = slices.DeleteFunc(c.open, hidden)
+	if hides := func(a action) bool { return hidden(a.App[1:]) }; slices.ContainsFunc(c.actions, hides) { // otherwise, all streams share the list
+		c.actions = slices.DeleteFunc(slices.Clone(c.actions), hides)
+	}
+	return c
+}
+
 // size returns how many apps the deployment takes memory for. It never shrinks.
 func (d *deployment) size() int { return max(len(d.actions), cap(d.open)) }
 
@@ -159,8 +167,7 @@ func (c *call) cancelDeployment() (any, error) {
 		case before == nil:
 			ch.Stop = append(ch.Stop, j.Name)
 		case len(d.actions) == 1: // unlike its definition, the version itself also undoes a restart
-			rest.Audit(c.request.Context(), "ROLL_BACK_JOB", "job "+audit.ID(j.Name))
-			r, err := c.team.Rollback(c.request.Context(), j.Name, job.Rollback{Version: before.Number, Author: rest.Principal(c.request.Context())}, nil)
+			r, err := c.guard.Rollback(c.request.Context(), j.Name, job.Rollback{Version: before.Number}, nil)
 			return object{"deploymentId": r.Deployment, "version": stamp(r.Time)}, err
 		default:
 			_, err = ch.reuse(before)
@@ -176,17 +183,15 @@ func (c *call) cancelDeployment() (any, error) {
 // abandon hides a deployment and unlocks its apps. They keep their new definitions.
 func (c *call) abandon(d *deployment) (any, error) {
 	ids := map[string]bool{d.id: true}
-	for _, j := range c.state.Jobs() {
-		if isApp(j) && j.Deployment.Phase.Active() && !c.deploying(c.state, j) {
+	for _, j := range c.whole.Jobs() {
+		if isApp(j) && j.Deployment.Phase.Active() && !c.deploying(c.whole, j) {
 			ids[j.Deployment.ID] = true
 		}
 	}
-	rest.Audit(c.request.Context(), "ABANDON_DEPLOYMENT", "deployment "+audit.ID(d.id))
-	_, err := c.team.Submit(c.request.Context(), job.Submission{
-		Notes: map[string]string{abandonedNote: strings.Join(slices.Sorted(maps.Keys(ids)), " ")}, Author: rest.Principal(c.request.Context()),
-	})
+	notes := map[string]string{abandonedNote: strings.Join(slices.Sorted(maps.Keys(ids)), " ")}
+	err := c.guard.AbandonDeployment(c.request.Context(), d.id, notes)
 	if c.status = http.StatusAccepted; err == nil {
-		c.broadcast("deployment_failed", d.event())
+		c.broadcast("deployment_failed", d.event(), each(d.actions, func(a action) string { return a.App[1:] })...)
 	}
 	return "", err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
@@ -26,12 +27,26 @@ const (
 )
 
 // event is a server-sent event.
-type event struct{ kind, text string }
+type event struct {
+	kind, text string
+	// about names the jobs and groups that an event about a request shows. A client gets it only if it may view them all.
+	about []string
+}
+
+// eventStream is the answer of the route for /v2/events, whose response has no end.
+type eventStream struct{}
+
+func (c *call) getEvents() (any, error) {
+	if c.request.URL.Path != "/v2/events" { // the gate doesn't take other spellings for a stream
+		return nil, refuse(http.StatusNotFound, "the path of the event stream is /v2/events")
+	}
+	return eventStream{}, nil
+}
 
 func newEvent(kind string, at time.Time, fields object) event {
 	fields["eventType"], fields["timestamp"] = kind, stamp(at)
 	data, _ := json.Marshal(fields) // only plain values
-	return event{kind, fmt.Sprintf("event: %s\ndata: %s\n\n", kind, data)}
+	return event{kind: kind, text: fmt.Sprintf("event: %s\ndata: %s\n\n", kind, data)}
 }
 
 // stream is a client of /v2/events.
@@ -42,6 +57,8 @@ type stream struct {
 	requests chan event
 	ticket   *admit.Ticket // holds the events in requests, and the deployments
 	end      context.CancelFunc
+	// watch has the jobs that are hidden from the client.
+	watch access.Watch
 	// deployments has those whose end the client hasn't been told.
 	deployments map[string]*deployment
 	// unsent has the events from the current turn.
@@ -78,7 +95,9 @@ func (s *stream) inTurn(work func()) {
 // sendQueued sends an event that was taken from requests.
 func (s *stream) sendQueued(e event) {
 	_ = s.ticket.Hold(-int64(len(e.text))) // a refusal ends the stream
-	s.send(e)
+	if !slices.ContainsFunc(e.about, s.watch.Hides) {
+		s.send(e)
+	}
 }
 
 // follow charges the stream for more apps in its deployments, or for fewer.
@@ -96,8 +115,9 @@ func (s *stream) add(kind string, at time.Time, fields object) {
 func (s *stream) wants(kind string) bool { return len(s.kinds) == 0 || slices.Contains(s.kinds, kind) }
 
 // broadcast sends an event about a request to all clients, and hangs up on those that are too slow.
-func (s *server) broadcast(kind string, fields object) {
+func (s *server) broadcast(kind string, fields object, about ...string) {
 	e := newEvent(kind, time.Now(), fields)
+	e.about = about
 	for key := range s.streams.Range {
 		if to, _ := key.(*stream); to.wants(kind) && !to.queue(e) {
 			s.streams.Delete(to)
@@ -134,36 +154,65 @@ func (s *stream) hangUp() {
 func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	ctx, end := context.WithCancel(r.Context())
 	defer end()
-	changes := s.team.Events(ctx)
+	team := access.From(ctx)
+	changes := team.Events(ctx)
 	out := &stream{server: s, w: w, kinds: r.URL.Query()["event_type"], requests: make(chan event, backlog), ticket: admit.From(ctx), end: end}
-	out.inTurn(func() { out.start(s.team.State()) })
+	state, err := team.Follow(ctx, &out.watch)
+	if err != nil {
+		refused := refusalOf(err)
+		respond(w, refused.status, refused)
+		return
+	}
+	out.inTurn(func() { out.start(state) })
 	s.streams.Store(out, nil)
 	defer s.streams.Delete(out)
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
 	out.send(newEvent("event_stream_attached", time.Now(), object{"remoteAddress": host}))
-	for idle := time.Tick(keepAlive); len(changes) > 0 || http.NewResponseController(w).Flush() == nil; {
+	out.run(ctx, team, changes)
+}
+
+// run sends events until the client is gone, or the policies can't say what it may see.
+func (s *stream) run(ctx context.Context, team *access.Team, changes <-chan *job.Event) {
+	for idle := time.Tick(keepAlive); len(changes) > 0 || http.NewResponseController(s.w).Flush() == nil; {
 		select {
 		case <-idle:
-			out.send(event{text: ":\n"})
-		case e := <-out.requests:
-			out.sendQueued(e)
+			s.send(event{text: ":\n"})
+		case e := <-s.requests:
+			if _, err := team.Follow(ctx, &s.watch, e.about...); err != nil {
+				return
+			}
+			s.sendQueued(e)
 		case e, more := <-changes:
 			if !more {
 				return
 			}
-			out.inTurn(func() { out.translate(s.team.State(), *e) })
+			state, err := team.Follow(ctx, &s.watch, e.Job)
+			if err != nil {
+				return
+			}
+			s.inTurn(func() { s.translate(state, *e) })
 		}
 	}
 }
 
 // start begins to track the deployments that are in progress.
 func (s *stream) start(state *job.State) {
-	s.deployments = underWay(s.server.sharedDeployments(state))
-	for _, d := range s.deployments {
-		s.follow(d.size())
+	s.deployments = map[string]*deployment{}
+	for id, d := range underWay(s.server.sharedDeployments(state)) {
+		if d = d.without(s.watch.Hides); len(d.open) > 0 {
+			s.deployments[id] = d
+			s.follow(d.size())
+		}
 	}
+}
+
+// awaits reports whether an event ends a job's part in a deployment that the client knows about. It gets that even if the job is hidden by
+// now, as one can be that is purged.
+func (s *stream) awaits(e job.Event) bool {
+	d := s.deployments[e.Deployment.ID]
+	return d != nil && e.Instance == nil && !e.Deployment.Phase.Active() && slices.Contains(d.open, e.Job)
 }
 
 func (s *stream) send(e event) {
@@ -179,7 +228,7 @@ func (s *stream) send(e event) {
 func (s *stream) translate(state *job.State, e job.Event) {
 	j := state.Job(e.Job)
 	switch {
-	case j != nil && !isApp(j):
+	case j != nil && !isApp(j), s.watch.Hides(e.Job) && !s.awaits(e):
 	case e.Instance != nil:
 		s.taskChanged(j, e)
 	case s.server.abandoned(state, e.Deployment.ID):
@@ -216,7 +265,7 @@ func (s *stream) began(state *job.State, e job.Event) {
 	id := e.Deployment.ID
 	d := s.deployments[id]
 	if d == nil {
-		d = cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time)}).clone()
+		d = cmp.Or(s.server.sharedDeployments(state)[id], &deployment{id: id, version: stamp(e.Time)}).without(s.watch.Hides)
 		s.deployments[id] = d
 		s.add("deployment_info", e.Time, d.event())
 		s.follow(d.size())

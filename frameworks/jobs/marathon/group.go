@@ -8,11 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
 // groupNote and a group's ID name the note with its dependencies. Groups that only exist because they have apps need none.
-const groupNote = "marathon.group:"
+const groupNote = access.GroupNote
 
 // groupsIn returns the dependencies of the groups that have a note.
 func groupsIn(notes map[string]string) map[string][]string {
@@ -174,7 +175,7 @@ func (c *call) addGroup(ch *change, id string, u *groupUpdate, described map[str
 	case described[id] != nil || len(described) == maxChanged:
 		return invalid("groups", "%s appears twice, or there are more than %d", id, maxChanged)
 	}
-	if described[id] = u; u.Dependencies != nil || c.state.Notes[groupNote+id] == "" {
+	if described[id] = u; u.Dependencies != nil || c.whole.Notes[groupNote+id] == "" {
 		text, _ := json.Marshal(u.Dependencies) // only strings
 		ch.Notes[groupNote+id] = string(text)
 	}

@@ -2,16 +2,18 @@
 // docs/marathon.md lists the differences.
 //
 // It stores nothing itself. An app is a service whose Meta has the app's definition, and groups are notes of the team. Package api
-// has authenticated each request and limited its size.
+// has authenticated each request and limited its size. It reads and changes jobs only through package access, which asks the policies.
 package marathon
 
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -22,9 +24,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // apiVersion is the release of Marathon whose formats this package uses. Clients choose theirs by it.
@@ -33,8 +37,34 @@ const apiVersion = "1.5.0"
 // object is a JSON object.
 type object = map[string]any
 
+// framework is what the API needs of a team besides its jobs.
+type framework interface {
+	FrameworkRole() string
+	DefaultUser() string
+	Problem() string
+	CheckRoles(context.Context, []job.Spec) error
+}
+
+// guard has a team's jobs as a request's caller may use them. It's an *access.Team.
+type guard interface {
+	IsOutsider() bool
+	View(context.Context) (access.View, error)
+	Admit(ctx context.Context, v access.View, name string) error
+	RecordHidden(ctx context.Context, v access.View, name string)
+	Check(context.Context, access.Change) error
+	Submit(context.Context, access.Change) (job.Receipt, error)
+	Rollback(ctx context.Context, name string, r job.Rollback, expect map[string]int) (job.Receipt, error)
+	ResetDelay(ctx context.Context, name string) error
+	AbandonDeployment(ctx context.Context, id string, notes map[string]string) error
+}
+
 type server struct {
-	team *scheduler.Team
+	team framework
+	// master and leader return the addresses of the last master that has answered, and of the leading scheduler.
+	master func() *url.URL
+	leader func() (string, bool)
+	// visiting lets only one outsider wait for writing, so that outsiders can't keep the team waiting.
+	visiting sync.Mutex
 	// writing makes each change see the result of the one before.
 	writing sync.Mutex
 	// streams has a *stream as the key for each client of /v2/events.
@@ -50,8 +80,10 @@ type call struct {
 	*server
 	request *http.Request
 	query   url.Values
-	state   *job.State
-	scope   scope
+	guard   guard
+	// state has only what the caller may view. whole is for what depends on all jobs, and must not show in a response.
+	state, whole *job.State
+	scope        scope
 	// id is the app or group in the URL, and item the task, version or deployment.
 	id, item string
 	// status and header are those of the response.
@@ -87,21 +119,34 @@ func routes() []route {
 		at(`deployments()/(.+)`, methods{"DELETE": (*call).cancelDeployment}),
 		at(`queue`, methods{"GET": (*call).listQueue}),
 		at(`queue(/.+)/delay`, methods{"DELETE": withJob((*call).resetDelay)}),
+		at(`events`, methods{"GET": (*call).getEvents}),
+		route{regexp.MustCompile(`^/ping$`), methods{"GET": (*call).ping, "HEAD": (*call).ping}},
 		at(`info`, methods{"GET": (*call).getInfo}),
 		at(`leader`, methods{"GET": func(c *call) (any, error) { return object{"leader": c.leaderAddress()}, nil }}),
 	)
 }
 
+// Route is a route of the API.
+type Route struct {
+	Path    *regexp.Regexp
+	Methods []string
+}
+
+// Routes returns all routes. A request gets the first that matches its path.
+func Routes() []Route {
+	return each(routes(), func(r route) Route { return Route{r.path, slices.Sorted(maps.Keys(r.methods))} })
+}
+
 // New returns the handler for /v2/ and /ping.
 func New(t *scheduler.Team) http.Handler {
-	s, all := &server{team: t}, routes()
+	s, all := &server{team: t, master: t.Masters.Last, leader: t.Store.Leader}, routes()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet && r.URL.Path == "/v2/events" {
+		c := &call{server: s, request: r, query: r.URL.Query(), guard: access.From(r.Context()), status: http.StatusOK, header: w.Header()}
+		answer, err := c.serve(all)
+		if _, streams := answer.(eventStream); streams {
 			s.serveEvents(w, r)
 			return
 		}
-		c := &call{server: s, request: r, query: r.URL.Query(), status: http.StatusOK, header: w.Header()}
-		answer, err := c.serve(all)
 		if err != nil {
 			refused := refusalOf(err)
 			if shed, ok := errors.AsType[*admit.Refusal](err); ok {
@@ -116,23 +161,71 @@ func New(t *scheduler.Team) http.Handler {
 
 // serve returns the response. A string or a lines value is plain text; anything else becomes JSON.
 func (c *call) serve(all []route) (any, error) {
-	method, clean, status := c.request.Method, path.Clean(c.request.URL.Path), http.StatusNotFound
-	if clean == "/ping" {
-		return "pong", nil
-	}
-	if c.scope = scopeOf(clean); method != http.MethodGet && method != http.MethodHead {
-		c.writing.Lock()
-		defer c.writing.Unlock()
-	}
-	if n := slices.IndexFunc(all, func(r route) bool { return r.path.MatchString(clean) }); n >= 0 {
+	method, clean := c.request.Method, path.Clean(c.request.URL.Path)
+	n := slices.IndexFunc(all, func(r route) bool { return r.path.MatchString(clean) })
+	status := http.StatusNotFound
+	if n >= 0 {
 		parts := append(all[n].path.FindStringSubmatch(clean), "", "")
-		c.id, c.item, c.state, status = cmp.Or(parts[1], "/"), parts[2], c.team.State(), http.StatusMethodNotAllowed
-		if handle := all[n].methods[method]; handle != nil {
-			return handle(c)
+		c.id, c.item, c.scope, status = cmp.Or(parts[1], "/"), parts[2], scopeOf(clean), http.StatusMethodNotAllowed
+		switch handle := all[n].methods[method]; {
+		case handle == nil:
+		case method == http.MethodGet || method == http.MethodHead:
+			return c.serveRead(handle)
+		default:
+			return c.serveChange(handle)
 		}
 	}
 	return nil, refuse(status, "%s %s isn't supported; see docs/marathon.md", method, clean)
 }
+
+// look gets the state that the call works with.
+func (c *call) look() (access.View, error) {
+	view, err := c.guard.View(c.request.Context())
+	c.state, c.whole = view.Visible, view.Whole
+	return view, err
+}
+
+func (c *call) serveRead(handle func(*call) (any, error)) (any, error) {
+	view, err := c.look()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.guard.Admit(c.request.Context(), view, c.id[1:]); err != nil {
+		return nil, err
+	}
+	answer, err := handle(c)
+	if err != nil {
+		c.guard.RecordHidden(c.request.Context(), view, c.id[1:])
+	}
+	return answer, err
+}
+
+// serveChange lets outsiders try, because a rule may allow them to create their first app.
+func (c *call) serveChange(handle func(*call) (any, error)) (any, error) {
+	if c.guard.IsOutsider() {
+		c.visiting.Lock()
+		defer c.visiting.Unlock()
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	view, err := c.look()
+	if err != nil {
+		return nil, err
+	}
+	answer, err := handle(c)
+	if err == nil || refusalOf(err).status == http.StatusForbidden {
+		return answer, err
+	}
+	if refusal := c.guard.Admit(c.request.Context(), view, c.id[1:]); refusal != nil {
+		return nil, refusal
+	}
+	if refusalOf(err).status == http.StatusNotFound {
+		c.guard.RecordHidden(c.request.Context(), view, c.id[1:])
+	}
+	return nil, err
+}
+
+func (*call) ping() (any, error) { return "pong", nil }
 
 func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
 
@@ -166,7 +259,7 @@ func convert(from, into any) error {
 }
 
 func (c *call) leaderAddress() string {
-	address, _ := c.team.Store.Leader()
+	address, _ := c.leader()
 	return address[strings.LastIndex(address, "/")+1:]
 }
 
@@ -175,7 +268,7 @@ func (c *call) getInfo() (any, error) {
 		"name": "marathon", "version": apiVersion, "buildref": "mezzo", "elected": true, "leader": c.leaderAddress(), "frameworkId": c.state.Framework,
 		"http_config": object{}, "zookeeper_config": object{},
 		"marathon_config": object{
-			"master": c.team.Masters.Last().Host, "mesos_leader_ui_url": c.team.Masters.Last().String() + "/", "mesos_role": c.team.FrameworkRole(),
+			"master": c.master().Host, "mesos_leader_ui_url": c.master().String() + "/", "mesos_role": c.team.FrameworkRole(),
 			"mesos_user": c.team.DefaultUser(), "local_port_min": firstServicePort, "local_port_max": lastServicePort,
 		},
 	}, nil
@@ -207,7 +300,10 @@ func unsupported(field string) *refusal {
 
 func refusalOf(err error) *refusal {
 	var r *refusal
+	var status rest.Error
 	switch {
+	case errors.As(err, &status):
+		return refuse(status.Status, "%v", err)
 	case errors.As(err, &r):
 		r.Message = err.Error()
 		return r

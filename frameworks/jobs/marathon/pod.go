@@ -83,7 +83,7 @@ func (c *call) commitPod(ch *change, event string) (any, error) {
 	answer, err := c.commit(ch)
 	if err == nil && !c.flag("dryRun") {
 		client, _, _ := net.SplitHostPort(c.request.RemoteAddr)
-		c.broadcast(event, object{"clientIp": client, "uri": "/v2/pods" + c.id})
+		c.broadcast(event, object{"clientIp": client, "uri": "/v2/pods" + c.id}, c.id[1:])
 	}
 	return answer, err
 }

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/audit"
-	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 type task struct {
@@ -220,6 +218,5 @@ func (c *call) listQueue() (any, error) {
 
 func (c *call) resetDelay(j *job.Job) (any, error) {
 	c.status = http.StatusNoContent
-	rest.Audit(c.request.Context(), "RESET_DELAY", "job "+audit.ID(j.Name))
-	return "", c.team.ResetDelay(c.request.Context(), j.Name)
+	return "", c.guard.ResetDelay(c.request.Context(), j.Name)
 }

@@ -104,7 +104,7 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 	var err error
 	stored := make(chan struct{})
 	s.post(func() {
-		if err = context.Cause(ctx); err == nil {
+		if err = cmp.Or(context.Cause(ctx), checkBasis(ctx, s.core)); err == nil {
 			result, err = call(s.core)
 		}
 		s.askers = append(s.askers, stored)
@@ -117,7 +117,8 @@ func ask[T any](ctx context.Context, t *Team, call func(*core.Core) (T, error)) 
 	}
 }
 
-func normalize(ctx context.Context, s *job.Submission) error {
+// Normalize checks a submission, and fills in the defaults of its jobs.
+func Normalize(ctx context.Context, s *job.Submission) error {
 	if max(len(s.Jobs), len(s.Stop), len(s.Kill), len(s.Wipe), len(s.Scale), len(s.Secrets)) > MaxSubmission {
 		return fmt.Errorf("%w: a request can name at most %d jobs, instances and secrets", job.ErrInvalid, MaxSubmission)
 	}
@@ -141,9 +142,14 @@ func normalize(ctx context.Context, s *job.Submission) error {
 
 // Submit starts, updates and stops jobs.
 func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error) {
-	if err := normalize(ctx, &s); err != nil {
+	if err := Normalize(ctx, &s); err != nil {
 		return job.Receipt{}, err
 	}
+	return t.SubmitNormalized(ctx, s)
+}
+
+// SubmitNormalized is like Submit, after Normalize.
+func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Receipt, error) {
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
@@ -152,7 +158,7 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 
 // Plan says what Submit would do.
 func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
-	if err := normalize(ctx, &s); err != nil {
+	if err := Normalize(ctx, &s); err != nil {
 		return nil, err
 	}
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {

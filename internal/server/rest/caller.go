@@ -25,13 +25,7 @@ func WithCaller(r *http.Request, c Caller) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), callerKey{}, c))
 }
 
-// Principal returns who has sent a request. It's empty in a cluster without authentication.
-func Principal(ctx context.Context) string {
-	c, _ := ctx.Value(callerKey{}).(Caller)
-	return c.Principal.Name
-}
-
-// Record writes an audit record in the name of a request's caller.
+// Record writes an audit record in the name of a request's caller. Call it before the change, and format the names in the object with audit.ID.
 func Record(ctx context.Context, e audit.Entry) {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	if c.Auditor == nil {
@@ -42,9 +36,4 @@ func Record(ctx context.Context, e audit.Entry) {
 	}
 	e.Principal, e.Address = c.Principal, c.Address
 	c.Auditor.Record(ctx, e)
-}
-
-// Audit records that a request may make a change. Call it before the change, and format the names in object with audit.ID.
-func Audit(ctx context.Context, action, object string) {
-	Record(ctx, audit.Entry{Action: action, Object: object})
 }

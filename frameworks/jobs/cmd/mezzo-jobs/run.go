@@ -57,7 +57,7 @@ func (a *app) newRun() *cobra.Command {
 
 func (a *app) newPlan() *cobra.Command {
 	values := settings{}
-	c := command("plan FILE", "Show what run would change, and what wouldn't fit", "mezzo job plan web.hcl --set count=500",
+	c := command("plan FILE", "Show what run would change, and what wouldn't fit or be allowed", "mezzo job plan web.hcl --set count=500",
 		func(ctx context.Context, args []string) error {
 			jobs, err := values.read(args[0])
 			if err != nil {
@@ -68,33 +68,47 @@ func (a *app) newPlan() *cobra.Command {
 				return err
 			}
 			err = a.show(plans, func() { printPlans(plans) })
+			if slices.ContainsFunc(plans, func(p job.Plan) bool { return len(p.Denied) > 0 }) {
+				return errors.New("the policies don't allow everything")
+			}
 			if slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Problem != "" }) {
 				return errors.New("not everything fits; if you run it, the rest waits for room")
 			}
 			return err
 		})
-	c.Long = c.Short + ". Changes nothing. Exits with 1 if something\nwouldn't fit. It doesn't consider policies and quotas."
+	c.Long = c.Short + ". Changes nothing. Exits with 1\nif something wouldn't fit, or if the policies would deny a job or its tasks. It doesn't consider quotas."
 	return values.addFileFlags(c)
 }
 
 func printPlans(plans []job.Plan) {
 	for _, p := range plans {
-		title := fmt.Sprintf("changes version %d", p.Version)
-		if p.Version == 0 {
-			title = "new job"
-		} else if len(p.Changes) == 0 {
-			title = "no changes"
+		if len(p.Denied) > 0 && p.Version+p.Start == 0 { // a job that the caller may not view has no details
+			say("%s:", p.Job)
+		} else {
+			printPlan(p)
 		}
-		say("%s: %s", p.Job, title)
-		for _, change := range p.Changes {
-			say("  %s", change)
+		for _, reason := range p.Denied {
+			say("  denied: %s", reason)
 		}
-		say("  instances: start %d, replace %d, keep %d, stop %d", p.Start, p.Replace, p.Keep, p.Stop)
-		for _, note := range p.Notes {
-			say("  note: %s", note)
-		}
-		if p.Problem != "" {
-			say("  %s", p.Problem)
-		}
+	}
+}
+
+func printPlan(p job.Plan) {
+	title := fmt.Sprintf("changes version %d", p.Version)
+	if p.Version == 0 {
+		title = "new job"
+	} else if len(p.Changes) == 0 {
+		title = "no changes"
+	}
+	say("%s: %s", p.Job, title)
+	for _, change := range p.Changes {
+		say("  %s", change)
+	}
+	say("  instances: start %d, replace %d, keep %d, stop %d", p.Start, p.Replace, p.Keep, p.Stop)
+	for _, note := range p.Notes {
+		say("  note: %s", note)
+	}
+	if p.Problem != "" {
+		say("  %s", p.Problem)
 	}
 }

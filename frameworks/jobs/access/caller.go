@@ -1,0 +1,65 @@
+package access
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// Caller is who has sent a request.
+type Caller struct {
+	signin.Identity
+
+	// Credentials is the value of the request's Authorization header.
+	Credentials string
+}
+
+// Name returns the caller's name for messages.
+func (c Caller) Name() string { return cmp.Or(c.Principal, "an anonymous client") }
+
+// Standing is what the scheduler's configuration and the shared teams make a caller. The zero value is that of an outsider.
+type Standing struct {
+	// Membership is the field of that name in the policies' input.
+	Membership string
+	Viewer     bool
+	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
+	Deploys []string
+}
+
+// IsMember reports whether the caller is a member of the team, or an admin.
+func (s Standing) IsMember() bool {
+	return s.Membership == authorizer.MembershipMember || s.Membership == authorizer.MembershipAdmin
+}
+
+// InTeam reports whether the caller is a member, an admin, a viewer or a deployer.
+func (s Standing) InTeam() bool { return s.IsMember() || s.Viewer || len(s.Deploys) > 0 }
+
+// Covers reports whether s gives at least the rights of another standing.
+func (s Standing) Covers(other Standing) bool {
+	return s.IsMember() || s.Membership == other.Membership && s.Viewer == other.Viewer && slices.Equal(s.Deploys, other.Deploys)
+}
+
+// allows stands in for the allow rules of policies that don't govern jobs. It gives what the shipped policies do.
+func (s Standing) allows(action authorizer.Action, o object) bool {
+	switch action {
+	case authorizer.ManageScheduler:
+		return s.Membership == authorizer.MembershipAdmin
+	case authorizer.ViewScheduler:
+		return s.Membership == authorizer.MembershipAdmin || s.Membership == authorizer.MembershipMonitor || s.IsMember() && o.Field("team").Present()
+	case authorizer.ViewJobEndpoints:
+		return s.IsMember() || s.Viewer || s.Membership == authorizer.MembershipBalancer
+	case authorizer.ViewJob:
+		return s.IsMember() || s.Viewer || s.deploys(o)
+	case authorizer.RunJob, authorizer.ScaleJob, authorizer.PromoteJob:
+		return s.IsMember() || s.deploys(o)
+	}
+	return s.IsMember()
+}
+
+func (s Standing) deploys(o object) bool {
+	name := o.Field("name").Text()
+	return name != "" && slices.ContainsFunc(s.Deploys, func(pattern string) bool { return team.MatchesJob(pattern, name) })
+}

@@ -1,0 +1,298 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// maxAttempts is how often a change is decided if others keep changing its jobs first.
+const maxAttempts = 20
+
+// Change is a submission, with what only Marathon's API knows about it.
+type Change struct {
+	job.Submission
+
+	// Scaled names the jobs whose definitions have only another number of instances. Their settings for updates follow from that number.
+	Scaled []string
+	// Unchanged names the jobs that the request has described as they are.
+	Unchanged []string
+}
+
+// commit is the only way to change a team's jobs. It decides about the steps of a request, records them, and calls apply if all are allowed.
+// If one of their jobs gets another version before the change is made, it starts over.
+func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []step, apply func(context.Context) (T, error)) (none T, _ error) {
+	recorded := map[string]bool{}
+	for range maxAttempts {
+		state := t.state()
+		steps := describe(state)
+		verdicts, err := t.allow(ctx, state, steps)
+		if err != nil {
+			return none, err
+		}
+		basis := scheduler.Basis{}
+		for n, s := range steps {
+			if key := s.record + " " + s.target + s.detail; !recorded[key] {
+				recorded[key] = true
+				rest.Record(ctx, audit.Entry{Action: s.record, Object: s.target + s.detail, Revision: verdicts[n].revision})
+			}
+			if s.job != "" && verdicts[n].revision != "" { // without policies, only the job's name counts
+				basis.Add(s.job, state.Job(s.job))
+			}
+		}
+		if result, err := apply(scheduler.WithBasis(ctx, basis)); !errors.Is(err, scheduler.ErrStale) {
+			return result, err
+		}
+	}
+	return none, fmt.Errorf("%w: other requests keep changing the same jobs; try again", job.ErrConflict)
+}
+
+// allow returns the verdicts about some steps if all are allowed. Otherwise, it refuses the first that isn't.
+func (t *Team) allow(ctx context.Context, state *job.State, steps []step) ([]verdict, error) {
+	if len(steps) == 0 {
+		_, err := t.List(ctx)
+		return nil, err
+	}
+	verdicts, err := t.decideSteps(ctx, steps)
+	if err != nil {
+		return nil, err
+	}
+	if n := slices.IndexFunc(verdicts, func(v verdict) bool { return !v.allowed }); n >= 0 {
+		return nil, t.refuseStep(ctx, state, steps[n], verdicts[n])
+	}
+	return verdicts, nil
+}
+
+// decideSteps asks one question for each action.
+func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error) {
+	places, objects := map[authorizer.Action][]int{}, map[authorizer.Action][]object{}
+	for n, s := range steps {
+		places[s.action], objects[s.action] = append(places[s.action], n), append(objects[s.action], s.object)
+		if s.relabeled != nil {
+			places[s.action], objects[s.action] = append(places[s.action], n), append(objects[s.action], t.storedOrNot(s.relabeled, replacing, s.job))
+		}
+	}
+	all := make([]verdict, len(steps))
+	for _, action := range slices.Sorted(maps.Keys(objects)) {
+		verdicts, err := t.decide(ctx, action, objects[action])
+		if err != nil {
+			return nil, err
+		}
+		for n, v := range verdicts {
+			if place := places[action][n]; n == 0 || places[action][n-1] != place || all[place].allowed { // a step's first denial counts
+				all[place] = v
+			}
+		}
+	}
+	return all, nil
+}
+
+// refuseStep records a denial. Its error doesn't tell a job that the caller may not view from one that doesn't exist.
+func (t *Team) refuseStep(ctx context.Context, state *job.State, s step, v verdict) error {
+	if s.job == "" {
+		return t.refuse(ctx, s.record, s.target+s.detail, s.verb+" "+s.target, v)
+	}
+	visible, err := t.isVisible(ctx, state.Job(s.job))
+	what := s.verb + " " + s.target
+	if !visible && s.missing == nil { // whether it would be scaled or restarted depends on the hidden job
+		what = opRun.verb + " " + s.target
+	}
+	refusal := t.refuse(ctx, s.record, s.target+s.detail, what, v)
+	if err != nil || visible || s.missing == nil {
+		return cmp.Or(err, refusal)
+	}
+	return t.conceal(ctx, s.job, s.missing)
+}
+
+// isVisible reports whether the caller may view a job. It's false for nil.
+func (t *Team) isVisible(ctx context.Context, j *job.Job) (bool, error) {
+	if j == nil {
+		return false, nil
+	}
+	seen, err := t.sees(ctx, t.stored(j))
+	return err == nil && seen[0].allowed, err
+}
+
+// Check returns the error that Submit would have because of the policies. The jobs must be normalized.
+func (t *Team) Check(ctx context.Context, ch Change) error {
+	state := t.state()
+	steps := t.stepsOf(state, ch)
+	if len(steps) == 0 && len(ch.Unchanged) > 0 {
+		return t.checkUnchanged(ctx, state, ch.Unchanged)
+	}
+	_, err := t.allow(ctx, state, steps)
+	return err
+}
+
+// checkUnchanged lets a caller describe jobs as they are who may run or scale them. Such a request changes nothing, but it causes events.
+func (t *Team) checkUnchanged(ctx context.Context, state *job.State, names []string) error {
+	var runs, scales []step
+	for _, name := range names {
+		runs, scales = append(runs, t.onStored(state, opRun, name)), append(scales, t.onStored(state, opScale, name))
+	}
+	verdicts, err := t.decideSteps(ctx, scales)
+	if err == nil && slices.ContainsFunc(verdicts, func(v verdict) bool { return !v.allowed }) {
+		_, err = t.allow(ctx, state, runs)
+	}
+	return err
+}
+
+// Submit starts, updates and stops jobs, and changes secrets. The receipt has only the jobs that the caller may view.
+func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
+	ch.Author = t.caller.Principal
+	if err := t.prepare(ctx, &ch); err != nil {
+		return job.Receipt{}, err
+	}
+	if len(ch.Unchanged) > 0 && len(t.stepsOf(t.state(), ch)) == 0 {
+		if err := t.Check(ctx, ch); err != nil {
+			return job.Receipt{}, err
+		}
+	}
+	r, err := commit(ctx, t, func(state *job.State) []step { return t.stepsOf(state, ch) }, func(ctx context.Context) (job.Receipt, error) {
+		return t.team.SubmitNormalized(ctx, ch.Submission)
+	})
+	return t.censor(ctx, r), err
+}
+
+// prepare normalizes a change. It treats a hidden job whose version the change only expects as one that doesn't exist.
+func (t *Team) prepare(ctx context.Context, ch *Change) error {
+	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil || len(ch.Expect) == 0 {
+		return err
+	}
+	state, others := t.state(), maps.Clone(ch.Expect)
+	for _, s := range t.stepsOf(state, *ch) {
+		delete(others, s.job)
+	}
+	ch.Expect = maps.Clone(ch.Expect)
+	for name, want := range others {
+		switch visible, err := t.isVisible(ctx, state.Job(name)); {
+		case err != nil:
+			return err
+		case visible:
+		case want == 0:
+			delete(ch.Expect, name)
+		default:
+			return fmt.Errorf("%w: job %.130q is at version 0, not %d", job.ErrConflict, name, want)
+		}
+	}
+	return nil
+}
+
+// censor removes the jobs that the caller may not view from a receipt. Clients would wait for them, and take them for removed.
+func (t *Team) censor(ctx context.Context, r job.Receipt) job.Receipt {
+	var names []string
+	var objects []object
+	state := t.state()
+	for name := range r.Versions {
+		names, objects = append(names, name), append(objects, t.storedOrNot(state.Job(name), "", name))
+	}
+	if len(names) == 0 {
+		return r
+	}
+	seen, err := t.sees(ctx, objects...)
+	hidden := false
+	for n, name := range names {
+		if err != nil || !seen[n].allowed {
+			delete(r.Versions, name)
+			hidden = true
+		}
+	}
+	switch {
+	case err != nil:
+		r.Note = "the change is made, but its progress can't be shown: " + err.Error()
+	case hidden:
+		r.Note = cmp.Or(r.Note, "the change is made, but you may not view all jobs that it concerns")
+	}
+	return r
+}
+
+// Rollback deploys an earlier version of a job. expect is as in a job.Submission.
+func (t *Team) Rollback(ctx context.Context, name string, back job.Rollback, expect map[string]int) (job.Receipt, error) {
+	back.Author = t.caller.Principal
+	r, err := commit(ctx, t, func(state *job.State) []step { return t.rollbackSteps(state, name, back) }, func(ctx context.Context) (job.Receipt, error) {
+		return t.team.Rollback(ctx, name, back, expect)
+	})
+	return t.censor(ctx, r), err
+}
+
+func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) []step {
+	var earlier *job.Version
+	if j := state.Job(name); j != nil {
+		earlier = back.Target(j)
+	}
+	if earlier == nil { // the core will say so
+		return []step{t.onStored(state, opRollBack, name)}
+	}
+	s := t.onVersion(state, opRollBack, earlier)
+	s.detail, s.missing = fmt.Sprintf(" to version %d", earlier.Number), notFound(name)
+	steps := []step{s}
+	if back.OldSecrets {
+		for _, secret := range secretsOf(&earlier.Spec.Task) {
+			steps = append(steps, t.onSecret(opRestoreSecret, secret))
+		}
+	}
+	return steps
+}
+
+// only describes a request with one operation on a stored job.
+func (t *Team) only(op operation, name, detail string) func(*job.State) []step {
+	return func(state *job.State) []step {
+		s := t.onStored(state, op, name)
+		s.detail = detail
+		return []step{s}
+	}
+}
+
+// Promote continues a canary or blue-green update.
+func (t *Team) Promote(ctx context.Context, name string, expect map[string]int) (job.Receipt, error) {
+	r, err := commit(ctx, t, t.only(opPromote, name, ""), func(ctx context.Context) (job.Receipt, error) { return t.team.Promote(ctx, name, expect) })
+	return t.censor(ctx, r), err
+}
+
+// Abandon gives up a job's local volumes and unreachable instances on a host.
+func (t *Team) Abandon(ctx context.Context, name, host string) (job.Receipt, error) {
+	return commit(ctx, t, t.only(opAbandonHost, name, ", host "+audit.ID(host)), func(ctx context.Context) (job.Receipt, error) {
+		return t.team.Abandon(ctx, name, host)
+	})
+}
+
+// Dispatch starts a batch job from a parameterized job.
+func (t *Team) Dispatch(ctx context.Context, name string, d job.Dispatch) (job.Dispatched, error) {
+	d.ID = cmp.Or(d.ID, scheduler.NewDispatchID())
+	return commit(ctx, t, t.only(opDispatch, name, ", ID "+audit.ID(d.ID)), func(ctx context.Context) (job.Dispatched, error) {
+		return t.team.Dispatch(ctx, name, d, t.caller.Principal)
+	})
+}
+
+// ResetDelay ends a job's pause after failures.
+func (t *Team) ResetDelay(ctx context.Context, name string) error {
+	_, err := commit(ctx, t, t.only(opResetDelay, name, ""), func(ctx context.Context) (struct{}, error) { return struct{}{}, t.team.ResetDelay(ctx, name) })
+	return err
+}
+
+// AbandonDeployment stores the notes with which Marathon's API unlocks the jobs of a deployment. It's a change of each of them.
+func (t *Team) AbandonDeployment(ctx context.Context, id string, notes map[string]string) error {
+	describe := func(state *job.State) (steps []step) {
+		for _, j := range state.Jobs() {
+			if j.Deployment.ID == id {
+				s := t.onStored(state, opAbandonDeployment, j.Name)
+				s.detail = ", deployment " + audit.ID(id)
+				steps = append(steps, s)
+			}
+		}
+		return steps
+	}
+	_, err := commit(ctx, t, describe, func(ctx context.Context) (job.Receipt, error) {
+		return t.team.SubmitNormalized(ctx, job.Submission{Notes: notes, Author: t.caller.Principal})
+	})
+	return err
+}

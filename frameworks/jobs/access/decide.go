@@ -1,0 +1,164 @@
+package access
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// verdict is the final decision about an object.
+type verdict struct {
+	allowed bool
+	// reason is empty if no rule has one, or if the caller's standing isn't enough.
+	reason string
+	// revision is that of the policies. It's empty if there are none.
+	revision string
+}
+
+// conclude combines the policies' decision with the caller's standing.
+func conclude(a signin.Answer, d signin.Decision, action authorizer.Action, o object) verdict {
+	if !a.GovernsJobs && !o.standing().allows(action, o) {
+		return verdict{revision: a.Revision}
+	}
+	return verdict{d.Allowed, d.Reason, a.Revision}
+}
+
+// decide returns a verdict for each object.
+func (p *Policies) decide(ctx context.Context, c Caller, action authorizer.Action, objects []object) (all []verdict, _ error) {
+	for len(all) < len(objects) {
+		batch, err := nextBatch(objects[len(all):])
+		if err != nil {
+			return nil, err
+		}
+		answer, err := p.ask(ctx, c, signin.Question{Action: action, Objects: batch})
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range answer.Decisions {
+			all = append(all, conclude(answer, d, action, objects[len(all)]))
+		}
+	}
+	return all, nil
+}
+
+// nextBatch returns the fields of as many objects as fit in a question, and at least those of the first.
+func nextBatch(objects []object) (batch []map[string]any, _ error) {
+	size := 0
+	for _, o := range objects[:min(len(objects), signin.MaxObjects)] {
+		fields := fieldsOf(o)
+		text, err := json.Marshal(fields)
+		if err != nil {
+			return nil, fmt.Errorf("describe a job for the policies: %w", err)
+		}
+		if size += len(text); size > signin.MaxQuestion/4 && len(batch) > 0 {
+			break
+		}
+		batch = append(batch, fields)
+	}
+	return batch, nil
+}
+
+// filter is like decide, with the answer to a question without objects. If that has a predicate, the master isn't asked again.
+func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Action, a signin.Answer, objects []object) ([]verdict, error) {
+	if a.Filter == nil {
+		return p.decide(ctx, c, action, objects)
+	}
+	all := make([]verdict, len(objects))
+	for n, o := range objects {
+		all[n] = conclude(a, signin.Decision{Allowed: a.Filter.Eval(o)}, action, o)
+	}
+	return all, nil
+}
+
+// SeesWhole reports for each of a caller's teams whether the caller may view its jobs, whatever their names.
+func (p *Policies) SeesWhole(ctx context.Context, c Caller, teams []*Team) ([]bool, error) {
+	answer, err := p.ask(ctx, c, signin.Question{Action: authorizer.ViewJob})
+	if err != nil {
+		return nil, err
+	}
+	objects := make([]object, len(teams))
+	for n, t := range teams {
+		objects[n] = t.named("")
+	}
+	verdicts, err := p.filter(ctx, c, authorizer.ViewJob, answer, objects)
+	return areAllowed(verdicts), err
+}
+
+// The parts of the scheduler that have their own treatment.
+const (
+	Audit   = "audit"
+	Backup  = "backup"
+	Members = "members"
+	Metrics = "metrics"
+)
+
+// ShowsMetrics reports for each of a caller's teams whether the caller may read its metrics.
+func (p *Policies) ShowsMetrics(ctx context.Context, c Caller, teams []*Team) ([]bool, error) {
+	objects := make([]object, len(teams))
+	for n, t := range teams {
+		objects[n] = t.plain(map[string]any{"part": Metrics})
+	}
+	verdicts, err := p.decide(ctx, c, authorizer.ViewScheduler, objects)
+	return areAllowed(verdicts), err
+}
+
+func areAllowed(verdicts []verdict) []bool {
+	allowed := make([]bool, len(verdicts))
+	for n, v := range verdicts {
+		allowed[n] = v.allowed
+	}
+	return allowed
+}
+
+// Permit is the decision about a request that concerns all teams.
+type Permit struct {
+	verdict
+
+	part string
+}
+
+// ForScheduler decides whether a caller may get a part of the scheduler, such as its Metrics.
+func (p *Policies) ForScheduler(ctx context.Context, c Caller, membership, part string) (Permit, error) {
+	action := authorizer.ViewScheduler
+	if part == Backup || part == Audit { // both have what is private to each team
+		action = authorizer.ManageScheduler
+	}
+	o := plainObject{authorizer.FieldsOf(present(map[string]any{"part": part, "membership": membership})), Standing{Membership: membership}}
+	verdicts, err := p.decide(ctx, c, action, []object{o})
+	if err != nil {
+		return Permit{}, err
+	}
+	return Permit{verdicts[0], part}, nil
+}
+
+// Allowed reports whether the caller may go on.
+func (p Permit) Allowed() bool { return p.allowed }
+
+// Refuse records the denial, and returns its error. advice says who may make the request.
+func (p Permit) Refuse(ctx context.Context, advice string) error {
+	if p.reason != "" {
+		advice += ", unless the policies say otherwise: " + p.reason
+	}
+	p.record(ctx, advice)
+	return rest.NewError(http.StatusForbidden, advice)
+}
+
+// Record writes the audit record of a request that is allowed.
+func (p Permit) Record(ctx context.Context) { p.record(ctx, "") }
+
+func (p Permit) record(ctx context.Context, denied string) {
+	e := audit.Entry{Action: "VIEW_SCHEDULER", Object: p.part, Denied: denied, Revision: p.revision}
+	switch p.part {
+	case Backup:
+		e.Action, e.Object = "BACKUP", "all teams"
+	case Audit:
+		e.Action, e.Object = "SEARCH_AUDIT", "all teams"
+	}
+	rest.Record(ctx, e)
+}

@@ -1,0 +1,67 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// foreseeTasks adds what the master would deny the team when it launches some jobs. It asks with the team's own credentials.
+func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) error {
+	for _, s := range runs {
+		v := s.object.(*jobObject).version //nolint:forcetypeassert // onVersion makes no others
+		reasons, err := t.foreseeLaunch(ctx, v)
+		if errors.Is(err, signin.ErrNotSupported) {
+			return nil
+		} else if err != nil { // not wrapped: a status such as 401 would be about the team's credentials, and not the caller's
+			return fmt.Errorf("%w: ask the policies about the tasks of job %s: %s", job.ErrUnavailable, s.job, err.Error())
+		}
+		for _, reason := range reasons {
+			denied.add(s.job, reason)
+		}
+	}
+	return nil
+}
+
+// foreseeLaunch returns why an instance of a version couldn't start, or get its tokens.
+func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []string, _ error) {
+	master := signin.Checker{Config: signin.Config{Masters: t.team.Masters, Unavailable: job.ErrUnavailable}}
+	tasks, executor := t.team.Preview(v)
+	launch := signin.Question{Action: authorizer.RunTask, Framework: t.team.FrameworkInfo(), Tasks: tasks, Executor: executor}
+	answer, err := master.Authorize(ctx, "", launch)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range answer.Decisions {
+		if !d.Allowed {
+			reasons = append(reasons, "the master would refuse its tasks: "+reasonOf(d))
+		}
+	}
+	for _, task := range tasks {
+		audiences := audiencesOf(task)
+		if len(audiences) == 0 {
+			continue
+		}
+		tokens := signin.Question{Action: authorizer.IssueIdentity, Framework: launch.Framework, Tasks: []*mesos.TaskInfo{task}}
+		for _, audience := range audiences {
+			tokens.Objects = append(tokens.Objects, map[string]any{"audience": audience, "team": t.Name(), "job": v.Spec.Name})
+		}
+		if answer, err = master.Authorize(ctx, "", tokens); err != nil {
+			return nil, err
+		}
+		for n, d := range answer.Decisions {
+			if !d.Allowed {
+				reasons = append(reasons, fmt.Sprintf("its tasks wouldn't get a token for the audience %.200q: %s", audiences[n], reasonOf(d)))
+			}
+		}
+	}
+	return reasons, nil
+}
+
+func reasonOf(d signin.Decision) string { return cmp.Or(d.Reason, "no rule of the policies allows it") }

@@ -1,0 +1,194 @@
+package access
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// object is what a decision is about. sdk/authorizer documents its fields.
+type object interface {
+	authorizer.FieldSource
+	// standing is the caller's, where the object is.
+	standing() Standing
+}
+
+func fieldsOf(o object) map[string]any {
+	fields, _ := authorizer.FieldsValue(o).Any().(map[string]any)
+	return fields
+}
+
+// plainObject has only a few fields.
+type plainObject struct {
+	authorizer.FieldSource
+
+	of Standing
+}
+
+func (o plainObject) standing() Standing { return o.of }
+
+// groupType is the type of a group of Marathon's apps, which policies see as a job whose name ends with a slash.
+const groupType = "group"
+
+// named returns a secret. Without a name, it stands for all of the team's secrets or jobs.
+func (t *Team) named(name string) object { return t.plain(map[string]any{"name": name}) }
+
+// unstored returns the object for an operation on a group, or on a job that doesn't exist.
+func (t *Team) unstored(operation, name string) object {
+	fields := map[string]any{"name": name, "operation": operation}
+	if strings.HasSuffix(name, "/") {
+		fields["type"] = groupType
+	}
+	return t.plain(fields)
+}
+
+// plain returns an object of the team with some more fields.
+func (t *Team) plain(fields map[string]any) object {
+	fields["team"], fields["membership"] = t.team.Name, t.standing.Membership
+	return plainObject{authorizer.FieldsOf(present(fields)), t.standing}
+}
+
+// jobObject is a job. Most filters need only its name, so it makes its fields on demand.
+type jobObject struct {
+	team    *Team
+	version *job.Version
+	count   int
+	// operation says what a change does, where its action has several meanings.
+	operation string
+
+	tasks map[string]any // from describeTasks
+}
+
+// stored returns a job as it is.
+func (t *Team) stored(j *job.Job) *jobObject {
+	o := t.proposed(j.Current())
+	if s := j.Spec(); s.Autoscale != nil || s.Type == job.System {
+		o.count = j.Wanted
+	}
+	return o
+}
+
+// proposed returns a job as it would be with a version.
+func (t *Team) proposed(v *job.Version) *jobObject {
+	o := &jobObject{team: t, version: v}
+	if v.Spec.Count != nil {
+		o.count = *v.Spec.Count
+	}
+	return o
+}
+
+func (o *jobObject) standing() Standing { return o.team.standing }
+
+var jobFields = []string{
+	"team", "name", "membership", "operation", "type", "dispatch_of", "labels", "count", "users", "commands", "secrets", "audiences", "task",
+}
+
+// Field implements authorizer.FieldSource.
+func (o *jobObject) Field(name string) authorizer.Value {
+	s := &o.version.Spec
+	switch name {
+	case "team":
+		return authorizer.OptionalString(o.team.team.Name)
+	case "name":
+		return authorizer.OptionalString(s.Name)
+	case "membership":
+		return authorizer.OptionalString(o.team.standing.Membership)
+	case "operation":
+		return authorizer.OptionalString(o.operation)
+	case "type":
+		return authorizer.OptionalString(string(s.Type))
+	case "dispatch_of":
+		return authorizer.OptionalString(s.DispatchOf)
+	case "count":
+		return authorizer.NumberValue(float64(o.count))
+	case "labels":
+		return optional(s.Task.Labels)
+	case "commands":
+		return optional(commandsOf(&s.Task))
+	case "secrets":
+		return optional(secretsOf(&s.Task))
+	case "users", "audiences", "task":
+		if o.tasks == nil {
+			o.tasks = describeTasks(o.team.team.Preview(o.version))
+		}
+		return optional(o.tasks[name])
+	}
+	return authorizer.Value{}
+}
+
+// Each implements authorizer.FieldSource.
+func (o *jobObject) Each(yield func(string, authorizer.Value) bool) {
+	for _, name := range jobFields {
+		if v := o.Field(name); v.Present() && !yield(name, v) {
+			return
+		}
+	}
+}
+
+// commandsOf returns all that a task runs: its own command, and those of its checks and its containers.
+func commandsOf(t *job.Task) []string {
+	all := []string{t.Command, strings.Join(t.Args, " ")}
+	for _, p := range t.DockerParameters {
+		if entrypoint, ok := strings.CutPrefix(p, "entrypoint="); ok {
+			all = append(all, entrypoint)
+		}
+	}
+	for _, c := range t.Health {
+		all = append(all, c.Command)
+	}
+	for _, c := range []*job.Check{t.Ready, t.Watch} {
+		if c != nil {
+			all = append(all, c.Command)
+		}
+	}
+	for n := range t.Containers {
+		all = append(all, commandsOf(&t.Containers[n].Task)...)
+	}
+	return slices.DeleteFunc(all, func(command string) bool { return command == "" })
+}
+
+// secretsOf returns the names of the team's secrets that a task uses.
+func secretsOf(t *job.Task) (names []string) {
+	for _, s := range t.AllSecrets() {
+		if !s.Plugin {
+			names = append(names, s.Name)
+		}
+	}
+	return distinct(names)
+}
+
+// distinct returns the sorted names that aren't empty, each once.
+func distinct(names []string) []string {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool { return name == "" })
+}
+
+// optional returns no value for an empty one, because the input leaves those out.
+func optional(value any) authorizer.Value {
+	if isEmpty(value) {
+		return authorizer.Value{}
+	}
+	return authorizer.ValueOf(value)
+}
+
+// present removes the empty fields.
+func present(fields map[string]any) map[string]any {
+	maps.DeleteFunc(fields, func(_ string, value any) bool { return isEmpty(value) })
+	return fields
+}
+
+func isEmpty(value any) bool {
+	switch v := value.(type) {
+	case string:
+		return v == ""
+	case []string:
+		return len(v) == 0
+	case map[string]string:
+		return len(v) == 0
+	case map[string]any:
+		return len(v) == 0
+	}
+	return value == nil
+}

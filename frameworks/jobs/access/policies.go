@@ -1,0 +1,180 @@
+package access
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+const (
+	// freshTime is the longest that an answer about a read is used again. The scheduler doesn't learn when the policies change.
+	freshTime = time.Second
+	// askTime is how long a question may take, including the wait for its turn. It's less than the command line's patience.
+	askTime = 8 * time.Second
+	// quickTime replaces askTime if the request can go on without an answer. The masters then aren't asked again for outageTime.
+	quickTime, outageTime = time.Second, 5 * time.Second
+	// questionsAtOnce is how many questions of one principal are at the master. Streams have no seats at the gate that would limit them.
+	questionsAtOnce = 4
+	// maxAnswers is how many answers are remembered.
+	maxAnswers = 2000
+)
+
+// Authorize asks a master, as signin.Checker does.
+type Authorize func(ctx context.Context, credentials string, q signin.Question) (signin.Answer, error)
+
+// Policies asks the cluster's policies. It's safe for concurrent use.
+type Policies struct {
+	authorize Authorize
+	turns     turn.Lines // by principal
+	answers   *lru.Cache[answerKey, remembered]
+	epoch     *atomic.Int64
+	// absent is set while the last answer was from a master that has no policies for jobs.
+	absent atomic.Bool
+}
+
+type answerKey [sha256.Size]byte
+
+// remembered is an answer about a read. After it has expired, only essential reads use it, and only during an outage.
+type remembered struct {
+	signin.Answer
+
+	until time.Time
+	epoch int64
+}
+
+// NewPolicies returns Policies that know no answers yet. Answers expire when epoch changes, as it must when the teams do.
+func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
+	answers, _ := lru.New[answerKey, remembered](maxAnswers) // the size is valid
+	return &Policies{authorize: authorize, answers: answers, epoch: epoch}
+}
+
+// ask returns the answer to a question. An error that wraps job.ErrUnavailable means that nobody can decide now.
+func (p *Policies) ask(ctx context.Context, c Caller, q signin.Question) (signin.Answer, error) {
+	key, cacheable := keyOf(c, q)
+	if known, fresh := p.recall(key); fresh {
+		return known.Answer, nil
+	}
+	ticket := admit.From(ctx)
+	class, seated := ticket.Seated()
+	if !seated || class != admit.Reads { // a change keeps its seats, because they limit how many reach the team's loop
+		return p.askInTurn(ctx, c, q, key, cacheable)
+	}
+	ticket.Pause()
+	answer, err := p.askInTurn(ctx, c, q, key, cacheable)
+	if shed := ticket.Resume(admit.Reads); shed != nil {
+		return signin.Answer{}, shed
+	}
+	return answer, err
+}
+
+func (p *Policies) askInTurn(ctx context.Context, c Caller, q signin.Question, key answerKey, cacheable bool) (signin.Answer, error) {
+	optional, patience := isEssential(q) || p.absent.Load(), askTime
+	if optional {
+		ctx, patience = context.WithoutCancel(ctx), quickTime // a client must not be able to fake an outage by hanging up
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	done, err := p.turns.Take(ctx, c.Principal, questionsAtOnce)
+	if err == nil {
+		defer done()
+	}
+	next, fresh := p.recall(key) // another request may have asked meanwhile
+	if fresh {
+		return next.Answer, nil
+	}
+	epoch, answer := p.epoch.Load(), signin.Answer{}
+	if err == nil {
+		answer, err = p.askMaster(ctx, c, q)
+	}
+	switch {
+	case err == nil:
+		next = remembered{answer, time.Now().Add(min(freshTime, time.Duration(answer.CacheSeconds*float64(time.Second)))), epoch}
+	case !optional || isAboutCaller(err):
+		return answer, undecided(err)
+	case next.until.IsZero():
+		next = remembered{noRules(q), time.Now().Add(outageTime), epoch}
+	default:
+		next = remembered{next.Answer, time.Now().Add(outageTime), epoch}
+	}
+	if cacheable {
+		p.answers.Add(key, next)
+	}
+	return next.Answer, nil
+}
+
+func (p *Policies) askMaster(ctx context.Context, c Caller, q signin.Question) (signin.Answer, error) {
+	answer, err := p.authorize(ctx, c.Credentials, q)
+	if errors.Is(err, signin.ErrNotSupported) {
+		answer, err = noRules(q), nil
+	}
+	if err == nil {
+		p.absent.Store(!hasPolicies(answer))
+	}
+	return answer, err
+}
+
+// recall returns the last answer to a question, if there is one, and whether it's still fresh.
+func (p *Policies) recall(key answerKey) (_ remembered, fresh bool) {
+	known, _ := p.answers.Get(key)
+	return known, time.Now().Before(known.until) && known.epoch == p.epoch.Load()
+}
+
+// keyOf returns the key for the answer to a question, if that can be remembered. Changes are always asked about.
+func keyOf(c Caller, q signin.Question) (_ answerKey, cacheable bool) {
+	if !isRead(q.Action) || len(q.Objects) > 1 {
+		return answerKey{}, false
+	}
+	text, _ := json.Marshal([]any{c.Credentials, q}) //nolint:errchkjson // only plain values
+	return sha256.Sum256(text), true
+}
+
+func isRead(action authorizer.Action) bool {
+	return action == authorizer.ViewJob || action == authorizer.ViewJobEndpoints || action == authorizer.ViewSecret || action == authorizer.ViewScheduler
+}
+
+// isEssential reports whether a read must work during an outage, because it keeps traffic flowing or helps to end the outage. It then
+// gets the last answer, or else the caller's standing decides.
+func isEssential(q signin.Question) bool {
+	if q.Action == authorizer.ViewScheduler && len(q.Objects) == 1 {
+		return q.Objects[0]["part"] == Metrics || q.Objects[0]["part"] == Members
+	}
+	return q.Action == authorizer.ViewJobEndpoints
+}
+
+// isAboutCaller reports whether the master has refused the caller's credentials, or the question itself.
+func isAboutCaller(err error) bool {
+	refused, ok := errors.AsType[rest.Error](err)
+	return ok && refused.Status < http.StatusInternalServerError && refused.Status != http.StatusTooManyRequests
+}
+
+func undecided(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, job.ErrUnavailable) {
+		return fmt.Errorf("%w: no master has asked the policies within %v; see `mezzo status`", job.ErrUnavailable, askTime)
+	}
+	return err
+}
+
+// noRules returns the answer of policies that say nothing about jobs.
+func noRules(q signin.Question) signin.Answer {
+	answer := signin.Answer{Filter: new(authorizer.Always()), CacheSeconds: freshTime.Seconds()}
+	for range q.Objects {
+		answer.Decisions = append(answer.Decisions, signin.Decision{Allowed: true})
+	}
+	return answer
+}
+
+func hasPolicies(a signin.Answer) bool { return a.GovernsJobs || a.Revision != "" }

@@ -1,0 +1,142 @@
+package access
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/docker"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/secret"
+)
+
+// hostNetwork is what policies call the agent's own network.
+const hostNetwork = "host"
+
+// demands is what the tasks of one instance ask for together.
+type demands struct {
+	// lists has the fields of the kind task that are lists, by their names.
+	lists            map[string][]string
+	amounts          map[string]float64
+	users, audiences []string
+	// mainImages and profiles have an entry for each task.
+	mainImages, profiles []string
+}
+
+// describeTasks returns a job's fields users, audiences and task. It takes them from the tasks that the master would get, so a parameter
+// of Docker can't hide what it stands for. It modifies the tasks.
+func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[string]any {
+	d := demands{lists: map[string][]string{}, amounts: map[string]float64{}}
+	for _, t := range tasks {
+		docker.Translate(t)
+		d.addTask(t)
+	}
+	d.addResources(executor.GetResources())
+	d.addNetworks(cmp.Or(executor.GetContainer(), tasks[0].GetContainer()))
+	task, amounts := map[string]any{}, map[string]any{}
+	for name, list := range d.lists {
+		task[name] = distinct(list)
+	}
+	for name, amount := range d.amounts {
+		amounts[name] = amount
+	}
+	task["amounts"], task["resources"] = amounts, slices.Sorted(maps.Keys(amounts))
+	task["user"], task["image"], task["seccomp_profile"] = common(d.users), common(d.mainImages), common(d.profiles)
+	return map[string]any{"users": distinct(d.users), "audiences": distinct(d.audiences), "task": present(task)}
+}
+
+// common returns the value that all containers have, or "".
+func common(values []string) string {
+	if len(slices.Compact(slices.Clone(values))) != 1 {
+		return ""
+	}
+	return values[0]
+}
+
+func (d *demands) add(field string, values ...string) {
+	d.lists[field] = append(d.lists[field], values...)
+}
+
+func (d *demands) addTask(t *mesos.TaskInfo) {
+	c := t.GetContainer()
+	image := cmp.Or(c.GetDocker().GetImage(), c.GetMesos().GetImage().GetDocker().GetName())
+	d.users, d.mainImages = append(d.users, t.GetCommand().GetUser()), append(d.mainImages, image)
+	d.audiences = append(d.audiences, audiencesOf(t)...)
+	d.add("images", image)
+	d.addResources(t.GetResources())
+	d.addVolumes(c)
+	d.addPrivileges(c)
+}
+
+func (d *demands) addResources(all []*mesos.Resource) {
+	for _, r := range all {
+		d.amounts[r.GetName()] += r.GetScalar().GetValue()
+		for _, ports := range r.GetRanges().GetRange() {
+			d.amounts[r.GetName()] += float64(ports.GetEnd() - ports.GetBegin() + 1)
+		}
+	}
+}
+
+func (d *demands) addVolumes(c *mesos.ContainerInfo) {
+	for _, v := range c.GetVolumes() {
+		if p := cmp.Or(v.GetHostPath(), v.GetSource().GetHostPath().GetPath()); p != "" {
+			d.add("host_paths", path.Clean(strings.ReplaceAll(p, `\`, "/")))
+		}
+		if named := v.GetSource().GetDockerVolume(); named != nil {
+			d.add("volumes", named.GetDriver()+"/"+named.GetName())
+			for _, option := range named.GetDriverOptions().GetParameter() {
+				d.add("volume_options", option.GetKey()+"="+option.GetValue())
+			}
+		}
+	}
+}
+
+func (d *demands) addNetworks(c *mesos.ContainerInfo) {
+	for _, n := range c.GetNetworkInfos() {
+		d.add("networks", n.GetName())
+		for _, l := range n.GetLabels().GetLabels() {
+			d.add("network_labels", l.GetKey()+"="+l.GetValue())
+		}
+	}
+	switch {
+	case len(c.GetNetworkInfos()) > 0:
+	case c.GetDocker() != nil:
+		d.add("networks", strings.ToLower(c.GetDocker().GetNetwork().String()))
+	default:
+		d.add("networks", hostNetwork)
+	}
+}
+
+func (d *demands) addPrivileges(c *mesos.ContainerInfo) {
+	linux := c.GetLinuxInfo()
+	for name, asked := range map[string]bool{
+		"privileged": c.GetDocker().GetPrivileged(), "agent_ipc": linux.GetIpcMode() == mesos.LinuxInfo_SHARE_PARENT, "agent_pid": linux.GetSharePidNamespace(),
+	} {
+		if asked {
+			d.add("privileges", name)
+		}
+	}
+	for _, capability := range slices.Concat(linux.GetEffectiveCapabilities().GetCapabilities(), linux.GetBoundingCapabilities().GetCapabilities()) {
+		d.add("capabilities", "CAP_"+capability.String())
+	}
+	for _, l := range c.GetRlimitInfo().GetRlimits() {
+		d.add("rlimits", "RLIMIT_"+strings.TrimPrefix(l.GetType().String(), "RLMT_"))
+	}
+	profile := linux.GetSeccomp().GetProfileName()
+	if linux.GetSeccomp().GetUnconfined() {
+		profile = "unconfined"
+	}
+	d.profiles = append(d.profiles, profile)
+}
+
+// audiencesOf returns the audiences of the identity tokens that a task asks for.
+func audiencesOf(t *mesos.TaskInfo) (audiences []string) {
+	for _, v := range t.GetContainer().GetVolumes() {
+		if r := v.GetSource().GetSecret().GetReference(); r.GetName() == secret.IdentityName {
+			audiences = append(audiences, r.GetKey())
+		}
+	}
+	return audiences
+}

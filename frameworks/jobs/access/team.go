@@ -1,0 +1,134 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// Team is a team as one caller may use it, during one request. It isn't safe for concurrent use.
+type Team struct {
+	team     *scheduler.Team
+	caller   Caller
+	standing Standing
+	// policies is nil if the request has no team.
+	policies *Policies
+	// outside is what an outsider is told in place of a denial.
+	outside string
+
+	// filter is the answer about view_job, which the request got at filtered.
+	filter   signin.Answer
+	filtered time.Time
+}
+
+// Team returns a team for a caller. outside says that the caller doesn't belong to it, and what to do about that.
+func (p *Policies) Team(t *scheduler.Team, c Caller, s Standing, outside string) *Team {
+	return &Team{team: t, caller: c, standing: s, policies: p, outside: outside}
+}
+
+// NoTeam returns an empty team that refuses everything with a text. It lets the audit records say what a caller without a team has tried.
+func NoTeam(c Caller, refusal string) *Team {
+	return &Team{team: &scheduler.Team{}, caller: c, outside: refusal}
+}
+
+type teamKey struct{}
+
+// With adds a team to a request's context.
+func With(ctx context.Context, t *Team) context.Context { return context.WithValue(ctx, teamKey{}, t) }
+
+// From returns the team of a request.
+func From(ctx context.Context) *Team {
+	if t, ok := ctx.Value(teamKey{}).(*Team); ok {
+		return t
+	}
+	return NoTeam(Caller{}, "the request has no team")
+}
+
+// Name returns the team's name.
+func (t *Team) Name() string { return t.team.Name }
+
+// IsOutsider reports whether only a rule of the policies can give the caller any rights to the team's jobs.
+func (t *Team) IsOutsider() bool { return !t.standing.InTeam() }
+
+// Waiting returns why the scheduler can't run a job's instances, or "".
+func (t *Team) Waiting(j *job.Job, instances []*job.Instance) string {
+	return cmp.Or(t.team.Problem(), j.Waiting, t.team.NameProblem(j.Spec(), instances))
+}
+
+func (t *Team) state() *job.State {
+	if t.policies == nil {
+		return job.NewState()
+	}
+	return t.team.State()
+}
+
+func (t *Team) decide(ctx context.Context, action authorizer.Action, objects []object) ([]verdict, error) {
+	if t.policies == nil {
+		return make([]verdict, len(objects)), nil
+	}
+	return t.policies.decide(ctx, t.caller, action, objects)
+}
+
+// sees is like decide for view_job, without reasons.
+func (t *Team) sees(ctx context.Context, objects ...object) ([]verdict, error) {
+	if t.policies == nil {
+		return make([]verdict, len(objects)), nil
+	}
+	if time.Since(t.filtered) >= freshTime {
+		answer, err := t.policies.ask(ctx, t.caller, signin.Question{Action: authorizer.ViewJob})
+		if err != nil {
+			return nil, err
+		}
+		t.filter, t.filtered = answer, time.Now()
+	}
+	return t.policies.filter(ctx, t.caller, authorizer.ViewJob, t.filter, objects)
+}
+
+// explain returns why the caller may not do something, such as "stop job web".
+func (t *Team) explain(what string, v verdict) string {
+	switch {
+	case t.IsOutsider() && v.reason == "":
+		return t.outside
+	case t.IsOutsider():
+		return fmt.Sprintf("%s. The policies don't let %s %s: %s", t.outside, t.caller.Name(), what, v.reason)
+	case v.reason == "":
+		return fmt.Sprintf("%s may not %s of team %s", t.caller.Name(), what, t.Name())
+	}
+	return fmt.Sprintf("the policies don't let %s %s of team %s: %s", t.caller.Name(), what, t.Name(), v.reason)
+}
+
+// refuse records a denial, and returns its error.
+func (t *Team) refuse(ctx context.Context, action, object, what string, v verdict) error {
+	text := t.explain(what, v)
+	rest.Record(ctx, audit.Entry{Action: action, Object: object, Denied: text, Revision: v.revision})
+	return rest.NewError(http.StatusForbidden, text)
+}
+
+// conceal returns the error for a job that is hidden from the caller, or doesn't exist. The error doesn't tell which. An outsider gets
+// notFound only for a name that the caller could view.
+func (t *Team) conceal(ctx context.Context, name string, notFound error) error {
+	if !t.IsOutsider() {
+		return notFound
+	}
+	switch seen, err := t.sees(ctx, t.unstored("", name)); {
+	case err != nil:
+		return err
+	case seen[0].allowed:
+		return notFound
+	}
+	return rest.NewError(http.StatusForbidden, t.outside)
+}
+
+func jobID(name string) string { return "job " + audit.ID(name) }
+
+// notFound returns the error that the core has for a job that doesn't exist.
+func notFound(name string) error { return fmt.Errorf("job %.130q: %w", name, job.ErrNotFound) }

@@ -1,0 +1,207 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// GroupNote and the ID of a group of Marathon's apps name the team's note about that group.
+const GroupNote = "marathon.group:"
+
+// GroupName returns the name that policies see for the ID of a group: shop/ for /shop.
+func GroupName(id string) string { return strings.TrimPrefix(id, "/") + "/" }
+
+// View is a team's state at one moment.
+type View struct {
+	// Visible has only the jobs and groups that the caller may view.
+	Visible *job.State
+	// Whole is for what depends on all jobs, such as free ports and places in the queue. Never show what it has.
+	Whole *job.State
+}
+
+// View returns what the caller may see. Call Admit before you answer with it.
+func (t *Team) View(ctx context.Context) (View, error) {
+	whole := t.state()
+	hidden, err := t.hiddenJobs(ctx, whole)
+	if err != nil {
+		return View{}, err
+	}
+	notes, err := t.hiddenGroups(ctx, whole)
+	if err != nil {
+		return View{}, err
+	}
+	if len(hidden)+len(notes) == 0 {
+		return View{whole, whole}, nil
+	}
+	return View{whole.Apply(job.Change{Removed: hidden, Notes: notes}), whole}, nil
+}
+
+func (t *Team) hiddenJobs(ctx context.Context, state *job.State) (hidden []string, _ error) {
+	jobs := state.Jobs()
+	objects := make([]object, len(jobs))
+	for n, j := range jobs {
+		objects[n] = t.stored(j)
+	}
+	seen, err := t.sees(ctx, objects...)
+	for n, v := range seen {
+		if !v.allowed {
+			hidden = append(hidden, jobs[n].Name)
+		}
+	}
+	return hidden, err
+}
+
+// hiddenGroups returns the change that deletes the notes of the groups that the caller may not view.
+func (t *Team) hiddenGroups(ctx context.Context, state *job.State) (map[string]string, error) {
+	var notes []string
+	var objects []object
+	for note := range state.Notes {
+		if id, ok := strings.CutPrefix(note, GroupNote); ok {
+			notes, objects = append(notes, note), append(objects, t.unstored("", GroupName(id)))
+		}
+	}
+	seen, err := t.sees(ctx, objects...)
+	hidden := map[string]string{}
+	for n, v := range seen {
+		if !v.allowed {
+			hidden[notes[n]] = ""
+		}
+	}
+	return hidden, err
+}
+
+// Admits reports whether the caller has any business with the team. An outsider must be able to view one of its jobs, or one with the
+// given name, which can be empty.
+func (t *Team) Admits(ctx context.Context, v View, name string) (bool, error) {
+	if !t.IsOutsider() || len(v.Visible.Jobs()) > 0 {
+		return true, nil
+	}
+	seen, err := t.sees(ctx, t.named(""), t.unstored("", name))
+	return err == nil && (seen[0].allowed || seen[1].allowed), err
+}
+
+// Admit refuses a caller unless Admits is true.
+func (t *Team) Admit(ctx context.Context, v View, name string) error {
+	if admitted, err := t.Admits(ctx, v, name); admitted || err != nil {
+		return err
+	}
+	object := "jobs"
+	if name != "" {
+		object = jobID(name)
+	}
+	return t.refuse(ctx, "VIEW_JOB", object, "view "+object, verdict{revision: t.filter.Revision})
+}
+
+// List is View and Admit.
+func (t *Team) List(ctx context.Context) (View, error) {
+	v, err := t.View(ctx)
+	if err != nil {
+		return View{}, err
+	}
+	return v, t.Admit(ctx, v, "")
+}
+
+// RecordHidden records that a request was refused if it has named a job that a view hides.
+func (t *Team) RecordHidden(ctx context.Context, v View, name string) {
+	if v.Visible.Job(name) == nil && v.Whole.Job(name) != nil {
+		_ = t.refuse(ctx, "VIEW_JOB", jobID(name), "view "+jobID(name), verdict{revision: t.filter.Revision})
+	}
+}
+
+// Job returns a job that the caller may view. The state is for the job's instances and its place in the queue.
+func (t *Team) Job(ctx context.Context, name string) (*job.Job, *job.State, error) {
+	state := t.state()
+	j := state.Job(name)
+	seen, err := t.sees(ctx, t.storedOrNot(j, "", name))
+	if err != nil {
+		return nil, nil, err
+	}
+	if j != nil && seen[0].allowed {
+		return j, state, nil
+	}
+	err = t.conceal(ctx, name, fmt.Errorf("job %.130q of team %s: %w; `mezzo job status` lists the jobs", name, t.Name(), job.ErrNotFound))
+	if j != nil || !errors.Is(err, job.ErrNotFound) {
+		_ = t.refuse(ctx, "VIEW_JOB", jobID(name), "view "+jobID(name), seen[0])
+	}
+	return nil, nil, err
+}
+
+// storedOrNot returns the object for an operation on a job, which is nil if there is none with the name.
+func (t *Team) storedOrNot(j *job.Job, operation, name string) object {
+	if j == nil {
+		return t.unstored(operation, name)
+	}
+	o := t.stored(j)
+	o.operation = operation
+	return o
+}
+
+// CheckEndpoints returns an error unless the caller may get the addresses of a job. It also works while the policies can't be asked.
+func (t *Team) CheckEndpoints(ctx context.Context, name string) error {
+	j := t.state().Job(name)
+	seen, err := t.sift(ctx, authorizer.ViewJobEndpoints, []object{t.storedOrNot(j, "", name), t.unstored("", name)})
+	if err != nil || seen[0].allowed {
+		return err
+	}
+	if !seen[1].allowed && t.IsOutsider() && t.standing.Membership == "" {
+		return t.refuse(ctx, "VIEW_JOB_ENDPOINTS", jobID(name), "get the endpoints of "+jobID(name), verdict{revision: seen[0].revision})
+	}
+	if j != nil {
+		_ = t.refuse(ctx, "VIEW_JOB_ENDPOINTS", jobID(name), "get the endpoints of "+jobID(name), seen[0])
+	}
+	return notFound(name)
+}
+
+// sift is like sees, for another read.
+func (t *Team) sift(ctx context.Context, action authorizer.Action, objects []object) (all []verdict, _ error) {
+	if t.policies == nil {
+		return make([]verdict, len(objects)), nil
+	}
+	answer, err := t.policies.ask(ctx, t.caller, signin.Question{Action: action})
+	if err != nil {
+		return nil, err
+	}
+	size := len(objects)
+	if action == authorizer.ViewJobEndpoints {
+		size = 1 // only answers about one object are remembered for an outage
+	}
+	for batch := range slices.Chunk(objects, size) {
+		verdicts, err := t.policies.filter(ctx, t.caller, action, answer, batch)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, verdicts...)
+	}
+	return all, nil
+}
+
+// Secrets returns the sorted names of the secrets that the caller may view.
+func (t *Team) Secrets(ctx context.Context) ([]string, error) {
+	names := slices.Sorted(maps.Keys(t.state().Secrets))
+	objects := []object{t.named("")}
+	for _, name := range names {
+		objects = append(objects, t.named(name))
+	}
+	seen, err := t.sift(ctx, authorizer.ViewSecret, objects)
+	if err != nil {
+		return nil, err
+	}
+	visible := []string{}
+	for n, name := range names {
+		if seen[1+n].allowed {
+			visible = append(visible, name)
+		}
+	}
+	if len(visible) == 0 && !seen[0].allowed {
+		return nil, t.refuse(ctx, "VIEW_SECRET", "secrets", "list the secrets", verdict{revision: seen[0].revision})
+	}
+	return visible, nil
+}

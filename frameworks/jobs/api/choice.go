@@ -1,0 +1,119 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+)
+
+// teamIn returns the name of the team that a request has chosen, or "".
+func teamIn(r *http.Request) string {
+	return cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
+}
+
+// chooseTeam returns the team that a request names, or else its sender's only one. It doesn't guess among several: the wrong team's members
+// could read the sender's jobs and secrets, and whoever manages a team's group can add the sender to it.
+func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
+	roster, name := s.Roster(), teamIn(r)
+	found := roster.candidates(who, name, isWatch(r))
+	if len(found) == 0 && name == "" && len(roster.Teams) > 0 {
+		var err error
+		if found, err = s.seenWhole(r.Context(), who, roster); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case len(found) > 1:
+		return nil, rest.NewError(http.StatusBadRequest, fmt.Sprintf("%s may use several teams, such as %s and %s; choose one with --team, MEZZO_TEAM or the header %s",
+			who.Name(), found[0].Name, found[1].Name, teamHeader))
+	case len(found) == 0 && s.lacksTeams():
+		return nil, errNoTeams
+	case len(found) == 1:
+		// The error has the earlier team's ID, which is none of an outsider's business.
+		if err := found[0].CheckOwner(); err == nil || roster.standing(who, found[0], false).InTeam() {
+			return found[0], err
+		}
+	}
+	return nil, rest.NewError(http.StatusForbidden, s.notAMember(who, name))
+}
+
+// candidates returns the teams that a request can be for, as far as the roster tells. Anybody can name a team. Otherwise, those that the
+// sender may change come before those that it only watches.
+func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*Team {
+	for _, fits := range []func(*Team) bool{
+		func(t *Team) bool { return name == t.Name || name == "" && who.Principal == t.Principal },
+		func(t *Team) bool {
+			s := t.standing(who, endpoints)
+			return s.Membership != "" || len(s.Deploys) > 0
+		},
+		func(*Team) bool { return who.In(r.Admins) },
+		func(t *Team) bool { return who.In(t.Viewers) },
+		func(*Team) bool { return len(r.Teams) == 1 },
+	} {
+		found := slices.DeleteFunc(slices.Clone(r.Teams), func(t *Team) bool { return !fits(t) })
+		if len(found) > 0 && found[0].Principal == who.Principal {
+			return found[:1]
+		}
+		if len(found) > 0 || name != "" {
+			return found
+		}
+	}
+	return nil
+}
+
+// seenWhole returns the teams whose jobs the policies let somebody view, whatever their names. The teams' jobs play no part in that, so
+// no team can attract other people's requests.
+func (s *Server) seenWhole(ctx context.Context, who access.Caller, roster *Roster) ([]*Team, error) {
+	seen, err := s.policies.SeesWhole(ctx, who, s.guards(who, roster))
+	if err != nil {
+		return nil, err
+	}
+	var found []*Team
+	for n, t := range roster.Teams {
+		if seen[n] {
+			found = append(found, t)
+		}
+	}
+	return found, nil
+}
+
+// guards returns all teams of a roster as somebody may use them.
+func (s *Server) guards(who access.Caller, roster *Roster) []*access.Team {
+	all := make([]*access.Team, len(roster.Teams))
+	for n, t := range roster.Teams {
+		all[n] = s.policies.Team(t.Team, who, roster.standing(who, t, false), "")
+	}
+	return all
+}
+
+// notAMember returns the refusal for an outsider. name is that of the team that the request has chosen, if any.
+func (s *Server) notAMember(who access.Caller, name string) string {
+	which := "any team"
+	if name != "" {
+		which = fmt.Sprintf("a team %.64q", name)
+	}
+	where := " in the scheduler's configuration"
+	if s.AwaitsTeams != nil {
+		where = "; an administrator can see the teams with `mezzo team list`, and change them with `mezzo team apply`"
+	}
+	if name == "" {
+		where += ". If a rule of the policies lets you use a team, name it with --team"
+	}
+	return fmt.Sprintf("%s isn't a member of %s%s", who.Name(), which, where)
+}
+
+// payer returns the gate's principal for a request. Only members and load balancers use their team's share, so that others can't use it up.
+func payer(who access.Caller, s access.Standing, t *Team) string {
+	if s.Membership != "" {
+		return t.Name
+	}
+	return guest(who)
+}
+
+// guest returns the gate's principal for somebody who is no member.
+func guest(who access.Caller) string { return "(guest) " + who.Principal }

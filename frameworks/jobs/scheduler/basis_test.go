@@ -1,0 +1,39 @@
+package scheduler
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// A request that was allowed to scale a job must not undo an update, or start a job, that somebody has made or stopped meanwhile.
+func TestDecisionsHoldOnlyForTheSameJob(t *testing.T) {
+	t.Parallel()
+	spec, now := job.Spec{Name: "web", Task: job.Task{Command: "x"}}, time.Now()
+	if err := spec.Normalize(); err != nil {
+		t.Fatal(err)
+	}
+	at := func(number int, created time.Time, stopped bool) *job.Job {
+		return &job.Job{Name: "web", Stopped: stopped, Versions: []*job.Version{{Number: number, Time: created, Spec: spec}}}
+	}
+	c := core.New(job.NewState().Apply(job.Change{Jobs: []*job.Job{at(2, now, false)}}), "id")
+	for name, test := range map[string]struct {
+		then *job.Job
+		want error
+	}{
+		"the same":              {at(2, now.UTC(), false), nil},
+		"created since":         {nil, ErrStale},
+		"updated since":         {at(1, now, false), ErrStale},
+		"purged, and run again": {at(2, now.Add(-time.Hour), false), ErrStale},
+		"stopped then":          {at(2, now, true), ErrStale},
+	} {
+		basis := Basis{}
+		basis.Add("web", test.then)
+		if err := checkBasis(WithBasis(t.Context(), basis), c); !errors.Is(err, test.want) {
+			t.Errorf("%s: got %v, want %v", name, err, test.want)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package scheduler
+
+import (
+	"cmp"
+	"math"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// firstPreviewPort is where the ports of a preview begin. It's the first of an agent's default ports.
+const firstPreviewPort = 31000
+
+// FrameworkInfo returns the framework that launches the team's tasks.
+func (t *Team) FrameworkInfo() *mesos.FrameworkInfo { return t.frameworkInfo() }
+
+// Preview returns the tasks of one instance of a version, so that the policies can be asked about them. There is at least one. They have no
+// agent, and no values of secrets. The executor is nil unless they are a pod.
+func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
+	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
+	l.Version.Secrets = nil
+	task := &v.Spec.Task
+	for n, p := range task.Ports {
+		l.Instance.Ports = append(l.Instance.Ports, job.BoundPort{Name: p.Name, Number: cmp.Or(p.Static, firstPreviewPort+n), Protocol: p.Protocol})
+	}
+	used := pick(t.ample(), l, task.PersistentSize())
+	if len(task.Containers) == 0 {
+		return []*mesos.TaskInfo{t.withClaims(l, describe(l, used, t.User, t.DefaultUser()))}, nil
+	}
+	group := t.launchGroup(l, used).GetLaunchGroup()
+	return group.GetTaskGroup().GetTasks(), group.GetExecutor()
+}
+
+// ample returns an offer that has room for any instance.
+func (t *Team) ample() resource.Resources {
+	role := t.FrameworkRole()
+	amount, _ := resource.ParseScalar(1e11) // it's in range
+	parts := []resource.Resource{{Name: "ports", Kind: resource.KindRanges, Ranges: resource.Ranges{{Begin: 1, End: math.MaxUint16}}, Role: role}}
+	for _, name := range []string{"cpus", "mem", "disk", "gpus"} {
+		parts = append(parts, resource.Resource{Name: name, Kind: resource.KindScalar, Scalar: amount, Role: role})
+	}
+	all, _ := resource.New(parts...) // they are valid
+	return all
+}
