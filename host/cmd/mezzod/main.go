@@ -13,7 +13,7 @@ func main() { cli.Main(newRoot()) }
 
 func newRoot() *cobra.Command {
 	return addVariableFlags(cli.NewRoot(
-		newPod, account.NewLogin, account.NewLogout, newUser, newStatus, newWait,
+		newPod, account.NewLogin, account.NewLogout, newUser, newStatus, newWait, newAudit,
 		newLocal, newCluster, newMaster, newRegistry, newDocument, newIdentity, newAgent,
 		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newTeam, newLogLevel, newProfile, newMigrate,
 	))

@@ -1,0 +1,212 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+const (
+	// auditTimeout is how long a daemon may take to search its files.
+	auditTimeout = 30 * time.Second
+	// listTimeout is how long the masters may take to list the daemons. Without a leader they never do, but each still has its records.
+	listTimeout = 6 * time.Second
+)
+
+// auditAnswer is the output of `mezzo audit -o json`.
+type auditAnswer struct {
+	Records []audit.Record `json:"records"`
+	// More is set if earlier records match, too.
+	More bool `json:"more"`
+	// Complete is set if all daemons have answered.
+	Complete bool          `json:"complete"`
+	Daemons  []auditSource `json:"daemons"`
+	Warnings []string      `json:"warnings"`
+}
+
+// auditSource is a daemon that was asked. Its other fields are those of audit.Result.
+type auditSource struct {
+	audit.Daemon
+
+	Error          string    `json:"error,omitempty"`
+	Oldest         time.Time `json:"oldest,omitzero"`
+	OldestOverflow time.Time `json:"oldest_overflow,omitzero"`
+	Lost           int       `json:"lost,omitempty"`
+}
+
+// auditCall is the search at one daemon. Its Name is the address to ask.
+type auditCall struct {
+	audit.Daemon
+
+	// guessed is set if nothing says that a daemon is at that address.
+	guessed bool
+	result  audit.Result
+	err     error
+}
+
+// searchAudit asks all masters and schedulers. It returns an error if none has answered.
+func searchAudit(ctx context.Context, c *client.Client, schedulers string, params url.Values, limit int) (*auditAnswer, error) {
+	a := &auditAnswer{Records: []audit.Record{}, Complete: true, Warnings: []string{}}
+	masters := a.findMasters(ctx, c)
+	calls := append(masters, a.findSchedulers(ctx, c, schedulers, masters)...)
+	var asking sync.WaitGroup
+	for _, call := range calls {
+		asking.Go(func() { call.err = call.ask(ctx, c, params) })
+	}
+	asking.Wait()
+	if !slices.ContainsFunc(calls, func(call *auditCall) bool { return call.err == nil }) {
+		if len(calls) == 0 {
+			return nil, errors.New(strings.Join(a.Warnings, " "))
+		}
+		return nil, fmt.Errorf("search the audit records of the %s %s: %w", calls[0].Kind, calls[0].Name, calls[0].err)
+	}
+	for _, call := range calls {
+		a.add(call)
+	}
+	if !slices.ContainsFunc(a.Daemons, func(s auditSource) bool { return s.Kind == audit.Scheduler }) {
+		a.Warnings = append(a.Warnings, "No job scheduler was found. If the cluster has one, name it with --scheduler.")
+	}
+	latest, more := audit.Latest(a.Records, limit)
+	a.Records, a.More = latest, a.More || more
+	return a, nil
+}
+
+func (a *auditAnswer) add(call *auditCall) {
+	r := call.result
+	_, answered := errors.AsType[*leader.StatusError](call.err)
+	switch {
+	case call.err != nil && call.guessed && !answered && !errors.Is(call.err, errNoAuditRoute):
+	case call.err != nil:
+		_, address, isURL := strings.Cut(call.Name, "://")
+		if isURL {
+			call.Name = address
+		}
+		a.Complete, a.Daemons = false, append(a.Daemons, auditSource{Daemon: call.Daemon, Error: cli.FirstLine(call.err.Error())})
+	case !slices.ContainsFunc(a.Daemons, call.isSameAs):
+		a.Daemons = append(a.Daemons, auditSource{Daemon: r.Daemon, Oldest: r.Oldest, OldestOverflow: r.OldestOverflow, Lost: r.Lost})
+		a.Records, a.More = append(a.Records, r.Records...), a.More || r.More
+	}
+}
+
+// isSameAs reports whether the daemon has already answered at another of its addresses.
+func (call *auditCall) isSameAs(s auditSource) bool {
+	return s.Error == "" && s.Daemon == call.result.Daemon && s.Oldest.Equal(call.result.Oldest)
+}
+
+func (a *auditAnswer) mayMiss(format string, args ...any) {
+	a.Complete, a.Warnings = false, append(a.Warnings, cli.FirstLine(fmt.Sprintf(format, args...)))
+}
+
+// findMasters returns the members of the masters' group, or else the masters that the user has named.
+func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls []*auditCall) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	add := func(address string) {
+		calls = append(calls, &auditCall{Daemon: audit.Daemon{Kind: audit.Master, Name: address}})
+	}
+	var members []raftstore.Member
+	if err := c.GetJSON(ctx, nil, "/masters", &members); err != nil {
+		a.mayMiss("Masters may be missing, because they can't be listed: %v", err)
+		named, _ := c.Client.Masters(ctx) // the warning covers that
+		for _, u := range named {
+			add(u.String())
+		}
+	}
+	if len(members) == 1 { // its own address may be of no use from here, as through an SSH tunnel
+		add(c.Last().String())
+		return calls
+	}
+	for _, m := range members {
+		add(cmp.Or(m.HTTP, m.Raft))
+	}
+	return calls
+}
+
+// findSchedulers returns the schedulers that the user or the shared list names, or else those that may be beside the masters, and the other
+// members of their group.
+func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, named string, masters []*auditCall) (calls []*auditCall) {
+	ctx, cancel := context.WithTimeout(ctx, 2*listTimeout)
+	defer cancel()
+	schedulers := group.Client{Login: c.Client}
+	apis := strings.Fields(strings.ReplaceAll(named, ",", " "))
+	if len(apis) == 0 {
+		listing, cancel := context.WithTimeout(ctx, listTimeout)
+		defer cancel()
+		apis, _ = schedulers.Listed(listing) // earlier masters have no list
+	}
+	guessed := len(apis) == 0
+	if guessed {
+		apis = besideMasters(c, masters)
+	}
+	members, err := schedulers.Members(ctx, apis...)
+	if err != nil && !guessed {
+		a.mayMiss("Job schedulers may be missing, because they can't be listed: %v", err)
+	}
+	if len(members) > 1 {
+		apis, guessed = nil, false
+		for _, m := range members {
+			calls = append(calls, &auditCall{Daemon: audit.Daemon{Kind: audit.Scheduler, Name: cmp.Or(m.API, m.Address)}})
+			if m.API == "" {
+				calls[len(calls)-1].err = errors.New("it's unavailable, or runs release 0.1.0 (see `mezzo job scheduler members`)")
+			}
+		}
+	}
+	for _, api := range apis {
+		calls = append(calls, &auditCall{Daemon: audit.Daemon{Kind: audit.Scheduler, Name: api}, guessed: guessed})
+	}
+	return calls
+}
+
+// besideMasters returns the schedulers' default port on each master's machine.
+func besideMasters(c *client.Client, masters []*auditCall) (apis []string) {
+	for _, m := range masters {
+		if u, err := c.Parse(m.Name); err == nil {
+			apis = append(apis, net.JoinHostPort(u.Hostname(), group.DefaultPort))
+		}
+	}
+	slices.Sort(apis)
+	return slices.Compact(apis)
+}
+
+var errNoAuditRoute = errors.New("it keeps no records, because it runs release 0.1.0; read its log")
+
+func (call *auditCall) ask(ctx context.Context, c *client.Client, params url.Values) error {
+	u, err := c.Parse(call.Name)
+	if err = cmp.Or(call.err, err); err != nil {
+		return err
+	}
+	path := audit.MasterPath
+	if call.Kind == audit.Scheduler {
+		path = audit.SchedulerPath
+	}
+	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
+	defer cancel()
+	answer, err := c.Send(ctx, u, leader.Request{Method: http.MethodGet, Path: path + "?" + params.Encode()})
+	if err != nil {
+		return err
+	}
+	body, err := leader.Read(answer)
+	if leader.IsStatus(err, http.StatusNotFound) {
+		return errNoAuditRoute
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, &call.result)
+}
