@@ -212,7 +212,7 @@ func TestAnnouncementHasNoHeader(t *testing.T) {
 	t.Parallel()
 	w, r := earlyHeader{httptest.NewRecorder(), t}, httptest.NewRequest(http.MethodGet, "/version", nil)
 	r.Header.Set(callerHeader, base64.StdEncoding.EncodeToString([]byte("{}")))
-	withCaller(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Allow", "GET") }), nil).ServeHTTP(w, r)
+	withCaller(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Allow", "GET") }), nil, nil).ServeHTTP(w, r)
 	if got := w.Header().Get("Allow"); got != "GET" {
 		t.Errorf("the response has Allow %q, want GET", got)
 	}
