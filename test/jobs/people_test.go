@@ -1,0 +1,75 @@
+//go:build linux
+
+package jobs
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// awaitLog waits until somebody can read a text in the log of a job's task, and returns the task's ID.
+func (s *sharedSite) awaitLog(who, job, text string) (task string) {
+	s.T.Helper()
+	cluster.Eventually(s.T, who+" reads the log of "+job, func() error {
+		tasks := s.tasks(who)
+		at := slices.IndexFunc(tasks, func(id string) bool { return strings.HasPrefix(id, job+".") })
+		if at < 0 {
+			return fmt.Errorf("the tasks are %v", tasks)
+		}
+		task = tasks[at]
+		if r := s.as(who, "logs", task); !strings.Contains(r.Stdout, text) {
+			return fmt.Errorf("%s\nthe task's stderr: %s", r, s.as(who, "logs", "--file", "stderr", task).Stdout)
+		}
+		return nil
+	})
+	return task
+}
+
+func TestWhatATeamsPeopleMayDo(t *testing.T) {
+	t.Parallel()
+	s := startSharedSite(t)
+	s.join("")
+	says(t, s.apply(`team "shop" {
+		owners    = ["old"]
+		members   = ["alice"]
+		viewers   = ["bob"]
+		deployers = { ci = ["site*"] }
+	}`, "--yes"), 0, `deployers = { "ci" = ["site*"] }`)
+	says(t, s.apply(says(t, s.as("operator", "team", "export"), 0)), 0, "Nothing changes")
+	s.Script(t, t.TempDir(), "echo alice-secret >login; echo hunter2 | mezzo --principal alice --secret-file login job secret set password")
+	job := func(name string) string {
+		return cluster.Write(t, t.TempDir(), "job.hcl", fmt.Sprintf(`job %q {
+			task {
+				command = "echo I am $(id -un); exec sleep 1000"
+				secret "password" { file = "password" }
+			}
+			update { healthy_for = "0s" }
+		}`, name))
+	}
+
+	// A deployer follows its deployment to the end, and can do little else.
+	says(t, s.as("ci", "job", "run", job("site")), 0)
+	says(t, s.as("ci", "job", "run", job("payroll")), 1, "not allowed")
+	says(t, s.as("ci", "job", "stop", "site"), 1, "not allowed")
+
+	task := s.awaitLog("alice", "site", "I am nobody")
+	says(t, s.as("alice", "exec", task, "--", "sh", "-c", "id -un; cat $MESOS_SANDBOX/password"), 0, "nobody\nhunter2")
+	says(t, s.as("alice", "exec", "--user", "root", task, "--", "true"), 1, "only administrators as root")
+	says(t, s.as("alice", "kill", task), 1, "not allowed")
+
+	s.awaitLog("bob", "site", "I am nobody")
+	says(t, s.as("bob", "job", "status"), 0, "site")
+	says(t, s.as("bob", "exec", task, "--", "true"), 1, "only a team's members may run commands")
+	says(t, s.as("bob", "job", "scale", "site", "2"), 1, "not allowed")
+	for _, command := range [][]string{{"logs", "--file", "password", task}, {"inspect", task}, {"job", "secret", "list"}} {
+		if r := s.as("bob", command...); strings.Contains(r.Stdout, "hunter2") || command[0] == "job" && strings.Contains(r.Stdout, "password") {
+			t.Errorf("a viewer sees the secret: %s", r)
+		}
+	}
+
+	says(t, s.as("old", "kill", task), 0)
+}
