@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
@@ -66,9 +68,23 @@ func (e *Endpoint) consult(ctx context.Context, who auth.Principal, q *signin.En
 	}
 	objects := make([]auth.Object, len(q.Objects))
 	for i, fields := range q.Objects {
+		if deeperThan(maxNesting, fields) {
+			return auth.Ruling{}, endpoint.BadRequest("An object can have %d levels", maxNesting)
+		}
 		objects[i] = auth.Described(info.Object, fields)
 	}
 	return e.Control.Rule(ctx, who, q.Action, objects)
+}
+
+// maxNesting limits the levels of an object. With thousands, the authorizer couldn't decode the request, and would seem to be down.
+const maxNesting = 16
+
+func deeperThan(levels int, value any) bool {
+	inner, _ := value.([]any)
+	if fields, ok := value.(map[string]any); ok {
+		inner = slices.Collect(maps.Values(fields))
+	}
+	return levels < 0 || slices.ContainsFunc(inner, func(v any) bool { return deeperThan(levels-1, v) })
 }
 
 // couldLaunch decides about a question's tasks as an ACCEPT would.

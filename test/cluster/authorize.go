@@ -1,0 +1,37 @@
+//go:build linux
+
+package cluster
+
+import (
+	"errors"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// ErrUndecided is in the errors of Checker when no master can ask the policies.
+var ErrUndecided = errors.New("undecided")
+
+// Checker returns the client with which the job scheduler asks the master about its callers.
+func (c *Cluster) Checker() *signin.Checker {
+	c.T.Helper()
+	masters, err := leader.New(leader.Config{Masters: []string{c.Address}})
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	return signin.New(signin.Config{Masters: masters, Unavailable: ErrUndecided})
+}
+
+// Authorize asks the master what the policies allow somebody.
+func (c *Cluster) Authorize(who Login, q signin.Question) signin.Answer {
+	c.T.Helper()
+	credentials := ""
+	if header := who.Header(); header != nil {
+		credentials = header[1]
+	}
+	answer, err := c.Checker().Authorize(c.T.Context(), credentials, q)
+	if err != nil {
+		c.T.Fatalf("ask about %s: %v", q.Action, err)
+	}
+	return answer
+}
