@@ -35,6 +35,7 @@ func aboutJobs(action authorizer.Action, names ...string) signin.Question {
 func TestAuthorizeJobs(t *testing.T) {
 	t.Parallel()
 	s := guarded(t)
+	_, s.Plugins = hobbled(t)
 	s.Policies = t.TempDir()
 	cluster.Write(t, s.Policies, "site.rego", rulesWithoutMarker)
 	c := cluster.Start(t, s)
@@ -56,7 +57,7 @@ func TestAuthorizeJobs(t *testing.T) {
 		t.Errorf("the filter is %+v", filter)
 	}
 	saysAll(t, c.Mezzo("status"), 0, "the policies don't govern jobs", "governs_jobs := true")
-	if log := c.Master.Output(); strings.Contains(log, "run_job") || strings.Contains(log, signin.AuthorizePath) {
+	if log := c.Master.Output(); strings.Contains(log, "msg=audit") {
 		t.Errorf("questions have left audit records:\n%s", log)
 	}
 
@@ -76,12 +77,32 @@ func TestAuthorizeJobs(t *testing.T) {
 	t.Run("session", func(t *testing.T) { authorizeWithSession(t, c) })
 	t.Run("bad input", func(t *testing.T) { authorizeBadInput(t, c) })
 
-	c.Master.End(syscall.SIGTERM)
-	if _, err := c.Checker().Authorize(t.Context(), webTeam.Header()[1], many); !errors.Is(err, cluster.ErrUndecided) {
-		t.Errorf("without a master, got %v", err)
+	process := readyAs(t, c, 0)
+	back := hide(t, s.Plugins, "authorizer-opa")
+	process.send(t, syscall.SIGKILL)
+	cluster.Eventually(t, "the authorizer is missed", func() error {
+		if got, err := c.Checker().Authorize(t.Context(), webTeam.Header()[1], aboutJobs(authorizer.RunJob, "shop")); !errors.Is(err, cluster.ErrUndecided) {
+			return fmt.Errorf("got %+v and error %v", got, err) //nolint:errorlint // it may be nil
+		}
+		return nil
+	})
+	back()
+	readyAs(t, c, process.PID)
+}
+
+// An authorizer that doesn't know jobs isn't asked about them, so the members of a team keep their rights.
+func TestAuthorizeWithVendorsAuthorizer(t *testing.T) {
+	t.Parallel()
+	s, _ := withPython(t)
+	c := cluster.Start(t, s)
+	if got := c.Authorize(webTeam, aboutJobs(authorizer.RunJob, "shop")); got.GovernsJobs || !got.Decisions[0].Allowed {
+		t.Errorf("run_job: got %+v", got)
 	}
-	c.Master.Start()
-	c.Wait()
+	identity := signin.Question{Action: authorizer.IssueIdentity, Objects: []map[string]any{{"audience": "vault"}}}
+	if got := c.Authorize(webTeam, identity); got.Decisions[0].Allowed {
+		t.Errorf("issue_identity: got %+v", got)
+	}
+	saysAll(t, c.Mezzo("status"), 0, "the policies don't govern jobs", "the authorizer python")
 }
 
 func authorizeWithSession(t *testing.T, c *cluster.Cluster) {

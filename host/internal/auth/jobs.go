@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -49,17 +50,24 @@ func (c *Control) Rule(ctx context.Context, who Principal, action authorizer.Act
 }
 
 func (c *Control) ruleAt(ctx context.Context, at authorizer.Revision, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
-	switch old := at.Jobs == authorizer.JobsUnknown; {
+	switch old := at.Jobs == authorizer.JobsUnknown && action != authorizer.IssueIdentity; {
 	case !c.Enabled():
 		return uniform(Verdict{}, authorizer.Decision{Allowed: true}, len(objects)), nil
-	case old && action == authorizer.IssueIdentity:
-		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Reason: "the authorizer doesn't know identities; upgrade it"}, len(objects)), nil
 	case old && (c.IsOPA == nil || !c.IsOPA()): // there's no telling its deny rules from a lack of allow rules
 		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Allowed: true}, len(objects)), nil
 	case old:
 		reason, v, err := c.ban(ctx, who, action.Access(""))
 		return uniform(v, authorizer.Decision{Allowed: reason == "", Reason: reason}, len(objects)), err
-	case len(objects) > 0:
+	}
+	r, err := c.ruleDirectly(ctx, who, action, objects)
+	if at.Jobs == authorizer.JobsUnknown && sdk.CodeOf(err) == sdk.InvalidArgument {
+		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Reason: "the authorizer doesn't know identities; upgrade it"}, len(objects)), nil
+	}
+	return r, err
+}
+
+func (c *Control) ruleDirectly(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
+	if len(objects) > 0 {
 		v, err := c.Decide(ctx, who, action, objects...)
 		return Ruling{Verdict: v}, err
 	}
