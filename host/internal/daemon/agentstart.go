@@ -31,6 +31,7 @@ import (
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	pluginisolator "github.com/mezzo-cluster/mezzo/host/internal/plugin/isolator"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -286,7 +287,8 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	a.client = link.NewClient(a.masters(), a.notingSource(dial), agentLink{a}, a.Log)
 	a.timers = effect.NewTimers(func(id agent.TimerID) { a.loop.Post(agent.TimerFired{ID: id}) })
 	authorizer := &worker.Authorizer{
-		Ctx: ctx, Control: a.control, Tracer: a.tracer, Timeout: a.conf.LaunchTimeout, Authenticates: a.conf.Authentication != nil, Post: a.Post,
+		Audit: audit.NewAuditor(a.Log),
+		Ctx:   ctx, Control: a.control, Tracer: a.tracer, Timeout: a.conf.LaunchTimeout, Authenticates: a.conf.Authentication != nil, Post: a.Post,
 	}
 	authorizer.Attributes, _ = a.inventory.Attributes()  // the agent has started with them
 	authorizer.TaskUser, _ = taskUser(a.conf.SwitchUser) // likewise
