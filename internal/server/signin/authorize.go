@@ -127,7 +127,7 @@ func (c *Checker) Authorize(ctx context.Context, credentials string, q Question)
 func (c *Checker) undecided(err error) error {
 	var refusal *leader.StatusError
 	switch {
-	case !errors.As(err, &refusal) || refusal.Status >= http.StatusInternalServerError:
+	case !errors.As(err, &refusal) || refusal.Status >= http.StatusInternalServerError || refusal.Status == http.StatusFailedDependency:
 		return fmt.Errorf("%w: no master can ask the policies: %w", c.Unavailable, err)
 	case refusal.Status == http.StatusNotFound:
 		return ErrNotSupported

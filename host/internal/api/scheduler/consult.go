@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -31,8 +32,11 @@ func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Prin
 	}
 	defer done()
 	ruling, err := e.consult(r.Context(), who, &q)
+	if down, ok := errors.AsType[*auth.UnavailableError](err); ok { // after a 503, clients would look for another leader for ten seconds
+		return endpoint.Errorf(http.StatusFailedDependency, "%s", down)
+	}
 	if err != nil {
-		return endpoint.AccessError(err)
+		return err
 	}
 	answer := signin.Answer{GovernsJobs: ruling.Jobs == authorizer.JobsGoverned, Filter: ruling.Filter, Revision: ruling.Revision}
 	for _, d := range ruling.Decisions {
