@@ -53,18 +53,18 @@ func TestWhatATeamsPeopleMayDo(t *testing.T) {
 
 	// A deployer follows its deployment to the end, and can do little else.
 	says(t, s.as("ci", "job", "run", job("site")), 0)
-	says(t, s.as("ci", "job", "run", job("payroll")), 1, "not allowed")
-	says(t, s.as("ci", "job", "stop", "site"), 1, "not allowed")
+	says(t, s.as("ci", "job", "run", job("payroll")), 1, "don't let ci")
+	says(t, s.as("ci", "job", "stop", "site"), 1, "don't let ci")
 
 	task := s.awaitLog("alice", "site", "I am nobody")
-	says(t, s.as("alice", "exec", task, "--", "sh", "-c", "id -un; cat $MESOS_SANDBOX/password"), 0, "nobody\nhunter2")
-	says(t, s.as("alice", "exec", "--user", "root", task, "--", "true"), 1, "only administrators as root")
+	says(t, s.as("alice", "exec", task, "--", "sh", "-c", "id -un; cat password"), 0, "nobody\nhunter2")
+	says(t, s.as("alice", "exec", "--user", "root", task, "--", "true"), 125, "only administrators as root")
 	says(t, s.as("alice", "kill", task), 1, "not allowed")
 
 	s.awaitLog("bob", "site", "I am nobody")
 	says(t, s.as("bob", "job", "status"), 0, "site")
-	says(t, s.as("bob", "exec", task, "--", "true"), 1, "only a team's members may run commands")
-	says(t, s.as("bob", "job", "scale", "site", "2"), 1, "not allowed")
+	says(t, s.as("bob", "exec", task, "--", "true"), 125, "only a team's members may run commands")
+	says(t, s.as("bob", "job", "scale", "site", "2"), 1, "don't let bob")
 	for _, command := range [][]string{{"logs", "--file", "password", task}, {"inspect", task}, {"job", "secret", "list"}} {
 		if r := s.as("bob", command...); strings.Contains(r.Stdout, "hunter2") || command[0] == "job" && strings.Contains(r.Stdout, "password") {
 			t.Errorf("a viewer sees the secret: %s", r)

@@ -31,6 +31,7 @@ func startVaultSite(t *testing.T) *vaultSite {
 			return c.Plugin("secret", "vault", fmt.Sprintf("config { address = %q }", s.vault.URL))
 		},
 	})
+	must(t, os.Chmod(filepath.Dir(s.Dir), 0o755)) // tasks run as nobody, and get their token's absolute path
 	s.connect(s.masters...)
 	says(t, s.apply(`
 		admins = ["operator"]
