@@ -159,7 +159,7 @@ func teamRows(c teamfile.Cluster) cli.Rows {
 	for _, name := range slices.Sorted(maps.Keys(c.Teams.Teams)) {
 		t := listedTeam{name, c.Teams.Teams[name], c.Quotas[c.Teams.Teams[name].Role]}
 		teams = append(teams, t)
-		r.Cells = append(r.Cells, []string{name, cell(t.Members...), cell(t.Role), cell(t.Volumes...), cell(t.Quota.Guarantee.String()), cell(t.Quota.Limit.String())})
+		r.Cells = append(r.Cells, []string{name, cell(slices.Concat(t.Owners, t.Members)...), cell(t.Role), cell(t.Volumes...), cell(t.Quota.Guarantee.String()), cell(t.Quota.Limit.String())})
 	}
 	r.Value = map[string]any{
 		"teams": teams, "admins": append([]string{}, c.Teams.Admins...), "admin_groups": append([]string{}, c.Teams.AdminGroups...),
