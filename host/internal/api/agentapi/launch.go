@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
@@ -192,6 +193,11 @@ func commandLine(c *mesos.CommandInfo) string {
 	words := slices.Clone(c.GetArguments())
 	if c.GetValue() != "" { // it's the program, and the first argument is only its name
 		words = append([]string{c.GetValue()}, words[min(1, len(words)):]...)
+	}
+	if c.GetValue() == jobproto.ReplaceFiles { // the files are secret volumes
+		for n := 3; n < len(words); n += 2 {
+			words[n] = "(content)"
+		}
 	}
 	return audit.Words(words)
 }
