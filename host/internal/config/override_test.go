@@ -105,6 +105,7 @@ func TestEffectiveHasEverySetting(t *testing.T) {
 	got := shownFolder(t, `master { data_dir = "/m" ; rate_limit "a" {} ; tls { cert_file = "/a" ; key_file = "/a" ; ca_file = "/a" } }`,
 		`master { authentication "basic" { credentials_file = "/a" } ; authentication "jwt" { key_file = "/a" } ; authentication "plugin" { name = "a" } }`,
 		`master { authentication "oidc" { issuer = "a" ; client_id = "a" } ; authentication "certificate" { ca_file = "/a" ; revoked_serials = ["0B:AD"] } }`,
+		`master { authentication "shared" { scheduler_key_file = "/a" } }`,
 		`tracing { endpoint = "http://a" } ; plugin "authenticator" "a" {}`,
 		`plugin "allocator" "a" { cgroup {} ; registry {} ; source = "/a" ; version = "1.0.0" ; trusted_keys = ["RWQ`+strings.Repeat("A", 53)+`"] }`)
 	for _, b := range Blocks() {
