@@ -3,10 +3,10 @@ package daemon
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
+	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
 // identityToken is the agent's containerizer.TokenSource.
@@ -18,7 +18,7 @@ func (a *agentDaemon) identityToken(ctx context.Context, r containerizer.TokenRe
 	}
 	token, err := a.client.Token(ctx, link.TokenRequest(r))
 	if errors.Is(err, link.ErrTokenRefused) || errors.Is(err, link.ErrNoTokens) {
-		err = fmt.Errorf("%w: %w", containerizer.ErrTokenRefused, err)
+		err = &sdk.Error{Code: sdk.FailedPrecondition, Err: err}
 	}
 	return containerizer.Token{JWT: token.JWT, Renew: token.Renew}, err
 }

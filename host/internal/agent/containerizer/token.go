@@ -2,14 +2,11 @@ package containerizer
 
 import (
 	"context"
-	"errors"
 	"time"
 )
 
-// ErrTokenRefused is wrapped by errors of a TokenSource that trying again won't change.
-var ErrTokenRefused = errors.New("refused")
-
-// TokenSource asks the master for an identity token, once. It's called from several goroutines.
+// TokenSource asks the master for an identity token, once. A refusal has the code sdk.FailedPrecondition; after other errors, try
+// again. It's called from several goroutines.
 type TokenSource func(ctx context.Context, r TokenRequest) (Token, error)
 
 // TokenRequest says who needs an identity token. If Task is empty, the token is for Executor.

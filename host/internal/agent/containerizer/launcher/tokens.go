@@ -11,6 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/internal/container/tokenfile"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
@@ -96,7 +97,7 @@ func (l *Launcher) awaitToken(ctx context.Context, c *container, audience string
 	var reason error
 	for pause := (backoff.Backoff{First: firstBackoff, Last: lastBackoff}); ; {
 		token, err := l.askForToken(ctx, c, audience)
-		if err == nil || errors.Is(err, containerizer.ErrTokenRefused) {
+		if err == nil || sdk.CodeOf(err) == sdk.FailedPrecondition {
 			return token, err
 		}
 		if reason == nil || ctx.Err() == nil { // an attempt that was cut short says less than the one before
@@ -117,7 +118,7 @@ func (l *Launcher) askForToken(ctx context.Context, c *container, audience strin
 		token, err = l.config.Tokens(ctx, containerizer.TokenRequest{Framework: r.Framework, Task: r.Task, Executor: r.Executor, Audience: audience})
 	}
 	if err != nil {
-		return token, fmt.Errorf("get an identity token for the audience %.100q from the master: %w", audience, err)
+		return token, fmt.Errorf("get an identity token for the audience %.100q: %w", audience, err)
 	}
 	return token, nil
 }
