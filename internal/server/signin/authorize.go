@@ -107,10 +107,7 @@ func (c *Checker) Authorize(ctx context.Context, credentials string, q Question)
 	ctx, cancel := context.WithTimeout(ctx, authorizeTime)
 	defer cancel()
 	header := http.Header{"Content-Type": {"application/json"}, "X-Requested-With": {"mezzo"}}
-	response, err := c.sendAs(ctx, credentials, leader.Request{Method: http.MethodPost, Path: AuthorizePath, Header: header, Body: body})
-	if err == nil {
-		body, err = leader.Read(response)
-	}
+	body, err = c.askLeader(ctx, credentials, leader.Request{Method: http.MethodPost, Path: AuthorizePath, Header: header, Body: body})
 	var answer Answer
 	if err == nil {
 		err = json.Unmarshal(body, &answer)
@@ -122,6 +119,27 @@ func (c *Checker) Authorize(ctx context.Context, credentials string, q Question)
 		return Answer{}, c.undecided(err)
 	}
 	return answer, nil
+}
+
+// askLeader returns the leading master's answer. A follower of version 0.1.0 doesn't redirect a path that it doesn't know, so its 404 says
+// nothing about the leader.
+func (c *Checker) askLeader(ctx context.Context, credentials string, request leader.Request) ([]byte, error) {
+	response, err := c.sendAs(ctx, credentials, request)
+	if err != nil {
+		return nil, err
+	}
+	body, err := leader.Read(response)
+	if !leader.IsStatus(err, http.StatusNotFound) {
+		return body, err
+	}
+	master, unknown := c.leadingMaster(ctx)
+	if unknown != nil || master.Host == response.Request.URL.Host {
+		return nil, err
+	}
+	if response, err = c.Masters.Send(ctx, master, request); err != nil { // sendAs has added the credentials
+		return nil, err
+	}
+	return leader.Read(response)
 }
 
 func (c *Checker) undecided(err error) error {
