@@ -27,6 +27,8 @@ const (
 	askTime = 8 * time.Second
 	// quickTime replaces askTime if the request can go on without an answer. The masters then aren't asked again for outageTime.
 	quickTime, outageTime = time.Second, 5 * time.Second
+	// staleTime is how long an expired answer can still give rights in an outage that the caller's standing doesn't.
+	staleTime = 5 * time.Minute
 	// questionsAtOnce is how many questions of one principal are at the master. Streams have no seats at the gate that would limit them.
 	questionsAtOnce = 4
 	// maxAnswers is how many answers are remembered.
@@ -44,6 +46,8 @@ type Policies struct {
 	epoch     *atomic.Int64
 	// absent is set while the last answer was from a master that has no policies for jobs.
 	absent atomic.Bool
+	// answered counts the masters' answers.
+	answered atomic.Int64
 }
 
 type answerKey [sha256.Size]byte
@@ -54,6 +58,18 @@ type remembered struct {
 
 	until time.Time
 	epoch int64
+}
+
+// inOutage returns what stands in for the answer to a question that nobody can decide now. If the last answer is old, or the teams have
+// changed since, the caller may have lost the rights in it. Then only its denials count.
+func (r remembered) inOutage(q signin.Question, epoch int64) remembered {
+	switch {
+	case r.until.IsZero():
+		r.Answer = noRules(q)
+	case r.epoch != epoch || time.Since(r.until) > staleTime:
+		r.GovernsJobs = false
+	}
+	return remembered{r.Answer, time.Now().Add(outageTime), epoch}
 }
 
 // NewPolicies returns Policies that know no answers yet. Answers expire when epoch changes, as it must when the teams do.
@@ -82,7 +98,8 @@ func (p *Policies) ask(ctx context.Context, c Caller, q signin.Question) (signin
 }
 
 func (p *Policies) askInTurn(ctx context.Context, c Caller, q signin.Question, key answerKey, cacheable bool) (signin.Answer, error) {
-	optional, patience := isEssential(q) || p.absent.Load(), askTime
+	absent, answered := p.absent.Load(), p.answered.Load()
+	optional, patience := isEssential(q) || absent, askTime
 	if optional {
 		ctx, patience = context.WithoutCancel(ctx), quickTime // a client must not be able to fake an outage by hanging up
 	}
@@ -105,10 +122,10 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q signin.Question, k
 		next = remembered{answer, time.Now().Add(min(freshTime, time.Duration(answer.CacheSeconds*float64(time.Second)))), epoch}
 	case !optional || isAboutCaller(err):
 		return answer, undecided(err)
-	case next.until.IsZero():
-		next = remembered{noRules(q), time.Now().Add(outageTime), epoch}
+	case !absent && p.answered.Load() != answered: // it's no outage: the question may only have waited behind the caller's others
+		return answer, fmt.Errorf("%w: the master is too busy to ask the policies about this request; try again", job.ErrUnavailable)
 	default:
-		next = remembered{next.Answer, time.Now().Add(outageTime), epoch}
+		next = next.inOutage(q, epoch)
 	}
 	if cacheable {
 		p.answers.Add(key, next)
@@ -123,6 +140,7 @@ func (p *Policies) askMaster(ctx context.Context, c Caller, q signin.Question) (
 	}
 	if err == nil {
 		p.absent.Store(!hasPolicies(answer))
+		p.answered.Add(1)
 	}
 	return answer, err
 }
