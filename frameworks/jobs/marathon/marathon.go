@@ -202,12 +202,7 @@ func (c *call) serveRead(handle func(*call) (any, error)) (any, error) {
 
 // serveChange lets outsiders try, because a rule may allow them to create their first app.
 func (c *call) serveChange(handle func(*call) (any, error)) (any, error) {
-	if c.guard.IsOutsider() {
-		c.visiting.Lock()
-		defer c.visiting.Unlock()
-	}
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	defer c.lockWriting()()
 	view, err := c.look()
 	if err != nil {
 		return nil, err
@@ -223,6 +218,27 @@ func (c *call) serveChange(handle func(*call) (any, error)) (any, error) {
 		c.guard.RecordHidden(c.request.Context(), view, c.id[1:])
 	}
 	return nil, err
+}
+
+// outsiderTime is how long an outsider's change can keep those of the team waiting.
+const outsiderTime = 500 * time.Millisecond
+
+// lockWriting waits for the call's turn to change apps. An outsider loses its turn after outsiderTime: its questions wait behind all others
+// that it has sent to the master, so it could make them take seconds. The core still refuses a change whose apps have changed meanwhile.
+func (c *call) lockWriting() (unlock func()) {
+	if !c.guard.IsOutsider() {
+		c.writing.Lock()
+		return c.writing.Unlock
+	}
+	c.visiting.Lock()
+	c.writing.Lock()
+	leave := sync.OnceFunc(c.writing.Unlock)
+	late := time.AfterFunc(outsiderTime, leave)
+	return func() {
+		late.Stop()
+		leave()
+		c.visiting.Unlock()
+	}
 }
 
 func (*call) ping() (any, error) { return "pong", nil }
