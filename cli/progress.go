@@ -48,7 +48,9 @@ func addProgress(c *cobra.Command) {
 			cmd.SetOut(afterProgress{out, stop})
 			cmd.SetErr(afterProgress{messages, stop})
 		}
-		cmd.SetContext(context.WithValue(cmd.Context(), messagesKey{}, cmd.ErrOrStderr()))
+		if ctx := cmd.Context(); ctx != nil { // a command has none when its help runs it
+			cmd.SetContext(context.WithValue(ctx, messagesKey{}, cmd.ErrOrStderr()))
+		}
 		return run(cmd, a)
 	}
 }
