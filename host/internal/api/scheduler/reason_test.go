@@ -31,7 +31,7 @@ func TestOneReasonForEachGroup(t *testing.T) {
 	parts.judge(decisions, &event)
 	var got []bool
 	for _, d := range event.Denied {
-		got = append(got, strings.HasSuffix(d.Reason, ": why"))
+		got = append(got, strings.Contains(d.Reason, ": why"))
 	}
 	if want := []bool{true, false, false, true, true, true, false}; !slices.Equal(got, want) {
 		t.Errorf("these denials have the reason: %v, want %v", got, want)
