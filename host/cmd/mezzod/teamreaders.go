@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
@@ -18,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// teamSpreadTime is how long `mezzo team apply` waits for the job schedulers to get a change.
+// teamSpreadTime is how long `mezzo team apply` waits for the authorizer, and then for the job schedulers, to get a change.
 const teamSpreadTime = 10 * time.Second
 
 // teamReaders are the authorizer and the job schedulers, which must read the shared teams for those to have an effect.
@@ -27,6 +28,7 @@ type teamReaders struct {
 	recovering bool
 	// authorizer is the leading master's, if it has one and says so.
 	authorizer *plugin.Status
+	master     *client.Client
 
 	schedulers group.Client
 	apis       []string
@@ -39,7 +41,7 @@ func (c *teamCluster) findReaders(ctx context.Context) *teamReaders {
 	if c.api == nil {
 		return &teamReaders{recovering: true, err: errors.New("the job scheduler doesn't accept --recover")}
 	}
-	r := &teamReaders{schedulers: group.Client{Login: c.documents.Masters}}
+	r := &teamReaders{master: c.api, schedulers: group.Client{Login: c.documents.Masters}}
 	var plugins []plugin.Status
 	_ = c.api.GetJSON(ctx, nil, "/plugins", &plugins) // it's only for a warning
 	if at := slices.IndexFunc(plugins, func(p plugin.Status) bool { return p.Policies != nil }); at >= 0 {
@@ -104,8 +106,27 @@ func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []
 	return nil, nil, err
 }
 
+// awaitAuthorizer waits until the leader's authorizer has loaded the changed teams. It decides about jobs, so until then a former member
+// can still use them, and a new viewer can't.
+func (r *teamReaders) awaitAuthorizer(ctx context.Context) {
+	if r.authorizer == nil || !r.authorizer.Policies.SharedTeams || r.authorizer.Policies.Loaded.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, teamSpreadTime)
+	defer cancel()
+	for {
+		_, now, err := clusterAuthorizer(ctx, r.master)
+		if err != nil || !now.Loaded.Equal(r.authorizer.Policies.Loaded) || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
+			return
+		}
+	}
+}
+
 // await waits until the running schedulers have a revision of the teams, so that the next command can use them. It returns those that don't.
 func (r *teamReaders) await(ctx context.Context, revision string) (late []string) {
+	if revision != "" {
+		r.awaitAuthorizer(ctx)
+	}
 	if revision == "" || r.err != nil {
 		return nil
 	}

@@ -50,6 +50,8 @@ type Policies struct {
 	SharedTeams bool   `json:"shared_teams"`
 	// Jobs is an authorizer.JobRules.
 	Jobs string `json:"jobs"`
+	// Loaded also changes when the authorizer starts to use other shared teams.
+	Loaded time.Time `json:"loaded,omitzero"`
 }
 
 // List returns the status of all plugins, in the order in which Start got them.

@@ -41,7 +41,7 @@ func (p *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	for i := range all {
 		if all[i].Kind == "authorizer" && revision.ID != "" {
 			all[i].Policies = &plugin.Policies{
-				Revision: revision.ID, Shared: revision.SharedPolicies, SharedTeams: revision.SharedTeams, Jobs: string(revision.Jobs),
+				Revision: revision.ID, Shared: revision.SharedPolicies, SharedTeams: revision.SharedTeams, Jobs: string(revision.Jobs), Loaded: revision.Loaded,
 			}
 		}
 	}
