@@ -18,7 +18,9 @@ func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 	t.Parallel()
 	leading := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := origin.CookieName(origin.SessionCookie, r.Host, true)
-		if r.Method == http.MethodPost {
+		if r.URL.Path == signin.AuthorizePath {
+			fmt.Fprint(w, `{"filter": {"op": "true"}}`)
+		} else if r.Method == http.MethodPost {
 			http.SetCookie(w, &http.Cookie{Name: name, Value: "ID", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 		} else if c, err := r.Cookie(name); err == nil && c.Value == "ID" {
 			fmt.Fprint(w, `{"principal": "alice"}`)

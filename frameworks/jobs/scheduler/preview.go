@@ -18,11 +18,14 @@ const firstPreviewPort = 31000
 func (t *Team) FrameworkInfo() *mesos.FrameworkInfo { return t.frameworkInfo() }
 
 // Preview returns the tasks of one instance of a version, so that the policies can be asked about them. There is at least one. They have no
-// agent, and no values of secrets. The executor is nil unless they are a pod.
+// agent, and placeholders for secrets. The executor is nil unless they are a pod.
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
-	l.Version.Secrets = nil
 	task := &v.Spec.Task
+	l.Version.Secrets = map[string][]byte{}
+	for _, s := range task.AllSecrets() {
+		l.Version.Secrets[s.Name] = []byte("{}") // a task isn't valid without a value, and a secret for an image must be JSON
+	}
 	for n, p := range task.Ports {
 		l.Instance.Ports = append(l.Instance.Ports, job.BoundPort{Name: p.Name, Number: cmp.Or(p.Static, firstPreviewPort+n), Protocol: p.Protocol})
 	}

@@ -91,7 +91,7 @@ func TestLongNamesOfSecretsAreRefused(t *testing.T) {
 		{name + "a", "x", job.ErrInvalid},
 		{name + "a", "", nil}, // an earlier release may have stored it
 	} {
-		if err := normalize(t.Context(), &job.Submission{Secrets: map[string][]byte{c.name: []byte(c.value)}}); !errors.Is(err, c.want) {
+		if err := Normalize(t.Context(), &job.Submission{Secrets: map[string][]byte{c.name: []byte(c.value)}}); !errors.Is(err, c.want) {
 			t.Errorf("a name of %d bytes with the value %q: got %v, want %v", len(c.name), c.value, err, c.want)
 		}
 	}
@@ -124,7 +124,7 @@ func TestLineBreaksInSecretsTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	var s job.Submission
 	must(t, json.Unmarshal([]byte(`{"secrets":{"a":"YQ==`+strings.Repeat(`\n`, 10_000)+`"}}`), &s))
-	must(t, normalize(t.Context(), &s))
+	must(t, Normalize(t.Context(), &s))
 	if got := s.Secrets["a"]; string(got) != "a" || cap(got) > 16 {
 		t.Errorf("got %q with room for %d bytes", got, cap(got))
 	}
@@ -135,7 +135,7 @@ func TestJobsAreNotCheckedAfterAHangUp(t *testing.T) {
 	ctx, hangUp := context.WithCancel(t.Context())
 	hangUp()
 	valid := job.Spec{Name: "web", Task: job.Task{Command: "true"}}
-	if err := normalize(ctx, &job.Submission{Jobs: []job.Spec{valid, {Name: "Invalid"}}}); !errors.Is(err, context.Canceled) {
+	if err := Normalize(ctx, &job.Submission{Jobs: []job.Spec{valid, {Name: "Invalid"}}}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want it to stop after the first job", err)
 	}
 }
