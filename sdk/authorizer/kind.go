@@ -206,7 +206,7 @@ var kinds = []KindInfo{
 		{Name: "count", Type: FieldNumber, Doc: "how many instances it has, or would have"},
 		texts("users", "the users that its task and the containers of its pod name"),
 		texts("commands", "the command lines of its task, its containers and its checks; arguments are joined with spaces"),
-		texts("secrets", "the names of the team's secrets that it uses"),
+		texts("secrets", "the names of the team's secrets that it uses; those from a secret plugin, such as Vault's, begin with plugin:"),
 		texts("audiences", "the audiences of the tokens that it asks for"),
 		object("task", TaskKind, "what each instance asks for, as far as the job says it; it has no ID, agent or framework"),
 	}},

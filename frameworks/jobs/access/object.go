@@ -150,12 +150,13 @@ func commandsOf(t *job.Task) []string {
 	return slices.DeleteFunc(all, func(command string) bool { return command == "" })
 }
 
-// secretsOf returns the names of the team's secrets that a task uses.
+// secretsOf returns the names of the secrets that a task uses. Those from the agent's secret plugin get a prefix.
 func secretsOf(t *job.Task) (names []string) {
 	for _, s := range t.AllSecrets() {
-		if !s.Plugin {
-			names = append(names, s.Name)
+		if s.Plugin {
+			s.Name = "plugin:" + s.Name
 		}
+		names = append(names, s.Name)
 	}
 	return distinct(names)
 }
