@@ -99,7 +99,7 @@ var plantedBugs = []planted{
 	},
 	{
 		"an agent is unreachable before the registry knows it", "master/liveness.go",
-		"at := m.now.Wall\n\tm.changeAgent(", "at := m.now.Wall\n\tm.becomeUnreachable(id, at)\n\tm.changeAgent(",
+		"m.changeAgent(id, mark,", "m.becomeUnreachable(id, at)\n\tm.changeAgent(id, mark,",
 	},
 	{
 		"ends that aren't acknowledged are forgotten with their agent", "master/agents.go",

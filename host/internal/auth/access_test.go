@@ -249,6 +249,7 @@ func TestObjectsHaveTheDocumentedFields(t *testing.T) {
 		Seccomp:               &mesos.SeccompInfo{Unconfined: proto.Bool(true)},
 		IpcMode:               mesos.LinuxInfo_SHARE_PARENT.Enum(), SharePidNamespace: proto.Bool(true),
 	}, RlimitInfo: &mesos.RLimitInfo{Rlimits: []*mesos.RLimitInfo_RLimit{{Type: mesos.RLimitInfo_RLimit_RLMT_MEMLOCK.Enum()}}}}
+	volumes.NetworkInfos = []*mesos.NetworkInfo{{Name: new("calico"), Labels: l}}
 	persistent := &mesos.Resource_DiskInfo{Persistence: &mesos.Resource_DiskInfo_Persistence{}}
 	system, err := resource.ParseAttributes("os:linux;os_version:debian-12")
 	if err != nil {
