@@ -27,12 +27,12 @@ func goTool(t *testing.T, dir string, args ...string) string {
 func TestContractsArePlainGo(t *testing.T) {
 	t.Parallel()
 	for pkg, allowed := range map[string][]string{
-		".": nil, "./resource": nil, "./authorizer": nil, "./proto/handshake": nil,
+		".": {module + "/document"}, "./document": nil, "./resource": nil, "./authorizer": nil, "./proto/handshake": nil,
 		"./allocator": {module + "/resource"}, "./isolator": {module + "/resource"},
 	} {
-		for _, dep := range strings.Fields(goTool(t, ".", "list", "-deps", pkg)) {
+		for _, dep := range strings.Fields(goTool(t, ".", "list", "-deps", "-f", "{{if not .Standard}}{{.ImportPath}}{{end}}", pkg)) {
 			own := dep == module || dep == module+strings.TrimPrefix(pkg, ".")
-			if strings.Contains(dep, ".") && !own && !slices.Contains(allowed, dep) {
+			if !own && !slices.Contains(allowed, dep) {
 				t.Errorf("%s imports %s", pkg, dep)
 			}
 		}

@@ -136,6 +136,7 @@ var badPlugins = []badPlugin{
 	{"hook", "single", "concurrent calls", ""},
 	{"secret", "lies", "unknown secret", "has a value"},
 	{"secret", "escapes", "hostile references", "returns OK"},
+	{"secret", "nameless", "audience", "without white space"},
 	{"secret", "single", "concurrent calls", ""},
 	{"authenticator", "lies", "wrong credentials", `accepted as "root"`},
 	{"authenticator", "tells", "wrong credentials", "printed the credentials"},

@@ -101,7 +101,7 @@
 //	changes     gives the agent other attributes each time (hooks)
 //	idle        has no points, which is allowed, and creates the file "started" (hooks)
 //	escapes     reads files outside its folder (secrets)
-//	nameless    has a scheme without a name (authenticators)
+//	nameless    has a scheme without a name (authenticators), or a blank audience (secrets)
 //	tells       logs credentials (authenticators)
 //	quotes      quotes credentials when it rejects them (authenticators)
 package main

@@ -61,6 +61,13 @@ func (s *small) Resolve(_ context.Context, r secret.ResolveRequest) ([]byte, err
 	return nil, sdk.Errorf(sdk.NotFound, "no such secret")
 }
 
+func (s *small) Audience() string {
+	if s.mode == "nameless" {
+		return " "
+	}
+	return ""
+}
+
 func (s *small) Scheme() authenticator.Scheme {
 	if s.mode == "nameless" {
 		return authenticator.Scheme{}
