@@ -16,7 +16,7 @@ import (
 // Path is the masters' endpoint for documents. A GET lists them, a GET of Path/OWNER/NAME returns one, and a POST changes some.
 const Path = "/documents"
 
-// PoliciesHeader, in the answer to a GET of Path, has the revision of the policies that the leader uses.
+// PoliciesHeader has the revision of the policies that the leader uses, in the answer to a GET of Path.
 const PoliciesHeader = "Mezzo-Policies"
 
 // WriteRequest is the body of a POST to Path.
