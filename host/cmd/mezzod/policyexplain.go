@@ -39,7 +39,7 @@ For the job scheduler's actions, there are --team, --job and --membership.
 Exit codes: 0 success, 1 failure (or request denied, with --fail-denied), 2 invalid usage.`,
 		Example: `  mezzo policy explain ./policies --principal web --action register_framework --role eng/web
   mezzo policy explain --config /etc/mezzo/master.hcl --principal web --action run_task --user root
-  mezzo policy explain ./policies --principal ci --action scale_job --team web --job shop --set count=20
+  mezzo policy explain ./policies --principal ci --action scale_job --team web --job shop
   mezzo policy explain ./policies --action view_task --object '{"labels": {"tier": "gold"}}'`,
 		RunE: func(cmd *cobra.Command, paths []string) error {
 			r, err := q.request(cmd.InOrStdin())
