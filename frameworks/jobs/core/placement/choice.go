@@ -29,9 +29,12 @@ func (p *Placer) cost(at *Candidate) int64 {
 	return cost
 }
 
-func (p *Placer) prefers(a, b *Candidate) bool {
-	order := cmp.Or(cmp.Compare(a.Suspicion, b.Suspicion), cmp.Compare(p.cost(a), p.cost(b)))
-	return order < 0 || order == 0 && !p.gang && a.Room.Amounts[0] > b.Room.Amounts[0]
+// prefers reports whether a is better than b. It gets their costs, because it's called for each pair of an instance and a candidate.
+func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
+	if a.Suspicion != b.Suspicion {
+		return a.Suspicion < b.Suspicion
+	}
+	return costA < costB || costA == costB && !p.gang && a.Room.Amounts[0] > b.Room.Amounts[0]
 }
 
 // objector returns a tally that doesn't admit another instance at a candidate, or nil.
@@ -52,12 +55,13 @@ func (p *Placer) bestOf(among []*Candidate, allowed func(*Candidate) bool) (best
 	if !p.allowance.Admits("", p.need) {
 		return nil
 	}
+	var bestCost int64
 	for _, at := range among {
 		if at.full || p.system && *at.own > 0 || p.objector(at) != nil || len(p.claims) > 0 && !allowed(at) {
 			continue
 		}
-		if best == nil || p.prefers(at, best) {
-			best = at
+		if cost := p.cost(at); best == nil || p.prefers(at, best, cost, bestCost) {
+			best, bestCost = at, cost
 		}
 	}
 	return best
