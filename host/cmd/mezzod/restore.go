@@ -54,6 +54,9 @@ func (f restoreFlags) restore(cmd *cobra.Command, file, path string) error {
 	if err != nil {
 		return err
 	}
+	if err := daemon.MakeDataDir(conf.DataDir); err != nil { // before anything is read from it
+		return err
+	}
 	backup, err := decodeBackup(os.ReadFile(path))
 	if err != nil {
 		return fmt.Errorf("read backup %s: %w", path, err)
