@@ -54,8 +54,10 @@ func (f restoreFlags) restore(cmd *cobra.Command, file, path string) error {
 	if err != nil {
 		return err
 	}
-	if err := daemon.MakeDataDir(conf.DataDir); err != nil { // before anything is read from it
-		return err
+	if _, err := os.Stat(conf.DataDir); err == nil { // a refused restore must not create it
+		if err := daemon.MakeDataDir(conf.DataDir); err != nil { // this checks its owner, before anything is read from it
+			return err
+		}
 	}
 	backup, err := decodeBackup(os.ReadFile(path))
 	if err != nil {
