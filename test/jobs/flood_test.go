@@ -26,7 +26,7 @@ import (
 // never answers a subscription, so they stay without any agents.
 func withInstances(t *testing.T, counts ...int) victim {
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/authorize" {
+		if r.URL.Path == "/authorize" || r.URL.Path == "/" {
 			http.NotFound(w, r)
 			return
 		}
