@@ -15,6 +15,9 @@ type Caller struct {
 
 	// Credentials is the value of the request's Authorization header.
 	Credentials string
+
+	// team is the team that the request is for, if any.
+	team string
 }
 
 // Name returns the caller's name for messages.

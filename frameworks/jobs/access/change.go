@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
@@ -237,7 +238,9 @@ func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) [
 	steps := []step{s}
 	if back.OldSecrets {
 		for _, secret := range secretsOf(&earlier.Spec.Task) {
-			steps = append(steps, t.onSecret(opRestoreSecret, secret))
+			if !strings.HasPrefix(secret, pluginSecret) { // the scheduler has no old values of those
+				steps = append(steps, t.onSecret(opRestoreSecret, secret))
+			}
 		}
 	}
 	return steps

@@ -150,11 +150,14 @@ func commandsOf(t *job.Task) []string {
 	return slices.DeleteFunc(all, func(command string) bool { return command == "" })
 }
 
-// secretsOf returns the names of the secrets that a task uses. Those from the agent's secret plugin get a prefix.
+// pluginSecret begins the names of secrets that come from an agent's secret plugin.
+const pluginSecret = "plugin:"
+
+// secretsOf returns the names of the secrets that a task uses.
 func secretsOf(t *job.Task) (names []string) {
 	for _, s := range t.AllSecrets() {
 		if s.Plugin {
-			s.Name = "plugin:" + s.Name
+			s.Name = pluginSecret + s.Name
 		}
 		names = append(names, s.Name)
 	}

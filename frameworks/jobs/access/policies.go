@@ -29,7 +29,7 @@ const (
 	quickTime, outageTime = time.Second, 5 * time.Second
 	// staleTime is how long an expired answer can still give rights in an outage that the caller's standing doesn't.
 	staleTime = 5 * time.Minute
-	// questionsAtOnce is how many questions of one principal are at the master. Streams have no seats at the gate that would limit them.
+	// questionsAtOnce is how many questions of one principal about one team are at the master. Streams have no seats at the gate that would limit them.
 	questionsAtOnce = 4
 	// maxAnswers is how many answers are remembered.
 	maxAnswers = 2000
@@ -41,7 +41,7 @@ type Authorize func(ctx context.Context, credentials string, q signin.Question) 
 // Policies asks the cluster's policies. It's safe for concurrent use.
 type Policies struct {
 	authorize Authorize
-	turns     turn.Lines // by principal
+	turns     turn.Lines // by team and principal, because all teams have the same principal in a cluster without logins
 	answers   *lru.Cache[answerKey, remembered]
 	epoch     *atomic.Int64
 	// absent is set while the last answer was from a master that has no policies for jobs.
@@ -105,7 +105,7 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q signin.Question, k
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	done, err := p.turns.Take(ctx, c.Principal, questionsAtOnce)
+	done, err := p.turns.Take(ctx, c.team+" "+c.Principal, questionsAtOnce)
 	if err == nil {
 		defer done()
 	}

@@ -32,6 +32,7 @@ type Team struct {
 
 // Team returns a team for a caller. outside says that the caller doesn't belong to it, and what to do about that.
 func (p *Policies) Team(t *scheduler.Team, c Caller, s Standing, outside string) *Team {
+	c.team = t.Name
 	return &Team{team: t, caller: c, standing: s, policies: p, outside: outside}
 }
 
