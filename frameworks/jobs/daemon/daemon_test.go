@@ -28,6 +28,7 @@ func fakeMaster(t *testing.T) string {
 // teamsOf returns the teams of a configuration, without a store.
 func teamsOf(t *testing.T, c *Config) *teams {
 	t.Helper()
+	c.DataDir = t.TempDir() // for the audit files
 	shared, err := c.openDocuments()
 	if err != nil {
 		t.Fatal(err)
