@@ -103,8 +103,8 @@ func checkCount(source *replica.Replica, changes []document.Change) error {
 // deleteAtOnce is how many entries DeleteEntries deletes in one write.
 const deleteAtOnce = 100
 
-// DeleteEntries deletes the entries of the agents that aren't in the cluster. It calls members, unless there are no entries, for a function that
-// reports whether an agent is. That happens after it has read the entries, so an agent that has just joined keeps its own.
+// DeleteEntries deletes the entries of the agents that aren't in the cluster. members returns a function that reports whether an agent
+// is in the cluster. DeleteEntries calls it only after it has read the entries, so that an agent that has just joined keeps its entry.
 func DeleteEntries(ctx context.Context, documents *replica.Replica, members func() (func(agent string) bool, error)) error {
 	prefix := document.AgentEntry("")
 	entries, _, _ := documents.Since(0, func(key document.Key) bool {

@@ -106,7 +106,7 @@ func (s *Subscriber) report() {
 	}
 }
 
-// resubscribe needs s.mu. From now on, pieces are dropped until the master answers, so the copy stays as the subscription describes it.
+// resubscribe needs s.mu. The agent then drops pieces until the master answers, so that its copy still matches what it told the master.
 func (s *Subscriber) resubscribe() {
 	s.wanted++
 	s.arriving = document.Update{}
