@@ -1,0 +1,39 @@
+// Package clusternet has the names by which frameworks, policies and the plugin isolator-cluster speak of the network cluster.
+//
+// It imports only the standard library.
+package clusternet
+
+// Name is the network's name.
+const Name = "cluster"
+
+// Attribute is the attribute of agents that have the network. Its value is "true".
+const Attribute = "mezzo.network.cluster"
+
+// The labels that a task can give the network. Containers of the same principal reach each other without any.
+const (
+	// ExposeLabel opens ports of the container to other principals. See ParseExposures.
+	ExposeLabel = "mezzo.expose"
+	// RoutedLabel lists the container's TCP ports that front doors reach, such as "80,8080".
+	RoutedLabel = "mezzo.routed"
+	// FrontDoorLabel makes the container a front door. It lists the machine's TCP ports that lead to it, as in "80:8080,443:8443".
+	FrontDoorLabel = "mezzo.front_door"
+)
+
+// Everybody is the principal of an Exposure to all containers.
+const Everybody = "*"
+
+// Exposure opens a port of a container to the containers of another principal.
+type Exposure struct {
+	Port uint16
+	// Protocol is "tcp" or "udp".
+	Protocol  string
+	Principal string
+}
+
+// Forward leads a port of the machine to a port of a container.
+type Forward struct {
+	MachinePort   uint16
+	ContainerPort uint16
+	// Protocol is "tcp" or "udp".
+	Protocol string
+}

@@ -1,0 +1,59 @@
+// Package lease has the shared documents of the network cluster. Each agent says in its Request what it needs, and the plugin of
+// the leading master answers with a Lease. Agents believe only leases, because no agent can write one.
+//
+// It imports only the SDK.
+package lease
+
+import "net/netip"
+
+// NetworkName is the name of the document with the Network.
+const NetworkName = "network"
+
+// Name returns the name of the document with an agent's Lease.
+func Name(agentID string) string { return "leases/" + agentID }
+
+// Network is what all agents must agree on.
+type Network struct {
+	// Range has all blocks.
+	Range netip.Prefix `json:"range"`
+}
+
+// Group is a set of containers that reach each other.
+type Group struct {
+	// Principal is that of the containers' framework. It's empty for frameworks without one.
+	Principal string `json:"principal,omitempty"`
+	// Kind is empty for ordinary containers.
+	Kind Kind `json:"kind,omitempty"`
+}
+
+// Kind says what a group's containers reach, besides each other.
+type Kind string
+
+// FrontDoor containers reach the routed ports of all others.
+const FrontDoor Kind = "front_door"
+
+// Block is a part of the range that belongs to one group on one agent, until that agent has left or is gone.
+type Block struct {
+	Group
+
+	Prefix netip.Prefix `json:"prefix"`
+}
+
+// Lease is what the masters have given to an agent.
+type Lease struct {
+	// PublicKey is the agent's key for WireGuard, in base64, and Endpoint is where it listens.
+	PublicKey string         `json:"public_key"`
+	Endpoint  netip.AddrPort `json:"endpoint"`
+	Blocks    []Block        `json:"blocks,omitempty"`
+	// Refusal says why the agent hasn't got all that it has asked for.
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// View is what an agent knows of the network. Nobody may modify it.
+type View struct {
+	Network Network
+	// Own is this agent's lease. It's empty until the masters have answered.
+	Own Lease
+	// Peers has the other agents' leases, by agent ID.
+	Peers map[string]Lease
+}
