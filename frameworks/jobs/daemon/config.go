@@ -70,6 +70,9 @@ type Config struct {
 	TaskDNSListen string `hcl:"task_dns_listen,optional"`
 	// DNSDomain is the domain of the jobs' names.
 	DNSDomain string `hcl:"dns_domain,optional"`
+	// DefaultNetwork is the network of new jobs that have an image and no `networks`, such as "cluster". Without it, they use their agents'
+	// network. Jobs that already exist stay where they are.
+	DefaultNetwork string `hcl:"default_network,optional"`
 
 	// RaftListen is the host:port for other schedulers.
 	RaftListen string `hcl:"raft_listen,optional"`
