@@ -22,6 +22,12 @@ const (
 // Everybody is the principal of an Exposure to all containers.
 const Everybody = "*"
 
+// The protocols whose ports can be exposed and forwarded.
+const (
+	TCP = "tcp"
+	UDP = "udp"
+)
+
 // Exposure opens a port of a container to the containers of another principal.
 type Exposure struct {
 	Port uint16

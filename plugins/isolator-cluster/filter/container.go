@@ -1,0 +1,39 @@
+package filter
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"net/netip"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+)
+
+// The agents of one machine route to each other's containers, so each agent knows the others' devices by these prefixes.
+const (
+	// VethPrefix starts the name of every veth on the machine's side.
+	VethPrefix = "mzc"
+	// TunnelPrefix starts the name of every WireGuard device.
+	TunnelPrefix = "mzw"
+)
+
+// VethName returns the name that the machine's side of a container's veth must have.
+func VethName(instance string, address netip.Addr) string {
+	return InstanceVethPrefix(instance) + hex.EncodeToString(address.AsSlice())
+}
+
+// InstanceVethPrefix starts the names of one agent's veths.
+func InstanceVethPrefix(instance string) string {
+	sum := sha256.Sum256([]byte(instance))
+	return VethPrefix + hex.EncodeToString(sum[:2])
+}
+
+// Container is what the filter must know of a container. Its group is that of the block with its address.
+type Container struct {
+	Address netip.Addr
+	Labels  clusternet.Labels
+	// Forwards are the task's port mappings.
+	Forwards []clusternet.Forward
+	// Created decides which front door gets a port that several ask for: the newest.
+	Created time.Time
+}
