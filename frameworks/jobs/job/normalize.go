@@ -107,6 +107,8 @@ func (s *Spec) normalize(p *problems) {
 	}
 	s.normalizeQueue(p)
 	s.normalizeParameters(p)
+	s.normalizeRoutes(p)
+	s.normalizeFrontDoor(p)
 	t.normalize(p)
 	s.Update.normalize(p, s.Type)
 	s.Restart.normalize(p, s.Type)

@@ -61,6 +61,8 @@ type Spec struct {
 	Affinities []Constraint `json:"affinity,omitempty" hcl:"affinity,block"`
 	// Spread names attributes, such as "rack". The instances are spread evenly over their values, as far as there is room.
 	Spread []string `json:"spread,omitempty" hcl:"spread,optional"`
+	// Routes bring requests from outside the cluster to the job, through the front door. See docs/front-door.md.
+	Routes []Route `json:"route,omitempty" hcl:"route,block"`
 	// Update says how instances are replaced.
 	Update *Update `json:"update,omitempty" hcl:"update,block"`
 	// Restart says what happens when instances fail.
@@ -147,6 +149,11 @@ type Task struct {
 
 	// Ports are the ports of the agent that each instance gets.
 	Ports []Port `json:"port,omitempty" hcl:"port,block"`
+	// Routed has the Route.Port of each route, sorted and without repeats. Normalize sets it, so that a route to another port replaces
+	// the instances, and other changes of routes don't.
+	Routed []string `json:"routed,omitempty"`
+	// FrontDoor makes the task a front door, which serves the routes of all teams. By default, only administrators may do that.
+	FrontDoor *FrontDoor `json:"front_door,omitempty" hcl:"front_door,block"`
 	// Fetch downloads a file into the sandbox.
 	Fetch []Fetch `json:"fetch,omitempty" hcl:"fetch,block"`
 	// Volumes are mounted at their paths.

@@ -1,0 +1,183 @@
+package job
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/idna"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+)
+
+// The values of Route.TLS.
+const (
+	TLSACME   = "acme"
+	TLSSecret = "secret"
+	TLSNone   = "none"
+)
+
+// Route brings the requests for a host and a path to a port of the job's ready instances.
+type Route struct {
+	// Host is the name that clients ask for, such as "shop.example.com". It's stored in lowercase ASCII, without a dot at the end.
+	Host string `json:"host" hcl:"host"`
+	// Path limits the route to a path and everything below it: "/api" matches /api and /api/cart, but not /apix. The longest path wins,
+	// and the service gets the whole path. By default, it's "/".
+	Path string `json:"path,omitempty" hcl:"path,optional"`
+	// Port is the name of one of the task's ports, or the number of a port in its container. By default, it's the task's first port.
+	Port string `json:"port,omitempty" hcl:"port,optional"`
+	// TLS says where the host's certificate comes from: "acme", "secret" or "none". By default, it's "secret" if there is a `secret`,
+	// and otherwise "acme". If the operator hasn't set up ACME, that is the same as "none".
+	TLS string `json:"tls,omitempty" hcl:"tls,optional"`
+	// Secret names the team's secret that has the certificate, its chain and its private key, in PEM.
+	Secret string `json:"secret,omitempty" hcl:"secret,optional"`
+}
+
+// String returns the host and the path, as in shop.example.com/api.
+func (r Route) String() string { return r.Host + r.Path }
+
+const (
+	maxHost      = 253
+	maxRoutePath = 256
+)
+
+// Hosts and paths go into the proxy's files, so they have no character that means anything there.
+var (
+	// The last label begins with a letter, which rules out IP addresses.
+	routeHost = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	routePath = regexp.MustCompile(`^(/[A-Za-z0-9._~-]+)+$`)
+)
+
+// Valid reports whether the host and the path are as Normalize leaves them.
+func (r Route) Valid() bool { return validHost(r.Host) && validPath(r.Path) }
+
+func validHost(host string) bool { return len(host) <= maxHost && routeHost.MatchString(host) }
+
+func validPath(path string) bool {
+	dotted := strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../")
+	return path == "/" || len(path) <= maxRoutePath && routePath.MatchString(path) && !dotted
+}
+
+// RoutedPort returns the port in an instance's container that a Route.Port means, or 0.
+func (t *Task) RoutedPort(port string, i *Instance) int {
+	n := t.PortIndex(port)
+	if n < 0 {
+		return portNumber(port)
+	}
+	if n >= len(i.Ports) {
+		return t.Ports[n].To
+	}
+	return cmp.Or(t.Ports[n].To, i.Ports[n].Number)
+}
+
+// portNumber returns 0 for a text that isn't the number of a port.
+func portNumber(text string) int {
+	number, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return 0
+	}
+	return int(number)
+}
+
+func (s *Spec) normalizeRoutes(p *problems) {
+	t := &s.Task
+	t.Routed = nil
+	if len(s.Routes) == 0 {
+		return
+	}
+	if len(s.Routes) > maxBlocks {
+		p.require(false, "there can be at most %d routes", maxBlocks)
+		return
+	}
+	p.require(s.Type != Batch, "only services and system jobs can have routes")
+	p.require(len(t.Containers) == 0, "a pod can't have routes")
+	t.joinCluster(p, "a job with a route")
+	seen := map[string]bool{}
+	for n := range s.Routes {
+		r := &s.Routes[n]
+		r.normalizeAddress(p)
+		r.normalizePort(p, t)
+		r.normalizeTLS(p)
+		p.require(!seen[r.String()], "there are two routes for %.300q", r.String())
+		seen[r.String()] = true
+		t.Routed = append(t.Routed, r.Port)
+	}
+	slices.Sort(t.Routed)
+	t.Routed = slices.Compact(t.Routed)
+}
+
+// joinCluster makes the network cluster the task's default, and refuses any other.
+func (t *Task) joinCluster(p *problems, what string) {
+	if len(t.Networks) == 0 {
+		t.Networks = []string{clusternet.Name}
+	}
+	p.require(slices.Equal(t.Networks, []string{clusternet.Name}), "%s runs on the network %q; remove networks", what, clusternet.Name)
+}
+
+func (r *Route) normalizeAddress(p *problems) {
+	host, err := idna.Lookup.ToASCII(r.Host)
+	host = strings.TrimSuffix(host, ".")
+	if err == nil && validHost(host) {
+		r.Host = host
+	} else {
+		p.require(false, `route.host must be a name such as "shop.example.com", without a scheme, a port or a wildcard, not %.80q`, r.Host)
+	}
+	if r.Path != "//" {
+		r.Path = cmp.Or(strings.TrimSuffix(r.Path, "/"), "/")
+	}
+	p.require(validPath(r.Path), `route.path must be like "/api/v1", with up to %d letters, digits, single slashes and "-._~", not %.80q`,
+		maxRoutePath, r.Path)
+}
+
+func (r *Route) normalizePort(p *problems, t *Task) {
+	if n := t.PortIndex(r.Port); n >= 0 {
+		r.Port = t.Ports[n].Name
+		p.require(t.Ports[n].Protocol != "udp", "route %.80q: port %.40q is for UDP, but requests come over TCP", r.String(), r.Port)
+		return
+	}
+	p.require(portNumber(r.Port) != 0, "route %.80q needs the number of a port, or the task needs a block like: port %.40q {}",
+		r.String(), cmp.Or(r.Port, "http"))
+}
+
+func (r *Route) normalizeTLS(p *problems) {
+	if r.Secret != "" {
+		r.TLS = cmp.Or(r.TLS, TLSSecret)
+	}
+	p.choice("route.tls", &r.TLS, TLSACME, TLSSecret, TLSNone)
+	p.require((r.TLS == TLSSecret) == (r.Secret != ""), `route %.80q: tls = "secret" and secret = "NAME" go together`, r.String())
+}
+
+// Same reports whether two routes have the same host and path.
+func (r Route) Same(o Route) bool { return r.Host == o.Host && r.Path == o.Path }
+
+// Routes returns the routes that a job holds. Until an update has succeeded, it also keeps those of its stable version, because it may
+// go back to that. A stopped job has none.
+func (j *Job) Routes() []Route {
+	if j.Stopped {
+		return nil
+	}
+	routes := j.Spec().Routes
+	if stable := j.Version(j.Stable); stable != nil {
+		for _, r := range stable.Spec.Routes {
+			if !slices.ContainsFunc(routes, r.Same) {
+				routes = append(slices.Clip(routes), r)
+			}
+		}
+	}
+	return routes
+}
+
+// RoutedSince returns the time of the earliest stored version since which a job has had a route's host and path.
+func (j *Job) RoutedSince(r Route) (since time.Time) {
+	for _, v := range slices.Backward(j.Versions) {
+		if slices.ContainsFunc(v.Spec.Routes, r.Same) {
+			since = v.Time
+		} else if !since.IsZero() {
+			break
+		}
+	}
+	return since
+}
