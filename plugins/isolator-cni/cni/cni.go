@@ -16,13 +16,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"sync"
 
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -35,7 +36,6 @@ type Isolator struct {
 	log    *slog.Logger
 	data   string // has a folder for each agent, with a folder for each container
 
-	sharing   sync.Mutex      // held by shareNamespaces
 	searching turn.Lines      // by principal; see searchesAtOnce
 	deleting  turn.Lines      // by container ID, so that only one DEL runs for it at a time
 	stale     sync.Map        // *staleMappings by container ID
@@ -44,7 +44,7 @@ type Isolator struct {
 	listeners listeners
 	families  families
 	holders   holders
-	sweeper   sweeper
+	sweeper   flow.Sweeper
 }
 
 // New returns an isolator, or an error that says what is wrong with the configuration.
@@ -58,7 +58,6 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	c.warn(host)
 	i := &Isolator{config: c, runner: &runner{timeout: c.Timeout}, log: host.Logger, data: host.DataDir}
 	i.holders.all = map[string]holder{}
-	i.sweeper.pass = deleteFlows
 	if c.Ports != nil {
 		i.checked, _ = c.Ports.bounds() // which check has found valid
 		i.listeners.every = c.Ports.Interval
@@ -70,7 +69,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 // that have ended, and returns those that the agent doesn't know.
 func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	// Containers can detach the folder only if it's mounted before they start. An error matters only to those with a network, which try again.
-	_ = i.shareNamespaces()
+	_ = netns.Share()
 	folders, err := os.ReadDir(filepath.Join(i.data, r.Instance))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("list connected containers: %w", err)
@@ -106,6 +105,9 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 // again.
 func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan, error) {
 	i.freePorts(ctx, s.Principal, s.Resources)
+	if i.leavesAlone(s.Networks) {
+		return isolator.Plan{Passive: true}, nil
+	}
 	if len(s.Networks) == 0 {
 		i.owners.Store(s.Container.ID, s.Principal)
 		return isolator.Plan{}, i.addTenant(s)
@@ -126,8 +128,8 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 		}
 	}
 	plan := isolator.Plan{
-		Namespaces: []isolator.Namespace{{Type: isolator.NetworkNamespace, Path: namespacePath(s.Container)}, {Type: isolator.UTSNamespace}},
-		Mounts:     i.fileMounts(s),
+		Namespaces: []isolator.Namespace{{Type: isolator.NetworkNamespace, Path: netns.Path(s.Container)}, {Type: isolator.UTSNamespace}},
+		Mounts:     netns.FileMounts(i.folder(s.Container), s),
 		Hostname:   r.Hostname,
 	}
 	for _, c := range r.Connections {
@@ -138,7 +140,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 
 // connectAll makes the container's namespace, connections and files.
 func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, error) {
-	name, err := hostname(s)
+	name, err := netns.Hostname(s)
 	if err != nil {
 		return nil, err
 	}
@@ -151,18 +153,18 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 		return nil, err
 	}
 	if err := os.MkdirAll(i.folder(s.Container), 0o700); err != nil {
-		return nil, full(err)
+		return nil, netns.Visible(err)
 	}
 	if err := i.save(s.Container, r); err != nil {
-		return nil, full(err)
+		return nil, netns.Visible(err)
 	}
-	if err := i.shareNamespaces(); err != nil {
-		return nil, full(fmt.Errorf("prepare %s: %w", namespaceDir, err))
+	if err := netns.Share(); err != nil {
+		return nil, netns.Visible(fmt.Errorf("prepare %s: %w", netns.Dir, err))
 	}
-	if err := makeNamespace(namespacePath(s.Container)); err != nil {
-		return nil, full(err)
+	if err := netns.Make(netns.Path(s.Container)); err != nil {
+		return nil, netns.Visible(err)
 	}
-	if err := i.takeSlot(s.Container, s.Principal); err != nil {
+	if err := netns.TakeSlot(s.Container, s.Principal, i.holders.containersOf(s.Principal)); err != nil {
 		return nil, err
 	}
 	var dns types.DNS
@@ -172,7 +174,7 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 			for later := range r.Connections[n:] {
 				r.Connections[n+later].Failed = true
 			}
-			err = errors.Join(err, full(i.save(s.Container, r)))
+			err = errors.Join(err, netns.Visible(i.save(s.Container, r)))
 		}
 		if err != nil {
 			return nil, err
@@ -180,36 +182,15 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 		i.addDNS(&dns, r.Connections[n], told)
 	}
 	if err := i.writeFiles(s.Container, r, dns); err != nil {
-		return nil, full(err)
+		return nil, netns.Visible(err)
 	}
 	r.Connected = true
-	return r, full(i.save(s.Container, r))
+	return r, netns.Visible(i.save(s.Container, r))
 }
 
-// full gives an error of the machine, such as a full disk, a code that shows it to the user of the task.
-func full(err error) error {
-	if err == nil {
-		return nil
-	}
-	return sdk.Errorf(sdk.FailedPrecondition, "%w", err)
-}
-
-// validHostname matches the names that hosts can have.
-var validHostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]{0,62}[a-zA-Z0-9])?$`)
-
-// hostname returns the container's host name: the one that the task asks for, or its ID.
-func hostname(s isolator.Spec) (string, error) {
-	const longest = 64
-	switch {
-	case s.Hostname == "" && len(s.Container.ID) > longest:
-		return s.Container.ID[:longest], nil
-	case s.Hostname == "":
-		return s.Container.ID, nil
-	case !validHostname.MatchString(s.Hostname):
-		return "", sdk.Errorf(sdk.InvalidArgument, "%q is not a host name: want up to %d letters, digits, dots and dashes", s.Hostname, longest)
-	default:
-		return s.Hostname, nil
-	}
+// Usage returns what containers have received and sent, on all their networks.
+func (i *Isolator) Usage(ctx context.Context, r isolator.UsageRequest) (map[string]isolator.Usage, error) {
+	return netns.Usage(ctx, r.Containers)
 }
 
 // Cleanup disconnects a container from its networks, and removes its namespace and files.
@@ -231,7 +212,7 @@ func (i *Isolator) remove(ctx context.Context, c isolator.Container, r *record) 
 			return err
 		}
 	}
-	if err := removeNamespace(namespacePath(c)); err != nil {
+	if err := netns.Remove(netns.Path(c)); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(i.folder(c)); err != nil {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -105,7 +106,7 @@ func TestMachineRestarted(t *testing.T) {
 	f.bridge("blue", 0)
 	s := f.spec("rebooted", "blue")
 	f.prepare(s)
-	if err := removeNamespace(namespacePath(s.Container)); err != nil {
+	if err := netns.Remove(netns.Path(s.Container)); err != nil {
 		t.Fatal(err)
 	}
 	f.restart()
@@ -228,7 +229,7 @@ func TestArguments(t *testing.T) {
 			}
 		}
 		env, err := os.ReadFile(f.path("env-" + command))
-		want := "CNI_ARGS=\nCNI_COMMAND=" + command + "\nCNI_CONTAINERID=arguments\nCNI_IFNAME=eth0\nCNI_NETNS=" + namespacePath(s.Container) +
+		want := "CNI_ARGS=\nCNI_COMMAND=" + command + "\nCNI_CONTAINERID=arguments\nCNI_IFNAME=eth0\nCNI_NETNS=" + netns.Path(s.Container) +
 			"\nCNI_PATH=" + strings.Join(f.config.PluginDirs, ":") + "\n"
 		if got := string(env); err != nil || !strings.HasPrefix(got, want+"PATH=") {
 			t.Errorf("%s: environment %s, want %s", command, got, want)

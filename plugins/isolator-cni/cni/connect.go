@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -17,6 +18,8 @@ import (
 	current "github.com/containernetworking/cni/pkg/types/100"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -26,6 +29,15 @@ const noNetwork = "none"
 
 // maxAsked is how many addresses a container can ask for in one network. Thousands would make its record slow to read.
 const maxAsked = 100
+
+// leavesAlone reports whether isolator-cluster has to connect a container. That plugin also refuses further networks.
+func (i *Isolator) leavesAlone(asked []isolator.Network) bool {
+	if !slices.ContainsFunc(asked, func(n isolator.Network) bool { return n.Name == clusternet.Name }) {
+		return false
+	}
+	own, _, _ := readNetworks(i.config.ConfigDir) // invalid files matter only to the tasks that need them
+	return find(own, clusternet.Name) == nil
+}
 
 // plan returns the connections that a container needs, from the networks' present configurations.
 func (i *Isolator) plan(asked []isolator.Network) ([]connection, error) {
@@ -99,7 +111,7 @@ func (i *Isolator) cniFor(c isolator.Container, r *record, to connection) (*libc
 	run := &session{i.runner, r.Principal, c.ID, filepath.Join(i.folder(c), "result-"+to.Interface+".json")}
 	lib := libcni.NewCNIConfigWithCacheDir(r.PluginDirs, filepath.Join(i.folder(c), "cache"), run)
 	args := &libcni.RuntimeConf{ContainerID: c.ID, IfName: to.Interface, CapabilityArgs: to.Capabilities}
-	if path := namespacePath(c); hasNamespace(path) {
+	if path := netns.Path(c); netns.Exists(path) {
 		args.NetNS = path
 	}
 	return lib, args
@@ -177,7 +189,7 @@ func checkAddresses(namespace string, to connection) error {
 		return nil
 	}
 	var have []string
-	err := inNamespace(func() error { return joinNamespace(namespace) }, func() (err error) {
+	err := netns.Do(namespace, func() (err error) {
 		have, err = addressesOf(to.Interface)
 		return err
 	})
@@ -212,4 +224,23 @@ func (i *Isolator) disconnect(ctx context.Context, c isolator.Container, r *reco
 		return sdk.Errorf(codeOf(err), "disconnect from network %q: %w", from.Network, err)
 	}
 	return nil
+}
+
+// addressesOf returns the IP addresses of an interface in the current network namespace.
+func addressesOf(name string) ([]string, error) {
+	i, err := net.InterfaceByName(name)
+	if err != nil {
+		return nil, err
+	}
+	all, err := i.Addrs()
+	if err != nil {
+		return nil, err
+	}
+	out := make([]string, 0, len(all))
+	for _, a := range all {
+		if n, ok := a.(*net.IPNet); ok {
+			out = append(out, n.IP.String())
+		}
+	}
+	return out, nil
 }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -35,7 +36,7 @@ func (i *Isolator) Update(ctx context.Context, r isolator.UpdateRequest) error {
 		return err
 	}
 	t.Ports = portsIn(r.Resources)
-	return full(i.saveTenant(r.Container, t))
+	return netns.Visible(i.saveTenant(r.Container, t))
 }
 
 func portsIn(all resource.Resources) resource.Ranges {

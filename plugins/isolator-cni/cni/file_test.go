@@ -4,10 +4,10 @@ package cni
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -40,7 +40,10 @@ func TestFiles(t *testing.T) {
 	f.network("configured", map[string]any{"type": "dns", "servers": ""})
 	f.network("returned", map[string]any{"type": "dns", "servers": "10.0.0.2"})
 	f.plugin("dns", `grep -q '"servers":""' && echo '{"cniVersion": "1.0.0"}' || echo '{"cniVersion": "1.0.0", "dns": {"nameservers": ["10.0.0.2"], "domain": "returned"}}'`)
-	machine, err := machineResolver("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
+	if err := (netns.Files{}).Write(f.dir); err != nil {
+		t.Fatal(err)
+	}
+	machine, err := os.ReadFile(f.path("resolv.conf"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,26 +84,4 @@ func TestFiles(t *testing.T) {
 		t.Errorf("with a name: %+v", plan)
 	}
 	f.cleanup(named)
-}
-
-// A server on the machine's loopback interface is no use to a container.
-func TestMachineResolver(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	usual, systemd := filepath.Join(dir, "resolv.conf"), filepath.Join(dir, "systemd")
-	for content, want := range map[string]string{
-		"nameserver 127.0.0.53\noptions edns0\n":       "forwarded",
-		"nameserver 127.0.0.1\nnameserver 10.0.0.1\n":  "nameserver 127.0.0.1\nnameserver 10.0.0.1\n",
-		"search example.org\n# nameserver 127.0.0.1\n": "search example.org\n# nameserver 127.0.0.1\n",
-		"nameserver ::1\n":                             "forwarded",
-	} {
-		for file, text := range map[string]string{usual: content, systemd: "forwarded"} {
-			if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if got, err := machineResolver(usual, systemd); string(got) != want || err != nil {
-			t.Errorf("%q: got %q, %v, want %q", content, got, err, want)
-		}
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -142,7 +143,7 @@ func (f *fixture) left(ids ...string) []string {
 			out = append(out, i.Name)
 		}
 	}
-	namespaces, _ := filepath.Glob(namespaceDir + "/mezzo-" + f.instance + "-*")
+	namespaces, _ := filepath.Glob(netns.Dir + "/mezzo-" + f.instance + "-*")
 	leases, _ := filepath.Glob(f.path("leases", "*", "10.*"))
 	data, _ := filepath.Glob(f.path("data", "*"))
 	out = slices.Concat(out, namespaces, leases, data)
@@ -169,7 +170,7 @@ func (f *fixture) wantNothingLeft(ids ...string) {
 // inside runs a function in a container's network.
 func (f *fixture) inside(s isolator.Spec, do func() error) {
 	f.t.Helper()
-	if err := inNamespace(func() error { return joinNamespace(namespacePath(s.Container)) }, do); err != nil {
+	if err := netns.Do(netns.Path(s.Container), do); err != nil {
 		f.t.Errorf("in container %s: %v", s.Container.ID, err)
 	}
 }

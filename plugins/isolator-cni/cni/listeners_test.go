@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 // Go picks the thread that enters a container's network, so the test tries many times.
@@ -22,7 +24,10 @@ func TestListenersAreFoundWhileAThreadIsInAContainer(t *testing.T) { //nolint:pa
 	defer listener.Close()
 	port := uint64(netip.MustParseAddrPort(listener.Addr().String()).Port())
 	for range 50 {
-		err := inNamespace(func() error { return unix.Unshare(unix.CLONE_NEWNET) }, func() error {
+		err := kernel.OnOwnThread(func() error {
+			if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+				return err
+			}
 			found := make(chan map[string]uint64)
 			go func() { found <- listeningSockets() }()
 			if !slices.Contains(slices.Collect(maps.Values(<-found)), port) {

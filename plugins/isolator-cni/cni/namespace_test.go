@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -33,14 +34,14 @@ func TestNamespacesStayInTheirFolder(t *testing.T) {
 		if _, err := i.Recover(t.Context(), isolator.RecoverRequest{Instance: "test"}); err != nil {
 			return err
 		}
-		const path = namespaceDir + "/sample"
+		const path = netns.Dir + "/sample"
 		if err := errors.Join(os.WriteFile(path, nil, 0o444), unix.Mount("/proc/self/ns/net", path, "", unix.MS_BIND, "")); err != nil {
 			return err
 		}
 		if mounts, err = os.ReadFile("/proc/thread-self/mountinfo"); err != nil {
 			return err
 		}
-		return unix.Unmount(namespaceDir, unix.MNT_DETACH)
+		return unix.Unmount(netns.Dir, unix.MNT_DETACH)
 	})
 	if n := strings.Count(string(mounts), "/sample "); err != nil || n != 1 {
 		t.Errorf("the namespace has %d mounts, want 1: %v", n, err)

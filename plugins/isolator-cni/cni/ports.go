@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -90,9 +91,9 @@ func (i *Isolator) addTenant(s isolator.Spec) error {
 		t.Root = cmp.Or(parent.Root, id)
 	}
 	if err := os.MkdirAll(i.folder(s.Container), 0o700); err != nil {
-		return full(err)
+		return netns.Visible(err)
 	}
-	return full(i.saveTenant(s.Container, t))
+	return netns.Visible(i.saveTenant(s.Container, t))
 }
 
 func (i *Isolator) saveTenant(c isolator.Container, t tenant) error {
@@ -260,7 +261,7 @@ func namespacesOf(pid int, own string) []string {
 // listeningSockets returns the ports of the TCP sockets that listen in the machine's network, by socketKey.
 func listeningSockets() map[string]uint64 {
 	out := map[string]uint64{}
-	// /proc/net describes the first thread, which inNamespace may have moved into a container's network.
+	// /proc/net describes the first thread, which netns.Do may have moved into a container's network.
 	addListeners(out, "/proc/thread-self/net/tcp")
 	addListeners(out, "/proc/thread-self/net/tcp6")
 	return out

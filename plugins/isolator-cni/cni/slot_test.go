@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
@@ -33,11 +34,11 @@ func TestLingeringNamespaces(t *testing.T) {
 		if _, err := f.i.Prepare(t.Context(), s); err != nil {
 			return err
 		}
-		file, err := os.Open(namespacePath(s.Container))
+		file, err := os.Open(netns.Path(s.Container))
 		kept = append(kept, file)
 		return err
 	}
-	for range maxLingering + 1 {
+	for range netns.MaxLingering + 1 {
 		if err := runAndKeep("mallory"); err != nil {
 			t.Fatalf("with %d namespaces: %v", len(kept), err)
 		}
@@ -60,14 +61,14 @@ func TestLingeringNamespaces(t *testing.T) {
 // A task can't open another container's namespace, which would count against that container's principal.
 func TestTasksCannotOpenNamespaces(t *testing.T) {
 	t.Parallel()
-	if err := errors.Join(os.MkdirAll(namespaceDir, 0o755), os.Chmod(namespaceDir, 0o755)); err != nil { // as ip-netns(8) makes it
+	if err := errors.Join(os.MkdirAll(netns.Dir, 0o755), os.Chmod(netns.Dir, 0o755)); err != nil { // as ip-netns(8) makes it
 		t.Fatal(err)
 	}
 	f := newFixture(t)
 	s := f.spec("victim", noNetwork)
 	defer f.cleanup(s)
 	f.prepare(s)
-	task := exec.CommandContext(t.Context(), "sh", "-c", `exec 3<"$0"`, namespacePath(s.Container))
+	task := exec.CommandContext(t.Context(), "sh", "-c", `exec 3<"$0"`, netns.Path(s.Container))
 	task.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	task.Dir, task.Env = "/", []string{"LC_ALL=C"}
 	if out, err := task.CombinedOutput(); !strings.Contains(string(out), "Permission denied") {

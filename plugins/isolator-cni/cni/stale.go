@@ -9,6 +9,7 @@ import (
 
 	"github.com/containernetworking/cni/libcni"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -58,7 +59,7 @@ func (i *Isolator) freePorts(ctx context.Context, principal string, r resource.R
 		return
 	}
 	var unmapped []string
-	var flows []flowSet
+	var flows []flow.Set
 	for _, value := range i.stale.Range {
 		old := value.(*staleMappings)
 		if !old.ports.Overlaps(ports) {

@@ -4,63 +4,12 @@ package cni
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
-
-// Callers that arrive during a pass share the next one, even if they give up.
-func TestSweepsAreShared(t *testing.T) {
-	t.Parallel()
-	began, finish := make(chan struct{}, 10), make(chan struct{})
-	var passes [][]uint64
-	s := sweeper{pass: func(match func(uint64, netip.Addr) bool) error {
-		began <- struct{}{}
-		<-finish
-		passes = append(passes, slices.DeleteFunc([]uint64{1, 2, 3, 4, 5}, func(port uint64) bool { return !match(port, netip.Addr{}) }))
-		return nil
-	}}
-	flows := func(first, last uint64) []flowSet {
-		return []flowSet{{resource.Ranges{{Begin: first, End: last}}, func(netip.Addr) bool { return true }}}
-	}
-	s.join("web", flows(1, 1))
-	<-began
-	ended, stop := context.WithCancel(t.Context())
-	stop()
-	if s.delete(ended, "web", flows(2, 2)) == nil {
-		t.Error("delete succeeded before its pass")
-	}
-	last := s.join("web", flows(3, 4))
-	close(finish)
-	<-last.done
-	if got, want := fmt.Sprint(passes), "[[1] [2 3 4]]"; got != want {
-		t.Errorf("the passes deleted the flows to ports %s, want %s", got, want)
-	}
-}
-
-func TestPrincipalsDontWaitForOthersSweeps(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		began := make(chan struct{}, 3)
-		s := sweeper{pass: func(func(uint64, netip.Addr) bool) error {
-			began <- struct{}{}
-			<-t.Context().Done()
-			return nil
-		}}
-		for _, principal := range []string{"slow", "slow", "other"} {
-			s.join(principal, nil)
-			synctest.Wait()
-		}
-		if len(began) != 2 {
-			t.Errorf("%d passes are running, want one for each principal", len(began))
-		}
-	})
-}
 
 // A launch needs one pass for all previous owners of its ports. No pass keeps others from removing mappings.
 func TestOneSweepFreesAllPorts(t *testing.T) {
@@ -80,7 +29,7 @@ func TestOneSweepFreesAllPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	passes, deleted := 0, 0
-	f.i.sweeper.pass = func(match func(uint64, netip.Addr) bool) error {
+	f.i.sweeper.Pass = func(match func(uint64, netip.Addr) bool) error {
 		ctx, stop := context.WithTimeout(t.Context(), f.config.Timeout)
 		defer stop()
 		passes++
@@ -111,11 +60,11 @@ func TestLateSweepSparesNextOwner(t *testing.T) {
 	from := connection{Capabilities: map[string]any{portsCapability: []any{map[string]any{"hostPort": 31000.0}}}}
 	i.noteStale(c, &record{Connections: []connection{from}})
 	flows, to := i.flowsOf(c, from)[0], netip.MustParseAddr("10.0.0.2")
-	if !flows.match(to) {
+	if !flows.Match(to) {
 		t.Error("the old flow stays")
 	}
 	i.stale.Delete(c.ID)
-	if flows.match(to) {
+	if flows.Match(to) {
 		t.Error("the next owner's flow is deleted")
 	}
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package cni
+package netns
 
 import (
 	"crypto/sha256"
@@ -21,9 +21,9 @@ import (
 // principal has a range of IDs, and each of its namespaces needs a free one. That works across restarts of the plugin, too.
 
 const (
-	// maxLingering is how many more namespaces than containers a principal can have.
-	maxLingering = 500
-	// slotsPerPrincipal is the size of a range. It's more than maxLingering plus the tasks that a principal can have on an agent.
+	// MaxLingering is how many more namespaces than containers a principal can have.
+	MaxLingering = 500
+	// slotsPerPrincipal is the size of a range. It's more than MaxLingering plus the tasks that a principal can have on an agent.
 	slotsPerPrincipal = 1 << 14
 )
 
@@ -33,22 +33,22 @@ func firstSlot(instance, principal string) uint32 {
 	return 1<<30 + uint32(binary.BigEndian.Uint16(sum[:]))*slotsPerPrincipal
 }
 
-// takeSlot gives a container's new namespace one of its principal's IDs.
-func (i *Isolator) takeSlot(c isolator.Container, principal string) error {
+// TakeSlot gives a container's new namespace one of its principal's IDs. containers is how many the principal has now.
+func TakeSlot(c isolator.Container, principal string, containers uint32) error {
 	if principal == "" {
 		return nil
 	}
-	namespace, err := os.Open(namespacePath(c))
+	namespace, err := os.Open(Path(c))
 	if err != nil {
-		return full(err)
+		return Visible(err)
 	}
 	defer namespace.Close() //nolint:errcheck // nothing is written through it
 	socket, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
 	if err != nil {
-		return full(fmt.Errorf("open a netlink socket: %w", err))
+		return Visible(fmt.Errorf("open a netlink socket: %w", err))
 	}
 	defer unix.Close(socket) //nolint:errcheck // all requests have been answered
-	slots := min(i.holders.containersOf(principal)+maxLingering, slotsPerPrincipal)
+	slots := min(containers+MaxLingering, slotsPerPrincipal)
 	first, start := firstSlot(c.Instance, principal), rand.N(slots) //nolint:gosec // it only shortens the search
 	for n := range slots {
 		if err = setNamespaceID(socket, namespace, first+(start+n)%slots); !errors.Is(err, unix.EEXIST) {
@@ -58,9 +58,9 @@ func (i *Isolator) takeSlot(c isolator.Container, principal string) error {
 	switch {
 	case errors.Is(err, unix.EEXIST):
 		return sdk.Errorf(sdk.FailedPrecondition, "%d ended tasks of principal %q still have network namespaces on this agent: "+
-			"close their sockets, or end the tasks that have them", maxLingering, principal)
+			"close their sockets, or end the tasks that have them", MaxLingering, principal)
 	case err != nil:
-		return full(fmt.Errorf("set the ID of the network namespace: %w", err))
+		return Visible(fmt.Errorf("set the ID of the network namespace: %w", err))
 	}
 	return nil
 }

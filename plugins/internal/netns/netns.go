@@ -1,11 +1,14 @@
 //go:build linux
 
-package cni
+// Package netns has what the isolators that connect containers to networks share: the containers' network namespaces, their host names
+// and files in /etc, and the counters of their traffic.
+//
+// It imports only the SDK, a few packages in internal, procfs and golang.org/x/sys/unix.
+package netns
 
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -13,45 +16,57 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/uncounted"
+	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// namespaceDir is where ip-netns(8) looks for network namespaces, so that operators can use it to look into containers.
-const namespaceDir = uncounted.Networks
+// Dir is where ip-netns(8) looks for network namespaces, so that operators can use it to look into containers.
+const Dir = uncounted.Networks
 
-// namespacePath returns where a container's network namespace is mounted.
-func namespacePath(c isolator.Container) string {
-	return filepath.Join(namespaceDir, "mezzo-"+c.Instance+"-"+c.ID)
+// Path returns where a container's network namespace is mounted.
+func Path(c isolator.Container) string {
+	return filepath.Join(Dir, "mezzo-"+c.Instance+"-"+c.ID)
 }
 
-// shareNamespaces prepares the folder of the namespaces as ip-netns(8) does. Otherwise, the first `ip netns add` would cover the
+// Share prepares the folder of the namespaces as ip-netns(8) does. Otherwise, the first `ip netns add` would cover the
 // namespaces that are there, and they couldn't be removed any more.
 //
-// Only root can enter the folder. Otherwise, a task could keep other principals' namespaces open until they can't make new ones; see takeSlot.
-func (i *Isolator) shareNamespaces() error {
-	i.sharing.Lock()
-	defer i.sharing.Unlock()
-	if err := errors.Join(os.MkdirAll(namespaceDir, 0o700), os.Chmod(namespaceDir, 0o700)); err != nil { //nolint:gosec // a folder
+// Only root can enter the folder. Otherwise, a task could keep other principals' namespaces open until they can't make new ones; see TakeSlot.
+func Share() error {
+	if err := errors.Join(os.MkdirAll(Dir, 0o700), os.Chmod(Dir, 0o700)); err != nil { //nolint:gosec // a folder
 		return err
 	}
-	err := unix.Mount("", namespaceDir, "", unix.MS_SHARED|unix.MS_REC, "")
-	if !errors.Is(err, unix.EINVAL) { // which means that it's no mount yet
+	if err := markShared(); !errors.Is(err, unix.EINVAL) { // which means that it's no mount yet
+		return err
+	}
+	// Several plugins can get here at once, and a second mount would cover the first one's namespaces.
+	lock, err := os.Open(Dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // nothing is written through it
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return err
+	}
+	if err := markShared(); !errors.Is(err, unix.EINVAL) {
 		return err
 	}
 	// A bind mount passes new mounts on to the folder under it, where containers can't detach them. So use one only to keep others' files.
-	if files, _ := os.ReadDir(namespaceDir); len(files) > 0 {
-		err = unix.Mount(namespaceDir, namespaceDir, "", unix.MS_BIND|unix.MS_REC, "")
+	if files, _ := os.ReadDir(Dir); len(files) > 0 {
+		err = unix.Mount(Dir, Dir, "", unix.MS_BIND|unix.MS_REC, "")
 	} else {
-		err = unix.Mount("netns", namespaceDir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=700")
+		err = unix.Mount("netns", Dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "mode=700")
 	}
 	if err != nil {
 		return err
 	}
-	return unix.Mount("", namespaceDir, "", unix.MS_SHARED|unix.MS_REC, "")
+	return markShared()
 }
 
-// makeNamespace makes a network namespace and mounts it at path, which keeps it.
-func makeNamespace(path string) error {
+func markShared() error { return unix.Mount("", Dir, "", unix.MS_SHARED|unix.MS_REC, "") }
+
+// Make makes a network namespace and mounts it at path, which keeps it.
+func Make(path string) error {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o444)
 	if err != nil {
 		return err
@@ -87,8 +102,8 @@ func startLoopback() error {
 	return unix.IoctlIfreq(socket, unix.SIOCSIFFLAGS, loopback)
 }
 
-// removeNamespace ends what makeNamespace began. The kernel removes the namespace when no process is in it.
-func removeNamespace(path string) error {
+// Remove ends what Make began. The kernel removes the namespace when no process is in it.
+func Remove(path string) error {
 	err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) { // not mounted, or missing
 		return fmt.Errorf("unmount network namespace %s: %w", path, err)
@@ -99,10 +114,15 @@ func removeNamespace(path string) error {
 	return nil
 }
 
-// hasNamespace reports whether a namespace is mounted at path. After a restart of the machine, there is none.
-func hasNamespace(path string) bool {
+// Exists reports whether a namespace is mounted at path. After a restart of the machine, there is none.
+func Exists(path string) bool {
 	var fs unix.Statfs_t
 	return unix.Statfs(path, &fs) == nil && fs.Type == unix.NSFS_MAGIC
+}
+
+// Do runs f on a thread that is in the network namespace at path. Goroutines that f starts aren't.
+func Do(path string, f func() error) error {
+	return inNamespace(func() error { return joinNamespace(path) }, f)
 }
 
 // joinNamespace moves the current thread into the network namespace at path. Use it only within inNamespace.
@@ -139,21 +159,10 @@ func inNamespace(enter, f func() error) error {
 	return <-result
 }
 
-// addressesOf returns the IP addresses of an interface in the current network namespace.
-func addressesOf(name string) ([]string, error) {
-	i, err := net.InterfaceByName(name)
-	if err != nil {
-		return nil, err
+// Visible gives an error of the machine, such as a full disk, a code that shows it to the user of the task.
+func Visible(err error) error {
+	if err == nil {
+		return nil
 	}
-	all, err := i.Addrs()
-	if err != nil {
-		return nil, err
-	}
-	out := make([]string, 0, len(all))
-	for _, a := range all {
-		if n, ok := a.(*net.IPNet); ok {
-			out = append(out, n.IP.String())
-		}
-	}
-	return out, nil
+	return sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package cni
+package netns
 
 import (
 	"context"
@@ -13,15 +13,15 @@ import (
 )
 
 // Usage returns what containers have received and sent, on all their networks.
-func (i *Isolator) Usage(ctx context.Context, r isolator.UsageRequest) (map[string]isolator.Usage, error) {
-	out := make(map[string]isolator.Usage, len(r.Containers))
+func Usage(ctx context.Context, containers []isolator.Container) (map[string]isolator.Usage, error) {
+	out := make(map[string]isolator.Usage, len(containers))
 	err := inNamespace(func() error { return nil }, func() error {
-		for _, c := range r.Containers {
+		for _, c := range containers {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			path := namespacePath(c)
-			if !hasNamespace(path) || joinNamespace(path) != nil {
+			path := Path(c)
+			if !Exists(path) || joinNamespace(path) != nil {
 				continue // it has no network of its own, or was just removed
 			}
 			u, err := traffic()

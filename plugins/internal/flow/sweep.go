@@ -1,6 +1,6 @@
 //go:build linux
 
-package cni
+package flow
 
 import (
 	"context"
@@ -12,16 +12,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// flowSet selects the flows that were redirected from one of the ports to an address that match accepts.
-type flowSet struct {
-	ports resource.Ranges
-	match func(to netip.Addr) bool
+// Set selects the flows that were redirected from one of the ports to an address that Match accepts.
+type Set struct {
+	Ports resource.Ranges
+	Match func(to netip.Addr) bool
 }
 
-// sweeper deletes flows. That takes a pass over the kernel's whole table, which any task can fill. So each principal runs only one pass at
+// Sweeper deletes flows. That takes a pass over the kernel's whole table, which any task can fill. So each principal runs only one pass at
 // a time, for all of its callers that were waiting when the pass began. Principals don't share passes, because deleting takes longer than reading.
-type sweeper struct {
-	pass func(match func(port uint64, to netip.Addr) bool) error // deleteFlows, except in tests
+// The zero value is ready.
+type Sweeper struct {
+	// Pass replaces DeleteRedirected in tests.
+	Pass func(match func(port uint64, to netip.Addr) bool) error
 
 	running turn.Lines        // by principal
 	mu      sync.Mutex        // guards next
@@ -30,13 +32,13 @@ type sweeper struct {
 
 // sweep is one pass over the table.
 type sweep struct {
-	byPort map[uint64][]flowSet
+	byPort map[uint64][]Set
 	done   chan struct{}
 	err    error // set before done is closed
 }
 
-// delete returns when the flows are gone, or ctx ends. The pass runs in either case.
-func (s *sweeper) delete(ctx context.Context, principal string, sets []flowSet) error {
+// Delete returns when the flows are gone, or ctx ends. The pass runs in either case.
+func (s *Sweeper) Delete(ctx context.Context, principal string, sets []Set) error {
 	next := s.join(principal, sets)
 	select {
 	case <-next.done:
@@ -47,7 +49,7 @@ func (s *sweeper) delete(ctx context.Context, principal string, sets []flowSet) 
 }
 
 // join adds flows to a principal's next sweep. The one that is running may have passed them already.
-func (s *sweeper) join(principal string, sets []flowSet) *sweep {
+func (s *Sweeper) join(principal string, sets []Set) *sweep {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next == nil {
@@ -55,12 +57,12 @@ func (s *sweeper) join(principal string, sets []flowSet) *sweep {
 	}
 	next := s.next[principal]
 	if next == nil {
-		next = &sweep{byPort: map[uint64][]flowSet{}, done: make(chan struct{})}
+		next = &sweep{byPort: map[uint64][]Set{}, done: make(chan struct{})}
 		s.next[principal] = next
 		go s.runNext(principal)
 	}
 	for _, set := range sets {
-		for _, r := range set.ports {
+		for _, r := range set.Ports {
 			for port := r.Begin; port <= r.End; port++ {
 				next.byPort[port] = append(next.byPort[port], set)
 			}
@@ -69,15 +71,19 @@ func (s *sweeper) join(principal string, sets []flowSet) *sweep {
 	return next
 }
 
-func (s *sweeper) runNext(principal string) {
+func (s *Sweeper) runNext(principal string) {
 	done, _ := s.running.Take(context.Background(), principal, 1) // fails only if the context ends
 	defer done()
 	s.mu.Lock()
 	now := s.next[principal]
 	delete(s.next, principal)
 	s.mu.Unlock()
-	now.err = s.pass(func(port uint64, to netip.Addr) bool {
-		return slices.ContainsFunc(now.byPort[port], func(set flowSet) bool { return set.match(to) })
+	pass := s.Pass
+	if pass == nil {
+		pass = DeleteRedirected
+	}
+	now.err = pass(func(port uint64, to netip.Addr) bool {
+		return slices.ContainsFunc(now.byPort[port], func(set Set) bool { return set.Match(to) })
 	})
 	close(now.done)
 }

@@ -1,0 +1,127 @@
+//go:build linux
+
+// Package flow makes the kernel forget the flows that a forwarded port has redirected. The kernel consults the firewall only for a flow's
+// first packet, so clients of the port's next owner would otherwise still be sent to the old address.
+//
+// It imports only the SDK, internal/turn and golang.org/x/sys/unix.
+package flow
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Numbers from the kernel's nfnetlink_conntrack.h and nf_conntrack_common.h.
+const (
+	getFlows   = unix.NFNL_SUBSYS_CTNETLINK<<8 | 1
+	deleteFlow = unix.NFNL_SUBSYS_CTNETLINK<<8 | 2
+
+	flowOriginal, flowReply, flowStatus = 1, 2, 3 // attributes of a flow
+	tupleAddresses, tupleProtocol       = 1, 2    // of each of its directions
+	sourceIPv4, sourceIPv6              = 1, 3    // in tupleAddresses
+	destinationPort                     = 3       // in tupleProtocol
+	statusRedirected                    = 1 << 5
+
+	familyHeader = 4 // bytes before a message's attributes
+)
+
+// DeleteRedirected deletes the redirected flows that match accepts. match gets the port that the client used, and the address that answers.
+// A task can fill the kernel's table with hundreds of thousands of flows, so DeleteRedirected never has more than a few in memory.
+func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
+	var sockets [2]int // a socket that is receiving a list can't take other answers
+	for n := range sockets {
+		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
+		if err != nil {
+			return fmt.Errorf("open a netlink socket: %w", err)
+		}
+		defer unix.Close(fd) //nolint:errcheck // the answers tell what has failed
+		sockets[n] = fd
+	}
+	list, reply := make([]byte, 64<<10), make([]byte, 4<<10)
+	var failed error // one container's flow must not keep those of others from being deleted
+	err := askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, onlyRedirected(), list, func(flow []byte) {
+		if port, to, ok := redirection(flow); !ok || !match(port, to) {
+			return
+		}
+		err := askNetfilter(sockets[1], deleteFlow, unix.NLM_F_ACK, flow, reply, func([]byte) {})
+		if !errors.Is(err, unix.ENOENT) { // unless it has just expired
+			failed = cmp.Or(failed, err)
+		}
+	})
+	return errors.Join(err, failed)
+}
+
+// onlyRedirected returns the body of a request that lists the redirected flows. Old kernels ignore the filter, and list all flows.
+func onlyRedirected() []byte {
+	body := binary.NativeEndian.AppendUint16(make([]byte, familyHeader), unix.NLA_HDRLEN+4)
+	body = binary.NativeEndian.AppendUint16(body, flowStatus)
+	return binary.BigEndian.AppendUint32(body, statusRedirected)
+}
+
+// askNetfilter sends a request, and passes each message of the answer to a function.
+func askNetfilter(socket int, kind, flags uint16, body, buffer []byte, each func([]byte)) error {
+	request := make([]byte, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN+len(body))
+	binary.NativeEndian.PutUint32(request, uint32(cap(request))) //nolint:gosec // it's short
+	binary.NativeEndian.PutUint16(request[4:], kind)
+	binary.NativeEndian.PutUint16(request[6:], flags|unix.NLM_F_REQUEST)
+	if _, err := unix.Write(socket, append(request, body...)); err != nil {
+		return err
+	}
+	for {
+		n, err := unix.Read(socket, buffer)
+		if err != nil {
+			return err
+		}
+		messages, err := syscall.ParseNetlinkMessage(buffer[:n])
+		if err != nil {
+			return err
+		}
+		for _, m := range messages {
+			if m.Header.Type == unix.NLMSG_DONE || m.Header.Type == unix.NLMSG_ERROR {
+				if code := -binary.NativeEndian.Uint32(m.Data); code != 0 {
+					return syscall.Errno(code)
+				}
+				return nil
+			}
+			each(m.Data)
+		}
+	}
+}
+
+// redirection returns the port that a flow's client has used and the address that answers, or false if the flow wasn't redirected.
+func redirection(flow []byte) (port uint64, to netip.Addr, ok bool) {
+	all := flow[familyHeader:]
+	status, number := attribute(all, flowStatus), attribute(all, flowOriginal, tupleProtocol, destinationPort)
+	if len(status) != 4 || binary.BigEndian.Uint32(status)&statusRedirected == 0 || len(number) != 2 {
+		return 0, to, false
+	}
+	if to, ok = netip.AddrFromSlice(attribute(all, flowReply, tupleAddresses, sourceIPv4)); !ok {
+		to, ok = netip.AddrFromSlice(attribute(all, flowReply, tupleAddresses, sourceIPv6))
+	}
+	return uint64(binary.BigEndian.Uint16(number)), to, ok
+}
+
+// attribute returns the value of a nested netlink attribute, or nil if it's missing.
+func attribute(b []byte, path ...uint16) []byte {
+	for len(path) > 0 {
+		if len(b) < unix.NLA_HDRLEN {
+			return nil
+		}
+		size, kind := int(binary.NativeEndian.Uint16(b)), binary.NativeEndian.Uint16(b[2:])&^unix.NLA_F_NESTED
+		switch {
+		case size < unix.NLA_HDRLEN || size > len(b):
+			return nil
+		case kind == path[0]:
+			b, path = b[unix.NLA_HDRLEN:size], path[1:]
+		default:
+			b = b[min(len(b), (size+unix.NLA_ALIGNTO-1)&^(unix.NLA_ALIGNTO-1)):]
+		}
+	}
+	return b
+}

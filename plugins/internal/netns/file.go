@@ -1,0 +1,153 @@
+//go:build linux
+
+package netns
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// validHostname matches the names that hosts can have.
+var validHostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]{0,62}[a-zA-Z0-9])?$`)
+
+// Hostname returns the container's host name: the one that the task asks for, or its ID.
+func Hostname(s isolator.Spec) (string, error) {
+	const longest = 64
+	switch {
+	case s.Hostname == "" && len(s.Container.ID) > longest:
+		return s.Container.ID[:longest], nil
+	case s.Hostname == "":
+		return s.Container.ID, nil
+	case !validHostname.MatchString(s.Hostname):
+		return "", sdk.Errorf(sdk.InvalidArgument, "%q is not a host name: want up to %d letters, digits, dots and dashes", s.Hostname, longest)
+	default:
+		return s.Hostname, nil
+	}
+}
+
+// containerFiles are the files that containers get instead of the machine's.
+var containerFiles = []string{"/etc/hosts", "/etc/hostname", "/etc/resolv.conf"}
+
+// Files describes the files that a container gets in /etc.
+type Files struct {
+	Hostname string
+	// Addresses are those that the host name stands for.
+	Addresses []string
+	DNS       DNS
+}
+
+// DNS is the content of resolv.conf(5). Without servers, the container gets the machine's file.
+type DNS struct {
+	Nameservers []string
+	Domain      string
+	Search      []string
+	Options     []string
+}
+
+// Write writes the files into a folder.
+func (f Files) Write(folder string) error {
+	resolver, err := resolverFile(f.DNS)
+	if err != nil {
+		return err
+	}
+	for name, content := range map[string][]byte{
+		"hosts": f.hosts(), "hostname": []byte(f.Hostname + "\n"), "resolv.conf": resolver,
+	} {
+		file := filepath.Join(folder, name)
+		if err := os.WriteFile(file, content, 0o644); err != nil {
+			return err
+		}
+		if err := os.Chmod(file, 0o644); err != nil { // every user reads them, whatever the umask
+			return err
+		}
+	}
+	return nil
+}
+
+// FileMounts returns the mounts of the files in a folder. They are read-only because nothing limits how much a task could write
+// to them. Containers without their own root filesystem can only see files instead of existing ones.
+func FileMounts(folder string, s isolator.Spec) []isolator.Mount {
+	var out []isolator.Mount
+	for _, name := range containerFiles {
+		if _, err := os.Stat(name); err != nil && len(s.RootFS) == 0 {
+			continue
+		}
+		out = append(out, isolator.Mount{
+			Destination: name, Type: "bind", Source: filepath.Join(folder, filepath.Base(name)),
+			Options: []string{"ro", "nosuid", "nodev", "noexec"},
+		})
+	}
+	return out
+}
+
+// hosts returns /etc/hosts.
+func (f Files) hosts() []byte {
+	var b bytes.Buffer
+	b.WriteString("127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n")
+	for _, a := range f.Addresses {
+		fmt.Fprintf(&b, "%s %s\n", a, f.Hostname)
+	}
+	return b.Bytes()
+}
+
+// resolverFile returns /etc/resolv.conf with these servers, or the machine's if there are none.
+func resolverFile(d DNS) ([]byte, error) {
+	if len(d.Nameservers) == 0 {
+		return machineResolver("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
+	}
+	var b bytes.Buffer
+	if d.Domain != "" {
+		fmt.Fprintf(&b, "domain %s\n", d.Domain)
+	}
+	if len(d.Search) > 0 {
+		fmt.Fprintf(&b, "search %s\n", strings.Join(d.Search, " "))
+	}
+	for _, s := range d.Nameservers {
+		fmt.Fprintf(&b, "nameserver %s\n", s)
+	}
+	if len(d.Options) > 0 {
+		fmt.Fprintf(&b, "options %s\n", strings.Join(d.Options, " "))
+	}
+	return b.Bytes(), nil
+}
+
+// machineResolver returns the machine's resolv.conf. If all its servers listen on the machine's loopback interface, where
+// containers can't reach them, it returns the file in which systemd-resolved lists the servers that it forwards to.
+func machineResolver(usual, systemd string) ([]byte, error) {
+	b, err := os.ReadFile(usual)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	if onlyLoopback(b) {
+		if forwarded, err := os.ReadFile(systemd); err == nil {
+			return forwarded, nil
+		}
+	}
+	return b, nil
+}
+
+// onlyLoopback reports whether a resolv.conf has servers and containers can reach none of them.
+func onlyLoopback(b []byte) bool {
+	found := false
+	for lines := bufio.NewScanner(bytes.NewReader(b)); lines.Scan(); {
+		fields := strings.Fields(lines.Text())
+		if len(fields) < 2 || fields[0] != "nameserver" {
+			continue
+		}
+		if a, err := netip.ParseAddr(fields[1]); err != nil || !a.IsLoopback() {
+			return false
+		}
+		found = true
+	}
+	return found
+}
