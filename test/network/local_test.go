@@ -38,6 +38,10 @@ func runLocal(t *testing.T, without []string, script string, want ...string) str
 	t.Helper()
 	bin := t.TempDir()
 	programs := strings.Fields("mezzo mezzod mezzo-init mezzo-fetch mezzo-jobs allocator-drf authorizer-opa isolator-linux isolator-cgroups isolator-cni volume-local")
+	network, _ := filepath.Glob(filepath.Join(cluster.Suite.Bin, "*-cluster")) // the pattern is valid
+	for _, path := range network {
+		programs = append(programs, filepath.Base(path))
+	}
 	for _, name := range slices.DeleteFunc(programs, func(name string) bool { return slices.Contains(without, name) }) {
 		from := filepath.Join(cluster.Suite.Bin, name)
 		if os.Link(from, filepath.Join(bin, name)) == nil {
@@ -47,7 +51,7 @@ func runLocal(t *testing.T, without []string, script string, want ...string) str
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
-	cmd := exec.CommandContext(t.Context(), "timeout", "--signal=KILL", "300", "unshare", "--net", "--pid", "--mount-proc", "--kill-child",
+	cmd := exec.CommandContext(t.Context(), "timeout", "--signal=KILL", "540", "unshare", "--net", "--pid", "--mount-proc", "--kill-child",
 		"bash", "-ec", `chmod 755 "$1"`+localPrelude+script, "bash", bin)
 	cmd.Env = cluster.Environment()
 	out, err := cmd.CombinedOutput()

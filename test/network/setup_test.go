@@ -5,17 +5,20 @@ package network
 import "testing"
 
 // setupPrelude is for machines that `mezzo cluster` sets up. `boot N` makes the machine mN at 10.7.0.N, with its own network, processes, host
-// name, /run, /var/lib and home. All machines see the script's folder.
+// name, /run, /var/lib and home. All machines see the script's folder. A machine that boots again has the same /var/lib.
 const setupPrelude = `
 export no_proxy='*'
 unset MEZZO_CONFIG_DIR XDG_CONFIG_HOME SUDO_USER
 dir=/var/lib/machine
 ip link add lan up type bridge
 boot() {
+	rm -f up$1
+	mkdir -p -m 755 disk$1
 	unshare --net --mount --uts --pid --fork --mount-proc bash -ec "
 		mount --rbind /run /mnt
-		for folder in /run /var/lib; do mount -t tmpfs -o mode=755 tmpfs \$folder; done
-		mkdir -m 700 /var/lib/home
+		mount -t tmpfs -o mode=755 tmpfs /run
+		mount --bind /mnt/tmp/disk$1 /var/lib
+		mkdir -p -m 700 /var/lib/home
 		echo m$1 >/proc/sys/kernel/hostname
 		touch /mnt/tmp/up$1
 		sleep infinity & wait" &

@@ -1,0 +1,60 @@
+//go:build linux
+
+package network
+
+import (
+	"fmt"
+	"testing"
+)
+
+// teamsPrelude adds to setupPrelude what tests need that use a cluster, rather than set one up. The script itself is a client outside the
+// cluster, at 10.7.0.254, which is also the machines' default route.
+const teamsPrelude = `
+ip address add 10.7.0.254/24 dev lan
+power_on() { boot $1; on $1 ip route add default via 10.7.0.254; }
+
+# cluster N FLAGS sets up N machines. m1 is the master, and gets the flags. The agents find their images in the folder shared.
+cluster() {
+	local n
+	for n in $(seq $1); do power_on $n; done
+	serve 1 init "${@:2}" >/dev/null
+	for n in $(seq 2 $1); do launch $n join $(sed -n 's/^  mezzo cluster join //p' out1); done
+	for n in $(seq $1); do
+		until [ -s out$n ]; do kill -0 ${command[$n]}; sleep 0.1; done
+		on $n sed -i '/^agent {/a images { registry = "/mnt/tmp/shared" }' $dir/agent.hcl
+	done
+	on 1 cat $dir/tls/ca.pem >ca.pem
+	on 1 cat $dir/admin-secret >admin
+	restart agent $(seq $1)
+	as admin wait --agents $1 --timeout 2m >/dev/null
+}
+
+# restart DAEMON N... kills the master, agent or jobs of machines, and waits until it serves again.
+restart() {
+	local n old
+	local -A port=([master]=5050 [agent]=5051 [jobs]=5055)
+	for n in "${@:2}"; do old[$n]=$(on $n cat $dir/$1.pid); on $n kill -KILL ${old[$n]}; done
+	for n in "${@:2}"; do eventually "on $n grep -vx ${old[$n]} $dir/$1.pid && curl -fsk https://10.7.0.$n:${port[$1]}/health"; done
+}
+
+# teams NAME... creates teams. Each has one member, NAME-dev.
+teams() {
+	local name
+	for name; do echo "team \"$name\" { members = [\"$name-dev\"] }"; done >teams.hcl
+	as admin team apply --yes teams.hcl >/dev/null
+	for name; do as admin user add $name-dev >$name-dev; done
+	for name; do eventually "as $name-dev job status"; done
+}
+
+# as USER ARGUMENTS runs mezzo as admin or as a team's member.
+as() { MEZZO_MASTER=10.7.0.1:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=$1 MEZZO_SECRET_FILE=$1 mezzo "${@:2}"; }
+`
+
+// runMachines runs a script with teamsPrelude, and checks that its output matches the patterns. The script and its machines find the files
+// of the folder shared in ./shared, which on a machine is /mnt/tmp/shared. runMachines adds the image "box" to them, which has busybox.
+func runMachines(t *testing.T, shared, script string, want ...string) string {
+	t.Helper()
+	saveImage(t, shared)
+	mount := fmt.Sprintf("mkdir shared; mount --bind %q shared; chmod -R a+rX shared\n", shared)
+	return runLocal(t, nil, mount+setupPrelude+teamsPrelude+script, want...)
+}
