@@ -3,7 +3,7 @@ package authorizer
 import "slices"
 
 // Action is what a subject wants to do. The names are Mesos's, except for kill_task and those about local
-// volumes, plugins, jobs and identities, which Mesos doesn't have.
+// volumes, plugins, jobs, identities and the network cluster, which Mesos doesn't have.
 type Action string
 
 // The actions.
@@ -67,6 +67,8 @@ const (
 	DeleteLocalVolume            Action = "delete_local_volume"
 	ChangePluginVersion          Action = "change_plugin_version"
 	IssueIdentity                Action = "issue_identity"
+	ExposePort                   Action = "expose_port"
+	RunFrontDoor                 Action = "run_front_door"
 )
 
 // The actions of the job scheduler. An authorizer is asked about them only if its Revision has Jobs.
@@ -78,6 +80,8 @@ const (
 	StopJob          Action = "stop_job"
 	PromoteJob       Action = "promote_job"
 	DispatchJob      Action = "dispatch_job"
+	ClaimRoute       Action = "claim_route"
+	ManageFrontDoor  Action = "manage_front_door"
 	ViewSecret       Action = "view_secret"
 	ChangeSecret     Action = "change_secret"
 	ViewScheduler    Action = "view_scheduler"
@@ -165,6 +169,8 @@ var actions = []ActionInfo{
 	{DeleteLocalVolume, LocalVolumeKind, "delete a local volume and its data: /volumes/delete"},
 	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version. The caller must also be allowed to POST /plugins/reload. A rollout needs it for the old version, too"},
 	{IssueIdentity, IdentityKind, "give a task a token for an audience; the subject is its framework's principal"},
+	{ExposePort, TaskKind, "open a task's ports to other principals; asked after run_task, if the task has the network label mezzo.expose"},
+	{RunFrontDoor, TaskKind, "launch a front door, which reaches the routed ports of all teams; asked after run_task, if the task has the network label mezzo.front_door"},
 	{ViewJob, JobKind, "see a job, with its versions, instances and events"},
 	{ViewJobEndpoints, JobKind, "get the addresses of a job's instances, as a load balancer does"},
 	{RunJob, JobKind, "create, change, restart or roll back a job; the object is the job as it would be"},
@@ -172,6 +178,8 @@ var actions = []ActionInfo{
 	{StopJob, JobKind, "stop or purge a job, or end some of its instances"},
 	{PromoteJob, JobKind, "promote the canaries of a job's deployment"},
 	{DispatchJob, JobKind, "start a run of a batch job that has parameters"},
+	{ClaimRoute, JobKind, "give a job its routes; asked in addition to run_job whenever a job with routes is submitted or rolled back"},
+	{ManageFrontDoor, JobKind, "create, change or stop a job that is a front door; asked in addition to the change's own action"},
 	{ViewSecret, SecretKind, "see the name of a team's secret"},
 	{ChangeSecret, SecretKind, "set or delete a team's secret"},
 	{ViewScheduler, SchedulerKind, "see what concerns the whole job scheduler, such as its members and metrics"},

@@ -208,6 +208,10 @@ var kinds = []KindInfo{
 		texts("commands", "the command lines of its task, its containers and its checks; arguments are joined with spaces"),
 		texts("secrets", "the names of the team's secrets that it uses; those from a secret plugin, such as Vault's, begin with plugin:"),
 		texts("audiences", "the audiences of the tokens that it asks for"),
+		texts("routes", "its routes, each as a host and a path, such as shop.example.com/api"),
+		texts("route_hosts", "the hosts of its routes, in lower case"),
+		texts("exposed_to", "the teams that it exposes a port to; * stands for all"),
+		{Name: "front_door", Type: FieldBool, Doc: "true if it's a front door; otherwise not set"},
 		object("task", TaskKind, "what each instance asks for, as far as the job says it; it has no ID, agent or framework"),
 	}},
 	{SecretKind, "a secret that the job scheduler keeps; policies never see its value", []FieldInfo{

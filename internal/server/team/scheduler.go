@@ -9,6 +9,9 @@ import (
 // Scheduler is the principal with which a job scheduler reads the teams and the list of schedulers.
 const Scheduler = "mezzo-jobs"
 
+// SchedulerClaim is the claim by which policies know that a job scheduler has signed in as a team. Its value is "true".
+const SchedulerClaim = "mezzo.scheduler"
+
 // Secret returns the secret with which a job scheduler signs in as a team, or as Scheduler. The key is one of those that
 // listener.ReadSharedKeys finds in the cluster's key file: schedulers use the first, and masters accept all.
 func Secret(key []byte, principal string) string {

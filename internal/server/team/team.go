@@ -65,6 +65,9 @@ type Team struct {
 	ViewerGroups     []string `json:"viewer_groups,omitzero"`
 	Audiences        []string `json:"audiences,omitzero"`
 	CalicoNamespaces []string `json:"calico_namespaces,omitzero"`
+	Hosts            []string `json:"hosts,omitzero"`
+	ExposeTo         []string `json:"expose_to,omitzero"`
+	FrontDoor        bool     `json:"front_door,omitempty"`
 	GPUs             bool     `json:"gpus,omitempty"`
 	Reserve          bool     `json:"reserve,omitempty"`
 	Shrink           bool     `json:"shrink,omitempty"`
