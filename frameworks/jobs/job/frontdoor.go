@@ -9,6 +9,8 @@ type FrontDoor struct {
 	HTTPPort int `json:"http_port,omitempty" hcl:"http_port,optional"`
 	// HTTPSPort is the port of the machine for HTTPS. By default, it's 443.
 	HTTPSPort int `json:"https_port,omitempty" hcl:"https_port,optional"`
+	// ACME gets certificates for routes that name no secret.
+	ACME *ACME `json:"acme,omitempty" hcl:"acme,block"`
 }
 
 func (s *Spec) normalizeFrontDoor(p *problems) {
@@ -22,4 +24,5 @@ func (s *Spec) normalizeFrontDoor(p *problems) {
 	p.between("front_door.http_port", d.HTTPPort, 1, 65535)
 	p.between("front_door.https_port", d.HTTPSPort, 1, 65535)
 	p.require(d.HTTPPort != d.HTTPSPort, "front_door needs different ports for HTTP and HTTPS")
+	d.normalizeACME(p)
 }

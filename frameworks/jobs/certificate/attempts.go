@@ -1,0 +1,58 @@
+package certificate
+
+import (
+	"errors"
+	"time"
+
+	"golang.org/x/crypto/acme"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// The pause after an attempt grows fourfold each time. So a host fails at most five times in an hour, which is Let's Encrypt's limit.
+const (
+	firstPause   = 30 * time.Second
+	longestPause = 6 * time.Hour
+	// shortPause is the longest pause if the server was out of reach, or if the job has changed since, as after its team has repaired DNS.
+	shortPause = 15 * time.Minute
+)
+
+// attempts are the orders for a host that haven't succeeded. One is counted before it begins, so schedulers that keep failing over pause too.
+type attempts struct {
+	Count int       `json:"count"`
+	Last  time.Time `json:"last"`
+	// Settings identifies the ACME settings that they were made with.
+	Settings string `json:"settings"`
+	// Problem is why the latest finished one has failed. Refused is set if the server has said so, and wasn't just out of reach.
+	Problem string `json:"problem,omitempty"`
+	Refused bool   `json:"refused,omitempty"`
+	// RetryAfter is the time that the server has asked for.
+	RetryAfter time.Time `json:"retry_after,omitzero"`
+}
+
+// next returns the earliest time for another attempt. changed is when the route's job last changed.
+func (a attempts) next(changed time.Time) time.Time {
+	if a.Count == 0 {
+		return time.Time{}
+	}
+	pause := min(firstPause<<(2*min(a.Count-1, 8)), longestPause)
+	if !a.Refused || changed.After(a.Last) {
+		pause = min(pause, shortPause)
+	}
+	if next := a.Last.Add(pause); next.After(a.RetryAfter) {
+		return next
+	}
+	return a.RetryAfter
+}
+
+// fail notes why the latest attempt has failed.
+func (a *attempts) fail(err error, now time.Time) {
+	a.Last, a.Problem = now, job.Shorten(err.Error())
+	a.Refused = errors.As(err, new(*acme.AuthorizationError)) || errors.As(err, new(*acme.OrderError))
+	if problem, ok := errors.AsType[*acme.Error](err); ok {
+		a.Refused = problem.StatusCode/100 == 4
+		if wait, limited := acme.RateLimit(problem); limited {
+			a.RetryAfter = now.Add(min(wait, retention))
+		}
+	}
+}

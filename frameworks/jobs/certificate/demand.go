@@ -1,0 +1,80 @@
+package certificate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Claim is a route's wish for a certificate.
+type Claim struct {
+	Team, Host string
+	// Secret is the team's secret with the certificate, or "" for ACME.
+	Secret string
+	// Changed is when the route's job last changed.
+	Changed time.Time
+}
+
+// Demand is what the jobs of all teams ask of the keeper.
+type Demand struct {
+	// Claims has one for each route that the doors serve, the oldest first. If a team names several secrets for a host, the first one wins.
+	Claims []Claim
+	// ACME is nil while ACME is off.
+	ACME *job.ACME
+	// Answering reports whether the doors answer challenges with a thumbprint. It's needed only with ACME.
+	Answering func(thumbprint string) bool
+}
+
+// DemandOf returns the claims and the ACME settings in the teams' states. If several front doors have settings, the first by its team's
+// name and its own wins. It doesn't set Answering.
+func DemandOf(states map[string]*job.State) (d Demand) {
+	routes := frontdoor.Routes(states)
+	slices.SortStableFunc(routes, func(a, b frontdoor.Route) int { return a.Since.Compare(b.Since) })
+	for _, r := range routes {
+		if r.TLS != job.TLSNone {
+			d.Claims = append(d.Claims, claimOf(r.Team, states[r.Team].Job(r.Job), r.Route))
+		}
+	}
+	for _, team := range slices.Sorted(maps.Keys(states)) {
+		for _, j := range states[team].Jobs() {
+			if door := j.Spec().Task.FrontDoor; door != nil && !j.Stopped {
+				d.ACME = cmp.Or(d.ACME, door.ACME)
+			}
+		}
+	}
+	return d
+}
+
+func claimOf(team string, j *job.Job, r job.Route) Claim {
+	return Claim{Team: team, Host: r.Host, Secret: r.Secret, Changed: j.Current().Time}
+}
+
+func byHost(all []Claim) (names []string, claims map[string][]Claim) {
+	claims = map[string][]Claim{}
+	for _, c := range all {
+		if claims[c.Host] == nil {
+			names = append(names, c.Host)
+		}
+		claims[c.Host] = append(claims[c.Host], c)
+	}
+	return names, claims
+}
+
+// choose returns the claim that counts for a host. TLS picks a certificate before the path is known, so teams that share a host also share
+// its certificate. The team that has the host keeps choosing, or else a newcomer could break that team's clients with a bad certificate.
+func choose(claims []Claim, team string) Claim {
+	chosen := claims[max(0, slices.IndexFunc(claims, func(c Claim) bool { return c.Team == team }))]
+	for _, c := range claims {
+		if c.Team == chosen.Team {
+			chosen.Secret = cmp.Or(chosen.Secret, c.Secret)
+		}
+		if c.Changed.After(chosen.Changed) {
+			chosen.Changed = c.Changed
+		}
+	}
+	return chosen
+}

@@ -1,0 +1,148 @@
+package certificate
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/crypto/acme"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	orderTimeout   = 3 * time.Minute
+	requestTimeout = 30 * time.Second
+)
+
+// issuer orders certificates from one ACME server. It's safe for concurrent use.
+type issuer struct {
+	settings job.ACME
+	key      crypto.Signer
+	web      *http.Client
+
+	// signingIn keeps the first orders from making an account each.
+	signingIn sync.Mutex
+	// contactSent is set once the account is known to have the e-mail address.
+	contactSent bool
+}
+
+func newIssuer(settings job.ACME, key crypto.Signer) *issuer {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+	if settings.CA != "" {
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(settings.CA)) // the job's normalization has checked it
+	}
+	return &issuer{settings: settings, key: key, web: &http.Client{Transport: transport, Timeout: requestTimeout}}
+}
+
+// order gets a certificate with a new key. The doors must already answer challenges for the account.
+func (i *issuer) order(ctx context.Context, host string) (bundle, error) {
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+	defer cancel()
+	client, err := i.signIn(ctx)
+	if err != nil {
+		return bundle{}, fmt.Errorf("sign in at %s: %w", i.settings.Directory, err)
+	}
+	order, err := client.AuthorizeOrder(ctx, acme.DomainIDs(host))
+	if err != nil {
+		return bundle{}, fmt.Errorf("order a certificate: %w", err)
+	}
+	for _, url := range order.AuthzURLs {
+		if err := authorize(ctx, client, url); err != nil {
+			return bundle{}, fmt.Errorf("%w; the host's DNS name must lead to the front doors, and their port 80 must be open", err)
+		}
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return bundle{}, err
+	}
+	chain, err := finalize(ctx, client, order, host, key)
+	if err != nil {
+		return bundle{}, fmt.Errorf("get the certificate: %w", err)
+	}
+	issued, err := assemble(key, chain)
+	if err != nil {
+		return bundle{}, fmt.Errorf("check the server's certificate: %w", err)
+	}
+	return issued.bundle, issued.check(host, time.Now())
+}
+
+// signIn finds the key's account, or makes it. Each order does that, so nothing breaks if the server has lost the account.
+func (i *issuer) signIn(ctx context.Context) (*acme.Client, error) {
+	client := &acme.Client{Key: i.key, DirectoryURL: i.settings.Directory, HTTPClient: i.web, UserAgent: "mezzo", RetryBackoff: retryBackoff}
+	if _, err := client.Discover(ctx); err != nil {
+		return nil, err
+	}
+	account := &acme.Account{}
+	if i.settings.Email != "" {
+		account.Contact = []string{"mailto:" + i.settings.Email}
+	}
+	i.signingIn.Lock()
+	defer i.signingIn.Unlock()
+	_, err := client.Register(ctx, account, acme.AcceptTOS)
+	if err != nil && !errors.Is(err, acme.ErrAccountAlreadyExists) {
+		return nil, err
+	}
+	if err != nil && !i.contactSent {
+		_, _ = client.UpdateReg(ctx, account) // certificates don't depend on the address
+	}
+	i.contactSent = true
+	return client, nil
+}
+
+// retryBackoff repeats a request a few times, as after a stale nonce. A rate limit ends the order, and its Retry-After goes into the store.
+func retryBackoff(n int, _ *http.Request, response *http.Response) time.Duration {
+	const maxRetries = 5
+	if n > maxRetries || response.StatusCode == http.StatusTooManyRequests {
+		return 0
+	}
+	return 100 * time.Millisecond << n
+}
+
+func authorize(ctx context.Context, client *acme.Client, url string) error {
+	authorization, err := client.GetAuthorization(ctx, url)
+	if err != nil || authorization.Status == acme.StatusValid {
+		return err
+	}
+	n := slices.IndexFunc(authorization.Challenges, func(c *acme.Challenge) bool { return c.Type == "http-01" })
+	if n < 0 {
+		return errors.New("the server doesn't offer the challenge http-01")
+	}
+	if challenge := authorization.Challenges[n]; challenge.Status == acme.StatusPending { // an earlier leader may have accepted it
+		if _, err := client.Accept(ctx, challenge); err != nil {
+			return err
+		}
+	}
+	_, err = client.WaitAuthorization(ctx, url)
+	return err
+}
+
+func finalize(ctx context.Context, client *acme.Client, order *acme.Order, host string, key crypto.Signer) ([][]byte, error) {
+	request, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: []string{host}}, key)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := client.WaitOrder(ctx, order.URI); err != nil {
+		return nil, err
+	}
+	chain, _, err := client.CreateOrderCert(ctx, order.FinalizeURL, request, true)
+	if err == nil || errors.As(err, new(*acme.Error)) {
+		return chain, err
+	}
+	// The library can wait for the certificate only if the server repeats the order's URL, which not all servers do.
+	if finished, other := client.WaitOrder(ctx, order.URI); other == nil && finished.Status == acme.StatusValid {
+		return client.FetchCert(ctx, finished.CertURL, true)
+	}
+	return nil, err
+}

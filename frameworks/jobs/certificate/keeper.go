@@ -1,0 +1,166 @@
+package certificate
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// round is how often the keeper looks at routes, secrets and dates.
+	round = 500 * time.Millisecond
+	// retention is how long a certificate from ACME outlives its host's last route. Servers limit how often they issue the same one in a week.
+	retention = 7 * 24 * time.Hour
+)
+
+// Keeper stores a certificate for each host that has a route. Only the leading scheduler runs one, and it continues from what is stored.
+type Keeper struct {
+	// State returns what is stored under a team's name, or under StoreName.
+	State func(name string) *job.State
+	// Commit stores a change of the state StoreName.
+	Commit func(job.Change) error
+	Demand func() Demand
+	Log    *slog.Logger
+
+	// hosts has what is stored, and what is about to be.
+	hosts  map[string]host
+	orders *orders
+	// parsed has the secrets of the current pass, and earlier those of the one before.
+	parsed, earlier map[secretName]parsedSecret
+}
+
+type secretName struct{ team, name string }
+
+type parsedSecret struct {
+	value     []byte
+	candidate candidate
+	err       error
+}
+
+// Run works until ctx ends or a commit fails.
+func (k *Keeper) Run(ctx context.Context) error {
+	var ordering sync.WaitGroup
+	defer ordering.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	k.load()
+	for rounds := time.Tick(round); ; {
+		due, err := k.pass(time.Now().UTC())
+		if err != nil {
+			return err
+		}
+		for _, name := range due {
+			ordering.Go(k.orders.start(ctx, name))
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-rounds:
+		}
+	}
+}
+
+func (k *Keeper) load() {
+	stored := Read(k.State(StoreName))
+	k.hosts, k.orders = map[string]host{}, newOrders(k.Log)
+	for _, name := range stored.hostNames() {
+		k.hosts[name] = stored.host(name)
+	}
+}
+
+// pass stores what has changed, and returns the hosts whose certificates should be ordered now.
+func (k *Keeper) pass(now time.Time) (due []string, _ error) {
+	demand := k.Demand()
+	changes, err := k.orders.configure(demand, Read(k.State(StoreName)), now)
+	if err != nil {
+		return nil, err
+	}
+	k.earlier, k.parsed = k.parsed, map[secretName]parsedSecret{}
+	names, claims := byHost(demand.Claims)
+	for _, name := range names {
+		h := k.orders.collect(name, k.hosts[name], now)
+		claim := choose(claims[name], h.Team)
+		k.review(&h, claim, now)
+		if k.orders.review(&h, claim, now) {
+			due = append(due, name)
+		}
+		k.put(changes, name, h)
+	}
+	for name, h := range k.hosts {
+		if claims[name] == nil {
+			k.put(changes, name, retire(k.orders.collect(name, h, now), now))
+		}
+	}
+	if len(changes) == 0 {
+		return due, nil
+	}
+	return due, k.Commit(job.Change{Secrets: changes})
+}
+
+// put adds a host to some changes, unless it's stored like that. An empty host is deleted.
+func (k *Keeper) put(changes map[string][]byte, name string, h host) {
+	switch h {
+	case k.hosts[name]:
+	case host{}:
+		changes[hostPrefix+name] = nil
+		delete(k.hosts, name)
+	default:
+		changes[hostPrefix+name], _ = json.Marshal(h) // only plain values
+		k.hosts[name] = h
+	}
+}
+
+// review brings a host's team and its certificate from a secret up to date.
+func (k *Keeper) review(h *host, c Claim, now time.Time) {
+	replacedByACME := c.Secret == "" && (k.orders.issuer == nil || now.Before(h.Issued.NotAfter))
+	if h.Team != c.Team || replacedByACME {
+		h.Own = bundle{}
+	}
+	h.Team, h.Secret, h.OwnProblem, h.Unused = c.Team, c.Secret, "", time.Time{}
+	if c.Secret == "" {
+		return
+	}
+	own, err := k.readSecret(secretName{c.Team, c.Secret})
+	if err == nil {
+		err = own.check(c.Host, now)
+	}
+	if err != nil {
+		h.OwnProblem = fmt.Sprintf("secret %s: %s", c.Secret, err)
+		return
+	}
+	h.Own = own.bundle
+}
+
+// readSecret parses a secret only when it has changed.
+func (k *Keeper) readSecret(s secretName) (candidate, error) {
+	p, done := k.parsed[s]
+	if done {
+		return p.candidate, p.err
+	}
+	value := k.State(s.team).Secrets[s.name]
+	if len(value) == 0 {
+		return candidate{}, fmt.Errorf("the team has no such secret; store the key and the certificate with `mezzo job secret set %s`", s.name)
+	}
+	if p = k.earlier[s]; !bytes.Equal(p.value, value) {
+		p.value = value
+		p.candidate, p.err = parse(value)
+	}
+	k.parsed[s] = p
+	return p.candidate, p.err
+}
+
+// retire returns what is kept of a host without routes: what ACME has issued or refused, in case the routes come back.
+func retire(h host, now time.Time) host {
+	h.Own, h.OwnProblem, h.Waiting, h.Unused = bundle{}, "", "", cmp.Or(h.Unused, now)
+	if now.Sub(h.Unused) >= retention || !h.Issued.exists() && h.Attempts.Count == 0 {
+		return host{}
+	}
+	return h
+}

@@ -1,0 +1,163 @@
+package certificate
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"golang.org/x/crypto/acme"
+	"golang.org/x/time/rate"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// All teams share one account, for which Let's Encrypt takes 300 orders in three hours. So each team has a token bucket, and one
+	// team can't use them all up. Hosts that have failed leave the last tokens to the team's other hosts.
+	orderBurst    = 50
+	orderInterval = 2 * time.Minute
+	spareOrders   = 10
+	// reloadTime is how long a door may need to load files that it has got.
+	reloadTime = 2 * time.Second
+)
+
+// orders decides when to order a certificate, and runs each order on its own, so that no host waits for another.
+type orders struct {
+	log *slog.Logger
+	// issuer is nil while ACME is off. settings identifies its settings.
+	issuer   *issuer
+	settings string
+	// answering is since when the doors have answered challenges. It's zero while they don't.
+	answering time.Time
+	buckets   map[string]*rate.Limiter
+	// running has a channel for the result of each host's order.
+	running map[string]chan result
+}
+
+type result struct {
+	bundle    bundle
+	directory string
+	err       error
+}
+
+func newOrders(log *slog.Logger) *orders {
+	return &orders{log: log, buckets: map[string]*rate.Limiter{}, running: map[string]chan result{}}
+}
+
+// configure follows the operator's settings, and returns the entries to store for them.
+func (o *orders) configure(d Demand, stored Stored, now time.Time) (map[string][]byte, error) {
+	changes := map[string][]byte{}
+	if d.ACME == nil {
+		if stored.thumbprint() != "" {
+			changes[thumbprintEntry] = nil
+		}
+		o.issuer, o.answering = nil, time.Time{}
+		return changes, nil
+	}
+	if o.issuer == nil || o.issuer.settings != *d.ACME {
+		key, err := accountKey(stored, changes)
+		if err != nil {
+			return nil, fmt.Errorf("load the ACME account's key: %w", err)
+		}
+		o.issuer = newIssuer(*d.ACME, key)
+		o.settings = fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, *d.ACME)))
+	}
+	thumbprint, err := acme.JWKThumbprint(o.issuer.key.Public())
+	if err != nil {
+		return nil, err
+	}
+	if thumbprint != stored.thumbprint() {
+		changes[thumbprintEntry] = []byte(thumbprint)
+	}
+	if !d.Answering(thumbprint) {
+		o.answering = time.Time{}
+	} else if o.answering.IsZero() {
+		o.answering = now
+	}
+	return changes, nil
+}
+
+// accountKey returns the stored key, or adds a new one to changes.
+func accountKey(stored Stored, changes map[string][]byte) (crypto.Signer, error) {
+	if der := stored.entries[accountKeyEntry]; der != nil {
+		return x509.ParseECPrivateKey(der)
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	changes[accountKeyEntry], err = x509.MarshalECPrivateKey(key)
+	return key, err
+}
+
+// review reports whether to order a host's certificate now, and counts the attempt. If something keeps it from that, it notes what.
+func (o *orders) review(h *host, c Claim, now time.Time) bool {
+	h.Waiting = ""
+	if c.Secret != "" || o.running[c.Host] != nil {
+		return false
+	}
+	if o.issuer == nil {
+		h.Waiting = "ACME is off; give the route a secret with a certificate, or ask an administrator to turn ACME on"
+		return false
+	}
+	isFresh := h.Directory == o.issuer.settings.Directory && now.Before(h.Issued.renewal())
+	if isFresh || h.Attempts.Settings != o.settings {
+		h.Attempts = attempts{}
+	}
+	switch {
+	case isFresh || now.Before(h.Attempts.next(c.Changed)):
+	case o.answering.IsZero() || now.Sub(o.answering) < reloadTime:
+		h.Waiting = "ACME waits until the front doors are ready for its challenges"
+	case !o.takeToken(c.Team, h.Attempts.Count > 0, now):
+		h.Waiting = "ACME waits, because the team has ordered many certificates in a short time"
+	default:
+		h.Attempts.Count++
+		h.Attempts.Last, h.Attempts.Settings = now, o.settings
+		return true
+	}
+	return false
+}
+
+func (o *orders) takeToken(team string, isRetry bool, now time.Time) bool {
+	if o.buckets[team] == nil {
+		o.buckets[team] = rate.NewLimiter(rate.Every(orderInterval), orderBurst)
+	}
+	bucket := o.buckets[team]
+	return (!isRetry || bucket.TokensAt(now) > spareOrders) && bucket.AllowN(now, 1)
+}
+
+// start returns a function that carries out a host's order, to be run in a goroutine.
+func (o *orders) start(ctx context.Context, name string) func() {
+	from, done := o.issuer, make(chan result, 1)
+	o.running[name] = done
+	return func() {
+		b, err := from.order(ctx, name)
+		if ctx.Err() == nil { // otherwise, the next leader tries again
+			done <- result{b, from.settings.Directory, err}
+		}
+	}
+}
+
+// collect returns a host with the result of its order, if that has ended.
+func (o *orders) collect(name string, h host, now time.Time) host {
+	select {
+	case r := <-o.running[name]:
+		delete(o.running, name)
+		if r.err != nil {
+			h.Attempts.fail(r.err, now)
+			o.log.Warn("cannot get a certificate", "host", name, "team", h.Team, "error", job.Shorten(r.err.Error()))
+			return h
+		}
+		h.Issued, h.Directory, h.Attempts = r.bundle, r.directory, attempts{}
+		o.log.Info("certificate issued", "host", name, "team", h.Team, "expires", r.bundle.NotAfter)
+	default:
+	}
+	return h
+}

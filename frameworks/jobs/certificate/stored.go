@@ -1,0 +1,149 @@
+// Package certificate keeps the front door's certificates: those that an ACME server issues, and those from the teams' secrets. The leading
+// scheduler runs a Keeper, which puts them into the store. Everybody else only reads them from there. Of the scheduler, the package imports
+// only packages job and frontdoor.
+package certificate
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// StoreName is the name of the state that has the certificates. They are that state's secrets, so the store replicates, encrypts and backs
+// them up like any others. No team can have this name, so no API leads to them.
+const StoreName = "/certificates"
+
+// The names of the secrets in that state.
+const (
+	accountKeyEntry = "account-key"
+	// thumbprintEntry exists only while ACME is on.
+	thumbprintEntry = "thumbprint"
+	hostPrefix      = "host/"
+)
+
+// host is what is stored about a host name.
+type host struct {
+	// Team chooses the certificate. It's the team that has had routes for the host for the longest time.
+	Team string `json:"team"`
+	// Secret is the team's secret that should have the certificate, or "" for ACME.
+	Secret string `json:"secret,omitempty"`
+	// Own is the last good certificate from a secret, and OwnProblem says what is wrong with the secret now.
+	Own        bundle `json:"own,omitzero"`
+	OwnProblem string `json:"own_problem,omitempty"`
+	// Issued is the latest certificate from ACME, and Directory is the server that has issued it.
+	Issued    bundle `json:"issued,omitzero"`
+	Directory string `json:"directory,omitempty"`
+	// Attempts are those since the last success.
+	Attempts attempts `json:"attempts,omitzero"`
+	// Waiting says why a certificate that is due isn't being ordered.
+	Waiting string `json:"waiting,omitempty"`
+	// Unused is when the host lost its last route.
+	Unused time.Time `json:"unused,omitzero"`
+}
+
+// serving returns the certificate that the doors should have, which is empty if there is none. While a host changes from a secret to ACME or
+// back, it keeps the old certificate until the new one is there.
+func (h host) serving() (b bundle, source string) {
+	switch {
+	case !h.Unused.IsZero():
+		return bundle{}, ""
+	case h.Own.exists():
+		return h.Own, job.TLSSecret
+	case h.Issued.exists():
+		return h.Issued, job.TLSACME
+	}
+	return bundle{}, ""
+}
+
+// Stored is a view of the certificates at one moment.
+type Stored struct{ entries map[string][]byte }
+
+// Read returns the certificates in the state that is stored under StoreName.
+func Read(state *job.State) Stored { return Stored{state.Secrets} }
+
+func (s Stored) host(name string) (h host) {
+	_ = json.Unmarshal(s.entries[hostPrefix+name], &h) // a host without an entry has nothing
+	return h
+}
+
+func (s Stored) hostNames() (names []string) {
+	for _, entry := range slices.Sorted(maps.Keys(s.entries)) {
+		if name, ok := strings.CutPrefix(entry, hostPrefix); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// thumbprint returns that of the ACME account's key, or "" while ACME is off.
+func (s Stored) thumbprint() string { return string(s.entries[thumbprintEntry]) }
+
+// tls returns what the doors need.
+func (s Stored) tls() frontdoor.TLS {
+	all := frontdoor.TLS{Thumbprint: s.thumbprint(), Certificates: map[string][]byte{}}
+	for _, name := range s.hostNames() {
+		if b, _ := s.host(name).serving(); b.exists() {
+			all.Certificates[name] = []byte(b.PEM)
+		}
+	}
+	return all
+}
+
+// ForDoors returns the doors' source of certificates. state returns what is stored under StoreName. Callers must not modify the results.
+func ForDoors(state func() *job.State) frontdoor.Certificates {
+	var mu sync.Mutex
+	var decoded *job.State
+	var result frontdoor.TLS
+	return func([]frontdoor.Route) frontdoor.TLS {
+		mu.Lock()
+		defer mu.Unlock()
+		if current := state(); current != decoded {
+			decoded, result = current, Read(current).tls()
+		}
+		return result
+	}
+}
+
+// Statuses describes the certificates of a team's job, one for each host.
+func (s Stored) Statuses(team string, j *job.Job, now time.Time) (all []job.CertificateStatus) {
+	var claims []Claim
+	for _, r := range j.Routes() {
+		if r.TLS != job.TLSNone {
+			claims = append(claims, claimOf(team, j, r))
+		}
+	}
+	names, ofHost := byHost(claims)
+	for _, name := range names {
+		all = append(all, s.status(choose(ofHost[name], team), now))
+	}
+	return all
+}
+
+func (s Stored) status(c Claim, now time.Time) job.CertificateStatus {
+	h := s.host(c.Host)
+	b, source := h.serving()
+	status := job.CertificateStatus{Host: c.Host, Source: source, Issuer: b.Issuer, Expires: b.NotAfter}
+	switch {
+	case h.Team == "" || !h.Unused.IsZero():
+		status.Problem = "the route isn't served yet"
+	case h.Team != c.Team && (c.Secret != "" || h.Secret != ""):
+		status.Problem = "another team had this host first, and chooses its certificate"
+	case c.Secret != "" && c.Secret != h.Secret:
+		status.Problem = "the secret " + c.Secret + " isn't used, because another route of this host names another one"
+	case h.Secret != "":
+		status.Secret, status.Problem = h.Secret, h.OwnProblem
+	case h.Waiting != "":
+		status.Problem = h.Waiting
+	case h.Attempts.Problem != "":
+		status.Problem, status.Retry = "ACME failed: "+h.Attempts.Problem, h.Attempts.next(c.Changed)
+	case !b.exists() || !now.Before(b.NotAfter):
+		status.Problem = "it's being ordered from the ACME server"
+	}
+	return status
+}

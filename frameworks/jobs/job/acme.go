@@ -1,0 +1,46 @@
+package job
+
+import (
+	"cmp"
+	"crypto/x509"
+	"net/mail"
+	"net/url"
+	"strings"
+)
+
+// letsEncrypt is the directory for an operator who gives only an e-mail address.
+const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
+
+// ACME has the scheduler get and renew certificates for the routes of all teams. By setting `email` or `directory`, you turn it on, and
+// accept the terms of the certificate authority.
+type ACME struct {
+	// Email is the address at which the certificate authority can reach you.
+	Email string `json:"email,omitempty" hcl:"email,optional"`
+	// Directory is the URL of the ACME server. By default, it's that of Let's Encrypt.
+	Directory string `json:"directory,omitempty" hcl:"directory,optional"`
+	// CA has the certificates, in PEM, that the server's own certificate is checked with. By default, those of the scheduler's machine are used.
+	CA string `json:"ca,omitempty" hcl:"ca,optional"`
+}
+
+// normalizeACME removes an empty block, so that a package can fill it from variables.
+func (d *FrontDoor) normalizeACME(p *problems) {
+	if d.ACME == nil || *d.ACME == (ACME{}) {
+		d.ACME = nil
+		return
+	}
+	a := *d.ACME
+	d.ACME = &a
+	if a.Email != "" {
+		address, err := mail.ParseAddress(a.Email)
+		p.require(err == nil && address.Address == a.Email, "acme.email must be an address such as ops@example.com, not %.80q", a.Email)
+	}
+	if a.CA = strings.TrimPrefix(a.CA, "\uFEFF"); a.CA != "" {
+		p.require(a.Directory != "", "acme.ca needs a directory")
+		p.require(x509.NewCertPool().AppendCertsFromPEM([]byte(a.CA)), "acme.ca must be a certificate in PEM, not the name of a file")
+		p.require(!strings.Contains(a.CA, "PRIVATE KEY"), "acme.ca must have only certificates, and no private key")
+	}
+	a.Directory = cmp.Or(a.Directory, letsEncrypt)
+	u, err := url.Parse(a.Directory)
+	p.require(err == nil && u.Scheme == "https" && u.Host != "" && u.User == nil,
+		"acme.directory must be a URL such as https://ca.example.com/acme/directory, without a user or a password")
+}
