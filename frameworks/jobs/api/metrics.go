@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
@@ -70,6 +71,8 @@ func (s *Server) measurable(ctx context.Context, who access.Caller, roster *Rost
 
 func (s *Server) scrape(w http.ResponseWriter, r *http.Request, scrape metrics.Scrape) error {
 	scrape.Now, scrape.Raft = time.Now(), s.Store.Status()
+	certificates, _ := s.Store.State(certificate.StoreName)
+	scrape.Certificates = certificate.Read(certificates)
 	if err := admit.From(r.Context()).Hold(scrape.Size()); err != nil {
 		return err
 	}

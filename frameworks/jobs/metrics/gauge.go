@@ -25,6 +25,8 @@ var (
 	lastRunFailed = jobGauge("last_run_failed", "1 if the batch job's latest result is a failure. Runs that were stopped or replaced have no result.")
 	lastSuccess   = jobGauge("last_success_timestamp_seconds", "When the latest of the batch job's stored runs succeeded, in Unix time. It's 0 if none has.")
 	cronOverdue   = jobGauge("cron_overdue_seconds", "Time since the schedule first asked for a run that hasn't begun. It returns to 0 when a run begins.")
+
+	certificateExpiry = teamGauge("certificate_expiry_timestamp_seconds", "When the front door's certificate for a host of the team's routes expires, in Unix time.", "host")
 )
 
 // Gauges returns all the metrics that a Scrape can have, besides the shared ones.
@@ -33,6 +35,7 @@ func Gauges() []Gauge {
 		leader, hasLeader, raftTerm, raftApplied, raftVoters,
 		teamBlocked, jobs, instances, rollouts, queued, queueWait,
 		wanted, ready, rolloutIdle, rolledBack, lastRunFailed, lastSuccess, cronOverdue,
+		certificateExpiry,
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package metrics describes a job scheduler to Prometheus. It computes the values from the stored state at each scrape, so it keeps no state
-// of its own, and a new leader reports what the old one did. Of the scheduler, it imports only the packages job and store.
+// of its own, and a new leader reports what the old one did. Of the scheduler, it imports only the packages job, certificate and store.
 package metrics
 
 import (
@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
@@ -38,6 +39,8 @@ type Scrape struct {
 	Raft store.Status
 	// Teams are reported only by the leader. Sums would otherwise count each job several times, and a follower can be far behind.
 	Teams []Team
+	// Certificates are reported for the routes of Teams.
+	Certificates certificate.Stored
 	// Shared has the metrics that concern all teams. It can be nil.
 	Shared *prometheus.Registry
 }
@@ -80,6 +83,7 @@ func (s Scrape) Collect(ch chan<- prometheus.Metric) {
 	for _, t := range s.Teams {
 		collectTeam(ch, t, s.Now)
 		collectJobs(ch, t, s.Now)
+		collectCertificates(ch, t, s.Certificates, s.Now)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
@@ -27,7 +28,10 @@ func with(s job.Spec, j job.Job) *job.Job {
 func scrape(t *testing.T, raft store.Status, c job.Change) map[string]float64 {
 	t.Helper()
 	w := httptest.NewRecorder()
-	Scrape{Now: now, Raft: raft, Teams: []Team{{Name: "t", State: job.NewState().Apply(c)}}}.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	certificates := certificate.Read(job.NewState().Apply(job.Change{Secrets: map[string][]byte{
+		"host/shop.test": []byte(`{"team": "t", "issued": {"pem": "key", "not_after": "2030-01-01T00:00:00Z"}}`),
+	}}))
+	Scrape{Now: now, Raft: raft, Certificates: certificates, Teams: []Team{{Name: "t", State: job.NewState().Apply(c)}}}.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
 	if w.Code != http.StatusOK {
 		t.Fatal(w.Body)
 	}
@@ -141,12 +145,24 @@ func TestFollowerReportsOnlyRaft(t *testing.T) {
 	}
 }
 
+func TestCertificateExpiry(t *testing.T) {
+	t.Parallel()
+	routed := func(name, host string) *job.Job {
+		return with(job.Spec{Name: name, Type: job.Service, Routes: []job.Route{{Host: host, Path: "/" + name}}}, job.Job{})
+	}
+	got := scrape(t, leading, job.Change{Jobs: []*job.Job{routed("a", "shop.test"), routed("b", "shop.test"), routed("c", "new.test")}})
+	expect(t, got, map[string]float64{"certificate_expiry_timestamp_seconds{host=shop.test}": 1893456000})
+	if _, found := got["certificate_expiry_timestamp_seconds{host=new.test}"]; found {
+		t.Error("a host without a certificate has a series")
+	}
+}
+
 // The reference is generated from Gauges.
 func TestGaugesHasAllMetrics(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
 	for series := range scrape(t, leading, job.Change{Jobs: []*job.Job{
-		with(job.Spec{Name: "a", Type: job.Service}, job.Job{}),
+		with(job.Spec{Name: "a", Type: job.Service, Routes: []job.Route{{Host: "shop.test"}}}, job.Job{}),
 		with(job.Spec{Name: "b", Type: job.Batch, Cron: &job.Cron{Schedule: "@hourly", TimeZone: "UTC"}}, job.Job{}),
 	}}) {
 		name, _, _ := strings.Cut(series, "{")

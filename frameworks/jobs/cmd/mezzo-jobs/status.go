@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -55,6 +56,9 @@ func (a *app) printStatus(s api.Status) {
 	printAutoscale(s)
 	for _, note := range s.Templates {
 		say("Templates: %s", note)
+	}
+	for _, c := range s.Certificates {
+		say("Certificate for %s: %s", c.Host, describeCertificate(c, time.Now()))
 	}
 	if s.DispatchOf != "" {
 		for _, p := range s.Parameters {
