@@ -27,3 +27,24 @@ calico_namespaces contains namespace if {
 	team := data.teams[input.subject.principal]
 	some namespace in object.get(team, "calico_namespaces", [input.subject.principal])
 }
+
+# On the network "cluster", a team may open its own ports to others. If it has a list expose_to, it may open them only to those.
+allow if {
+	input.action == "expose_port"
+	input.object.framework.principal == input.subject.principal
+}
+
+deny contains sprintf("the team may not expose a port to %s; an administrator can add that to the team's expose_to", [principal]) if {
+	input.action == "expose_port"
+	listed := list_of("expose_to")
+	not "*" in listed
+	some principal in exposed_to
+	not principal in listed
+}
+
+# The label's value is like 5432/tcp=billing,53/udp=*.
+exposed_to contains trim_space(substring(item, indexof(item, "=") + 1, -1)) if {
+	some label in input.object.network_labels
+	startswith(label, "mezzo.expose=")
+	some item in split(trim_prefix(label, "mezzo.expose="), ",")
+}

@@ -33,3 +33,25 @@ refused_labels(labels, all) := texts if {
 	texts := authz.deny with input as {"subject": web, "action": "run_task", "object": object}
 		with data.teams as all
 }
+
+test_teams_expose_their_ports_to_anybody_by_default if {
+	allowed(web, "expose_port", {"framework": {"principal": "web"}, "network_labels": ["mezzo.expose=80/tcp=*"]})
+	not allowed(web, "expose_port", {"framework": {"principal": "batch"}, "network_labels": ["mezzo.expose=80/tcp=*"]})
+}
+
+test_a_list_limits_whom_a_team_exposes_to if {
+	count(refused_exposure("80/tcp=batch, 53/udp=batch", ["batch"])) == 0
+	count(refused_exposure("80/tcp=batch,81/tcp=*", ["*"])) == 0
+	count(refused_exposure("80/tcp=batch", [])) == 1
+	count(refused_exposure("80/tcp=*", ["batch"])) == 1
+	count(refused_exposure("80/tcp=%2A", ["batch"])) == 1
+	count(refused_exposure("80/tcp=other=batch", ["batch"])) == 1
+	refused_exposure("80/tcp=batch,80/tcp=db", ["batch"]) == {"the team may not expose a port to db; an administrator can add that to the team's expose_to"}
+}
+
+# refused_exposure has the reasons why team web may not expose some ports if it has a list.
+refused_exposure(value, listed) := texts if {
+	object := {"framework": {"principal": "web"}, "network_labels": [concat("", ["mezzo.expose=", value])]}
+	texts := authz.deny with input as {"subject": web, "action": "expose_port", "object": object}
+		with data.teams as {"web": {"expose_to": listed}}
+}

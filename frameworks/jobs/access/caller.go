@@ -56,7 +56,7 @@ func (s Standing) allows(action authorizer.Action, o object) bool {
 		return s.IsMember() || s.Viewer || s.Membership == authorizer.MembershipBalancer
 	case authorizer.ViewJob:
 		return s.IsMember() || s.Viewer || s.deploys(o)
-	case authorizer.RunJob, authorizer.ScaleJob, authorizer.PromoteJob:
+	case authorizer.RunJob, authorizer.ScaleJob, authorizer.PromoteJob, authorizer.ClaimRoute:
 		return s.IsMember() || s.deploys(o)
 	}
 	return s.IsMember()

@@ -41,7 +41,11 @@ func (p *Policies) decide(ctx context.Context, c Caller, action authorizer.Actio
 			return nil, err
 		}
 		for _, d := range answer.Decisions {
-			all = append(all, conclude(answer, d, action, objects[len(all)]))
+			o := objects[len(all)]
+			if !answer.GovernsJobs && c.lacksSharedRight(action, o.standing(), answer.Revision != "") {
+				d = signin.Decision{Reason: adminsOnly}
+			}
+			all = append(all, conclude(answer, d, action, o))
 		}
 	}
 	return all, nil

@@ -84,6 +84,7 @@ func (o *jobObject) standing() Standing { return o.team.standing }
 
 var jobFields = []string{
 	"team", "name", "membership", "operation", "type", "dispatch_of", "labels", "count", "users", "commands", "secrets", "audiences", "task",
+	"routes", "route_hosts", "exposed_to", "front_door",
 }
 
 // Field implements authorizer.FieldSource.
@@ -116,7 +117,7 @@ func (o *jobObject) Field(name string) authorizer.Value {
 		}
 		return optional(o.tasks[name])
 	}
-	return authorizer.Value{}
+	return networkField(s, name)
 }
 
 // Each implements authorizer.FieldSource.

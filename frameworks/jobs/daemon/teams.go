@@ -187,7 +187,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 	s := &scheduler.Team{
 		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters,
 		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name),
-		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: ram.Usable() / quotaShare,
+		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: ram.Usable() / quotaShare, PrincipalOf: t.principalOf,
 	}
 	if t.tasks != nil {
 		s.Names = scheduler.Names{Servers: t.tasks.Servers, Public: w.DNS}
@@ -235,6 +235,14 @@ func (t *teams) current() (map[string]*openTeam, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.open, t.changed
+}
+
+func (t *teams) principalOf(name string) (principal string, found bool) {
+	open, _ := t.current()
+	if open[name] == nil {
+		return "", false
+	}
+	return open[name].wanted.Principal, true
 }
 
 // lead runs the teams' frameworks until ctx ends. It starts and stops them as the teams change. Their tasks keep running.

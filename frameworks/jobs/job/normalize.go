@@ -109,6 +109,7 @@ func (s *Spec) normalize(p *problems) {
 	s.normalizeParameters(p)
 	s.normalizeRoutes(p)
 	s.normalizeFrontDoor(p)
+	t.normalizeExposures(p)
 	t.normalize(p)
 	s.Update.normalize(p, s.Type)
 	s.Restart.normalize(p, s.Type)

@@ -149,6 +149,8 @@ type Task struct {
 
 	// Ports are the ports of the agent that each instance gets.
 	Ports []Port `json:"port,omitempty" hcl:"port,block"`
+	// Expose opens ports to other teams. It puts the task on the network "cluster".
+	Expose []Exposure `json:"expose,omitempty" hcl:"expose,block"`
 	// Routed has the Route.Port of each route, sorted and without repeats. Normalize sets it, so that a route to another port replaces
 	// the instances, and other changes of routes don't.
 	Routed []string `json:"routed,omitempty"`

@@ -31,7 +31,8 @@ func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos
 	}
 	used := pick(t.ample(), l, task.PersistentSize())
 	if len(task.Containers) == 0 {
-		return []*mesos.TaskInfo{t.withClaims(l, describe(l, used, t.User, t.DefaultUser()))}, nil
+		info := t.withExposures(l, describe(l, used, t.User, t.DefaultUser()))
+		return []*mesos.TaskInfo{t.withClaims(l, info)}, nil
 	}
 	group := t.launchGroup(l, used).GetLaunchGroup()
 	return group.GetTaskGroup().GetTasks(), group.GetExecutor()

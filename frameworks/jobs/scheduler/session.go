@@ -242,7 +242,7 @@ func (s *session) answer(answers []placement.Answer) {
 			if ops, left = append(ops, first...), rest; len(l.Instance.Containers) > 0 {
 				ops = append(ops, s.team.launchGroup(l, used))
 			} else {
-				task := describe(s.team.withRank(l), used, s.team.User, s.team.DefaultUser())
+				task := s.team.withExposures(l, describe(s.team.withRank(l), used, s.team.User, s.team.DefaultUser()))
 				tasks = append(tasks, s.team.withNames(l, s.team.withClaims(l, task)))
 			}
 			s.backlog.add(l)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/container/tokenfile"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -68,6 +69,9 @@ func (t task) labels() map[string]string {
 	}
 	if t.Image != "" {
 		added[job.ImageUserLabel] = strconv.FormatBool(t.version.UsesImageUser())
+	}
+	if t.FrontDoor != nil {
+		added[clusternet.FrontDoorLabel] = "true" // policies see only a container's ordinary labels when somebody enters it
 	}
 	if t.version.UsesImageHealthCheck() {
 		added[job.ImageHealthLabel] = "true"

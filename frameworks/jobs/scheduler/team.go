@@ -50,6 +50,8 @@ type Team struct {
 	Masters   *leader.Client
 	Store     *store.Store
 	Log       *slog.Logger
+	// PrincipalOf returns the principal of a team, and whether the team exists. It may be nil if there are no others.
+	PrincipalOf func(team string) (principal string, found bool)
 	// WebUI is the URL of the team's pages, for the master's links. It may be empty.
 	WebUI string
 	// Quota is that of core.Core.
@@ -150,6 +152,9 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 
 // SubmitNormalized is like Submit, after Normalize.
 func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Receipt, error) {
+	if err := t.checkExposures(s.Jobs); err != nil {
+		return job.Receipt{}, err
+	}
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
@@ -159,6 +164,9 @@ func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Rece
 // Plan says what Submit would do.
 func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err := Normalize(ctx, &s); err != nil {
+		return nil, err
+	}
+	if err := t.checkExposures(s.Jobs); err != nil {
 		return nil, err
 	}
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {

@@ -123,6 +123,9 @@ func (v Verdict) Denied() (index int, reason string) {
 // something: only launches can be decided from the cache. The error is an *UnavailableError or ctx's.
 func (c *Control) Decide(ctx context.Context, who Principal, action authorizer.Action, objects ...Object) (Verdict, error) {
 	v, err := c.ownVerdict(ctx, who, action, objects)
+	if err == nil && action == authorizer.RunTask && c.auth != nil {
+		v, err = c.withLabelActions(ctx, who, v, objects)
+	}
 	if err != nil {
 		return v, err
 	}

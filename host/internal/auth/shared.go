@@ -57,7 +57,10 @@ func (s *Shared) Authenticate(r *http.Request) (Principal, error) {
 		return Anonymous, ErrNoCredentials
 	}
 	if s.isDerived(name, given) {
-		return Principal{Name: name, Scheduler: name == team.Scheduler, Revoked: func(context.Context) bool { return !s.isDerived(name, given) }}, nil
+		return Principal{
+			Name: name, Claims: map[string]string{team.SchedulerClaim: "true"}, Scheduler: name == team.Scheduler,
+			Revoked: func(context.Context) bool { return !s.isDerived(name, given) },
+		}, nil
 	}
 	u, err := s.checkUser(r)
 	if err != nil {

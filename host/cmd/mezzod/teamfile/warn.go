@@ -24,6 +24,7 @@ func (p *Plan) warn(f *File, c Cluster) {
 		t := f.Teams[name]
 		p.warnOfLogins(slices.Concat(t.People(), t.Balancers), c.Users)
 		p.warnOfOverlaps(name, c.Teams.Teams[name])
+		p.warnOfNetworkRights(name, c.Teams.Teams[name])
 		if slices.Contains(c.Users, name) {
 			p.Warnf("the user %s has the name of a team, and so has all of that team's rights; unless a framework needs that login, rename the team or remove the user", name)
 		}

@@ -1,0 +1,97 @@
+# The hosts that a team's routes may have, and who may run a front door.
+package mezzo.authz
+
+# The job scheduler asks about claim_route after it has allowed run_job. Without a list of hosts, a team has none.
+allow if {
+	input.action == "claim_route"
+	every host in input.object.route_hosts { team_host(host) }
+}
+
+deny contains sprintf("the team may not claim the host %s; an administrator can list it as one of the team's hosts", [host]) if {
+	input.action == "claim_route"
+	input.subject.authenticated
+	not admin
+	not scheduler_admin
+	some host in input.object.route_hosts
+	not team_host(host)
+}
+
+team_host(host) if {
+	some pattern in data.teams[input.object.team].hosts
+	host_matches(host, lower(pattern))
+}
+
+host_matches(host, pattern) if pattern in {host, "*"}
+
+# *.example.com stands for all names below example.com, at any depth, but not for example.com itself.
+host_matches(host, pattern) if {
+	startswith(pattern, "*.")
+	endswith(host, trim_prefix(pattern, "*"))
+}
+
+allow if {
+	input.action in {"claim_route", "manage_front_door"}
+	scheduler_admin
+}
+
+scheduler_admin if input.object.membership == "admin"
+
+# A front door reaches the routed ports of all teams, and has the private keys of their certificates. So only administrators may have one,
+# and teams with "front_door": true.
+allow if {
+	input.action == "manage_front_door"
+	data.teams[input.object.team].front_door == true
+}
+
+deny contains "only administrators may run, change or stop a front door, unless its team has front_door = true" if {
+	input.action == "manage_front_door"
+	input.subject.authenticated
+	not admin
+	not scheduler_admin
+	not data.teams[input.object.team].front_door == true
+}
+
+allow if {
+	input.action == "run_front_door"
+	launches_front_doors
+}
+
+deny contains "only administrators may run a front door, unless its team has front_door = true" if {
+	input.action == "run_front_door"
+	input.subject.authenticated
+	not admin
+	not launches_front_doors
+}
+
+# The job scheduler signs in as a shared team with this claim. It has asked about manage_front_door when it accepted the job.
+launches_front_doors if input.subject.claims["mezzo.scheduler"] == "true"
+
+launches_front_doors if data.teams[input.subject.principal].front_door == true
+
+# The scheduler gives a front door's task a label, which keeps the other people in its team away from the keys.
+deny contains "only administrators may enter a front door" if {
+	input.action in {
+		"launch_nested_container", "launch_nested_container_session", "attach_container_input", "attach_container_output",
+		"kill_nested_container", "remove_nested_container",
+	}
+	kept_from_front_doors
+	input.object.executor.labels["mezzo.front_door"] == "true"
+}
+
+deny contains "only administrators may read the files of a front door, or kill it" if {
+	input.action in {"access_sandbox", "kill_task"}
+	kept_from_front_doors
+	input.object.labels["mezzo.front_door"] == "true"
+}
+
+kept_from_front_doors if {
+	input.subject.authenticated
+	not admin
+	not launches_front_doors
+	not in_front_door_team
+}
+
+in_front_door_team if {
+	some team in joined_teams
+	data.teams[team].front_door == true
+}

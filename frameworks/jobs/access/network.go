@@ -1,0 +1,93 @@
+package access
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// Routes and front doors concern all teams, so the right to change a job isn't enough for them. They have their own actions, which
+// policies don't allow unless they say so.
+
+// adminsOnly is the reason if the policies can't decide about those actions.
+const adminsOnly = "only administrators may, unless policies with `governs_jobs := true` allow it; see docs/networks.md#policies"
+
+// lacksSharedRight stands in for policies that don't govern jobs. Where nobody signs in, everybody is an administrator. Where there are no
+// policies at all, nobody could give a team a host, so all may claim them.
+func (c Caller) lacksSharedRight(action authorizer.Action, s Standing, hasPolicies bool) bool {
+	guarded := action == authorizer.ManageFrontDoor || action == authorizer.ClaimRoute && hasPolicies
+	return guarded && c.Principal != "" && s.Membership != authorizer.MembershipAdmin
+}
+
+// sharedRights returns the actions that a step needs besides its own, each with its object. stored is nil if the job doesn't exist.
+func (t *Team) sharedRights(s step, stored *job.Job) map[authorizer.Action]object {
+	o, isJob := s.object.(*jobObject)
+	rights := map[authorizer.Action]object{}
+	if isJob && len(o.version.Spec.Routes) > 0 && (s.operation == opRun || s.operation == opRollBack) {
+		rights[authorizer.ClaimRoute] = o
+	}
+	switch {
+	case isJob && o.version.Spec.Task.FrontDoor != nil:
+		rights[authorizer.ManageFrontDoor] = o
+	case stored != nil && hasFrontDoor(stored):
+		rights[authorizer.ManageFrontDoor] = t.storedOrNot(stored, s.name, s.job)
+	}
+	return rights
+}
+
+// hasFrontDoor reports whether a job is a front door, or can become one again when an update fails.
+func hasFrontDoor(j *job.Job) bool {
+	stable := j.Version(j.Stable)
+	return j.Spec().Task.FrontDoor != nil || stable != nil && stable.Spec.Task.FrontDoor != nil
+}
+
+// decideSharedRights replaces the verdicts about the allowed steps that lack one of their sharedRights.
+func (t *Team) decideSharedRights(ctx context.Context, steps []step, all []verdict) error {
+	state := t.state()
+	places, objects := map[authorizer.Action][]int{}, map[authorizer.Action][]object{}
+	for n, s := range steps {
+		if !all[n].allowed {
+			continue
+		}
+		for action, o := range t.sharedRights(s, state.Job(s.job)) {
+			places[action], objects[action] = append(places[action], n), append(objects[action], o)
+		}
+	}
+	for _, action := range slices.Sorted(maps.Keys(objects)) {
+		verdicts, err := t.decide(ctx, action, objects[action])
+		if err != nil {
+			return err
+		}
+		for n, v := range verdicts {
+			if !v.allowed {
+				all[places[action][n]] = v
+			}
+		}
+	}
+	return nil
+}
+
+// networkField returns one of a job's fields about the network.
+func networkField(s *job.Spec, name string) authorizer.Value {
+	var texts []string
+	switch name {
+	case "routes":
+		for _, r := range s.Routes {
+			texts = append(texts, r.String())
+		}
+	case "route_hosts":
+		for _, r := range s.Routes {
+			texts = append(texts, r.Host)
+		}
+	case "exposed_to":
+		texts = s.Task.ExposedTo()
+	case "front_door":
+		if s.Task.FrontDoor != nil {
+			return authorizer.BoolValue(true)
+		}
+	}
+	return optional(distinct(texts))
+}

@@ -1,0 +1,74 @@
+package scheduler
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// checkExposures returns an error if a job exposes a port to a team that doesn't exist.
+func (t *Team) checkExposures(specs []job.Spec) error {
+	for n := range specs {
+		for _, name := range specs[n].Task.ExposedTo() {
+			if _, found := t.principalOf(name); !found {
+				return fmt.Errorf("%w: job %s exposes a port to the team %.80q, which doesn't exist; check expose.teams",
+					job.ErrInvalid, specs[n].Name, name)
+			}
+		}
+	}
+	return nil
+}
+
+// principalOf returns what the network calls an entry of Exposure.Teams.
+func (t *Team) principalOf(team string) (principal string, found bool) {
+	switch {
+	case team == job.AllTeams:
+		return clusternet.Everybody, true
+	case t.PrincipalOf == nil:
+		return "", false
+	}
+	return t.PrincipalOf(team)
+}
+
+// withExposures tells the network cluster which of a task's ports other teams may reach.
+func (t *Team) withExposures(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+	exposures := t.exposures(l)
+	for _, network := range info.GetContainer().GetNetworkInfos() {
+		if network.GetName() == clusternet.Name && len(exposures) > 0 {
+			label := &mesos.Label{Key: new(clusternet.ExposeLabel), Value: new(clusternet.FormatExposures(exposures))}
+			network.Labels = &mesos.Labels{Labels: append(network.GetLabels().GetLabels(), label)}
+		}
+	}
+	return info
+}
+
+// exposures leaves out the teams that have been removed since the job was submitted, and those that have no principal.
+func (t *Team) exposures(l placement.Launch) (all []clusternet.Exposure) {
+	task := &l.Version.Spec.Task
+	for _, e := range task.Expose {
+		port := uint16(task.RoutedPort(e.Port, &l.Instance)) //nolint:gosec // Normalize has checked the range
+		for _, team := range e.Teams {
+			principal, _ := t.principalOf(team)
+			if principal == "" {
+				continue
+			}
+			for protocol := range strings.SplitSeq(e.Protocol, ",") {
+				all = append(all, clusternet.Exposure{Port: port, Protocol: protocol, Principal: principal})
+			}
+		}
+	}
+	return all
+}
+
+// ownNetworkLabels returns the labels that a job has given a network. Versions that earlier releases have stored can have reserved labels,
+// which nobody was asked about, so those are left out.
+func (t task) ownNetworkLabels(network string) map[string]string {
+	labels := maps.Clone(t.NetworkLabels[network])
+	maps.DeleteFunc(labels, func(key, _ string) bool { return job.IsReservedNetworkLabel(key) })
+	return labels
+}
