@@ -150,7 +150,9 @@ func assemble(key crypto.Signer, encoded [][]byte) (candidate, error) {
 
 // leafOf returns the key's certificate that expires last, or nil.
 func leafOf(key crypto.Signer, all []*x509.Certificate) (leaf *x509.Certificate) {
-	public, ok := key.Public().(interface{ Equal(other crypto.PublicKey) bool })
+	public, ok := key.Public().(interface {
+		Equal(other crypto.PublicKey) bool
+	})
 	for _, c := range all {
 		if ok && public.Equal(c.PublicKey) && (leaf == nil || c.NotAfter.After(leaf.NotAfter)) {
 			leaf = c

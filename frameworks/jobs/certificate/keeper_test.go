@@ -1,0 +1,213 @@
+package certificate
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/acme"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// world is a store, and the demand on a keeper whose passes the test calls.
+type world struct {
+	*testing.T
+
+	keeper  *Keeper
+	demand  Demand
+	now     time.Time
+	commits int
+
+	mu     sync.Mutex
+	states map[string]*job.State
+}
+
+func newWorld(t *testing.T, claims ...Claim) *world {
+	t.Helper()
+	w := &world{T: t, states: map[string]*job.State{}, now: time.Now().UTC()}
+	w.demand = Demand{Claims: claims, Answering: func(string) bool { return true }}
+	w.failOver()
+	return w
+}
+
+// failOver replaces the keeper with one that knows only what is stored.
+func (w *world) failOver() {
+	w.keeper = &Keeper{State: w.state, Demand: func() Demand { return w.demand }, Log: slog.New(slog.DiscardHandler), Commit: func(c job.Change) error {
+		w.commits++
+		w.apply(StoreName, c)
+		return nil
+	}}
+	w.keeper.load()
+}
+
+func (w *world) state(name string) *job.State {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.states[name] == nil {
+		w.states[name] = job.NewState()
+	}
+	return w.states[name]
+}
+
+func (w *world) apply(name string, c job.Change) {
+	next := w.state(name).Apply(c)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.states[name] = next
+}
+
+func (w *world) setSecret(team, value string) {
+	w.apply(team, job.Change{Secrets: map[string][]byte{"tls": []byte(value)}})
+}
+
+// after lets some time pass, and returns the hosts that are due then.
+func (w *world) after(d time.Duration) []string {
+	w.now = w.now.Add(d)
+	return must(w.keeper.pass(w.now))
+}
+
+// order carries out the orders that are due after some time, and returns how many there were.
+func (w *world) order(ctx context.Context, d time.Duration) int {
+	var running sync.WaitGroup
+	due := w.after(d)
+	for _, name := range due {
+		running.Go(w.keeper.orders.start(ctx, name))
+	}
+	running.Wait()
+	w.after(0)
+	return len(due)
+}
+
+func (w *world) stored() Stored { return Read(w.state(StoreName)) }
+
+func (w *world) served(host string) string { return string(w.stored().tls().Certificates[host]) }
+
+// expect checks what the doors get for a claim's host, and what its team is told.
+func (w *world) expect(c Claim, served, problem string) {
+	w.Helper()
+	if got := w.served(c.Host); got != served {
+		w.Errorf("%s has the wrong certificate, with %d bytes in place of %d", c.Host, len(got), len(served))
+	}
+	if got := w.stored().status(c, w.now).Problem; !strings.Contains(got, problem) || problem == "" && got != "" {
+		w.Errorf("%s of %s has the problem %q, want %q", c.Host, c.Team, got, problem)
+	}
+}
+
+func TestSecretChanges(t *testing.T) {
+	t.Parallel()
+	shop, bank := Claim{Team: "shop", Host: "shop.test", Secret: "tls"}, Claim{Team: "bank", Host: "bank.test"}
+	w := newWorld(t, shop, bank)
+	first, second := selfSigned("shop.test", "bank.test").both(), selfSigned("shop.test").both()
+	for _, step := range []struct{ secret, served, problem string }{
+		{"", "", "no such secret"},
+		{first, first, ""},
+		{"oops", first, "needs one private key"},
+		{selfSigned("other.test").both(), first, "not for this host"},
+		{"", first, "no such secret"},
+		{second, second, ""},
+	} {
+		w.setSecret("shop", step.secret)
+		w.after(time.Second)
+		w.expect(shop, step.served, step.problem)
+		w.expect(bank, "", "ACME is off")
+		commits := w.commits
+		w.failOver()
+		if w.after(time.Second); w.commits != commits {
+			t.Error("a new leader has stored something, though nothing has changed")
+		}
+	}
+	w.after(100 * 24 * time.Hour)
+	w.expect(shop, second, "expired")
+	w.demand.Claims = nil
+	if w.after(time.Second); w.state(StoreName).HasData() {
+		t.Error("something has outlived the routes")
+	}
+}
+
+func TestFirstTeamOfHostChooses(t *testing.T) {
+	t.Parallel()
+	first, second := Claim{Team: "first", Host: "shop.test", Secret: "tls"}, Claim{Team: "second", Host: "shop.test", Secret: "tls"}
+	w := newWorld(t, first)
+	ofFirst, ofSecond := selfSigned("shop.test").both(), selfSigned("shop.test").both()
+	w.setSecret("first", ofFirst)
+	w.setSecret("second", ofSecond)
+	w.after(0)
+	w.demand.Claims = []Claim{second, first} // as after the first team has replaced its job
+	w.after(time.Second)
+	w.expect(first, ofFirst, "")
+	w.expect(second, ofFirst, "another team had this host first")
+
+	w.setSecret("second", "oops")
+	w.demand.Claims = []Claim{second}
+	w.after(time.Second)
+	w.expect(second, "", "needs one private key")
+}
+
+// No order is carried out here, so the directory is never contacted.
+var unusedServer = &job.ACME{Directory: "https://127.0.0.1:1/"}
+
+func TestOrdersWaitForDoors(t *testing.T) {
+	t.Parallel()
+	shop := Claim{Team: "shop", Host: "shop.test"}
+	w := newWorld(t, shop)
+	w.demand.ACME, w.demand.Answering = unusedServer, func(string) bool { return false }
+	if len(w.after(0))+len(w.after(time.Hour)) > 0 {
+		t.Error("ordered before the doors answer")
+	}
+	w.expect(shop, "", "waits until the front doors")
+	thumbprint := w.stored().thumbprint()
+	w.demand.Answering = func(asked string) bool { return asked == thumbprint }
+	w.failOver()
+	if len(w.after(0)) != 0 || len(w.after(reloadTime)) != 1 {
+		t.Error("want one order, once the doors have had time to reload")
+	}
+	w.demand.ACME = nil
+	if w.after(0); w.stored().thumbprint() != "" {
+		t.Error("the doors still answer challenges")
+	}
+}
+
+func TestOneTeamCannotUseUpTheOrders(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for n := range 400 {
+		w.demand.Claims = append(w.demand.Claims, Claim{Team: "greedy", Host: "h" + strconv.Itoa(n) + ".test"})
+	}
+	w.demand.ACME, w.demand.Claims = unusedServer, append(w.demand.Claims, Claim{Team: "shop", Host: "shop.test"})
+	w.after(0)
+	if due := w.after(reloadTime); len(due) != orderBurst+1 || due[orderBurst] != "shop.test" {
+		t.Errorf("got %v", due)
+	}
+}
+
+func TestPauses(t *testing.T) {
+	t.Parallel()
+	var a attempts
+	began := time.Now()
+	for now := began; now.Sub(began) < time.Hour; now = a.next(time.Time{}) {
+		a.Count++
+		a.fail(&acme.AuthorizationError{}, now)
+	}
+	if a.Count != 5 {
+		t.Errorf("%d failures in the first hour, want 5", a.Count)
+	}
+	a.Count = 1000
+	pause := func(changed time.Time) time.Duration { return a.next(changed).Sub(a.Last) }
+	if pause(time.Time{}) != longestPause || pause(a.Last.Add(time.Second)) != shortPause {
+		t.Errorf("pauses %s, and %s after a change", pause(time.Time{}), pause(a.Last.Add(time.Second)))
+	}
+	if a.fail(errors.New("connection refused"), began); pause(time.Time{}) != shortPause {
+		t.Errorf("pauses %s for a server that is down", pause(time.Time{}))
+	}
+	a.fail(&acme.Error{StatusCode: 429, ProblemType: "urn:ietf:params:acme:error:rateLimited", Header: http.Header{"Retry-After": {"86400"}}}, began)
+	if got := pause(began.Add(time.Second)); got != 24*time.Hour {
+		t.Errorf("pauses %s in place of Retry-After", got)
+	}
+}

@@ -1,0 +1,120 @@
+package certificate
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// serveLoopbackDNS gives every name the address 127.0.0.1.
+func serveLoopbackDNS(t *testing.T) (address string) {
+	t.Helper()
+	conn := must(net.ListenPacket("udp", "127.0.0.1:0"))
+	t.Cleanup(func() { conn.Close() })
+	go dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, question *dns.Msg) {
+		answer := new(dns.Msg).SetReply(question)
+		if q := question.Question[0]; q.Qtype == dns.TypeA {
+			answer.Answer = []dns.RR{must(dns.NewRR(q.Name + " 1 IN A 127.0.0.1"))}
+		}
+		_ = w.WriteMsg(answer)
+	}))
+	return conn.LocalAddr().String()
+}
+
+// startPebble runs an ACME server that checks its challenges at a handler, and refuses some nonces.
+func startPebble(t *testing.T, door http.HandlerFunc) *job.ACME {
+	t.Helper()
+	if _, err := exec.LookPath("pebble"); err != nil && os.Getenv("CI") == "" {
+		t.Skip(err)
+	}
+	doors := httptest.NewServer(door)
+	t.Cleanup(doors.Close)
+	free := must(net.Listen("tcp", "127.0.0.1:0"))
+	free.Close()
+	dir, own := t.TempDir(), selfSigned()
+	_, port, _ := net.SplitHostPort(doors.Listener.Addr().String())
+	config := fmt.Sprintf(`{"pebble": {"listenAddress": %q, "certificate": "tls.pem", "privateKey": "tls.pem", "httpPort": %s}}`, free.Addr(), port)
+	for name, content := range map[string]string{"tls.pem": own.both(), "pebble.json": config} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pebble := exec.CommandContext(t.Context(), "pebble", "-config", "pebble.json", "-dnsserver", serveLoopbackDNS(t))
+	pebble.Dir, pebble.Env = dir, []string{"PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=5"}
+	if err := pebble.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = pebble.Wait() })
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		if conn, err := net.Dial("tcp", free.Addr().String()); err == nil {
+			conn.Close()
+			break
+		}
+	}
+	return &job.ACME{Email: "ops@shop.test", Directory: "https://" + free.Addr().String() + "/dir", CA: own.certificatePEM()}
+}
+
+func TestPebble(t *testing.T) {
+	t.Parallel()
+	shop, lost := Claim{Team: "shop", Host: "shop.test"}, Claim{Team: "shop", Host: "lost.test"}
+	w := newWorld(t, shop)
+	firstTerm, depose := context.WithCancel(t.Context())
+	defer depose()
+	w.demand.ACME = startPebble(t, func(answer http.ResponseWriter, r *http.Request) {
+		depose() // the first leader goes in the middle of its order
+		if strings.HasPrefix(r.Host, lost.Host) {
+			http.NotFound(answer, r)
+			return
+		}
+		fmt.Fprintf(answer, "%s.%s", path.Base(r.URL.Path), w.stored().thumbprint())
+	})
+	w.after(0)
+	w.order(firstTerm, reloadTime)
+	w.expect(shop, "", "being ordered")
+
+	w.failOver()
+	w.demand.Claims = []Claim{lost, shop}
+	w.after(0)
+	if n := w.order(t.Context(), firstPause); n != 2 {
+		t.Fatalf("%d orders, want 2", n)
+	}
+	first := w.served(shop.Host)
+	if strings.Count(first, "BEGIN CERTIFICATE") < 2 {
+		t.Fatalf("no certificate with a chain: %+v", w.stored().status(shop, w.now))
+	}
+	w.expect(shop, first, "")
+	w.expect(lost, "", "404")
+
+	// A route that comes back gets its old certificate.
+	w.demand.Claims = nil
+	w.after(time.Second)
+	w.expect(shop, "", "isn't served")
+	w.demand.Claims = []Claim{shop}
+	w.failOver()
+	w.after(time.Hour)
+	if w.order(t.Context(), time.Hour) != 0 || w.served(shop.Host) != first {
+		t.Error("the certificate wasn't kept")
+	}
+
+	if w.order(t.Context(), w.stored().host(shop.Host).Issued.renewal().Sub(w.now)) == 0 || w.served(shop.Host) == first {
+		t.Errorf("the certificate wasn't renewed: %+v", w.stored().status(shop, w.now))
+	}
+	w.demand.Claims = nil
+	w.after(0)
+	if w.after(retention); len(w.stored().hostNames()) > 0 {
+		t.Errorf("%v are still stored", w.stored().hostNames())
+	}
+}
