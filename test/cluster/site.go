@@ -30,6 +30,8 @@ type Site struct {
 	Allocator, Authorizer, Isolator string
 	// Isolators returns blocks of further isolators for the agents.
 	Isolators func(c *Cluster) string
+	// MasterPlugins returns blocks of further plugins for the master.
+	MasterPlugins func(c *Cluster) string
 	// AgentAuthorizer gives the agents an authorizer, too.
 	AgentAuthorizer bool
 	// NoAuthorizer leaves out authorizer-opa.
@@ -53,7 +55,14 @@ func (c *Cluster) MasterConfig() string {
 %s
 }
 %s%s`, c.Address, filepath.Join(c.Dir, "master"), c.Site.Plugins, c.Site.Master,
-		c.Plugin("allocator", "drf", c.Site.Allocator), c.authorizer()+c.announcer())
+		c.Plugin("allocator", "drf", c.Site.Allocator), c.authorizer()+c.announcer()+c.masterPlugins())
+}
+
+func (c *Cluster) masterPlugins() string {
+	if c.Site.MasterPlugins == nil {
+		return ""
+	}
+	return c.Site.MasterPlugins(c)
 }
 
 func (c *Cluster) announcer() string {
