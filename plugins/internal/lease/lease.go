@@ -4,13 +4,19 @@
 // It imports only the SDK.
 package lease
 
-import "net/netip"
+import (
+	"net/netip"
+	"strings"
+)
 
 // NetworkName is the name of the document with the Network.
 const NetworkName = "network"
 
 // Name returns the name of the document with an agent's Lease.
 func Name(agentID string) string { return "leases/" + agentID }
+
+// AgentOf returns the agent whose Lease is in the document with that name. It returns false for other documents.
+func AgentOf(name string) (agentID string, ok bool) { return strings.CutPrefix(name, Name("")) }
 
 // Network is what all agents must agree on.
 type Network struct {
@@ -41,13 +47,31 @@ type Block struct {
 
 // Lease is what the masters have given to an agent.
 type Lease struct {
+	// Hostname is what the agent calls its machine. It's only for messages.
+	Hostname string `json:"hostname,omitempty"`
 	// PublicKey is the agent's key for WireGuard, in base64, and Endpoint is where it listens.
 	PublicKey string         `json:"public_key"`
 	Endpoint  netip.AddrPort `json:"endpoint"`
 	Blocks    []Block        `json:"blocks,omitempty"`
 	// Refusal says why the agent hasn't got all that it has asked for.
 	Refusal string `json:"refusal,omitempty"`
+	// Refused has the groups that have got fewer addresses than the agent has asked for.
+	Refused []Group `json:"refused,omitempty"`
 }
+
+// BlocksOf returns a group's blocks, oldest first, and how many addresses they have. Containers can use all of them.
+func (l Lease) BlocksOf(g Group) (blocks []netip.Prefix, addresses int) {
+	for _, b := range l.Blocks {
+		if b.Group == g {
+			blocks = append(blocks, b.Prefix)
+			addresses += Size(b.Prefix)
+		}
+	}
+	return blocks, addresses
+}
+
+// Size returns the number of addresses in an IPv4 prefix.
+func Size(p netip.Prefix) int { return 1 << (32 - p.Bits()) }
 
 // View is what an agent knows of the network. Nobody may modify it.
 type View struct {

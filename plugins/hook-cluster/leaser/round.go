@@ -1,0 +1,195 @@
+package leaser
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// cursorName is the name of the document with the address at which the search for a free block starts.
+const cursorName = "cursor"
+
+// batchBytes is the size after which a round leaves further leases to the next one, so that its write fits into a message.
+const batchBytes = 1 << 20
+
+// entry is what an agent has written.
+type entry struct {
+	lease.Request
+
+	agentID string
+	version uint64
+	invalid error
+}
+
+// round works out one write from one state of the documents.
+type round struct {
+	settings  settings
+	owner     string
+	documents document.Set
+
+	entries []entry                // oldest first
+	leases  map[string]lease.Lease // by agent ID; only of agents with an entry
+	keys    map[string]string      // the agent ID for each public key
+	pool    *pool
+	report  clusternet.Report
+
+	changes []document.Change
+	size    int // of the changes' data
+}
+
+func newRound(s settings, owner string, documents document.Set) *round {
+	return &round{settings: s, owner: owner, documents: documents, leases: map[string]lease.Lease{}, keys: map[string]string{}}
+}
+
+// plan returns the changes that answer the agents' requests. There are none if the documents are up to date.
+func (r *round) plan() []document.Change {
+	r.readEntries()
+	r.readLeases()
+	network := r.chooseNetwork()
+	r.put(lease.NetworkName, document.Cluster, network)
+	r.fillPool(network)
+	for _, e := range r.entries {
+		if r.size < batchBytes {
+			r.answer(e)
+		}
+	}
+	r.collectFindings()
+	r.put(clusternet.ReportName, document.Masters, r.report)
+	if len(r.changes) > 0 {
+		r.changes = append(r.changes, r.change(cursorName, document.Masters, r.pool.cursor()))
+	}
+	return r.changes
+}
+
+func (r *round) readEntries() {
+	for key, d := range r.documents {
+		if id, ok := strings.CutPrefix(key.Name, document.AgentEntry("")); ok {
+			e := entry{agentID: id, version: d.Version}
+			e.invalid = json.Unmarshal(d.Data, &e.Request)
+			e.invalid = cmp.Or(e.invalid, e.Validate())
+			r.entries = append(r.entries, e)
+		}
+	}
+	// An agent can only copy a key that it has seen, so the older entry is that of the key's owner.
+	slices.SortFunc(r.entries, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(a.version, b.version), strings.Compare(a.agentID, b.agentID))
+	})
+}
+
+// readLeases reads the leases of the agents that have an entry, and deletes the others.
+func (r *round) readLeases() {
+	for key, d := range r.documents {
+		id, ok := lease.AgentOf(key.Name)
+		if !ok {
+			continue
+		}
+		var l lease.Lease
+		if r.get(document.AgentEntry(id)).Version == 0 {
+			r.changes = append(r.changes, document.Change{Key: key, Replaces: d.Version, Delete: true})
+		} else if json.Unmarshal(d.Data, &l) == nil {
+			r.leases[id] = l
+			r.keys[l.PublicKey] = id
+		}
+	}
+}
+
+// chooseNetwork returns the configured range, or the previous one if agents have blocks outside the configured one.
+func (r *round) chooseNetwork() lease.Network {
+	wanted := lease.Network{Range: r.settings.addresses}
+	var current lease.Network
+	if json.Unmarshal(r.get(lease.NetworkName).Data, &current) != nil || !current.Range.Addr().Is4() {
+		return wanted
+	}
+	outside := func(b lease.Block) bool {
+		return !wanted.Range.Contains(b.Prefix.Addr()) || b.Prefix.Bits() < wanted.Range.Bits()
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.leases)) {
+		if l := r.leases[id]; slices.ContainsFunc(l.Blocks, outside) {
+			r.problem("the range stays %s, because agents such as %s have blocks outside the new range %s: "+
+				"choose a range that contains the old one, or let those agents leave the cluster and join again",
+				current.Range, printable(l.Hostname), wanted.Range)
+			return current
+		}
+	}
+	return wanted
+}
+
+func (r *round) fillPool(network lease.Network) {
+	var cursor netip.Addr
+	_ = json.Unmarshal(r.get(cursorName).Data, &cursor) // without one, the search starts at the beginning
+	r.pool = newPool(network.Range, r.settings.blockBits, cursor)
+	for _, l := range r.leases {
+		for _, b := range l.Blocks {
+			r.pool.reserve(b.Prefix)
+		}
+	}
+}
+
+// answer updates an agent's lease. Whatever the agent asks for, it keeps its blocks.
+func (r *round) answer(e entry) {
+	l := r.leases[e.agentID]
+	l.Refusal, l.Refused = "", nil
+	switch owner, taken := r.keys[e.PublicKey]; {
+	case e.invalid != nil:
+		l.Refusal = "the agent's request is invalid: " + printable(e.invalid.Error())
+	case taken && owner != e.agentID:
+		l.Refusal = "the agent's WireGuard key is that of agent " + owner + ": delete wireguard.json in the plugin's data folder, and restart the agent"
+		for _, w := range e.Wants {
+			l.Refused = append(l.Refused, w.Group)
+		}
+	default:
+		l.Hostname, l.PublicKey, l.Endpoint = e.Hostname, e.PublicKey, e.Endpoint
+		r.keys[e.PublicKey] = e.agentID
+		for _, w := range e.Wants {
+			r.grant(&l, w)
+		}
+	}
+	r.leases[e.agentID] = l
+	r.put(lease.Name(e.agentID), document.Cluster, l)
+}
+
+// grant adds blocks to a lease until a group has the addresses that the agent wants.
+func (r *round) grant(l *lease.Lease, w lease.Want) {
+	for _, has := l.BlocksOf(w.Group); has < w.Addresses; {
+		if len(l.Blocks) >= r.settings.maxBlocks {
+			l.Refusal = fmt.Sprintf("the agent has its limit of %d blocks of addresses: raise max_blocks_per_agent in the masters' plugin", r.settings.maxBlocks)
+			l.Refused = append(l.Refused, w.Group)
+			return
+		}
+		block, found := r.pool.take()
+		if !found {
+			l.Refusal = fmt.Sprintf("the range %s is used up: set a larger range that contains it in the masters' plugin, "+
+				"or free the blocks of agents that won't come back with `mezzo agent gone`", r.pool.addresses)
+			l.Refused = append(l.Refused, w.Group)
+			return
+		}
+		l.Blocks = append(l.Blocks, lease.Block{Group: w.Group, Prefix: block})
+		has += lease.Size(block)
+	}
+}
+
+func (r *round) get(name string) document.Document {
+	return r.documents[document.Key{Owner: r.owner, Name: name}]
+}
+
+// put adds a change, unless the document already has the value.
+func (r *round) put(name string, audience document.Audience, value any) {
+	if c := r.change(name, audience, value); !bytes.Equal(c.Data, r.get(name).Data) {
+		r.changes = append(r.changes, c)
+		r.size += len(c.Data)
+	}
+}
+
+func (r *round) change(name string, audience document.Audience, value any) document.Change {
+	data, _ := json.Marshal(value) // only plain values
+	return document.Change{Key: document.Key{Owner: r.owner, Name: name}, Replaces: r.get(name).Version, Audience: audience, Data: data}
+}

@@ -1,0 +1,70 @@
+package lease
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/netip"
+)
+
+// Request is an agent's entry. The masters delete it when the agent has left or is gone, and that ends the agent's Lease.
+type Request struct {
+	Hostname  string         `json:"hostname"`
+	PublicKey string         `json:"public_key"`
+	Endpoint  netip.AddrPort `json:"endpoint"`
+	// MTU is that of the agent's containers.
+	MTU int `json:"mtu,omitempty"`
+	// Wants need not repeat what the agent has got, because the masters never take a block back.
+	Wants []Want `json:"wants,omitempty"`
+	// Problems and Warnings are for the operator. The masters collect those of all agents.
+	Problems []string `json:"problems,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Want asks for blocks.
+type Want struct {
+	Group
+
+	// Addresses is how many the group should have on the agent, including those that it has.
+	Addresses int `json:"addresses"`
+}
+
+// maxName limits the names that get into a Lease, because all agents keep all leases.
+const maxName = 255
+
+// Validate returns an error if the request has something that no peer could use.
+func (r Request) Validate() error {
+	// Base64 has several spellings for the same bytes. Allowing only one lets the masters compare keys as text.
+	key, _ := base64.StdEncoding.DecodeString(r.PublicKey)
+	if len(key) != 32 || [32]byte(key) == [32]byte{} || base64.StdEncoding.EncodeToString(key) != r.PublicKey {
+		return errors.New("the public key isn't a WireGuard key in base64")
+	}
+	if !Usable(r.Endpoint.Addr()) || r.Endpoint.Port() == 0 {
+		return fmt.Errorf("other machines can't send to the endpoint %s", r.Endpoint)
+	}
+	if len(r.Hostname) > maxName {
+		return fmt.Errorf("the host name has more than %d bytes", maxName)
+	}
+	for _, w := range r.Wants {
+		if err := w.Validate(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Validate returns an error if the group can't have blocks.
+func (g Group) Validate() error {
+	if len(g.Principal) > maxName {
+		return fmt.Errorf("the principal %.20q... has more than %d bytes", g.Principal, maxName)
+	}
+	if g.Kind != "" && g.Kind != FrontDoor {
+		return fmt.Errorf("unknown kind of group %.20q", g.Kind)
+	}
+	return nil
+}
+
+// Usable reports whether an address can be that of an endpoint.
+func Usable(a netip.Addr) bool {
+	return (a.IsGlobalUnicast() || a.IsLoopback()) && a.Zone() == "" && !a.Is4In6()
+}

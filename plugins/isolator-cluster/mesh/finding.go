@@ -1,0 +1,60 @@
+//go:build linux
+
+package mesh
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// finding is something that the operator should know. The masters collect the findings of all agents for `mezzo status`.
+type finding struct {
+	text string
+	// warning is set if the network works anyway.
+	warning bool
+}
+
+// Report sets the problem of a topic, or clears it if err is nil. All agents get each change, so the text must not have counters or times.
+func (m *Mesh) Report(topic string, err error) { m.note(topic, err, false) }
+
+func (m *Mesh) warn(topic string, err error) { m.note(topic, err, true) }
+
+func (m *Mesh) note(topic string, err error, warning bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var f finding
+	if err != nil {
+		f = finding{text: fmt.Sprintf("%.400s", err), warning: warning} // an entry has only 8 KiB
+	}
+	switch {
+	case f == m.findings[topic]:
+		return
+	case err == nil:
+		delete(m.findings, topic)
+		m.log.Info("a problem of the network has ended", "topic", topic)
+	default:
+		m.findings[topic] = f
+		m.log.Warn("the network has a problem", "topic", topic, "problem", err.Error())
+	}
+	m.publish.send()
+}
+
+// Problems returns what doesn't work on this agent.
+func (m *Mesh) Problems() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	problems, _ := m.listFindings()
+	return problems
+}
+
+func (m *Mesh) listFindings() (problems, warnings []string) {
+	for _, topic := range slices.Sorted(maps.Keys(m.findings)) {
+		if f := m.findings[topic]; f.warning {
+			warnings = append(warnings, f.text)
+		} else {
+			problems = append(problems, f.text)
+		}
+	}
+	return problems, warnings
+}

@@ -1,0 +1,84 @@
+//go:build linux
+
+package mesh
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+)
+
+// sessionLifetime is how long WireGuard uses a handshake. After that, it can't send without a new one.
+const sessionLifetime = 3 * time.Minute
+
+// handshakes finds the peers that don't answer. WireGuard is silent while it has nothing to send, so an old handshake means nothing by
+// itself. A peer is silent if the device has sent it something, and no handshake has followed.
+type handshakes struct {
+	// patience is how long a peer has to answer.
+	patience time.Duration
+	peers    map[wgtypes.Key]contact
+	now      time.Time // of the last observation
+}
+
+// contact is what is known about the traffic with a peer.
+type contact struct {
+	added time.Time
+	sent  int64
+	// unanswered is when the device was first seen to send without a session. It's zero while there is one.
+	unanswered time.Time
+}
+
+func (h *handshakes) forget() { h.peers = nil }
+
+func (h *handshakes) observe(peers []wgtypes.Peer, now time.Time) {
+	next := make(map[wgtypes.Key]contact, len(peers))
+	for _, p := range peers {
+		c, known := h.peers[p.PublicKey]
+		switch {
+		case !known:
+			c.added = now
+		case now.Sub(p.LastHandshakeTime) < sessionLifetime:
+			c.unanswered = time.Time{}
+		case p.TransmitBytes > c.sent && c.unanswered.IsZero():
+			c.unanswered = now
+		}
+		c.sent = p.TransmitBytes
+		next[p.PublicKey] = c
+	}
+	h.peers, h.now = next, now
+}
+
+// probed returns the peers that get keepalives. Each agent probes the next one in a ring, so a blocked port shows before a job needs it,
+// without traffic between all pairs. Peers that haven't answered are probed until they do, so their problem ends by itself.
+func (h *handshakes) probed(ownID string, peers []peer) map[wgtypes.Key]bool {
+	probed := map[wgtypes.Key]bool{}
+	for key, c := range h.peers {
+		if !c.unanswered.IsZero() {
+			probed[key] = true
+		}
+	}
+	next := peers[max(0, slices.IndexFunc(peers, func(p peer) bool { return p.agentID > ownID }))]
+	// A new peer may not know this agent yet. After a handshake that it ignores, WireGuard would hold back traffic for five seconds.
+	if c, known := h.peers[next.key]; known && h.now.Sub(c.added) >= h.patience/4 {
+		probed[next.key] = true
+	}
+	return probed
+}
+
+func (h *handshakes) problem(peers []peer) error {
+	silent := slices.DeleteFunc(slices.Clone(peers), func(p peer) bool {
+		since := h.peers[p.key].unanswered
+		return since.IsZero() || h.now.Sub(since) < h.patience
+	})
+	if len(silent) == 0 {
+		return nil
+	}
+	first, others := silent[0], ""
+	if len(silent) > 1 {
+		others = " and other machines"
+	}
+	return fmt.Errorf("no WireGuard handshake with %s at %s%s: if that machine is running, allow UDP port %d between all agents",
+		first.hostname, first.endpoint, others, first.endpoint.Port())
+}

@@ -1,0 +1,206 @@
+//go:build linux
+
+// Package mesh connects an agent's machine to the others on the network cluster. It asks the masters for blocks of addresses, and keeps
+// a WireGuard device and the routes of the range in line with the leases.
+//
+// One goroutine changes the machine, and another writes the agent's request. So the tunnel is repaired while no master answers.
+//
+// The package imports the SDK, package lease, netlink and wgctrl.
+package mesh
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// Mesh is one agent's part of the network. It's safe for concurrent use.
+type Mesh struct {
+	host     sdk.Host
+	log      *slog.Logger
+	settings settings
+	onView   func(lease.View) error
+
+	// checkInterval is how often the machine is compared with the leases when these don't change.
+	checkInterval time.Duration
+	// enter is called first by the goroutine that changes the machine. Tests use it to enter a network namespace.
+	enter func()
+
+	reconcile, publish signal
+	starting           sync.Once
+	ready              chan struct{} // closed after the first attempt to set up the machine
+	running            sync.WaitGroup
+
+	mu   sync.Mutex
+	stop context.CancelFunc
+
+	// What the host has passed. generation counts the changes of the network and the leases.
+	agentID    string                       // empty without the right to write
+	entries    map[string]document.Document // by agent ID
+	network    lease.Network
+	leases     map[string]lease.Lease
+	generation int
+
+	// What the machine has. advanced is closed and replaced when view or obstacle changes.
+	view     lease.View
+	obstacle error // why no container can be connected
+	advanced chan struct{}
+
+	// What the request says.
+	self     lease.Request // without wants and findings
+	selfID   string        // the agent ID that the key belongs to
+	wants    map[lease.Group]*want
+	findings map[string]finding // by topic
+}
+
+var _ document.Author = (*Mesh)(nil)
+
+// New returns a mesh that changes nothing before Start. It calls onView with each new view, one call at a time, before the tunnel or
+// Blocks uses that view. After an error, it calls onView again. A view whose range overlaps the machine's network is held back.
+func New(h sdk.Host, c Config, onView func(lease.View) error) (*Mesh, error) {
+	s, err := c.parse()
+	if err != nil {
+		return nil, err
+	}
+	return &Mesh{
+		host: h, log: h.Logger, settings: s, onView: onView, checkInterval: 5 * time.Second, enter: func() {},
+		reconcile: newSignal(), publish: newSignal(), ready: make(chan struct{}), advanced: make(chan struct{}), stop: func() {},
+		entries: map[string]document.Document{}, leases: map[string]lease.Lease{},
+		wants: map[lease.Group]*want{}, findings: map[string]finding{},
+	}, nil
+}
+
+// Start sets up the machine from the documents that have arrived, and keeps it up to date until Close. It needs no master. What doesn't
+// work is among the Problems, so that the agent starts anyway. Further calls do nothing.
+func (m *Mesh) Start(instance string) error {
+	if instance == "" {
+		return sdk.Errorf(sdk.InvalidArgument, "the agent has no instance name")
+	}
+	m.starting.Do(func() {
+		ctx, stop := context.WithCancel(context.Background())
+		m.mu.Lock()
+		m.stop = stop
+		m.mu.Unlock()
+		m.running.Go(func() { newReconciler(m, instance).run(ctx) })
+		m.running.Go(func() { m.keepPublishing(ctx) })
+	})
+	<-m.ready
+	return nil
+}
+
+// Close stops the mesh and leaves the machine as it is, so containers keep talking.
+func (m *Mesh) Close() {
+	m.mu.Lock()
+	m.stop()
+	m.mu.Unlock()
+	m.running.Wait()
+}
+
+// UpdateDocuments implements document.Reader.
+func (m *Mesh) UpdateDocuments(_ context.Context, u document.Update) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := m.generation
+	if u.Complete {
+		m.network = lease.Network{}
+		clear(m.leases)
+		clear(m.entries)
+		m.generation++
+	}
+	for _, key := range u.Removed {
+		m.take(document.Document{Key: key})
+	}
+	for _, d := range u.Put {
+		m.take(d)
+	}
+	if m.generation != before {
+		m.reconcile.send()
+	}
+	m.publish.send()
+	return nil
+}
+
+// take stores a document. A removed one has no version and no data.
+func (m *Mesh) take(d document.Document) {
+	if id, ok := strings.CutPrefix(d.Name, document.AgentEntry("")); ok {
+		m.entries[id] = d
+		if d.Version == 0 {
+			delete(m.entries, id)
+		}
+	} else if id, ok := lease.AgentOf(d.Name); ok {
+		var l lease.Lease
+		delete(m.leases, id)
+		if json.Unmarshal(d.Data, &l) == nil {
+			m.leases[id] = l
+		}
+		m.generation++
+	} else if d.Name == lease.NetworkName {
+		m.network = lease.Network{}
+		_ = json.Unmarshal(d.Data, &m.network) // without a range, the mesh waits for the masters
+		m.generation++
+	}
+}
+
+// UpdateRights implements document.Author.
+func (m *Mesh) UpdateRights(r document.Rights) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.agentID = strings.TrimPrefix(r.Entry, document.AgentEntry(""))
+	m.reconcile.send()
+	m.publish.send()
+}
+
+// View returns the view that onView has accepted last.
+func (m *Mesh) View() lease.View {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.view
+}
+
+// MTU returns the MTU for a new container. It's known once Start has returned.
+func (m *Mesh) MTU() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.self.MTU
+}
+
+// viewAfter returns an agent's view of the documents. It returns false if they haven't changed since the given generation.
+func (m *Mesh) viewAfter(generation int, agentID string) (v lease.View, now int, changed bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if generation == m.generation {
+		return lease.View{}, generation, false
+	}
+	v = lease.View{Network: m.network, Own: m.leases[agentID], Peers: maps.Clone(m.leases)}
+	delete(v.Peers, agentID)
+	return v, m.generation, true
+}
+
+// advance lets Blocks use a view.
+func (m *Mesh) advance(v lease.View, obstacle error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.view, m.obstacle = v, obstacle
+	close(m.advanced)
+	m.advanced = make(chan struct{})
+}
+
+// signal wakes a goroutine. Several sends can wake it only once.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}

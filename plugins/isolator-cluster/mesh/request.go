@@ -1,0 +1,174 @@
+//go:build linux
+
+package mesh
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+const (
+	// answerTimeout is how long a launch or a write waits for the masters.
+	answerTimeout = 20 * time.Second
+	// maxRequest is the masters' limit for an agent's entry, in bytes.
+	maxRequest = 8 << 10
+)
+
+// want is what the agent asks for one group.
+type want struct {
+	addresses int
+	// waiting counts the launches that can't go on without an answer.
+	waiting int
+}
+
+// Blocks returns a group's blocks on this agent, oldest first, once they have the needed number of addresses. That number includes
+// the addresses in use. Blocks asks the masters for more a little before they're needed, so most calls return at once.
+func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.Prefix, error) {
+	if err := g.Validate(); err != nil {
+		return nil, sdk.Errorf(sdk.InvalidArgument, "%w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	defer m.ask(g, needed+needed/4)()
+	for {
+		m.mu.Lock()
+		view, obstacle, advanced := m.view, m.obstacle, m.advanced
+		m.mu.Unlock()
+		switch blocks, has := view.Own.BlocksOf(g); {
+		case obstacle != nil:
+			return nil, sdk.Errorf(sdk.FailedPrecondition, "%w", obstacle)
+		case has >= needed:
+			return blocks, nil
+		case slices.Contains(view.Own.Refused, g):
+			return nil, sdk.Errorf(sdk.ResourceExhausted, "%s", view.Own.Refusal)
+		}
+		select {
+		case <-advanced:
+		case <-ctx.Done():
+			return nil, unanswered(view)
+		}
+	}
+}
+
+func unanswered(v lease.View) error {
+	if !v.Network.Range.IsValid() {
+		return sdk.Errorf(sdk.Unavailable, `the masters haven't set up the network cluster: they need the block plugin "hook" "cluster"`)
+	}
+	return sdk.Errorf(sdk.Unavailable, "the masters haven't given this agent addresses: %s",
+		cmp.Or(v.Own.Refusal, "see `mezzo status` for whether they and their plugin cluster are running"))
+}
+
+// ask puts a want into the request, unless the group has that many addresses. The want stays at least until done is called.
+func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, has := m.view.Own.BlocksOf(g); has >= addresses || m.obstacle != nil {
+		return func() {}
+	}
+	w := m.wants[g]
+	if w == nil {
+		// Old wants go only now, because removing them sooner would cost a write of its own.
+		maps.DeleteFunc(m.wants, func(_ lease.Group, old *want) bool { return old.waiting == 0 })
+		w = &want{}
+		m.wants[g] = w
+	}
+	w.addresses = max(w.addresses, addresses)
+	w.waiting++
+	m.publish.send()
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		w.waiting--
+	}
+}
+
+// keepPublishing keeps the agent's entry equal to its request. It never deletes the entry, because that would end the lease.
+func (m *Mesh) keepPublishing(ctx context.Context) {
+	pause, logged := backoff.Backoff{First: 100 * time.Millisecond, Last: 2 * time.Second}, ""
+	for ctx.Err() == nil {
+		err := m.publishOnce(ctx)
+		if err == nil {
+			pause.Reset()
+			select {
+			case <-m.publish:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if !errors.Is(err, document.ErrConflict) && ctx.Err() == nil && err.Error() != logged {
+			logged = err.Error()
+			m.log.Warn("could not send the masters this agent's request; trying again", "error", err)
+		}
+		_ = pause.Wait(ctx)
+	}
+}
+
+func (m *Mesh) publishOnce(ctx context.Context) error {
+	c, needed := m.nextChange()
+	if !needed {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	version, err := m.host.Documents.Write(ctx, c)
+	if err != nil {
+		return err
+	}
+	// The next change need not wait until this one has come back from the masters.
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.entries[m.selfID].Version == c.Replaces {
+		m.take(document.Document{Key: c.Key, Version: version, Data: c.Data})
+	}
+	return nil
+}
+
+// nextChange returns false if the entry is up to date, or can't be written yet.
+func (m *Mesh) nextChange() (document.Change, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.host.Documents == nil || m.agentID == "" || m.agentID != m.selfID || !m.network.Range.IsValid() {
+		return document.Change{}, false
+	}
+	entry := m.entries[m.agentID]
+	c := document.Change{
+		Key:      document.Key{Owner: m.host.Instance, Name: document.AgentEntry(m.agentID)},
+		Replaces: entry.Version, Audience: document.Cluster, Data: m.encodeRequest(),
+	}
+	return c, !bytes.Equal(c.Data, entry.Data)
+}
+
+func (m *Mesh) encodeRequest() []byte {
+	r := m.self
+	r.Problems, r.Warnings = m.listFindings()
+	for g, w := range m.wants {
+		r.Wants = append(r.Wants, lease.Want{Group: g, Addresses: w.addresses})
+	}
+	slices.SortFunc(r.Wants, func(a, b lease.Want) int {
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Kind, b.Kind))
+	})
+	data, _ := json.Marshal(r) // only plain values
+	if len(data) > maxRequest {
+		// Many teams start at once. Those that have their addresses make room, and the others follow in later requests.
+		r.Wants = slices.DeleteFunc(r.Wants, func(w lease.Want) bool {
+			_, has := m.leases[m.agentID].BlocksOf(w.Group)
+			return has >= w.Addresses
+		})
+		for data, _ = json.Marshal(r); len(data) > maxRequest && len(r.Wants) > 0; data, _ = json.Marshal(r) {
+			r.Wants = r.Wants[:len(r.Wants)/2]
+		}
+	}
+	return data
+}
