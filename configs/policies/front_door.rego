@@ -21,7 +21,9 @@ team_host(host) if {
 	host_matches(host, lower(pattern))
 }
 
-host_matches(host, pattern) if pattern in {host, "*"}
+host_matches(host, pattern) if pattern == host
+
+host_matches(_, pattern) if pattern == "*"
 
 # *.example.com stands for all names below example.com, at any depth, but not for example.com itself.
 host_matches(host, pattern) if {
