@@ -3,7 +3,9 @@ package certificate
 import (
 	"cmp"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
@@ -25,12 +27,12 @@ type Demand struct {
 	Claims []Claim
 	// ACME is nil while ACME is off.
 	ACME *job.ACME
-	// Answering reports whether the doors answer challenges with a thumbprint. It's needed only with ACME.
-	Answering func(thumbprint string) bool
+	// Doors has the addresses at which the ready front doors take HTTP.
+	Doors []string
 }
 
-// DemandOf returns the claims and the ACME settings in the teams' states. If several front doors have settings, the first by its team's
-// name and its own wins. It doesn't set Answering.
+// DemandOf returns what the teams' states ask for. If several front doors have ACME settings, the first by its team's name and
+// its own wins.
 func DemandOf(states map[string]*job.State) (d Demand) {
 	routes := frontdoor.Routes(states)
 	slices.SortStableFunc(routes, func(a, b frontdoor.Route) int { return a.Since.Compare(b.Since) })
@@ -43,10 +45,20 @@ func DemandOf(states map[string]*job.State) (d Demand) {
 		for _, j := range states[team].Jobs() {
 			if door := j.Spec().Task.FrontDoor; door != nil && !j.Stopped {
 				d.ACME = cmp.Or(d.ACME, door.ACME)
+				d.Doors = append(d.Doors, doorAddresses(states[team], j)...)
 			}
 		}
 	}
 	return d
+}
+
+func doorAddresses(state *job.State, j *job.Job) (all []string) {
+	for i := range state.InstancesFrom(j.Name, 0) {
+		if door := j.TaskOf(i).FrontDoor; door != nil && i.Serving() {
+			all = append(all, net.JoinHostPort(i.Address, strconv.Itoa(door.HTTPPort)))
+		}
+	}
+	return all
 }
 
 func claimOf(team string, j *job.Job, r job.Route) Claim {

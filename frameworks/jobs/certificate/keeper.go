@@ -78,7 +78,7 @@ func (k *Keeper) load() {
 // pass stores what has changed, and returns the hosts whose certificates should be ordered now.
 func (k *Keeper) pass(now time.Time) (due []string, _ error) {
 	demand := k.Demand()
-	changes, err := k.orders.configure(demand, Read(k.State(StoreName)), now)
+	changes, err := k.orders.configure(demand, Read(k.State(StoreName)))
 	if err != nil {
 		return nil, err
 	}

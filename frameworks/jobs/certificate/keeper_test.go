@@ -32,7 +32,7 @@ type world struct {
 func newWorld(t *testing.T, claims ...Claim) *world {
 	t.Helper()
 	w := &world{T: t, states: map[string]*job.State{}, now: time.Now().UTC()}
-	w.demand = Demand{Claims: claims, Answering: func(string) bool { return true }}
+	w.demand = Demand{Claims: claims, Doors: []string{"127.0.0.1:1"}}
 	w.failOver()
 	return w
 }
@@ -157,16 +157,21 @@ func TestOrdersWaitForDoors(t *testing.T) {
 	t.Parallel()
 	shop := Claim{Team: "shop", Host: "shop.test"}
 	w := newWorld(t, shop)
-	w.demand.ACME, w.demand.Answering = unusedServer, func(string) bool { return false }
-	if len(w.after(0))+len(w.after(time.Hour)) > 0 {
-		t.Error("ordered before the doors answer")
+	doors := w.demand.Doors
+	w.demand.ACME, w.demand.Doors = unusedServer, nil
+	if len(w.after(0)) > 0 {
+		t.Error("ordered without a door")
 	}
-	w.expect(shop, "", "waits until the front doors")
+	w.expect(shop, "", "waits until a front door")
 	thumbprint := w.stored().thumbprint()
-	w.demand.Answering = func(asked string) bool { return asked == thumbprint }
+	w.demand.Doors = doors
 	w.failOver()
-	if len(w.after(0)) != 0 || len(w.after(reloadTime)) != 1 {
-		t.Error("want one order, once the doors have had time to reload")
+	if len(w.after(0)) != 1 || w.stored().thumbprint() != thumbprint {
+		t.Error("want one order, with the same account")
+	}
+	w.failOver()
+	if len(w.after(time.Second)) > 0 {
+		t.Error("a new leader has ordered again at once")
 	}
 	w.demand.ACME = nil
 	if w.after(0); w.stored().thumbprint() != "" {
@@ -181,8 +186,7 @@ func TestOneTeamCannotUseUpTheOrders(t *testing.T) {
 		w.demand.Claims = append(w.demand.Claims, Claim{Team: "greedy", Host: "h" + strconv.Itoa(n) + ".test"})
 	}
 	w.demand.ACME, w.demand.Claims = unusedServer, append(w.demand.Claims, Claim{Team: "shop", Host: "shop.test"})
-	w.after(0)
-	if due := w.after(reloadTime); len(due) != orderBurst+1 || due[orderBurst] != "shop.test" {
+	if due := w.after(0); len(due) != orderBurst+1 || due[orderBurst] != "shop.test" {
 		t.Errorf("got %v", due)
 	}
 }

@@ -24,8 +24,6 @@ const (
 	orderBurst    = 50
 	orderInterval = 2 * time.Minute
 	spareOrders   = 10
-	// reloadTime is how long a door may need to load files that it has got.
-	reloadTime = 2 * time.Second
 )
 
 // orders decides when to order a certificate, and runs each order on its own, so that no host waits for another.
@@ -34,9 +32,10 @@ type orders struct {
 	// issuer is nil while ACME is off. settings identifies its settings.
 	issuer   *issuer
 	settings string
-	// answering is since when the doors have answered challenges. It's zero while they don't.
-	answering time.Time
-	buckets   map[string]*rate.Limiter
+	// thumbprint is what the doors should answer challenges with.
+	thumbprint string
+	doors      []string
+	buckets    map[string]*rate.Limiter
 	// running has a channel for the result of each host's order.
 	running map[string]chan result
 }
@@ -52,13 +51,13 @@ func newOrders(log *slog.Logger) *orders {
 }
 
 // configure follows the operator's settings, and returns the entries to store for them.
-func (o *orders) configure(d Demand, stored Stored, now time.Time) (map[string][]byte, error) {
+func (o *orders) configure(d Demand, stored Stored) (map[string][]byte, error) {
 	changes := map[string][]byte{}
 	if d.ACME == nil {
 		if stored.thumbprint() != "" {
 			changes[thumbprintEntry] = nil
 		}
-		o.issuer, o.answering = nil, time.Time{}
+		o.issuer = nil
 		return changes, nil
 	}
 	if o.issuer == nil || o.issuer.settings != *d.ACME {
@@ -76,11 +75,7 @@ func (o *orders) configure(d Demand, stored Stored, now time.Time) (map[string][
 	if thumbprint != stored.thumbprint() {
 		changes[thumbprintEntry] = []byte(thumbprint)
 	}
-	if !d.Answering(thumbprint) {
-		o.answering = time.Time{}
-	} else if o.answering.IsZero() {
-		o.answering = now
-	}
+	o.thumbprint, o.doors = thumbprint, d.Doors
 	return changes, nil
 }
 
@@ -113,8 +108,8 @@ func (o *orders) review(h *host, c Claim, now time.Time) bool {
 	}
 	switch {
 	case isFresh || now.Before(h.Attempts.next(c.Changed)):
-	case o.answering.IsZero() || now.Sub(o.answering) < reloadTime:
-		h.Waiting = "ACME waits until the front doors are ready for its challenges"
+	case len(o.doors) == 0:
+		h.Waiting = "ACME waits until a front door is ready"
 	case !o.takeToken(c.Team, h.Attempts.Count > 0, now):
 		h.Waiting = "ACME waits, because the team has ordered many certificates in a short time"
 	default:
@@ -135,12 +130,16 @@ func (o *orders) takeToken(team string, isRetry bool, now time.Time) bool {
 
 // start returns a function that carries out a host's order, to be run in a goroutine.
 func (o *orders) start(ctx context.Context, name string) func() {
-	from, done := o.issuer, make(chan result, 1)
+	from, doors, thumbprint := o.issuer, o.doors, o.thumbprint
+	done := make(chan result, 1)
 	o.running[name] = done
 	return func() {
-		b, err := from.order(ctx, name)
+		r := result{directory: from.settings.Directory, err: awaitDoors(ctx, doors, name, thumbprint)}
+		if r.err == nil {
+			r.bundle, r.err = from.order(ctx, name)
+		}
 		if ctx.Err() == nil { // otherwise, the next leader tries again
-			done <- result{b, from.settings.Directory, err}
+			done <- r
 		}
 	}
 }

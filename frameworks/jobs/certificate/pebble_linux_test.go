@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,14 +35,12 @@ func serveLoopbackDNS(t *testing.T) (address string) {
 	return conn.LocalAddr().String()
 }
 
-// startPebble runs an ACME server that checks its challenges at a handler, and refuses some nonces.
-func startPebble(t *testing.T, door http.HandlerFunc) *job.ACME {
+// startPebble runs an ACME server that checks its challenges at the doors, and refuses some nonces.
+func startPebble(t *testing.T, doors *httptest.Server) *job.ACME {
 	t.Helper()
 	if _, err := exec.LookPath("pebble"); err != nil && os.Getenv("CI") == "" {
 		t.Skip(err)
 	}
-	doors := httptest.NewServer(door)
-	t.Cleanup(doors.Close)
 	free := must(net.Listen("tcp", "127.0.0.1:0"))
 	free.Close()
 	dir, own := t.TempDir(), selfSigned()
@@ -73,21 +72,28 @@ func TestPebble(t *testing.T) {
 	w := newWorld(t, shop)
 	firstTerm, depose := context.WithCancel(t.Context())
 	defer depose()
-	w.demand.ACME = startPebble(t, func(answer http.ResponseWriter, r *http.Request) {
-		depose() // the first leader goes in the middle of its order
-		if strings.HasPrefix(r.Host, lost.Host) {
+	var trials atomic.Int32
+	doors := httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
+		token := path.Base(r.URL.Path)
+		if token != trialToken {
+			depose() // the first leader goes in the middle of its order
+		}
+		isLoading := token == trialToken && trials.Add(1) < 3
+		if isLoading || token != trialToken && strings.HasPrefix(r.Host, lost.Host) {
 			http.NotFound(answer, r)
 			return
 		}
-		fmt.Fprintf(answer, "%s.%s", path.Base(r.URL.Path), w.stored().thumbprint())
-	})
-	w.after(0)
-	w.order(firstTerm, reloadTime)
+		fmt.Fprintf(answer, "%s.%s", token, w.stored().thumbprint())
+	}))
+	t.Cleanup(doors.Close)
+	w.demand.ACME, w.demand.Doors = startPebble(t, doors), []string{doors.Listener.Addr().String()}
+	if w.order(firstTerm, 0); trials.Load() != 3 {
+		t.Errorf("the order began after %d trials, but the door needs 3", trials.Load())
+	}
 	w.expect(shop, "", "being ordered")
 
 	w.failOver()
 	w.demand.Claims = []Claim{lost, shop}
-	w.after(0)
 	if n := w.order(t.Context(), firstPause); n != 2 {
 		t.Fatalf("%d orders, want 2", n)
 	}
@@ -104,7 +110,6 @@ func TestPebble(t *testing.T) {
 	w.expect(shop, "", "isn't served")
 	w.demand.Claims = []Claim{shop}
 	w.failOver()
-	w.after(time.Hour)
 	if w.order(t.Context(), time.Hour) != 0 || w.served(shop.Host) != first {
 		t.Error("the certificate wasn't kept")
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
@@ -247,6 +248,9 @@ func (t *teams) principalOf(name string) (principal string, found bool) {
 
 // lead runs the teams' frameworks until ctx ends. It starts and stops them as the teams change. Their tasks keep running.
 func (t *teams) lead(ctx context.Context, commit store.Commit) {
+	var keeping sync.WaitGroup
+	defer keeping.Wait()
+	keeping.Go(func() { t.keepCertificates(ctx, commit) })
 	stops := map[*scheduler.Team]func(){}
 	for ctx.Err() == nil {
 		open, changed := t.current()
@@ -287,7 +291,7 @@ func start(ctx context.Context, t *scheduler.Team, commit store.Commit) (stop fu
 // warnOfLeftovers logs the jobs and secrets that belong to no team. The scheduler never deletes them.
 func (t *teams) warnOfLeftovers(open map[string]*openTeam) {
 	for name, state := range t.server.Store.States() {
-		if open[name] == nil && state.HasData() {
+		if open[name] == nil && state.HasData() && name != certificate.StoreName {
 			t.log.Warn("a team that no longer exists has jobs or secrets; they are kept, but nobody looks after its tasks until the team is added again",
 				"team", name, "id", state.Owner, "jobs", len(state.Jobs()), "secrets", len(state.Secrets))
 		}

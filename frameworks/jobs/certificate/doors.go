@@ -1,0 +1,65 @@
+package certificate
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+const (
+	// doorPatience is how long an order waits for a door to get a new route or a new account.
+	doorPatience = 20 * time.Second
+	doorTimeout  = 3 * time.Second
+	doorPause    = 500 * time.Millisecond
+	trialToken   = "mezzo-trial"
+)
+
+// awaitDoors waits until all doors answer a host's challenges, because ACME servers limit how often a check may fail. A door that can't be
+// reached only delays the order: it may be gone, or a firewall may let in the ACME server and not the scheduler.
+func awaitDoors(ctx context.Context, doors []string, host, thumbprint string) error {
+	var all errgroup.Group
+	end := time.Now().Add(doorPatience)
+	for _, door := range doors {
+		all.Go(func() error {
+			for {
+				answer, err := tryChallenge(ctx, door, host)
+				switch isLate := time.Now().After(end); {
+				case answer == trialToken+"."+thumbprint, isLate && err != nil:
+					return nil
+				case isLate:
+					return fmt.Errorf("the front door at %s doesn't answer challenges for this host", door)
+				}
+				if err := backoff.Sleep(ctx, doorPause); err != nil {
+					return err
+				}
+			}
+		})
+	}
+	return all.Wait()
+}
+
+// tryChallenge asks a door what an ACME server would. It uses no proxy, and follows no redirect.
+func tryChallenge(ctx context.Context, door, host string) (answer string, _ error) {
+	const longestAnswer = 256
+	ctx, cancel := context.WithTimeout(ctx, doorTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+door+"/.well-known/acme-challenge/"+trialToken, nil)
+	if err != nil {
+		return "", err
+	}
+	request.Host = host
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, longestAnswer))
+	return strings.TrimSpace(string(body)), err
+}
