@@ -169,7 +169,10 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 
 // prepare normalizes a change. It treats a hidden job whose version the change only expects as one that doesn't exist.
 func (t *Team) prepare(ctx context.Context, ch *Change) error {
-	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil || len(ch.Expect) == 0 {
+	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
+		return err
+	}
+	if err := t.team.ChooseNetworks(&ch.Submission); err != nil || len(ch.Expect) == 0 {
 		return err
 	}
 	state, others := t.state(), maps.Clone(ch.Expect)

@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
@@ -278,13 +280,17 @@ func (t *Team) endpoints(w http.ResponseWriter, r *http.Request) error {
 	} else if err != nil {
 		return err
 	}
+	view, known := map[string]discovery.View{"": discovery.Outside, clusternet.Name: discovery.Inside}[r.URL.Query().Get("network")]
+	if !known {
+		return rest.NewError(http.StatusBadRequest, "network must be cluster, or be left out")
+	}
 	wait := longestWatch
 	if d := job.Duration(r.URL.Query().Get("wait")).Value(); d > 0 {
 		wait = min(wait, d)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
-	s, err := t.Directory.Watch(ctx, r.PathValue("name"), r.URL.Query().Get("tag"))
+	s, err := t.Directory.Watch(ctx, r.PathValue("name"), view, r.URL.Query().Get("tag"))
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func TestEndpointsKeepNoOldState(t *testing.T) {
 	t.Parallel()
 	team, change := largeService(t)
 	change()
-	if _, err := team.Directory.Watch(t.Context(), "web", ""); err != nil {
+	if _, err := team.Directory.Watch(t.Context(), "web", discovery.Outside, ""); err != nil {
 		t.Fatal(err)
 	}
 	state, _ := team.Directory.Store.State("team")

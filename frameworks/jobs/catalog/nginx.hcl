@@ -27,7 +27,7 @@ job "nginx" {
       "/usr/share/nginx/html/index.html"           = var.text
     }
 
-    port "http" {}
+    port "http" { listen = 80 }
     health { path = "/" }
   }
 }

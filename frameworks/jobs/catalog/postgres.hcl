@@ -28,7 +28,7 @@ job "postgres" {
     command      = "PGPORT=$PORT exec docker-entrypoint.sh postgres"
     kill_timeout = "2m"
 
-    port "postgres" {}
+    port "postgres" { listen = 5432 }
     secret "postgres-password" { env = "POSTGRES_PASSWORD" }
 
     volume "/var/lib/postgresql/data" {

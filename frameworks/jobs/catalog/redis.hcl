@@ -30,7 +30,7 @@ job "redis" {
       CONFIG
     END
 
-    port "redis" {}
+    port "redis" { listen = 6379 }
     secret "redis-password" { env = "REDISCLI_AUTH" }
     health { command = "redis-cli -p $PORT ping | grep -q PONG" }
   }

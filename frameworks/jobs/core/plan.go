@@ -50,7 +50,7 @@ func (c *Core) Planner() Planner {
 // plan plans one job, and takes its room from the sites.
 func (c *Core) plan(v *job.Version, sites []*placement.Site) job.Plan {
 	s, e := &v.Spec, c.cache.Jobs[v.Spec.Name]
-	plan, wanted := job.Plan{Job: s.Name, Notes: notesOn(v)}, c.Rollouts.Wanted(s)
+	plan, wanted := job.Plan{Job: s.Name, Networks: s.Task.Networks, Notes: notesOn(v)}, c.Rollouts.Wanted(s)
 	if s.Type == job.Batch {
 		wanted = s.AtOnce()
 	}

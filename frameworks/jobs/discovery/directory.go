@@ -26,6 +26,9 @@ type Endpoint struct {
 	Version  int             `json:"version"`
 	Address  string          `json:"address"`
 	Ports    []job.BoundPort `json:"ports"`
+
+	// behind is the address of the instance's agent, if Address is in a CNI network. That may not span machines.
+	behind string
 }
 
 // Service has the endpoints of a job. It's never modified.
@@ -49,7 +52,12 @@ type Directory struct {
 	// state is a weak pointer, so that an idle Directory doesn't keep old jobs in memory.
 	state weak.Pointer[job.State]
 	// services is filled on demand.
-	services map[string]*Service
+	services map[serviceKey]*Service
+}
+
+type serviceKey struct {
+	job  string
+	view View
 }
 
 var errStarting = fmt.Errorf("%w: it's still starting", job.ErrUnavailable)
@@ -61,16 +69,16 @@ func (d *Directory) refresh() (*job.State, error) {
 	}
 	state, _ := d.Store.State(d.Team)
 	if state != d.state.Value() {
-		d.state, d.services = weak.Make(state), map[string]*Service{}
+		d.state, d.services = weak.Make(state), map[serviceKey]*Service{}
 	}
 	return state, nil
 }
 
 // Watch returns a job's service as soon as it has another tag, or when ctx ends.
-func (d *Directory) Watch(ctx context.Context, name, tag string) (*Service, error) {
+func (d *Directory) Watch(ctx context.Context, name string, view View, tag string) (*Service, error) {
 	for {
 		_, changed := d.Store.State(d.Team)
-		s, err := d.find(name)
+		s, err := d.find(name, view)
 		if err != nil || s.Tag != tag {
 			return s, err
 		}
@@ -83,7 +91,7 @@ func (d *Directory) Watch(ctx context.Context, name, tag string) (*Service, erro
 	}
 }
 
-func (d *Directory) find(name string) (*Service, error) {
+func (d *Directory) find(name string, view View) (*Service, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	state, err := d.refresh()
@@ -94,26 +102,27 @@ func (d *Directory) find(name string) (*Service, error) {
 	if j == nil {
 		return nil, fmt.Errorf("job %.130q: %w", name, job.ErrNotFound)
 	}
-	if d.services[name] == nil {
-		d.services[j.Name] = newService(j, state.Instances(name)) // not name, which would keep a request's whole URL in memory
+	key := serviceKey{j.Name, view} // not name, which would keep a request's whole URL in memory
+	if d.services[key] == nil {
+		d.services[key] = newService(j, state.Instances(name), view)
 	}
-	return d.services[name], nil
+	return d.services[key], nil
 }
 
 // sample returns up to maxRecords endpoints for the DNS name of a job or an instance, in random order. It doesn't use the cache or its
 // lock: all teams' queries wait in one line, and a team could force a rebuild before every query.
-func (d *Directory) sample(dnsName string) ([]Endpoint, error) {
+func (d *Directory) sample(dnsName string, from asker) ([]Endpoint, error) {
 	if !d.Store.CaughtUp() {
 		return nil, errStarting
 	}
 	state, _ := d.Store.State(d.Team)
-	j := state.JobInDNS(dnsName)
+	j := from.find(state, dnsName)
 	if j == nil {
-		return d.instance(dnsName, startWait)
+		return d.instance(dnsName, from.view, startWait)
 	}
 	chosen := listed(state.InstancesFrom(j.Name, rand.N(1<<30)), maxRecords)
 	rand.Shuffle(len(chosen), func(a, b int) { chosen[a], chosen[b] = chosen[b], chosen[a] }) // many clients use only the first
-	return endpointsOf(j, chosen), nil
+	return endpointsOf(j, chosen, from.view), nil
 }
 
 // listed returns the instances that should get requests. most limits how many.
@@ -135,29 +144,34 @@ func listed(instances iter.Seq[*job.Instance], most int) (found []*job.Instance)
 	return found
 }
 
-func endpointsOf(j *job.Job, instances []*job.Instance) []Endpoint {
-	networked := map[int]bool{} // by revision; TaskOf would search all versions for each instance
+func endpointsOf(j *job.Job, instances []*job.Instance, view View) []Endpoint {
+	tasks := map[int]*job.Task{} // by revision; TaskOf would search all versions for each instance
 	for _, v := range j.Versions {
-		if len(v.Spec.Task.Networks) > 0 {
-			networked[v.Revision] = true
-		}
+		tasks[v.Revision] = &v.Spec.Task
 	}
 	all := make([]Endpoint, len(instances))
 	for n, i := range instances {
-		all[n] = Endpoint{i.ID, i.Version, i.Address, i.Ports}
-		if len(i.Ports) > 0 || !networked[i.Revision] {
-			continue
-		}
+		all[n] = Endpoint{Instance: i.ID, Version: i.Version, Address: i.Address, Ports: i.Ports}
 		// An executor can report anything as its IP address. The DNS server would cache anything else as a host name.
-		if isAddress(i.IP) {
-			all[n].Address = i.IP
+		t := tasks[i.Revision]
+		if t != nil && len(t.Networks) > 0 && isAddress(i.IP) && (len(i.Ports) == 0 || view == Inside && t.OnCluster()) {
+			all[n] = containerOf(t, i)
 		}
 	}
 	return all
 }
 
-func newService(j *job.Job, instances []*job.Instance) *Service {
-	s, hash := &Service{Endpoints: endpointsOf(j, listed(slices.Values(instances), len(instances)))}, sha256.New()
+// containerOf returns the endpoint at the own address of an instance with networks.
+func containerOf(t *job.Task, i *job.Instance) Endpoint {
+	e := Endpoint{Instance: i.ID, Version: i.Version, Address: i.IP, Ports: t.InnerPorts(i)}
+	if !t.OnCluster() {
+		e.behind = i.Address
+	}
+	return e
+}
+
+func newService(j *job.Job, instances []*job.Instance, view View) *Service {
+	s, hash := &Service{Endpoints: endpointsOf(j, listed(slices.Values(instances), len(instances)), view)}, sha256.New()
 	for _, e := range s.Endpoints {
 		fmt.Fprintln(hash, e.Instance, e.Address)
 	}
@@ -167,12 +181,23 @@ func newService(j *job.Job, instances []*job.Instance) *Service {
 }
 
 // ByIndex returns a job's endpoints in the order of their instances' indexes, and those instances. It reports false if there is no such job.
-func ByIndex(state *job.State, name string) (_ []Endpoint, _ []*job.Instance, found bool) {
+func ByIndex(state *job.State, name string, view View) (_ []Endpoint, _ []*job.Instance, found bool) {
 	j := state.Job(name)
 	if j == nil {
 		return nil, nil, false
 	}
 	instances := listed(state.InstancesFrom(name, 0), -1)
 	slices.SortStableFunc(instances, func(a, b *job.Instance) int { return a.Index - b.Index })
-	return endpointsOf(j, instances), instances, true
+	return endpointsOf(j, instances, view), instances, true
+}
+
+// OnCluster is like ByIndex from Inside, but leaves out the instances that have no address on the network cluster.
+func OnCluster(state *job.State, name string) (endpoints []Endpoint, instances []*job.Instance, found bool) {
+	all, listed, found := ByIndex(state, name, Inside)
+	for n, i := range listed {
+		if all[n].Address == i.IP && state.Job(name).TaskOf(i).OnCluster() {
+			endpoints, instances = append(endpoints, all[n]), append(instances, i)
+		}
+	}
+	return endpoints, instances, found
 }

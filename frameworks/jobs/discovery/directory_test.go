@@ -18,7 +18,7 @@ func TestReportedAddressIsNeverAHostName(t *testing.T) {
 	t.Parallel()
 	j := &job.Job{Versions: []*job.Version{{Spec: job.Spec{Task: job.Task{Networks: []string{"web"}}}}}}
 	for reported, want := range map[string]string{"10.0.0.1": "10.0.0.1", "fd00::1": "fd00::1", "": "agent", "1234567": "agent", "1.2.3.4.5": "agent"} {
-		s := newService(j, []*job.Instance{{Phase: job.Running, Address: "agent", IP: reported}})
+		s := newService(j, []*job.Instance{{Phase: job.Running, Address: "agent", IP: reported}}, Outside)
 		if len(s.Endpoints) != 1 || s.Endpoints[0].Address != want {
 			t.Errorf("with the address %q, the endpoints are %+v, want one at %s", reported, s.Endpoints, want)
 		}
@@ -40,7 +40,7 @@ func TestCacheKeepsNoURLs(t *testing.T) {
 	})
 	d, url := &Directory{Store: s, Team: "team"}, "web?"+strings.Repeat("x", 16<<10)
 	kept := weak.Make(unsafe.StringData(url))
-	if _, findErr := d.find(url[:3]); err != nil || findErr != nil {
+	if _, findErr := d.find(url[:3], Outside); err != nil || findErr != nil {
 		t.Fatal(err, findErr)
 	}
 	if runtime.GC(); kept.Value() != nil {

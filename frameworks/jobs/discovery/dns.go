@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
 const (
@@ -81,7 +82,7 @@ func (d *DNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 
 // reply returns the answer to a query, cut to the size that the client can take.
 func (d *DNS) reply(query *dns.Msg, tcp bool) *dns.Msg {
-	m := d.untruncated(query)
+	m := d.untruncated(query, asker{})
 	m.Truncate(replySize(query, tcp))
 	return m
 }
@@ -96,11 +97,11 @@ func replySize(query *dns.Msg, tcp bool) int {
 	return dns.MinMsgSize
 }
 
-func (d *DNS) untruncated(query *dns.Msg) *dns.Msg {
+func (d *DNS) untruncated(query *dns.Msg, from asker) *dns.Msg {
 	m := new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	if len(m.Question) == 1 && query.Opcode == dns.OpcodeQuery && dns.IsSubDomain(d.Domain, m.Question[0].Name) {
 		m.Authoritative = true
-		if m.Rcode = d.answer(m, m.Question[0]); len(m.Answer) == 0 {
+		if m.Rcode = d.answer(m, m.Question[0], from); len(m.Answer) == 0 {
 			m.Ns = []dns.RR{&dns.SOA{Hdr: header(d.Domain, dns.TypeSOA), Ns: d.Domain, Mbox: "hostmaster." + d.Domain, Minttl: ttl}}
 		}
 	}
@@ -111,7 +112,7 @@ func (d *DNS) untruncated(query *dns.Msg) *dns.Msg {
 }
 
 // answer adds records, and returns the response code.
-func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
+func (d *DNS) answer(m *dns.Msg, q dns.Question, from asker) int {
 	labels := dns.SplitDomainName(strings.ToLower(q.Name))
 	labels = labels[:len(labels)-dns.CountLabel(d.Domain)]
 	var port, protocol string
@@ -130,13 +131,13 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
 	if team == nil {
 		return dns.RcodeNameError
 	}
-	switch endpoints, err := team.sample(strings.Join(labels[:len(labels)-1], ".")); {
+	switch endpoints, err := team.sample(strings.Join(labels[:len(labels)-1], "."), from); {
 	case errors.Is(err, job.ErrUnavailable):
 		return dns.RcodeServerFailure
 	case err != nil && d.forTasks:
 		return dns.RcodeNameError
 	case err == nil:
-		if complete := d.list(m, endpoints, port, protocol); !complete && len(m.Answer) == 0 {
+		if complete := d.list(m, endpoints, port, protocol, from); !complete && len(m.Answer) == 0 {
 			return dns.RcodeServerFailure // resolvers try again
 		}
 	}
@@ -144,9 +145,15 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question) int {
 }
 
 // list adds the records of some endpoints. It returns false if it had to leave out any whose host name is still being looked up.
-func (d *DNS) list(m *dns.Msg, endpoints []Endpoint, port, protocol string) (complete bool) {
+func (d *DNS) list(m *dns.Msg, endpoints []Endpoint, port, protocol string, from asker) (complete bool) {
 	q, seen := m.Question[0], map[netip.Addr]bool{}
 	addresses, complete := d.hosts.resolve(len(endpoints), func(n int) string { return endpoints[n].Address })
+	nearby := map[netip.Addr]bool{} // instances on a bridge can have the same address on the asker's machine and on another
+	for n, e := range endpoints {
+		if e.behind != "" && !from.isRemote(e) {
+			nearby[addresses[n]] = true
+		}
+	}
 	for n, address := range addresses {
 		e := endpoints[n]
 		at := slices.IndexFunc(e.Ports, func(p job.BoundPort) bool {
@@ -161,6 +168,9 @@ func (d *DNS) list(m *dns.Msg, endpoints []Endpoint, port, protocol string) (com
 				m.Extra = append(m.Extra, addressRecord(target, address))
 			}
 		case q.Qtype == r.Header().Rrtype && port == "" && !seen[address]:
+			if from.isRemote(e) && !nearby[address] {
+				r.Header().Ttl = taskdns.RemoteTTL
+			}
 			m.Answer = append(m.Answer, r)
 		}
 		seen[address] = true

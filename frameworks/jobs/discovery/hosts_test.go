@@ -30,7 +30,7 @@ func TestQueriesDoNotWaitForASlowResolver(t *testing.T) {
 		expect := func(records int, wait time.Duration, asked int64) {
 			t.Helper()
 			m, began := new(dns.Msg).SetQuestion("web.team.mezzo.", dns.TypeA), time.Now()
-			complete := d.list(m, endpoints, "", "")
+			complete := d.list(m, endpoints, "", "", asker{})
 			if synctest.Wait(); len(m.Answer) != records || complete != (records == 10) || time.Since(began) != wait || lookups.Load() != asked {
 				t.Errorf("got %d records (complete: %v) after %v and %d lookups", len(m.Answer), complete, time.Since(began), lookups.Load())
 			}

@@ -23,7 +23,7 @@ var errNoAddress = fmt.Errorf("%w: the instance has no address yet", job.ErrUnav
 
 // instance returns the endpoint for an instance's own name. Peers that start together ask for each other too early, so it waits while the
 // instance has no address. It also waits for an unknown one, because a follower's store can be behind.
-func (d *Directory) instance(dnsName string, wait time.Duration) ([]Endpoint, error) {
+func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]Endpoint, error) {
 	if d.waiting.Add(1) > maxWaiting {
 		wait = 0
 	}
@@ -40,7 +40,11 @@ func (d *Directory) instance(dnsName string, wait time.Duration) ([]Endpoint, er
 		case len(j.TaskOf(i).Networks) == 0:
 			return []Endpoint{{Address: i.Address, Ports: i.Ports}}, nil
 		case isAddress(i.IP):
-			return []Endpoint{{Address: i.IP}}, nil // its Ports are the agent's
+			e := containerOf(j.TaskOf(i), i)
+			if view == Outside || e.behind != "" {
+				e.Ports = nil // SRV records are only for clients that are sure to reach them
+			}
+			return []Endpoint{e}, nil
 		}
 		select {
 		case <-changed:

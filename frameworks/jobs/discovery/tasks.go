@@ -110,7 +110,11 @@ func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	if !found { // the team has just been removed
 		return new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	}
-	m := view.untruncated(query)
+	from := view.own.askerOf(query)
+	m := view.untruncated(query, from)
+	if from.view == Inside { // there, an old address can't lead to another team's container
+		taskdns.Lasting.Add(m, "")
+	}
 	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // ours is as long
 	m.Compress = true
 	taskdns.Sign(m, signature.Hdr.Name)

@@ -311,7 +311,8 @@ type Receipt struct {
 	Time       time.Time `json:"time"`
 	// Versions has the current version of each job that was submitted, updated or stopped. It leaves out jobs that you may not view.
 	Versions map[string]int `json:"versions"`
-	// Note says which values a rollback has chosen for secrets that have changed, or why Versions lacks some jobs.
+	// Note says which values a rollback has chosen for secrets that have changed, why Versions lacks some jobs, or that a job
+	// seems to need another network.
 	Note string `json:"note,omitempty"`
 }
 
@@ -334,6 +335,8 @@ type Plan struct {
 	Replace int      `json:"replace"`
 	Keep    int      `json:"keep"`
 	Stop    int      `json:"stop"`
+	// Networks is empty if the job uses its agents' network.
+	Networks []string `json:"networks,omitempty"`
 	// Notes has what the job's settings don't show, such as an instance that must end before its replacement starts.
 	Notes []string `json:"notes,omitempty"`
 	// Problem says what wouldn't fit, and why.

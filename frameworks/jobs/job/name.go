@@ -23,13 +23,27 @@ func (s *State) InstanceInDNS(dnsName string) (_ *Instance, j *Job) {
 	matches.SeekPrefix([]byte(rest + " "))
 	for _, name, more := matches.Next(); more; _, name, more = matches.Next() {
 		j = s.Job(name)
-		list, _ := s.instances.Get([]byte(name))
-		id := strings.ReplaceAll(name, "/", "_") + "." + label
-		if at, found := slices.BinarySearchFunc(list, id, func(i *Instance, id string) int { return strings.Compare(i.ID, id) }); found {
-			return list[at], j
+		if i := s.instanceWithID(strings.ReplaceAll(name, "/", "_") + "." + label); i != nil {
+			return i, j
 		}
 	}
 	return nil, j
+}
+
+// InstanceOfTask returns the instance that a task is, or whose pod it belongs to. It returns nil if that instance has ended.
+func (s *State) InstanceOfTask(id string) *Instance {
+	if i := s.instanceWithID(id); i != nil {
+		return i
+	}
+	return s.instanceWithID(id[:max(0, strings.LastIndexByte(id, '.'))])
+}
+
+func (s *State) instanceWithID(id string) *Instance {
+	list, _ := s.instances.Get([]byte(NameOfInstance(id)))
+	if at, found := slices.BinarySearchFunc(list, id, func(i *Instance, id string) int { return strings.Compare(i.ID, id) }); found {
+		return list[at]
+	}
+	return nil
 }
 
 // DNSKeyNote is the note that has the team's DNSKey.

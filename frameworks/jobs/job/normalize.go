@@ -105,6 +105,7 @@ func (s *Spec) normalize(p *problems) {
 		p.require(false, "there can be at most %d dependencies, files, networks and blocks of each kind, but %d ports", maxBlocks, MaxPorts)
 		return
 	}
+	s.normalizeHostNetwork()
 	s.normalizeQueue(p)
 	s.normalizeParameters(p)
 	s.normalizeRoutes(p)
@@ -132,6 +133,7 @@ func (s *Spec) normalize(p *problems) {
 		s.Affinities[i].Weight = cmp.Or(c.Weight, 50)
 	}
 	p.require(steps <= maxJobSteps, "the regular expressions are too slow to match together; use fewer or shorter ones, and avoid counts such as {100}")
+	s.checkNetworks(p)
 	if c := s.Cron; c != nil {
 		p.require(s.Type == Batch, `cron needs type = "batch"`)
 		p.choice("cron.overlap", &c.Overlap, "skip", "wait", "replace")
@@ -189,7 +191,6 @@ func (t *Task) normalizePorts(p *problems) {
 		names[port.Name] = true
 		p.between("port.static", port.Static, 0, 65535)
 		p.between("port.to", port.To, 0, 65535)
-		p.require(port.To == 0 || len(t.Networks) > 0, "port.to needs networks; on the agent's network, use static")
 	}
 }
 

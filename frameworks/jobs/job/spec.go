@@ -80,6 +80,8 @@ type Spec struct {
 	ReserveIn string `json:"reserve_in,omitempty"`
 	// DispatchOf is the job that this one was dispatched from. The defaults of its Parameters are then their values.
 	DispatchOf string `json:"dispatch_of,omitempty"`
+	// HostNetwork keeps the default network from applying. Normalize sets it for the network "host".
+	HostNetwork bool `json:"host_network,omitempty"`
 	// KillFirst says which of equally healthy instances end first: Youngest, Oldest, or by default those with the highest index.
 	KillFirst string `json:"kill_first,omitempty"`
 }
@@ -142,7 +144,8 @@ type Task struct {
 	Ulimits []string `json:"ulimits,omitempty" hcl:"ulimits,optional"`
 	// DockerParameters are options of `docker run`, such as ["shm-size=1g"]. They need an image.
 	DockerParameters []string `json:"docker_parameters,omitempty" hcl:"docker_parameters,optional"`
-	// Networks are the networks to join. Ports are forwarded to the first. By default, the task uses the agent's. See docs/networks.md.
+	// Networks are the networks to join. Ports are forwarded to the first. ["host"] is the agent's own network. By default, a task with
+	// an image joins the scheduler's default_network, and any other task uses the agent's. See docs/networks.md.
 	Networks []string `json:"networks,omitempty" hcl:"networks,optional"`
 	// NetworkLabels has labels for the plugins of Networks, by network.
 	NetworkLabels map[string]map[string]string `json:"network_labels,omitempty"`
@@ -190,8 +193,11 @@ type Port struct {
 	Name string `json:"name" hcl:"name,label"`
 	// Static is a fixed number among the agent's `ports`. By default, any free one is used.
 	Static int `json:"static,omitempty" hcl:"static,optional"`
-	// To is where a task with `networks` listens. By default, it's the same number as on the agent.
+	// To is where a task with a network of its own listens. By default, it's the same number as on the agent.
 	To int `json:"to,omitempty" hcl:"to,optional"`
+	// Listen is like `to`, for a program that takes its port from $PORT or $PORT_NAME: those variables have this number, too. On the agent's
+	// network, it's ignored, so the same file works on every network.
+	Listen int `json:"listen,omitempty" hcl:"listen,optional"`
 	// Protocol is "tcp", "udp" or "tcp,udp".
 	Protocol string `json:"protocol,omitempty" hcl:"protocol,optional"`
 }

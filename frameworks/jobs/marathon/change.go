@@ -222,6 +222,7 @@ func (c *call) prepare(ch *change) error {
 // specOf returns the job for an app of a change.
 func (c *call) specOf(ch *change, d *definition) (job.Spec, error) {
 	spec, err := d.spec(c.team.FrameworkRole())
+	d.warnOfNames(&spec.Task, c.team.ResolvesNames(&spec.Task))
 	ch.warn(d.ID, d.warnings...)
 	if d.warnings = nil; err != nil && (ch.Restart || !c.onlyScales(d)) { // an earlier release may have accepted it
 		return spec, err

@@ -42,6 +42,7 @@ type framework interface {
 	FrameworkRole() string
 	DefaultUser() string
 	Problem() string
+	ResolvesNames(*job.Task) bool
 	CheckRoles(context.Context, []job.Spec) error
 }
 

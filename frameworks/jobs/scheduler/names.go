@@ -29,6 +29,11 @@ func (t *Team) makeDNSKey(commit store.Commit) {
 	}
 }
 
+// ResolvesNames reports whether a task's network lets it resolve the names of jobs.
+func (t *Team) ResolvesNames(task *job.Task) bool {
+	return t.Names.Servers != nil && (len(task.Networks) > 0 || t.Names.Public)
+}
+
 // withNames lets a task of a launch resolve the names of jobs, unless it sets the variable for that itself.
 func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	task, env := &l.Version.Spec.Task, info.GetCommand().GetEnvironment()
@@ -36,7 +41,7 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 		return info
 	}
 	// On the agent's network, a resolver would keep other tasks from listening on port 53 of all addresses.
-	if t.Names.Servers == nil || len(task.Networks) == 0 && (!t.Names.Public || l.HasPort53) {
+	if !t.ResolvesNames(task) || len(task.Networks) == 0 && l.HasPort53 {
 		return info
 	}
 	for n, p := range task.Ports {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,10 +26,12 @@ const (
 	maxProbes  = 500
 	// maxSecure probes can use HTTPS at once. Handshakes take turns, so hundreds at once would use up each other's timeouts.
 	maxSecure = 16
+	// reachTimeout is how long a machine may take to accept a connection.
+	reachTimeout job.Duration = "1s"
 )
 
 // prober makes the health checks that agents don't. It also connects to every instance with a port: when a machine dies, nothing
-// else tells for over a minute that its instances must get no more requests.
+// else tells for over a minute that its instances must get no more requests. It's outside the network cluster, so it uses only agents' addresses.
 type prober struct {
 	session *session
 	secure  chan struct{}
@@ -39,6 +42,8 @@ type prober struct {
 	startup errgroup.Group
 	// troubled has the agents where a probe has just begun to fail.
 	troubled map[string]bool
+	// agentPorts has the ports of the listed agents, by their IDs. It's replaced only if they have changed.
+	agentPorts atomic.Pointer[map[string]int]
 }
 
 type probeKey struct {
@@ -55,6 +60,8 @@ type probe struct {
 	next      time.Time
 	busy      bool
 	err       error
+	// ofMachine is set if the address is the agent's own.
+	ofMachine bool
 	// met is what the core knows. passed is set after the first success.
 	met, passed bool
 	failures    int
@@ -75,6 +82,7 @@ func newProber(s *session) *prober {
 
 func (p *prober) run(ctx context.Context) error {
 	var seen *job.State
+	var seenPorts *map[string]int
 	for rounds := time.Tick(probeRound); ; {
 		select {
 		case <-ctx.Done():
@@ -85,8 +93,8 @@ func (p *prober) run(ctx context.Context) error {
 				p.judge(done)
 			}
 		case <-rounds:
-			if state := p.session.team.State(); state != seen {
-				seen = state
+			if state, ports := p.session.team.State(), p.agentPorts.Load(); state != seen || ports != seenPorts {
+				seen, seenPorts = state, ports
 				p.list(state)
 			}
 			p.start(ctx)
@@ -115,8 +123,12 @@ func (p *prober) list(state *job.State) {
 			for n := 1; n < len(t.Health); n++ {
 				add(t, i, job.Healthy<<n, t.Health[n])
 			}
-			if n := slices.IndexFunc(t.Ports, func(p job.Port) bool { return p.Protocol != "udp" }); n >= 0 && t.Ports[n].Name != job.GangPort && i.Unmet&^job.Reachable == 0 {
-				add(t, i, job.Reachable, job.Check{Port: t.Ports[n].Name, Timeout: "1s"})
+			switch n := slices.IndexFunc(t.Ports, func(p job.Port) bool { return p.Protocol != "udp" }); {
+			case i.Unmet&^job.Reachable != 0:
+			case n >= 0 && t.Ports[n].Name != job.GangPort:
+				add(t, i, job.Reachable, job.Check{Port: t.Ports[n].Name, Timeout: reachTimeout})
+			case t.OnCluster() && j.Spec().Type != job.Batch:
+				p.addMachineProbe(i, known[probeKey{i.ID, job.Reachable}])
 			}
 		}
 	}
@@ -155,6 +167,9 @@ func (p *prober) try(ctx context.Context, b *probe) (err error) {
 		r.Scheme = scheme(b.Check)
 	}
 	status, err := p.budget.RunRemote(ctx, r)
+	if b.ofMachine && isRefusal(err) { // containers keep working while their agent is down
+		return nil
+	}
 	if status >= http.StatusBadRequest {
 		return fmt.Errorf("GET %s: status %d", b.Path, status)
 	}

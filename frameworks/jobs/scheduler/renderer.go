@@ -31,7 +31,7 @@ type renderer struct {
 	watched map[revision]*watch
 	// These belong to one pass.
 	state    *job.State
-	services map[string]*service
+	services map[serviceKey]*service
 	room     int
 }
 
@@ -56,6 +56,11 @@ func (w *watch) due(tag string, now time.Time) bool {
 		w.seen, w.last = tag, now
 	}
 	return tag != w.rendered && (now.Sub(w.last) >= settleTime || now.Sub(w.first) >= maxSettleTime)
+}
+
+type serviceKey struct {
+	job  string
+	view discovery.View
 }
 
 // service has the endpoints of a job, and a tag that changes with them.
@@ -92,7 +97,7 @@ func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) ma
 	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
 	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()
 	known := r.watched
-	*r = renderer{watched: map[revision]*watch{}, state: state, services: map[string]*service{}, room: maxRendered}
+	*r = renderer{watched: map[revision]*watch{}, state: state, services: map[serviceKey]*service{}, room: maxRendered}
 	defer func() { r.state, r.services = nil, nil }()
 	for _, j := range jobs {
 		for _, stored := range j.Renderings {
@@ -107,11 +112,11 @@ func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) ma
 				w = &watch{}
 			}
 			r.watched[key] = w
-			if stored != nil && !w.due(r.tag(stored.Files), now) || size >= mostBytes || time.Since(began) >= mostTime {
+			if stored != nil && !w.due(r.tag(v, stored.Files), now) || size >= mostBytes || time.Since(began) >= mostTime {
 				continue
 			}
 			results[v] = r.evaluate(ctx, v, stored)
-			w.rendered = r.tag(results[v])
+			w.rendered = r.tag(v, results[v])
 			w.seen, size = w.rendered, size+(&job.Rendering{Files: results[v]}).Size()
 		}
 	}
@@ -126,26 +131,27 @@ func templating(state *job.State, j *job.Job) []*job.Version {
 	return j.Templating(state.Instances(j.Name))
 }
 
-func (r *renderer) service(name string) *service {
-	if r.services[name] == nil {
-		endpoints, instances, exists := discovery.ByIndex(r.state, name)
+func (r *renderer) service(name string, view discovery.View) *service {
+	key := serviceKey{name, view}
+	if r.services[key] == nil {
+		endpoints, instances, exists := discovery.ByIndex(r.state, name, view)
 		s, hash := &service{exists: exists}, sha256.New()
 		fmt.Fprintln(hash, exists)
 		for n, e := range endpoints {
 			s.endpoints = append(s.endpoints, jobfile.Endpoint{Instance: e.Instance, Address: e.Address, Index: instances[n].Index, Ports: e.Ports})
 			fmt.Fprintln(hash, e.Instance, e.Address, instances[n].Index)
 		}
-		s.tag, r.services[name] = hash.Sum(nil), s
+		s.tag, r.services[key] = hash.Sum(nil), s
 	}
-	return r.services[name]
+	return r.services[key]
 }
 
-// tag changes with the endpoints that some templates read.
-func (r *renderer) tag(files []job.RenderedFile) string {
+// tag changes with the endpoints that a version's templates read.
+func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 	hash := sha256.New()
 	for _, f := range files {
 		for _, name := range f.Jobs {
-			hash.Write(r.service(name).tag)
+			hash.Write(r.service(name, discovery.ViewOf(&v.Spec.Task)).tag)
 		}
 	}
 	return string(hash.Sum(nil))
@@ -158,7 +164,7 @@ func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Ren
 		if ctx.Err() != nil {
 			break
 		}
-		f, had := r.evaluateFile(template), 0
+		f, had := r.evaluateFile(template, discovery.ViewOf(&v.Spec.Task)), 0
 		if stored != nil {
 			had = len(stored.Files[n].Content)
 		}
@@ -175,18 +181,18 @@ func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Ren
 	return files
 }
 
-func (r *renderer) evaluateFile(template job.File) job.RenderedFile {
+func (r *renderer) evaluateFile(template job.File, view discovery.View) job.RenderedFile {
 	f := job.RenderedFile{Path: template.Path}
 	t, err := jobfile.ParseTemplate(f.Path, template.Content)
 	if err == nil {
 		f.Jobs = t.Jobs
-		f.Content, err = t.Render(func(name string) []jobfile.Endpoint { return r.service(name).endpoints })
+		f.Content, err = t.Render(func(name string) []jobfile.Endpoint { return r.service(name, view).endpoints })
 	}
 	if err != nil {
 		f.Problem = err.Error()
 	}
 	for _, name := range f.Jobs {
-		if !r.service(name).exists {
+		if !r.service(name, view).exists {
 			f.Missing = name
 		}
 	}

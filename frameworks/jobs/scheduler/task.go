@@ -151,6 +151,9 @@ func (t task) environment() map[string]string {
 	}
 	var all []string
 	for n, p := range i.Ports {
+		if n < len(t.Ports) {
+			p.Number = cmp.Or(t.Ports[n].Listen, p.Number)
+		}
 		all = append(all, strconv.Itoa(p.Number))
 		env["PORT"+strconv.Itoa(n)], env["PORT_"+strings.ToUpper(strings.ReplaceAll(p.Name, "-", "_"))] = all[n], all[n]
 	}

@@ -45,6 +45,8 @@ type Team struct {
 	// Domain follows job.DNSName and job.InstanceDNSName in the full names of the team's jobs, as ml.mezzo does.
 	Domain string
 	Names  Names
+	// DefaultNetwork is the argument of job.Spec.ChooseNetwork.
+	DefaultNetwork string
 	// Masters signs in as Principal.
 	Principal string
 	Masters   *leader.Client
@@ -147,10 +149,13 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 	if err := Normalize(ctx, &s); err != nil {
 		return job.Receipt{}, err
 	}
+	if err := t.ChooseNetworks(&s); err != nil {
+		return job.Receipt{}, err
+	}
 	return t.SubmitNormalized(ctx, s)
 }
 
-// SubmitNormalized is like Submit, after Normalize.
+// SubmitNormalized is like Submit, after Normalize and ChooseNetworks.
 func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Receipt, error) {
 	if err := t.checkExposures(s.Jobs); err != nil {
 		return job.Receipt{}, err
@@ -158,7 +163,11 @@ func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Rece
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
-	return ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
+	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
+	if err == nil {
+		r.Note = cmp.Or(r.Note, t.firstOutsideHint(s.Jobs))
+	}
+	return r, err
 }
 
 // Plan says what Submit would do.
@@ -167,6 +176,9 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 		return nil, err
 	}
 	if err := t.checkExposures(s.Jobs); err != nil {
+		return nil, err
+	}
+	if err := t.ChooseNetworks(&s); err != nil {
 		return nil, err
 	}
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
@@ -189,7 +201,12 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	return plan(t.State(), s, func() error { return context.Cause(ctx) })
+	plans, err := plan(t.State(), s, func() error { return context.Cause(ctx) })
+	notes := t.networkNotes(s.Jobs)
+	for n := range plans {
+		plans[n].Notes = append(plans[n].Notes, notes[plans[n].Job]...)
+	}
+	return plans, err
 }
 
 // Rollback deploys an earlier version of a job. expect is as in a Submission.

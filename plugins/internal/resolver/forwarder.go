@@ -127,6 +127,8 @@ type container struct {
 	streams net.Listener
 	queries *semaphore.Weighted
 	seen    [2]unix.Timespec // see keepMounts
+	stale   staleReplies
+	local   localSubnets
 }
 
 // open locks the folder, listens, and points the container's resolv.conf there.

@@ -28,6 +28,8 @@ const (
 	shortPatience = time.Second
 	// longPatience is how long a truncated reply waits for the whole one.
 	longPatience = time.Second
+	// maxName is how long a name can be, without its last dot.
+	maxName = 253
 )
 
 // ServeDNS implements dns.Handler.
@@ -67,24 +69,24 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 			}
 			return nil
 		}
-		return first(ctx, schedulerPatience, exists, append(c.schedulers(name, query), elsewhere))
-	case dns.CountLabel(name) == 1:
-		return c.resolveShort(ctx, protocol, query)
+		return c.askSchedulers(ctx, lookup{name: name, kind: query.Question[0].Qtype}, query, elsewhere)
+	case len(name+c.Zone.Domain) <= maxName && !dns.IsSubDomain("arpa.", name) && name != ".":
+		return c.resolveRelative(ctx, protocol, query)
 	}
 	return c.askServers(ctx, protocol, query)
 }
 
-// resolveShort answers for a name without dots. Clients ask for that after they have tried their search domains, so a job comes last, and
-// takes no name from another host. That's why the team's domain isn't a search domain.
-func (c *container) resolveShort(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
+// resolveRelative answers for a name such as db or db.shop. A job comes last, after the usual servers and the search domains, so it takes no
+// name from another host. That's why the team's domain isn't a search domain.
+func (c *container) resolveRelative(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	name := query.Question[0].Name
 	usual := c.askServers(ctx, protocol, query)
-	if usual != nil && len(usual.Answer) > 0 {
+	if c.belongsToOthers(name, usual) {
 		return usual
 	}
 	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), shortPatience)
 	defer cancel()
-	m := first(late, schedulerPatience, exists, c.schedulers(name+c.Zone.Domain+".", query))
+	m := c.askSchedulers(late, lookup{name: name + c.Zone.Domain + ".", kind: query.Question[0].Qtype, relative: true}, query)
 	if m == nil || !exists(m) {
 		return usual
 	}
@@ -103,6 +105,18 @@ func (c *container) resolveShort(ctx context.Context, protocol string, query *dn
 	}
 	m.Ns = nil
 	return m
+}
+
+// belongsToOthers reports whether a name can't be a job's, given the usual servers' reply. That can be nil.
+func (c *container) belongsToOthers(name string, usual *dns.Msg) bool {
+	if usual != nil && len(usual.Answer) > 0 {
+		return true
+	}
+	if dns.CountLabel(name) == 1 { // top-level domains such as app exist, but have no addresses
+		return false
+	}
+	searched := func(domain string) bool { return domain != "." && dns.IsSubDomain(dns.Fqdn(domain), name) }
+	return usual != nil && exists(usual) || slices.ContainsFunc(c.usualConfig().Search, searched)
 }
 
 // usualConfig reads the file for each query, because the machine's can change.
@@ -142,15 +156,40 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	return m
 }
 
-// schedulers returns the attempts to ask the schedulers for a name.
-func (c *container) schedulers(name string, query *dns.Msg) (all []attempt) {
-	question := dns.Question{Name: name, Qtype: query.Question[0].Qtype}
+// lookup is a question for the schedulers.
+type lookup struct {
+	name string
+	kind uint16
+	// relative is set if the task has left out the team's domain.
+	relative bool
+}
+
+// askSchedulers returns the first good reply of the schedulers and some other servers. If none of them answers, it returns an earlier reply
+// or nil.
+func (c *container) askSchedulers(ctx context.Context, l lookup, query *dns.Msg, others ...attempt) *dns.Msg {
+	stale := c.stale.get(l)
+	if stale != nil { // a client shouldn't wait long for what it can have anyway
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, shortPatience)
+		defer cancel()
+	}
+	m := first(ctx, schedulerPatience, exists, append(c.schedulers(l, query), others...))
+	if stale != nil && (m == nil || !certain(m)) {
+		return c.forTask(stale, query)
+	}
+	return m
+}
+
+// schedulers returns the attempts to ask the schedulers.
+func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
 	for _, server := range c.Zone.Servers {
 		all = append(all, func(ctx context.Context) *dns.Msg {
-			if m := c.askScheduler(ctx, server, question); m != nil {
-				return c.forTask(m, query)
+			m := c.askScheduler(ctx, server, l)
+			if m == nil {
+				return nil
 			}
-			return nil
+			c.stale.note(l, m)
+			return c.forTask(m, query)
 		})
 	}
 	return all
@@ -158,9 +197,9 @@ func (c *container) schedulers(name string, query *dns.Msg) (all []attempt) {
 
 // askScheduler returns a scheduler's reply, or nil. A long one comes over TCP, because some networks drop the fragments of datagrams.
 // A large datagram is the last resort: a firewall may block TCP, and the schedulers of 0.1.0 don't serve it.
-func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, q dns.Question) *dns.Msg {
+func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, l lookup) *dns.Msg {
 	over := func(protocol string, size uint16) attempt {
-		return func(ctx context.Context) *dns.Msg { return c.askSigned(ctx, protocol, size, server, q) }
+		return func(ctx context.Context) *dns.Msg { return c.askSigned(ctx, protocol, size, server, l) }
 	}
 	m := over("udp", taskdns.SmallDatagram)(ctx)
 	if m == nil || whole(m) {
@@ -172,12 +211,16 @@ func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, q d
 }
 
 // askSigned returns a scheduler's reply if it has the team's signature, or else nil.
-func (c *container) askSigned(ctx context.Context, protocol string, size uint16, server netip.AddrPort, q dns.Question) *dns.Msg {
+func (c *container) askSigned(ctx context.Context, protocol string, size uint16, server netip.AddrPort, l lookup) *dns.Msg {
 	from := c.network
 	if slices.Contains(c.Trusted, server) {
 		from = nil
 	}
-	query := new(dns.Msg).SetQuestion(q.Name, q.Qtype).SetEdns0(size, false)
+	query := new(dns.Msg).SetQuestion(l.name, l.kind).SetEdns0(size, false)
+	taskdns.Asker.Add(query, c.Task)
+	if l.relative {
+		taskdns.Relative.Add(query, "")
+	}
 	taskdns.Sign(query, c.Zone.Domain)
 	key := taskdns.Keys(func(string) string { return c.Zone.Key })
 	m, _ := c.exchange(ctx, from, protocol, server, query, key)
@@ -190,6 +233,7 @@ func (c *container) askSigned(ctx context.Context, protocol string, size uint16,
 // forTask turns a scheduler's reply into the task's.
 func (c *container) forTask(m, query *dns.Msg) *dns.Msg {
 	m.Extra = slices.DeleteFunc(m.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeTSIG || r.Header().Rrtype == dns.TypeOPT })
+	m.Answer = c.withoutMisleading(m.Answer)
 	for _, r := range slices.Concat(m.Answer, m.Extra) {
 		// In a cluster on one machine, the agent's address is loopback.
 		if a, ok := r.(*dns.A); ok && a.A.IsLoopback() && c.network != nil {

@@ -9,7 +9,7 @@
 //
 // Each container has a folder with its files and a record. The forwarder that serves it holds a lock on the folder.
 //
-// The package imports only the SDK, a few packages in internal, miekg/dns, procfs and golang.org/x.
+// The package imports only the SDK, a few packages in internal, miekg/dns, netlink, procfs and golang.org/x.
 package resolver
 
 import (
@@ -51,6 +51,8 @@ type Record struct {
 	UID       uint32 `json:"uid"`
 	Principal string `json:"principal"`
 	Zone      Zone   `json:"ticket"`
+	// Task is the task's ID. The records of 0.1.0 have none.
+	Task string `json:"task,omitempty"`
 	// Trusted has the zone's servers that are asked from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`
 	// Usual is the path of the resolv.conf that the container would have had.
@@ -96,7 +98,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	if r.Resolver == nil || errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS) {
 		return nil, nil //nolint:nilnil // see above
 	}
-	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Usual: resolvConf, MachineFiles: len(r.Plan.RootFS) == 0}
+	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Task: r.Spec.Task, Usual: resolvConf, MachineFiles: len(r.Plan.RootFS) == 0}
 	record.request, record.Zone = *r.Resolver, Zone{Domain: r.Resolver.Domain, Key: r.Resolver.Key}
 	for _, text := range r.Resolver.Servers {
 		server, err := netip.ParseAddrPort(text)

@@ -40,7 +40,7 @@ func TestSchedulerWithoutTCP(t *testing.T) {
 	t.Parallel()
 	for records, whole := range map[int]bool{1: true, 74: true, 200: true, 500: false} {
 		c := &container{Record: Record{Zone: Zone{Domain: "team.mezzo", Key: "KEY", Servers: []netip.AddrPort{oldScheduler(t, records)}}}}
-		m := c.schedulers("web.team.mezzo.", new(dns.Msg).SetQuestion("web.", dns.TypeA))[0](t.Context())
+		m := c.schedulers(lookup{name: "web.team.mezzo.", kind: dns.TypeA}, new(dns.Msg).SetQuestion("web.", dns.TypeA))[0](t.Context())
 		if m == nil || m.Truncated == whole || len(m.Answer) < min(records, 400) {
 			t.Errorf("%d records: got %.200v", records, m)
 		}

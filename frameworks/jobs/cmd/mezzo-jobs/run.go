@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -103,6 +104,9 @@ func printPlan(p job.Plan) {
 	say("%s: %s", p.Job, title)
 	for _, change := range p.Changes {
 		say("  %s", change)
+	}
+	if len(p.Networks) > 0 {
+		say("  network: %s", strings.Join(p.Networks, ", "))
 	}
 	say("  instances: start %d, replace %d, keep %d, stop %d", p.Start, p.Replace, p.Keep, p.Stop)
 	for _, note := range p.Notes {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
 // Rule is a constraint or an affinity.
@@ -29,8 +30,13 @@ func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 			rules = append(rules, implied)
 		}
 	}
+	if s.Task.OnCluster() {
+		rules = append(rules, Rule{Constraint: job.Constraint{Attribute: clusternet.Attribute, Is: "true"}, broken: withoutNetwork})
+	}
 	return rules
 }
+
+const withoutNetwork = `without the network "cluster" (its plugin is isolator-cluster; networks = ["host"] needs none)`
 
 // AffinitiesOf returns a job's affinities.
 func (fl *Fleet) AffinitiesOf(s *job.Spec) []Rule { return fl.patterns.compile(s.Affinities) }

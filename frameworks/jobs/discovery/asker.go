@@ -1,0 +1,88 @@
+package discovery
+
+import (
+	"path"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
+)
+
+// View says from where a client connects, which decides what addresses work for it.
+type View int
+
+const (
+	// Outside is the view of clients that aren't on the network cluster. They get an instance's agent and forwarded ports, if it has any.
+	Outside View = iota
+	// Inside is the view from the network cluster. Its containers have their own addresses and ports.
+	Inside
+)
+
+// ViewOf returns the view of a task.
+func ViewOf(t *job.Task) View {
+	if t.OnCluster() {
+		return Inside
+	}
+	return Outside
+}
+
+// asker is who has sent a DNS query. The zero value is a client that nothing is known about.
+type asker struct {
+	view View
+	// job is empty unless the asker is a task. machine is the address of its agent, if that is known.
+	job, machine string
+	// relative is set if it has left out the team's domain.
+	relative bool
+}
+
+// askerOf returns the team's task that has sent a signed query.
+func (d *Directory) askerOf(query *dns.Msg) (a asker) {
+	_, a.relative = taskdns.Relative.In(query)
+	id, _ := taskdns.Asker.In(query)
+	state, _ := d.Store.State(d.Team)
+	if i := state.InstanceOfTask(id); i != nil {
+		a.job, a.machine, a.view = i.Job, i.Address, ViewOf(state.Job(i.Job).TaskOf(i))
+	} else if j := state.Job(job.NameOfInstance(id)); j != nil { // a follower's store can be behind
+		a.job, a.view = j.Name, ViewOf(&j.Spec().Task)
+	}
+	return a
+}
+
+// isRemote reports whether an endpoint's address could mean something else on the machine of a task that asks.
+func (a asker) isRemote(e Endpoint) bool {
+	return a.job != "" && e.behind != "" && e.behind != a.machine
+}
+
+// marathonDomain is where Mesos-DNS has the names of Marathon's apps.
+const marathonDomain = ".marathon.mesos"
+
+// find returns the job that the asker means by a name, or nil. On the network cluster, a relative name means a job in the asker's own group
+// first: for shop/web, db is shop/db.
+func (a asker) find(state *job.State, dnsName string) *job.Job {
+	if app, found := strings.CutSuffix(dnsName, marathonDomain); found && a.relative {
+		return findApp(state, app)
+	}
+	if a.relative && a.view == Inside {
+		for group := path.Dir(a.job); group != "."; group = path.Dir(group) {
+			if j := state.JobInDNS(dnsName + "." + job.DNSName(group)); j != nil {
+				return j
+			}
+		}
+	}
+	return state.JobInDNS(dnsName)
+}
+
+// findApp returns the job that Mesos-DNS gives a name, or nil. The app /shop/db is db.shop or db-shop.
+func findApp(state *job.State, name string) *job.Job {
+	if j := state.JobInDNS(name); j != nil || !strings.Contains(name, "-") {
+		return j
+	}
+	for _, j := range state.Jobs() {
+		if len(j.Name) == len(name) && strings.ReplaceAll(job.DNSName(j.Name), ".", "-") == name {
+			return j
+		}
+	}
+	return nil
+}

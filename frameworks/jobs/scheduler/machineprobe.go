@@ -1,0 +1,45 @@
+package scheduler
+
+import (
+	"errors"
+	"maps"
+	"net"
+	"strconv"
+	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// noteAgents keeps the ports of the agents for addMachineProbe. Only one goroutine may call it.
+func (p *prober) noteAgents(agents []*fleet.Agent) {
+	ports := make(map[string]int, len(agents))
+	for _, a := range agents {
+		ports[a.ID] = a.Port
+	}
+	if known := p.agentPorts.Load(); known == nil || !maps.Equal(*known, ports) {
+		p.agentPorts.Store(&ports)
+	}
+}
+
+// addMachineProbe watches the machine of an instance that has clients on the network cluster, but no forwarded port to connect to. The
+// agent's own port stands in for that. known is the instance's probe so far, or nil.
+func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
+	key, ports := probeKey{i.ID, job.Reachable}, p.agentPorts.Load()
+	switch {
+	case known != nil && known.instance.Address == i.Address:
+		p.probes[key] = known
+	case ports != nil && (*ports)[i.Agent] != 0:
+		met := i.Unmet&job.Reachable == 0
+		p.probes[key] = &probe{
+			Check: job.Check{Timeout: reachTimeout}, instance: i, condition: job.Reachable, ofMachine: true, met: met, passed: !met,
+			address: net.JoinHostPort(i.Address, strconv.Itoa((*ports)[i.Agent])),
+		}
+	}
+}
+
+// isRefusal reports whether a machine has answered that nothing listens on a port.
+func isRefusal(err error) bool {
+	const onWindows = syscall.Errno(10061) // WSAECONNREFUSED
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, onWindows)
+}

@@ -1,0 +1,85 @@
+package scheduler
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+)
+
+// ChooseNetworks applies the default network to the jobs of a submission, after Normalize.
+func (t *Team) ChooseNetworks(s *job.Submission) error {
+	for n := range s.Jobs {
+		if err := s.Jobs[n].ChooseNetwork(t.DefaultNetwork, t.State().Job(s.Jobs[n].Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// networkNotes returns what may surprise the authors of some jobs about their networks, by job.
+func (t *Team) networkNotes(specs []job.Spec) map[string][]string {
+	notes, inside := map[string][]string{}, namesOnCluster(t.State(), specs)
+	for n := range specs {
+		s := &specs[n]
+		if s.SkipsDefaultNetwork(t.DefaultNetwork) {
+			notes[s.Name] = append(notes[s.Name], fmt.Sprintf("the job stays on its agents' network; to move it, set networks = [%q] in the task", t.DefaultNetwork))
+		}
+		if hint := t.outsideHint(s, inside); hint != "" {
+			notes[s.Name] = append(notes[s.Name], hint)
+		}
+	}
+	return notes
+}
+
+// firstOutsideHint returns the first outsideHint about some jobs, or "".
+func (t *Team) firstOutsideHint(specs []job.Spec) string {
+	if !slices.ContainsFunc(specs, func(s job.Spec) bool { return !s.Task.OnCluster() }) {
+		return ""
+	}
+	inside := namesOnCluster(t.State(), specs)
+	for n := range specs {
+		if hint := t.outsideHint(&specs[n], inside); hint != "" {
+			return hint
+		}
+	}
+	return ""
+}
+
+// namesOnCluster returns the DNS names of the jobs that are on the network cluster once some specs are stored.
+func namesOnCluster(state *job.State, specs []job.Spec) map[string]bool {
+	names := map[string]bool{}
+	for _, j := range state.Jobs() {
+		if !j.Stopped && j.Spec().Task.OnCluster() {
+			names[job.DNSName(j.Name)] = true
+		}
+	}
+	for n := range specs {
+		names[job.DNSName(specs[n].Name)] = specs[n].Task.OnCluster()
+	}
+	return names
+}
+
+// outsideHint warns if a job outside the network cluster seems to connect to one of the jobs inside. It would only see a refused connection.
+func (t *Team) outsideHint(s *job.Spec, inside map[string]bool) string {
+	task := &s.Task
+	if task.OnCluster() {
+		return ""
+	}
+	endsName := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-._", r)
+	}
+	for _, text := range slices.Concat([]string{task.Command}, task.Args, slices.Sorted(maps.Values(task.Env))) {
+		for word := range strings.FieldsFuncSeq(text, endsName) {
+			if name := strings.TrimSuffix(word, "."+t.Domain); inside[name] {
+				return fmt.Sprintf("%s mentions %s, which is on the network %q; to connect to it, %[1]s needs networks = [%[3]q] in its task",
+					s.Name, name, clusternet.Name)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,46 @@
+package taskdns
+
+import (
+	"slices"
+
+	"github.com/miekg/dns"
+)
+
+// Option is an EDNS option of this protocol. The signature covers it, and the schedulers and resolvers of 0.1.0 ignore it.
+type Option uint16
+
+// The options. Their codes are from the range for local use.
+const (
+	// Asker has the ID of the task that asks. The answer depends on its network and its machine.
+	Asker Option = dns.EDNS0LOCALSTART + iota
+	// Relative says that the task has asked for the name without the team's domain.
+	Relative
+	// Lasting marks a reply that the resolver may use again while no scheduler answers.
+	Lasting
+)
+
+// RemoteTTL marks a record in the reply to an Asker that has the address of a container on another machine, in a network that may not span
+// machines. Only the resolver can tell whether its own machine uses that address for something else. Unlike a list in an option, this mark
+// takes no room, and survives truncation.
+const RemoteTTL = 0
+
+// Add adds the option to a message, if that uses EDNS.
+func (o Option) Add(m *dns.Msg, value string) {
+	if options := m.IsEdns0(); options != nil {
+		options.Option = append(options.Option, &dns.EDNS0_LOCAL{Code: uint16(o), Data: []byte(value)})
+	}
+}
+
+// In returns the option's value in a message.
+func (o Option) In(m *dns.Msg) (value string, found bool) {
+	options := m.IsEdns0()
+	if options == nil {
+		return "", false
+	}
+	if n := slices.IndexFunc(options.Option, func(e dns.EDNS0) bool { return e.Option() == uint16(o) }); n >= 0 {
+		if local, ok := options.Option[n].(*dns.EDNS0_LOCAL); ok {
+			return string(local.Data), true
+		}
+	}
+	return "", false
+}

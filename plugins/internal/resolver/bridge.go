@@ -1,0 +1,110 @@
+//go:build linux
+
+package resolver
+
+import (
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+	"github.com/vishvananda/netlink"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
+)
+
+// subnetsAge is how long a container's list of local subnets is used. A machine gets a bridge with the first container that joins it.
+const subnetsAge = 2 * time.Second
+
+// localSubnets has the subnets that end at this machine, as a container sees them. The zero value is ready.
+type localSubnets struct {
+	mu      sync.Mutex
+	subnets []*net.IPNet
+	read    time.Time
+}
+
+// withoutMisleading removes the addresses of containers on other machines that would lead to this machine's containers instead.
+func (c *container) withoutMisleading(records []dns.RR) []dns.RR {
+	return slices.DeleteFunc(records, func(r dns.RR) bool {
+		if r.Header().Ttl != taskdns.RemoteTTL {
+			return false
+		}
+		switch r := r.(type) {
+		case *dns.A:
+			return c.isLocal(r.A)
+		case *dns.AAAA:
+			return c.isLocal(r.AAAA)
+		}
+		return false
+	})
+}
+
+// isLocal reports whether the container's packets to an address stay on this machine.
+func (c *container) isLocal(address net.IP) bool {
+	c.local.mu.Lock()
+	defer c.local.mu.Unlock()
+	if time.Since(c.local.read) >= subnetsAge {
+		if subnets, err := c.readLocalSubnets(); err == nil { // otherwise, links are changing, and the next query tries again
+			c.local.subnets, c.local.read = subnets, time.Now()
+		}
+	}
+	return slices.ContainsFunc(c.local.subnets, func(subnet *net.IPNet) bool { return subnet.Contains(address) })
+}
+
+// readLocalSubnets returns the subnets of the machine's closed bridges. A bridge without a gateway has no address, so those of the
+// container's own links to such bridges count, too.
+func (c *container) readLocalSubnets() ([]*net.IPNet, error) {
+	links, err := netlink.LinkList()
+	if err != nil {
+		return nil, err
+	}
+	bridges, ports := closedBridges(links)
+	subnets, err := subnetsOf(bridges)
+	if err != nil || c.network == nil {
+		return subnets, err
+	}
+	err = inNetwork(c.network, func() error {
+		own, err := netlink.LinkList()
+		if err != nil {
+			return err
+		}
+		attached := map[int]bool{}
+		for _, l := range own {
+			attached[l.Attrs().Index] = l.Type() == "veth" && ports[l.Attrs().ParentIndex]
+		}
+		more, err := subnetsOf(attached)
+		subnets = append(subnets, more...)
+		return err
+	})
+	return subnets, err
+}
+
+// closedBridges returns the bridges that have nothing but containers attached, and their ports, by index. A bridge with a tunnel or a
+// network card can span machines.
+func closedBridges(links []netlink.Link) (bridges, ports map[int]bool) {
+	bridges, ports = map[int]bool{}, map[int]bool{}
+	for _, l := range links {
+		bridges[l.Attrs().Index] = l.Type() == "bridge"
+	}
+	for _, l := range links {
+		if toContainer := l.Type() == "veth" && l.Attrs().NetNsID >= 0; !toContainer {
+			delete(bridges, l.Attrs().MasterIndex)
+		}
+	}
+	for _, l := range links {
+		ports[l.Attrs().Index] = bridges[l.Attrs().MasterIndex]
+	}
+	return bridges, ports
+}
+
+// subnetsOf returns the subnets of some links in this thread's network.
+func subnetsOf(links map[int]bool) (subnets []*net.IPNet, _ error) {
+	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	for _, a := range addresses {
+		if links[a.LinkIndex] {
+			subnets = append(subnets, a.IPNet)
+		}
+	}
+	return subnets, err
+}

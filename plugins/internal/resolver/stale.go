@@ -1,0 +1,60 @@
+//go:build linux
+
+package resolver
+
+import (
+	"sync"
+
+	"github.com/miekg/dns"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
+)
+
+// maxStale is how many replies a container keeps. Each has up to taskdns.SmallDatagram bytes.
+const maxStale = 256
+
+// staleReplies has the schedulers' latest replies to a container, for the time when none of them answers (RFC 8767). The zero value is ready.
+type staleReplies struct {
+	mu     sync.Mutex
+	packed map[lookup][]byte
+}
+
+// note keeps a scheduler's reply if that is lasting, and otherwise forgets the earlier one.
+func (s *staleReplies) note(l lookup, m *dns.Msg) {
+	if !certain(m) {
+		return
+	}
+	var packed []byte
+	if _, lasting := taskdns.Lasting.In(m); lasting && exists(m) && (l.kind == dns.TypeA || l.kind == dns.TypeAAAA) {
+		short := &dns.Msg{Answer: m.Answer}
+		short.Truncate(taskdns.SmallDatagram)
+		short.Truncated = false  // some addresses are as good as all
+		packed, _ = short.Pack() // it was unpacked a moment ago
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.packed, l); packed == nil {
+		return
+	}
+	if s.packed == nil {
+		s.packed = map[lookup][]byte{}
+	}
+	for other := range s.packed {
+		if len(s.packed) < maxStale {
+			break
+		}
+		delete(s.packed, other)
+	}
+	s.packed[l] = packed
+}
+
+// get returns the last reply, or nil.
+func (s *staleReplies) get(l lookup) *dns.Msg {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := new(dns.Msg)
+	if packed := s.packed[l]; packed == nil || m.Unpack(packed) != nil {
+		return nil
+	}
+	return m
+}
