@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -52,6 +53,24 @@ type DNS struct {
 	Domain      string
 	Search      []string
 	Options     []string
+}
+
+// Check returns an error for each invalid value. path leads to their block in the plugin's configuration.
+func (d DNS) Check(path ...any) error {
+	var errs []error
+	for j, s := range d.Nameservers {
+		if _, err := netip.ParseAddr(s); err != nil {
+			errs = append(errs, sdk.ConfigError(fmt.Errorf("%q is not an IP address", s), slices.Concat(path, []any{"nameservers", j})...))
+		}
+	}
+	for name, list := range map[string][]string{"search": d.Search, "options": d.Options} {
+		for j, s := range list {
+			if s == "" || strings.ContainsAny(s, " \t\r\n") {
+				errs = append(errs, sdk.ConfigError(fmt.Errorf("%q is empty or contains spaces", s), slices.Concat(path, []any{name, j})...))
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // Write writes the files into a folder.

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
-	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
 // A task can pass a socket to another one, and end. The socket keeps the task's network namespace alive, which takes about 150 KB that no
@@ -33,12 +32,12 @@ func firstSlot(instance, principal string) uint32 {
 	return 1<<30 + uint32(binary.BigEndian.Uint16(sum[:]))*slotsPerPrincipal
 }
 
-// TakeSlot gives a container's new namespace one of its principal's IDs. containers is how many the principal has now.
-func TakeSlot(c isolator.Container, principal string, containers uint32) error {
+// TakeSlot gives the new namespace at path one of its principal's IDs. containers is how many the principal has now.
+func TakeSlot(path, instance, principal string, containers uint32) error {
 	if principal == "" {
 		return nil
 	}
-	namespace, err := os.Open(Path(c))
+	namespace, err := os.Open(path)
 	if err != nil {
 		return Visible(err)
 	}
@@ -49,7 +48,7 @@ func TakeSlot(c isolator.Container, principal string, containers uint32) error {
 	}
 	defer unix.Close(socket) //nolint:errcheck // all requests have been answered
 	slots := min(containers+MaxLingering, slotsPerPrincipal)
-	first, start := firstSlot(c.Instance, principal), rand.N(slots) //nolint:gosec // it only shortens the search
+	first, start := firstSlot(instance, principal), rand.N(slots) //nolint:gosec // it only shortens the search
 	for n := range slots {
 		if err = setNamespaceID(socket, namespace, first+(start+n)%slots); !errors.Is(err, unix.EEXIST) {
 			break

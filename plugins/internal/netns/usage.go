@@ -12,15 +12,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Usage returns what containers have received and sent, on all their networks.
-func Usage(ctx context.Context, containers []isolator.Container) (map[string]isolator.Usage, error) {
+// Usage returns what containers have received and sent, on all their networks. pathOf returns where a namespace is mounted.
+func Usage(ctx context.Context, containers []isolator.Container, pathOf func(isolator.Container) string) (map[string]isolator.Usage, error) {
 	out := make(map[string]isolator.Usage, len(containers))
 	err := inNamespace(func() error { return nil }, func() error {
 		for _, c := range containers {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			path := Path(c)
+			path := pathOf(c)
 			if !Exists(path) || joinNamespace(path) != nil {
 				continue // it has no network of its own, or was just removed
 			}

@@ -164,7 +164,7 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 	if err := netns.Make(netns.Path(s.Container)); err != nil {
 		return nil, netns.Visible(err)
 	}
-	if err := netns.TakeSlot(s.Container, s.Principal, i.holders.containersOf(s.Principal)); err != nil {
+	if err := netns.TakeSlot(netns.Path(s.Container), s.Container.Instance, s.Principal, i.holders.containersOf(s.Principal)); err != nil {
 		return nil, err
 	}
 	var dns types.DNS
@@ -190,7 +190,7 @@ func (i *Isolator) connectAll(ctx context.Context, s isolator.Spec) (*record, er
 
 // Usage returns what containers have received and sent, on all their networks.
 func (i *Isolator) Usage(ctx context.Context, r isolator.UsageRequest) (map[string]isolator.Usage, error) {
-	return netns.Usage(ctx, r.Containers)
+	return netns.Usage(ctx, r.Containers, netns.Path)
 }
 
 // Cleanup disconnects a container from its networks, and removes its namespace and files.

@@ -5,13 +5,13 @@ package cni
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
@@ -52,18 +52,7 @@ func (c Config) check() error {
 		}
 	}
 	for i, d := range c.DNS {
-		for j, s := range d.Nameservers {
-			if _, err := netip.ParseAddr(s); err != nil {
-				errs = append(errs, sdk.ConfigError(fmt.Errorf("%q is not an IP address", s), "dns", i, "nameservers", j))
-			}
-		}
-		for name, list := range map[string][]string{"search": d.Search, "options": d.Options} {
-			for j, s := range list {
-				if s == "" || strings.ContainsAny(s, " \t\r\n") {
-					errs = append(errs, sdk.ConfigError(fmt.Errorf("%q is empty or contains spaces", s), "dns", i, name, j))
-				}
-			}
-		}
+		errs = append(errs, netns.DNS{Nameservers: d.Nameservers, Search: d.Search, Options: d.Options}.Check("dns", i))
 	}
 	return errors.Join(errs...)
 }
