@@ -25,15 +25,33 @@ const (
 	flowOriginal, flowReply, flowStatus = 1, 2, 3 // attributes of a flow
 	tupleAddresses, tupleProtocol       = 1, 2    // of each of its directions
 	sourceIPv4, sourceIPv6              = 1, 3    // in tupleAddresses
-	destinationPort                     = 3       // in tupleProtocol
+	protocolNumber, destinationPort     = 1, 3    // in tupleProtocol
 	statusRedirected                    = 1 << 5
 
 	familyHeader = 4 // bytes before a message's attributes
 )
 
+// Flow is an entry of the kernel's table.
+type Flow struct {
+	// Client has started the flow, and Server answers it, whichever address the client has used.
+	Client, Server netip.Addr
+	Protocol       uint8
+	// Port is the one that the client has used, or 0 if the protocol has none.
+	Port       uint16
+	Redirected bool
+}
+
+// Delete deletes the flows that match accepts.
+func Delete(match func(Flow) bool) error { return deleteListed(make([]byte, familyHeader), match) }
+
 // DeleteRedirected deletes the redirected flows that match accepts. match gets the port that the client used, and the address that answers.
-// A task can fill the kernel's table with hundreds of thousands of flows, so DeleteRedirected never has more than a few in memory.
 func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
+	return deleteListed(onlyRedirected(), func(f Flow) bool { return f.Redirected && f.Port != 0 && match(uint64(f.Port), f.Server) })
+}
+
+// deleteListed deletes those flows of a listing that match accepts.
+// A task can fill the kernel's table with hundreds of thousands of flows, so deleteListed never has more than a few in memory.
+func deleteListed(request []byte, match func(Flow) bool) error {
 	var sockets [2]int // a socket that is receiving a list can't take other answers
 	for n := range sockets {
 		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
@@ -45,8 +63,8 @@ func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
 	}
 	list, reply := make([]byte, 64<<10), make([]byte, 4<<10)
 	var failed error // one container's flow must not keep those of others from being deleted
-	err := askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, onlyRedirected(), list, func(flow []byte) {
-		if port, to, ok := redirection(flow); !ok || !match(port, to) {
+	err := askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, request, list, func(flow []byte) {
+		if parsed, ok := parse(flow); !ok || !match(parsed) {
 			return
 		}
 		err := askNetfilter(sockets[1], deleteFlow, unix.NLM_F_ACK, flow, reply, func([]byte) {})
@@ -94,17 +112,28 @@ func askNetfilter(socket int, kind, flags uint16, body, buffer []byte, each func
 	}
 }
 
-// redirection returns the port that a flow's client has used and the address that answers, or false if the flow wasn't redirected.
-func redirection(flow []byte) (port uint64, to netip.Addr, ok bool) {
-	all := flow[familyHeader:]
-	status, number := attribute(all, flowStatus), attribute(all, flowOriginal, tupleProtocol, destinationPort)
-	if len(status) != 4 || binary.BigEndian.Uint32(status)&statusRedirected == 0 || len(number) != 2 {
-		return 0, to, false
+// parse returns false for a flow that lacks the status or the addresses.
+func parse(message []byte) (Flow, bool) {
+	all := message[familyHeader:]
+	status, protocol := attribute(all, flowStatus), attribute(all, flowOriginal, tupleProtocol, protocolNumber)
+	f := Flow{Client: source(all, flowOriginal), Server: source(all, flowReply)}
+	if len(status) != 4 || len(protocol) != 1 || !f.Server.IsValid() {
+		return Flow{}, false
 	}
-	if to, ok = netip.AddrFromSlice(attribute(all, flowReply, tupleAddresses, sourceIPv4)); !ok {
-		to, ok = netip.AddrFromSlice(attribute(all, flowReply, tupleAddresses, sourceIPv6))
+	f.Protocol, f.Redirected = protocol[0], binary.BigEndian.Uint32(status)&statusRedirected != 0
+	if port := attribute(all, flowOriginal, tupleProtocol, destinationPort); len(port) == 2 {
+		f.Port = binary.BigEndian.Uint16(port)
 	}
-	return uint64(binary.BigEndian.Uint16(number)), to, ok
+	return f, true
+}
+
+// source returns the address that sends in one direction of a flow.
+func source(all []byte, direction uint16) netip.Addr {
+	address, ok := netip.AddrFromSlice(attribute(all, direction, tupleAddresses, sourceIPv4))
+	if !ok {
+		address, _ = netip.AddrFromSlice(attribute(all, direction, tupleAddresses, sourceIPv6))
+	}
+	return address
 }
 
 // attribute returns the value of a nested netlink attribute, or nil if it's missing.

@@ -1,0 +1,87 @@
+//go:build linux
+
+package filter
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+)
+
+// Where cgroups of version 2 are mounted: alone, or beside those of version 1.
+const (
+	unifiedMount = "/sys/fs/cgroup"
+	hybridMount  = "/sys/fs/cgroup/unified"
+)
+
+// cgroup is how a rule names a cgroup of version 2. The zero value means that there is none.
+type cgroup struct {
+	folder string
+	level  uint32
+	id     uint64
+}
+
+// findCgroup returns the cgroup of version 2 with a name, and creates it if necessary. The machine's agents share it, so it's never removed.
+func findCgroup(name string) (cgroup, error) {
+	name = strings.Trim(filepath.Clean("/"+name), "/")
+	if name == "" {
+		return cgroup{}, errors.New("the tasks' cgroup has no name")
+	}
+	if !kernelKnowsCgroups() {
+		return cgroup{}, errors.New("nftables knows a socket's cgroup only since Linux 5.13")
+	}
+	for _, mount := range []string{unifiedMount, hybridMount} {
+		if unified, err := proc.IsUnified(mount); err != nil || !unified {
+			continue
+		}
+		found := cgroup{folder: filepath.Join(mount, name), level: uint32(strings.Count(name, "/") + 1)} //nolint:gosec // it's small
+		if err := os.MkdirAll(found.folder, 0o755); err != nil {                                         //nolint:gosec // like all cgroups
+			return cgroup{}, fmt.Errorf("create the tasks' cgroup: %w", err)
+		}
+		var info unix.Stat_t
+		if err := unix.Stat(found.folder, &info); err != nil {
+			return cgroup{}, fmt.Errorf("look at the cgroup %s: %w", found.folder, err)
+		}
+		found.id = info.Ino
+		return found, nil
+	}
+	return cgroup{}, errors.New("cgroups of version 2 aren't mounted")
+}
+
+func kernelKnowsCgroups() bool {
+	var name unix.Utsname
+	var major, minor int
+	_ = unix.Uname(&name)                                                               // it can't fail
+	_, _ = fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor) // an unreadable version counts as old
+	return major > 5 || major == 5 && minor >= 13
+}
+
+// TaskCgroups returns the cgroups that a task on the agent's own network must join, so that the rules know it as a task.
+// With cgroups of version 2 there are none, because isolator-cgroups puts every task below Config.TaskCgroup.
+func (f *Filter) TaskCgroups() ([]string, error) {
+	tasks, _ := findCgroup(f.config.TaskCgroup) // newLayout has warned
+	if err := f.followCgroup(tasks); err != nil {
+		return nil, err
+	}
+	if strings.HasPrefix(tasks.folder, hybridMount+"/") {
+		return []string{tasks.folder}, nil
+	}
+	return nil, nil
+}
+
+// followCgroup replaces the rules if somebody has removed the cgroup, because the new one has another ID.
+func (f *Filter) followCgroup(tasks cgroup) error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.written == nil || f.written.layout.tasks == tasks {
+		return nil
+	}
+	f.written = nil
+	return f.write()
+}

@@ -1,0 +1,217 @@
+//go:build linux
+
+package filter
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
+)
+
+type setName string
+
+// The sets and maps that follow the leases.
+const (
+	groupMap     setName = "groups"      // from a block to its group's number
+	doorBlockSet setName = "door_blocks" // the blocks of front doors
+	agentSet     setName = "agents"      // the other agents' addresses
+)
+
+// The sets and maps that follow the containers.
+const (
+	vethSet     setName = "veths"      // each veth with its container's address
+	memberSet   setName = "members"    // each address with its group
+	exposedSet  setName = "exposed"    // ports with a group that they are exposed to
+	publicSet   setName = "public"     // ports that are exposed to everybody
+	routedSet   setName = "routed"     // ports that front doors reach
+	doorPortSet setName = "door_ports" // the ports inside of front doors
+	portMap     setName = "ports"      // forwarded ports that tasks can't use
+	openPortMap setName = "open_ports" // forwarded ports that everybody can use
+)
+
+// newSets returns the definitions of the sets.
+func newSets(table *nftables.Table) map[setName]*nftables.Set {
+	address, proto, port, mark := nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeMark
+	tuple := nftables.MustConcatSetType
+	sets := map[setName]*nftables.Set{
+		groupMap:     {KeyType: address, IsMap: true, DataType: mark},
+		doorBlockSet: {KeyType: address},
+		agentSet:     {KeyType: address},
+		vethSet:      {KeyType: tuple(nftables.TypeIFName, address)},
+		memberSet:    {KeyType: tuple(address, mark)},
+		exposedSet:   {KeyType: tuple(address, proto, port, mark)},
+		publicSet:    {KeyType: tuple(address, proto, port)},
+		routedSet:    {KeyType: tuple(address, proto, port)},
+		doorPortSet:  {KeyType: tuple(address, proto, port)},
+		portMap:      {KeyType: tuple(proto, port), IsMap: true, DataType: tuple(address, port)},
+		openPortMap:  {KeyType: tuple(proto, port), IsMap: true, DataType: tuple(address, port)},
+	}
+	var id uint32
+	for name, set := range sets {
+		id++
+		set.Table, set.Name, set.ID = table, string(name), id
+	}
+	return sets
+}
+
+// element is a key of a set or a map, in the kernel's encoding.
+type element struct {
+	set setName
+	key string
+}
+
+// contents has elements with their values. Those of sets have none.
+type contents map[element]string
+
+// without returns the elements that other lacks, or has with another value.
+func (c contents) without(other contents) contents {
+	rest := contents{}
+	for e, value := range c {
+		if had, found := other[e]; !found || had != value {
+			rest[e] = value
+		}
+	}
+	return rest
+}
+
+// The parts of keys and values. Each is padded to four bytes.
+
+func addressKey(a netip.Addr) string { return string(a.AsSlice()) }
+
+func portKey(port uint16) string { return string(portBytes(port)) + "\x00\x00" }
+
+func serviceKey(protocol string, port uint16) string {
+	return string([]byte{protocolNumber(protocol), 0, 0, 0}) + portKey(port)
+}
+
+func deviceKey(name string) string { return name + string(make([]byte, unix.IFNAMSIZ-len(name))) }
+
+func protocolNumber(name string) byte {
+	if name == clusternet.UDP {
+		return unix.IPPROTO_UDP
+	}
+	return unix.IPPROTO_TCP
+}
+
+// leases is what the table needs of a view. It isn't modified.
+type leases struct {
+	view lease.View
+	// blockBits is the length of the longest prefix. Larger blocks are split, so one lookup in a hash table finds any address's group.
+	blockBits int
+	// groups has each group's number, as a key. A group keeps its number for as long as it has a block.
+	groups    map[lease.Group]string
+	lastGroup uint32
+	contents  contents
+}
+
+// next returns the leases of a newer view.
+func (l *leases) next(view lease.View) *leases {
+	next := &leases{view: view, groups: map[lease.Group]string{}, lastGroup: l.lastGroup, contents: contents{}}
+	blocks := slices.Clone(view.Own.Blocks)
+	for _, peer := range view.Peers {
+		blocks = append(blocks, peer.Blocks...)
+		if address := peer.Endpoint.Addr().Unmap(); address.Is4() && !address.IsLoopback() {
+			next.contents[element{agentSet, addressKey(address)}] = ""
+		}
+	}
+	blocks = slices.DeleteFunc(blocks, func(b lease.Block) bool {
+		return !view.Network.Range.Contains(b.Prefix.Addr()) || b.Prefix.Bits() < view.Network.Range.Bits()
+	})
+	next.blockBits = view.Network.Range.Bits()
+	for _, block := range blocks {
+		next.blockBits = max(next.blockBits, block.Prefix.Bits())
+		if next.groups[block.Group] = cmp.Or(next.groups[block.Group], l.groups[block.Group]); next.groups[block.Group] == "" {
+			next.lastGroup++
+			next.groups[block.Group] = string(number(next.lastGroup))
+		}
+	}
+	for _, block := range blocks {
+		next.addBlock(block)
+	}
+	return next
+}
+
+func (l *leases) addBlock(block lease.Block) {
+	first := binary.BigEndian.Uint32(block.Prefix.Masked().Addr().AsSlice())
+	for part := range uint32(1) << (l.blockBits - block.Prefix.Bits()) {
+		key := string(binary.BigEndian.AppendUint32(nil, first+part<<(32-l.blockBits)))
+		l.contents[element{groupMap, key}] = l.groups[block.Group]
+		if block.Kind == lease.FrontDoor {
+			l.contents[element{doorBlockSet, key}] = ""
+		}
+	}
+}
+
+// groupOf returns the number of an address's group, or "" if the address is in no block.
+func (l *leases) groupOf(address netip.Addr) string {
+	return l.contents[element{groupMap, addressKey(netip.PrefixFrom(address, l.blockBits).Masked().Addr())}]
+}
+
+// loses reports whether a block is gone in newer leases, or belongs to another group.
+func (l *leases) loses(newer *leases) bool {
+	for e, group := range l.contents {
+		if address, _ := netip.AddrFromSlice([]byte(e.key)); e.set == groupMap && newer.groupOf(address) != group {
+			return true
+		}
+	}
+	return false
+}
+
+// containerContents returns the elements for containers.
+func containerContents(instance string, l *leases, containers map[netip.Addr]*member) contents {
+	c := contents{}
+	// Where two containers ask for a port, the later one gets it.
+	for _, m := range slices.SortedFunc(maps.Values(containers), comparePrecedence) {
+		address := addressKey(m.Address)
+		c[element{vethSet, deviceKey(VethName(instance, m.Address)) + address}] = ""
+		if group := l.groupOf(m.Address); group != "" {
+			c[element{memberSet, address + group}] = ""
+		}
+		for _, port := range m.Labels.Routed {
+			c[element{routedSet, address + serviceKey(clusternet.TCP, port)}] = ""
+		}
+		c.addExposures(l, m.Container)
+		c.addForwards(m.Container)
+	}
+	return c
+}
+
+func (c contents) addExposures(l *leases, container Container) {
+	for _, e := range container.Labels.Exposures {
+		port := addressKey(container.Address) + serviceKey(e.Protocol, e.Port)
+		if e.Principal == clusternet.Everybody {
+			c[element{publicSet, port}] = ""
+			continue
+		}
+		for _, kind := range []lease.Kind{"", lease.FrontDoor} {
+			if group, found := l.groups[lease.Group{Principal: e.Principal, Kind: kind}]; found {
+				c[element{exposedSet, port + group}] = ""
+			}
+		}
+	}
+}
+
+// addForwards comes after addExposures.
+func (c contents) addForwards(container Container) {
+	address := addressKey(container.Address)
+	for _, f := range container.Forwards {
+		outer, set := serviceKey(f.Protocol, f.MachinePort), portMap
+		if _, public := c[element{publicSet, address + serviceKey(f.Protocol, f.ContainerPort)}]; public {
+			set = openPortMap
+		}
+		delete(c, element{openPortMap, outer}) // it would come first
+		c[element{set, outer}] = address + portKey(f.ContainerPort)
+	}
+	for _, f := range container.Labels.FrontDoor {
+		c[element{openPortMap, serviceKey(f.Protocol, f.MachinePort)}] = address + portKey(f.ContainerPort)
+		c[element{doorPortSet, address + serviceKey(f.Protocol, f.ContainerPort)}] = ""
+	}
+}

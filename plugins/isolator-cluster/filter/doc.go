@@ -1,0 +1,10 @@
+// Package filter keeps the nftables rules of the network cluster: who reaches whom, forwarded ports, and masquerading.
+//
+// Each agent has one table. Its rules are fixed, and containers and blocks are elements of its sets, so a launch is one small transaction.
+// The table outlives the plugin. rules.go has the rules, and contents.go the elements.
+//
+// A forwarded port must not let tasks around the isolation, but its machine can't tell who has made a connection on another machine. So
+// every agent moves its tasks' connections to other agents into a range of source ports, and doesn't forward connections from that range.
+//
+// It may import the SDK, internal/container/clusternet and plugins/internal.
+package filter

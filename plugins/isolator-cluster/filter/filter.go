@@ -1,0 +1,217 @@
+//go:build linux
+
+package filter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"sync"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
+)
+
+// Config configures a Filter.
+type Config struct {
+	// Instance is the agent's.
+	Instance string
+	// TaskCgroup is the cgroup below which all tasks run: the root of isolator-cgroups, such as "mezzo".
+	TaskCgroup string
+	Log        *slog.Logger
+
+	// onThread prepares the thread of each background goroutine. Tests use it to have several machines.
+	onThread func()
+}
+
+// Filter keeps an agent's table in line with the leases and the containers. It's safe for concurrent use.
+type Filter struct {
+	config  Config
+	stop    context.CancelFunc
+	stopped <-chan struct{}
+	workers sync.WaitGroup
+	sweeper sweeper
+
+	mu         sync.Mutex
+	leases     *leases
+	containers map[netip.Addr]*member
+	version    int // counts the changes of leases and containers
+	problems   []string
+
+	// writing is held during a transaction. Whoever gets it next writes the changes of all who have waited.
+	writing sync.Mutex
+	table   *table
+	written *snapshot // nil if the table must be replaced
+}
+
+// snapshot is what the kernel has.
+type snapshot struct {
+	version    int
+	layout     layout
+	leases     *leases
+	containers contents
+}
+
+// Open replaces the agent's table with one for the view and the containers, and keeps it in repair until Close.
+// While the view has no range, Open leaves the table of the plugin's last run alone.
+func Open(config Config, view lease.View, recovered []Container) (*Filter, error) {
+	if config.Log == nil {
+		config.Log = slog.Default()
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	f := &Filter{
+		config: config, stop: stop, stopped: ctx.Done(),
+		leases: &leases{}, containers: map[netip.Addr]*member{}, table: newTable(config.Instance),
+	}
+	for _, c := range recovered {
+		f.containers[c.Address] = &member{Container: c}
+	}
+	events, err := subscribe()
+	if err != nil {
+		stop()
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = events.Close() }) // it was only read
+	if err := f.SetView(view); err != nil {
+		f.Close()
+		return nil, err
+	}
+	f.startRepairs(ctx, events)
+	return f, nil
+}
+
+// Close stops the repairs. The table stays, so the containers keep their connections and their isolation.
+func (f *Filter) Close() {
+	f.stop()
+	f.workers.Wait()
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	f.table.close()
+}
+
+// Destroy removes all that an agent's Filter has added to the firewall. Call it when the agent has no containers, and after Close.
+func Destroy(instance string) error {
+	t := newTable(instance)
+	defer t.close()
+	return errors.Join(t.remove(), removePassage(instance))
+}
+
+// SetView applies a newer view. It ignores one without a range. After an error, the Filter keeps trying in the background.
+func (f *Filter) SetView(view lease.View) error {
+	if !view.Network.Range.Addr().Is4() {
+		return nil
+	}
+	var older, newer *leases
+	err := f.change(func() {
+		older, newer = f.leases, f.leases.next(view)
+		f.leases = newer
+	})
+	if older.loses(newer) { // the block's next owner must not inherit its flows
+		f.endFlows(flowsOfLostBlocks(older, newer))
+	}
+	return err
+}
+
+// Add lets a container use the network. Its veth must exist, and SetView must have been told of its block.
+func (f *Filter) Add(c Container) error {
+	f.mu.Lock()
+	known := c.Address.Is4() && f.leases.groupOf(c.Address) != ""
+	f.mu.Unlock()
+	if !known {
+		return fmt.Errorf("the address %s is in none of the leased blocks", c.Address)
+	}
+	m := &member{Container: c, starting: len(c.Labels.FrontDoor) > 0}
+	err := f.change(func() { f.containers[c.Address] = m })
+	if err == nil && len(c.Forwards)+len(c.Labels.FrontDoor) > 0 {
+		err = allowLoopbackClients(VethName(f.config.Instance, c.Address))
+	}
+	if err != nil {
+		_ = f.change(func() { delete(f.containers, c.Address) }) // the repairs try again
+		return err
+	}
+	f.endFlows(flowsBefore(c))
+	if len(c.Labels.FrontDoor) > 0 {
+		f.background(func() { f.awaitDoor(m) })
+	}
+	return nil
+}
+
+// Remove cuts a container off, and ends the flows that others have started to it. It's idempotent.
+func (f *Filter) Remove(address netip.Addr) error {
+	var removed *member
+	err := f.change(func() {
+		removed = f.containers[address]
+		delete(f.containers, address)
+	})
+	f.endFlows(flowsTo(address, removed))
+	return err
+}
+
+// change runs a function that modifies the leases or the containers, and returns when the kernel has the result.
+func (f *Filter) change(modify func()) error {
+	f.mu.Lock()
+	modify()
+	f.version++
+	version := f.version
+	f.mu.Unlock()
+
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.written != nil && f.written.version >= version {
+		return nil
+	}
+	return f.write()
+}
+
+// write brings the table up to date. The caller holds f.writing.
+func (f *Filter) write() error {
+	f.mu.Lock()
+	next, containers := &snapshot{version: f.version, leases: f.leases}, maps.Clone(f.containers)
+	f.mu.Unlock()
+	if !next.leases.view.Network.Range.IsValid() {
+		return nil
+	}
+	next.containers = containerContents(f.config.Instance, next.leases, containers)
+	last := f.written
+	f.written = nil
+	if err := f.advance(last, next); err != nil {
+		return err
+	}
+	f.written = next
+	return nil
+}
+
+// advance takes the table from one snapshot to the next, and fills in the layout of the next.
+func (f *Filter) advance(last, next *snapshot) error {
+	if last != nil && last.leases.sameLayout(next.leases) {
+		next.layout = last.layout
+		removed, added := last.containers.without(next.containers), next.containers.without(last.containers)
+		if last.leases != next.leases {
+			maps.Copy(removed, last.leases.contents.without(next.leases.contents))
+			maps.Copy(added, next.leases.contents.without(last.leases.contents))
+		}
+		if f.table.update(removed, added) == nil {
+			return nil
+		}
+		// Somebody else has changed the table.
+	}
+	var err error
+	if next.layout, err = f.newLayout(next.leases); err != nil {
+		return err
+	}
+	if err := f.table.replace(next.layout, next.leases.contents, next.containers); err != nil {
+		return err
+	}
+	return enableForwarding()
+}
+
+func (f *Filter) background(work func()) {
+	f.workers.Go(func() {
+		if f.config.onThread != nil {
+			f.config.onThread()
+		}
+		work()
+	})
+}

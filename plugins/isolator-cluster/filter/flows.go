@@ -1,0 +1,88 @@
+//go:build linux
+
+package filter
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
+)
+
+// selector selects flows. nil selects none.
+type selector func(flow.Flow) bool
+
+// flowsTo selects the flows that only a container's own ports and labels have let in. Other flows are its group's, like its address.
+// The member is nil if the container ended while the plugin was down.
+func flowsTo(address netip.Addr, m *member) selector {
+	if m != nil && len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
+		return nil
+	}
+	return func(f flow.Flow) bool { return f.Server == address }
+}
+
+// flowsBefore selects the flows of clients that have sent UDP to a port before it was forwarded. They would never reach the container.
+func flowsBefore(c Container) selector {
+	ports := map[uint16]bool{}
+	for _, forward := range c.Forwards {
+		if forward.Protocol == clusternet.UDP {
+			ports[forward.MachinePort] = true
+		}
+	}
+	if len(ports) == 0 {
+		return nil
+	}
+	local := machineAddresses()
+	return func(f flow.Flow) bool {
+		return f.Protocol == unix.IPPROTO_UDP && ports[f.Port] && !f.Redirected && (f.Server.IsLoopback() || local[f.Server])
+	}
+}
+
+func flowsOfLostBlocks(older, newer *leases) selector {
+	lost := func(address netip.Addr) bool {
+		group := older.groupOf(address)
+		return group != "" && group != newer.groupOf(address)
+	}
+	return func(f flow.Flow) bool { return lost(f.Client) || lost(f.Server) }
+}
+
+// endFlows makes the kernel forget flows, because it consults the rules only for a flow's first packet.
+func (f *Filter) endFlows(s selector) {
+	if s == nil {
+		return
+	}
+	if err := f.sweeper.sweep(s); err != nil {
+		f.config.Log.Warn("could not end stale flows; is nf_conntrack_netlink available?", "error", err)
+	}
+}
+
+// sweeper deletes flows. That takes a pass over the kernel's whole table, so callers that have waited share the next pass.
+type sweeper struct {
+	passing sync.Mutex
+	mu      sync.Mutex
+	waiting []selector
+}
+
+// sweep returns when the flows are gone. Only the caller that makes the pass gets its error.
+func (s *sweeper) sweep(own selector) error {
+	s.mu.Lock()
+	s.waiting = append(s.waiting, own)
+	s.mu.Unlock()
+
+	s.passing.Lock()
+	defer s.passing.Unlock()
+	s.mu.Lock()
+	selectors := s.waiting
+	s.waiting = nil
+	s.mu.Unlock()
+	if len(selectors) == 0 {
+		return nil
+	}
+	return flow.Delete(func(f flow.Flow) bool {
+		return slices.ContainsFunc(selectors, func(selects selector) bool { return selects(f) })
+	})
+}

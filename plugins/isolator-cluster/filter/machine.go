@@ -1,0 +1,71 @@
+//go:build linux
+
+package filter
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+)
+
+// newLayout looks at the machine, and returns the layout for the leases.
+func (f *Filter) newLayout(l *leases) (layout, error) {
+	made := layout{veths: InstanceVethPrefix(f.config.Instance), addresses: l.view.Network.Range.Masked(), blockBits: l.blockBits}
+	addresses, err := netlink.AddrList(nil, netlink.FAMILY_V4)
+	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) { // veths come and go all the time
+		return layout{}, fmt.Errorf("list the machine's addresses: %w", err)
+	}
+	for _, a := range addresses {
+		address, _ := netip.AddrFromSlice(a.IP.To4())
+		ours := strings.HasPrefix(a.Label, VethPrefix) || strings.HasPrefix(a.Label, TunnelPrefix)
+		if made.addresses.Contains(address) && !ours { // the rules would cut the machine off
+			return layout{}, fmt.Errorf("the network's range %s contains the address %s of %s: choose another range", made.addresses, address, a.Label)
+		}
+		if address == l.view.Own.Endpoint.Addr().Unmap() && !address.IsLoopback() {
+			made.agent = address
+		}
+	}
+	if made.tasks, err = findCgroup(f.config.TaskCgroup); err != nil {
+		f.config.Log.Warn("tasks on the agent's network can reach forwarded ports, unless isolator-cgroups has the controller net_cls", "error", err)
+	}
+	return made, nil
+}
+
+// sameLayout reports whether two leases lead to the same rules.
+func (l *leases) sameLayout(other *leases) bool {
+	return l.view.Network.Range == other.view.Network.Range && l.blockBits == other.blockBits &&
+		l.view.Own.Endpoint.Addr() == other.view.Own.Endpoint.Addr()
+}
+
+func enableForwarding() error { return enable("/proc/sys/net/ipv4/ip_forward") }
+
+// allowLoopbackClients lets the kernel route a connection from 127.0.0.1 to a veth. The chain arrive keeps the other direction closed.
+func allowLoopbackClients(veth string) error {
+	return enable("/proc/sys/net/ipv4/conf/" + veth + "/route_localnet")
+}
+
+func enable(setting string) error {
+	if value, err := os.ReadFile(setting); err == nil && bytes.HasPrefix(value, []byte("1")) { //nolint:gosec // it's one of ours
+		return nil
+	}
+	if err := os.WriteFile(setting, []byte("1"), 0); err != nil {
+		return fmt.Errorf("turn on a setting of the kernel: %w", err)
+	}
+	return nil
+}
+
+// machineAddresses returns those of the machine's addresses that can be listed.
+func machineAddresses() map[netip.Addr]bool {
+	found := map[netip.Addr]bool{}
+	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V4)
+	for _, a := range addresses {
+		address, _ := netip.AddrFromSlice(a.IP.To4())
+		found[address] = true
+	}
+	return found
+}

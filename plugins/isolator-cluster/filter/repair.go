@@ -1,0 +1,133 @@
+//go:build linux
+
+package filter
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// checkInterval is how often the Filter looks for what the kernel doesn't announce, and retries after an error.
+	checkInterval = 5 * time.Second
+	// repairPause is the shortest time between two checks, in case another program keeps changing the firewall.
+	repairPause = 100 * time.Millisecond
+)
+
+// subscribe returns a socket on which the kernel announces every change of nftables.
+func subscribe() (*netlink.Conn, error) {
+	events, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{Groups: 1 << (unix.NFNLGRP_NFTABLES - 1)})
+	if err != nil {
+		return nil, fmt.Errorf("watch nftables: %w", err)
+	}
+	_ = events.SetReadBuffer(bufferSize) // with a smaller one, check still finds a missing table
+	return events, nil
+}
+
+// repairs is how the goroutine that reads the announcements tells the one that checks.
+type repairs struct {
+	wake    chan struct{}
+	damaged atomic.Bool
+}
+
+func (r *repairs) request() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (f *Filter) startRepairs(ctx context.Context, events *netlink.Conn) {
+	r := &repairs{wake: make(chan struct{}, 1)}
+	f.background(func() { f.watch(ctx, events, r) })
+	f.background(func() {
+		for ctx.Err() == nil {
+			f.check(ctx, r.damaged.Swap(false))
+			time.Sleep(repairPause)
+			select {
+			case <-ctx.Done():
+			case <-r.wake:
+			case <-time.After(checkInterval):
+			}
+		}
+	})
+}
+
+// watch requests a check when another program has changed our tables, or when a chain was added or changed, which may drop our packets.
+func (f *Filter) watch(ctx context.Context, events *netlink.Conn, r *repairs) {
+	const newChain = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWCHAIN
+	name := []byte(TableName(f.config.Instance) + "\x00")
+	for ctx.Err() == nil {
+		messages, err := events.Receive()
+		if err != nil { // announcements were lost
+			r.request()
+			time.Sleep(repairPause)
+		}
+		for _, m := range messages {
+			// Every message about a table's parts begins with the table's name, after two headers.
+			const nameOffset = 8
+			switch {
+			case m.Header.PID != f.table.sender.Load() && len(m.Data) > nameOffset && bytes.HasPrefix(m.Data[nameOffset:], name):
+				r.damaged.Store(true)
+				r.request()
+			case m.Header.Type == newChain:
+				r.request()
+			}
+		}
+	}
+}
+
+func (f *Filter) check(ctx context.Context, damaged bool) {
+	var problems []string
+	inUse, err := f.repair(damaged)
+	if err != nil {
+		problems = append(problems, err.Error())
+	}
+	if inUse {
+		problems = append(problems, checkFirewalls(ctx, f.config.Instance)...)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, problem := range problems {
+		if !slices.Contains(f.problems, problem) {
+			f.config.Log.Warn("the network cluster may not work", "problem", problem)
+		}
+	}
+	f.problems = problems
+}
+
+// repair writes the table again if necessary, and reports whether the Filter has one.
+func (f *Filter) repair(damaged bool) (bool, error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.written != nil && (damaged || f.table.isMissing()) {
+		f.config.Log.Warn("another program changed the nftables table; restoring it", "table", f.table.ipv4.Name)
+		f.written = nil
+	}
+	if f.written != nil {
+		return true, enableForwarding()
+	}
+	err := f.write()
+	return f.written != nil, err
+}
+
+// isMissing can be called after a transaction has succeeded.
+func (t *table) isMissing() bool {
+	tables, err := t.conn.ListTablesOfFamily(nftables.TableFamilyIPv4)
+	return err == nil && !slices.ContainsFunc(tables, func(other *nftables.Table) bool { return other.Name == t.ipv4.Name })
+}
+
+// Problems says what keeps the rules from working, and what to do about it.
+func (f *Filter) Problems() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.problems)
+}

@@ -1,0 +1,186 @@
+//go:build linux
+
+package filter
+
+import (
+	"net/netip"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+var (
+	// taskPorts are the source ports of tasks' connections to other agents. They are above those that Linux chooses by default.
+	taskPorts = portRange{61000, 65535}
+	// ordinaryPorts are those that Linux chooses by default, so agents don't offer them.
+	ordinaryPorts = portRange{32768, 60999}
+
+	loopback = netip.MustParsePrefix("127.0.0.0/8")
+	// standIn is the source that a container sees when the real one would mean the container itself.
+	standIn = netip.MustParseAddr("169.254.1.1")
+)
+
+const (
+	// taskMark is the bit of a flow's mark that says that a task has started it.
+	taskMark = 0x1000
+	// bridgePrefix starts the names of the bridges whose containers count as tasks, too.
+	bridgePrefix = "mezzo"
+	loopbackName = "lo\x00"
+
+	// The kernel uses the first translation that it finds, so ours come before those of iptables, at -100 and 100.
+	beforeOtherDNAT = -110
+	beforeOtherSNAT = 90
+	beforeTracking  = -300
+	afterSNAT       = 300
+)
+
+// layout is everything that the rules depend on. When it changes, the table is replaced.
+type layout struct {
+	veths     string // the prefix of this agent's
+	addresses netip.Prefix
+	blockBits int
+	// agent is the address by which other agents know this one, if the machine has it.
+	agent netip.Addr
+	tasks cgroup
+}
+
+func (l layout) chains() []chain {
+	const filter, nat = nftables.ChainTypeFilter, nftables.ChainTypeNAT
+	return []chain{
+		{"arrive", filter, nftables.ChainHookPrerouting, beforeTracking, l.arrive()},
+		{"redirect_arriving", nat, nftables.ChainHookPrerouting, beforeOtherDNAT, l.redirectArriving()},
+		{"redirect_local", nat, nftables.ChainHookOutput, beforeOtherDNAT, l.redirectLocal()},
+		{"forward", filter, nftables.ChainHookForward, 0, l.forward()},
+		{"output", filter, nftables.ChainHookOutput, 0, l.output()},
+		{"translate_source", nat, nftables.ChainHookPostrouting, beforeOtherSNAT, l.translate()},
+		{"leave", filter, nftables.ChainHookPostrouting, afterSNAT, l.leave()},
+		{name: "admit", rules: l.admit()},
+		{name: "admitted", rules: []clause{rule(constant(1, number(0)), setPacketMark, accept)}},
+		{name: "refuse", rules: []clause{rule(isInvalid, drop), rule(isTCP, resetTCP), rejectPort}},
+		{name: "to_agent", rules: l.toAgent()},
+	}
+}
+
+// chainsIPv6 keeps containers from reaching the machine at its link-local addresses, where no other rule would apply.
+func (l layout) chainsIPv6() []chain {
+	rules := []clause{rule(inDevice.startsWith(l.veths), drop), rule(inDevice.startsWith(TunnelPrefix), drop)}
+	return []chain{{"arrive", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, beforeTracking, rules}}
+}
+
+// arrive makes sure that a source in the range is true. WireGuard has checked those that come through the tunnel.
+func (l layout) arrive() []clause {
+	return []clause{
+		rule(inDevice.startsWith(l.veths), destination.within(loopback), drop), // route_localnet would let them in
+		rule(in(vethSet, inDevice, source), accept),
+		rule(inDevice.startsWith(l.veths), drop),
+		rule(inDevice.startsWith(VethPrefix), accept), // another agent's table checks these
+		rule(inDevice.startsWith(loopbackName), accept),
+		rule(inDevice.startsWith(TunnelPrefix), source.within(l.addresses), destination.within(l.addresses), accept),
+		rule(inDevice.startsWith(TunnelPrefix), drop),
+		rule(source.within(l.addresses), drop),
+		rule(destination.within(l.addresses), drop),
+	}
+}
+
+// redirectArriving forwards ports. A task's connection isn't forwarded, so the machine refuses it like any other to a closed port.
+func (l layout) redirectArriving() []clause {
+	return []clause{
+		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
+		rule(inDevice.startsWith(VethPrefix), accept),
+		rule(inDevice.startsWith(bridgePrefix), accept),
+		rule(in(agentSet, source), sourcePort.compare(expr.CmpOpGte, portBytes(taskPorts.first)), accept),
+		rule(isForMachine, valueIn(portMap, protocol, destinationPort), redirect),
+	}
+}
+
+func (l layout) redirectLocal() []clause {
+	return []clause{
+		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
+		rule(l.isTask(), accept),
+		rule(isForMachine, valueIn(portMap, protocol, destinationPort), redirect),
+	}
+}
+
+// isTask matches the packets of tasks on the machine's own network.
+func (l layout) isTask() clause {
+	if l.tasks == (cgroup{}) {
+		return trafficClass.compare(expr.CmpOpNeq, number(0))
+	}
+	return inCgroup(l.tasks)
+}
+
+func (l layout) forward() []clause {
+	isSYN := rule(isTCP, tcpFlags.hasAny([]byte{flagSYN}))
+	return []clause{
+		rule(isSYN, source.within(l.addresses), clampMSS),
+		rule(isSYN, destination.within(l.addresses), clampMSS),
+		rule(isKnown, accept),
+		rule(outDevice.startsWith(l.veths), goTo("admit")),
+		rule(inDevice.startsWith(TunnelPrefix), outDevice.doesNotStartWith(VethPrefix), goTo("refuse")),
+		rule(inDevice.startsWith(bridgePrefix), in(agentSet, destination), addFlowMark(taskMark)),
+	}
+}
+
+// admit decides on a new flow to a container. The packet's mark holds the source's group, until the chain admitted clears it.
+func (l layout) admit() []clause {
+	block := source.network(l.blockBits)
+	return []clause{
+		rule(isRedirected, accept),
+		rule(source.outside(l.addresses), goTo("refuse")),
+		rule(in(publicSet, destination, protocol, destinationPort), accept),
+		rule(in(doorBlockSet, block), in(routedSet, destination, protocol, destinationPort), accept),
+		rule(constant(1, number(0)), setPacketMark),
+		rule(valueIn(groupMap, block), setPacketMark),
+		rule(in(memberSet, destination, packetMark), goTo("admitted")),
+		rule(in(exposedSet, destination, protocol, destinationPort, packetMark), goTo("admitted")),
+		goTo("refuse"),
+	}
+}
+
+// output keeps the machine's own processes out of the range.
+func (l layout) output() []clause {
+	return []clause{
+		rule(isKnown, accept),
+		rule(isRedirected, accept),
+		rule(in(doorPortSet, destination, protocol, destinationPort), accept), // for awaitDoor; these are open to all anyway
+		rule(destination.within(l.addresses), goTo("refuse")),
+		rule(isNew, in(agentSet, destination), l.isTask(), addFlowMark(taskMark)),
+	}
+}
+
+func (l layout) translate() []clause {
+	var ofDevice netip.Addr
+	leaving := rule(source.within(l.addresses), destination.outside(l.addresses))
+	return []clause{
+		rule(outDevice.startsWith(loopbackName), accept),
+		rule(outDevice.startsWith(l.veths), source.within(loopback), replaceSource(standIn)),
+		rule(in(vethSet, outDevice, source), replaceSource(standIn)), // a container that calls its own forwarded port
+		rule(leaving, in(agentSet, destination), goTo("to_agent")),
+		rule(flowMark.hasAny(number(taskMark)), in(agentSet, destination), goTo("to_agent")),
+		rule(leaving, isTCP, translateSource(ofDevice, ordinaryPorts)),
+		rule(leaving, isUDP, translateSource(ofDevice, ordinaryPorts)),
+		rule(leaving, masquerade),
+		// With a wider ip_local_port_range, people would sometimes be taken for tasks.
+		rule(isTCP, sourcePort.compare(expr.CmpOpGte, portBytes(taskPorts.first)), in(agentSet, destination), isFromMachine,
+			translateSource(l.agent, ordinaryPorts)),
+	}
+}
+
+func (l layout) toAgent() []clause {
+	return []clause{rule(isTCP, translateSource(l.agent, taskPorts)), rule(isUDP, translateSource(l.agent, taskPorts)), masquerade}
+}
+
+// leave keeps the range off the wire, even if its route is gone.
+func (l layout) leave() []clause {
+	isUnreachable := rule(protocol.is(unix.IPPROTO_ICMP), icmpType.is(icmpUnreachable))
+	return []clause{
+		rule(outDevice.startsWith(VethPrefix), accept),
+		// The peer's WireGuard accepts only sources in our blocks, so an error is sent in the name of the container that it's about.
+		rule(outDevice.startsWith(TunnelPrefix), source.outside(l.addresses), isUnreachable, quotedDestination.load(1), setSource),
+		rule(outDevice.startsWith(TunnelPrefix), accept),
+		rule(outDevice.startsWith(loopbackName), accept),
+		rule(source.within(l.addresses), drop),
+		rule(destination.within(l.addresses), drop),
+	}
+}

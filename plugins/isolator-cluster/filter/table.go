@@ -1,0 +1,153 @@
+//go:build linux
+
+package filter
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/google/nftables"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// bufferSize has room for a transaction with a million elements. The kernel allocates only what is used.
+	bufferSize = 64 << 20
+	// elementsPerMessage keeps a message's list below the 64 KiB that a netlink attribute can have.
+	elementsPerMessage = 512
+)
+
+// TableName returns the name of an agent's tables, of which there is one for IPv4 and one for IPv6.
+func TableName(instance string) string { return "mezzo-" + instance }
+
+// table writes an agent's tables. Only sender can be used concurrently.
+type table struct {
+	ipv4, ipv6 *nftables.Table
+	sets       map[setName]*nftables.Set
+	// conn stays open, because closing it waits for the kernel to free what was deleted. It's nil after an error.
+	conn *nftables.Conn
+	// sender is the number by which the kernel's notifications name conn.
+	sender atomic.Uint32
+}
+
+func newTable(instance string) *table {
+	ipv4 := &nftables.Table{Name: TableName(instance), Family: nftables.TableFamilyIPv4}
+	return &table{ipv4: ipv4, ipv6: &nftables.Table{Name: ipv4.Name, Family: nftables.TableFamilyIPv6}, sets: newSets(ipv4)}
+}
+
+// transact sends what a function has queued. The kernel applies all of it at once, or nothing.
+func (t *table) transact(queue func() error) error {
+	if t.conn == nil {
+		conn, err := nftables.New(nftables.AsLasting(), nftables.WithSockOptions(t.prepare))
+		if err != nil {
+			return fmt.Errorf("connect to nftables: %w", err)
+		}
+		t.conn = conn
+	}
+	if err := queue(); err != nil {
+		t.close()
+		return err
+	}
+	if err := t.conn.Flush(); err != nil {
+		t.close() // answers may be left in it
+		return fmt.Errorf("write the nftables table %s: %w", t.ipv4.Name, err)
+	}
+	return nil
+}
+
+func (t *table) prepare(conn *netlink.Conn) error {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	err = raw.Control(func(fd uintptr) {
+		address, _ := unix.Getsockname(int(fd)) //nolint:gosec // it's a descriptor
+		if own, ok := address.(*unix.SockaddrNetlink); ok {
+			t.sender.Store(own.Pid)
+		}
+	})
+	return errors.Join(err, conn.SetWriteBuffer(bufferSize), conn.SetReadBuffer(bufferSize))
+}
+
+func (t *table) close() {
+	if t.conn != nil {
+		_ = t.conn.CloseLasting() // nothing is waiting to be sent
+		t.conn = nil
+	}
+}
+
+// replace writes the tables anew. No packet meets anything but the old ones or the new ones.
+func (t *table) replace(l layout, all ...contents) error {
+	return t.transact(func() error {
+		var err error
+		t.queueRemoval()
+		t.conn.AddTable(t.ipv4)
+		t.conn.AddTable(t.ipv6)
+		for _, set := range t.sets {
+			err = errors.Join(err, t.conn.AddSet(set, nil))
+		}
+		for _, c := range all {
+			err = errors.Join(err, t.queueElements(c, t.conn.SetAddElements))
+		}
+		t.queueChains(t.ipv4, l.chains())
+		t.queueChains(t.ipv6, l.chainsIPv6())
+		return err
+	})
+}
+
+// update changes elements.
+func (t *table) update(removed, added contents) error {
+	for e := range removed {
+		removed[e] = "" // a removal has no value
+	}
+	return t.transact(func() error {
+		return errors.Join(t.queueElements(removed, t.conn.SetDeleteElements), t.queueElements(added, t.conn.SetAddElements))
+	})
+}
+
+func (t *table) remove() error {
+	return t.transact(func() error {
+		t.queueRemoval()
+		return nil
+	})
+}
+
+func (t *table) queueRemoval() {
+	for _, table := range []*nftables.Table{t.ipv4, t.ipv6} {
+		t.conn.AddTable(table) // deleting a table that doesn't exist would fail
+		t.conn.DelTable(table)
+	}
+}
+
+func (t *table) queueChains(table *nftables.Table, chains []chain) {
+	for _, c := range chains {
+		added := &nftables.Chain{Table: table, Name: c.name}
+		if c.hook != nil {
+			added.Type, added.Hooknum, added.Priority = c.kind, c.hook, &c.priority
+		}
+		t.conn.AddChain(added)
+	}
+	for _, c := range chains {
+		for _, r := range c.rules {
+			t.conn.AddRule(&nftables.Rule{Table: table, Chain: &nftables.Chain{Name: c.name}, Exprs: r})
+		}
+	}
+}
+
+func (t *table) queueElements(c contents, queue func(*nftables.Set, []nftables.SetElement) error) error {
+	bySet := map[setName][]nftables.SetElement{}
+	for e, value := range c {
+		bySet[e.set] = append(bySet[e.set], nftables.SetElement{Key: []byte(e.key), Val: []byte(value)})
+	}
+	for name, elements := range bySet {
+		for part := range slices.Chunk(elements, elementsPerMessage) {
+			if err := queue(t.sets[name], part); err != nil {
+				return fmt.Errorf("encode the set %s: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
