@@ -110,7 +110,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		versions = append(versions, v)
 	}
 	return versions, cmp.Or(c.checkTargets(s), c.Scalers.CheckScale(s), c.checkVersions(versions, s), c.volumes.CheckHomes(versions),
-		checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
+		checkRouteSecrets(c.cache, s, secrets), checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
 }
 
 func uses(e *cache.Entry, secrets map[string][]byte) bool {
