@@ -23,7 +23,7 @@ COMMANDS = mezzo mezzod mezzo-fetch
 INIT     = ./plugins/isolator-linux/mezzo-init
 # Every task has a mezzo-init, which is 60 KiB smaller with Go's older collector. This is empty for a Go that doesn't have it.
 INITENV  = $(shell GOEXPERIMENT=nogreenteagc $(GO) env GOEXPERIMENT >/dev/null 2>&1 && echo GOEXPERIMENT=nogreenteagc)
-PLUGINS  = allocator-drf authorizer-opa oversubscription-slack hook-zookeeper secret-vault
+PLUGINS  = allocator-drf authorizer-opa oversubscription-slack hook-cluster hook-zookeeper secret-vault
 EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
 # What the demo runs. Only a cluster that keeps running has the job scheduler.
 DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-fetch) $(INIT) ./plugins/allocator-drf ./plugins/authorizer-opa ./examples/framework \
@@ -31,7 +31,7 @@ DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-fetch) $(INIT) ./plugins/a
 ifeq ($(SYSTEM),linux)
 DEMO     += ./plugins/isolator-linux ./plugins/isolator-cgroups ./plugins/volume-local
 COMMANDS += mezzo-bench
-PLUGINS  += isolator-linux isolator-cgroups isolator-cni isolator-disk isolator-oci volume-local volume-dvdcli volume-csi
+PLUGINS  += isolator-linux isolator-cgroups isolator-cluster isolator-cni isolator-disk isolator-oci volume-local volume-dvdcli volume-csi
 EXAMPLES += isolator-process volume-tmpfs
 endif
 # The programs for Windows: those of an agent, and the command line. Masters run on Linux.

@@ -1,0 +1,39 @@
+//go:build linux
+
+// Command isolator-cluster is an isolator plugin that connects containers to the network cluster, which spans all agents.
+//
+// The network outlives the plugin. When its agent has stopped for good, `isolator-cluster remove DATA_DIR` removes the network from the
+// machine. DATA_DIR is the plugin's folder in the agent's work_dir.
+package main
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/network"
+	"github.com/mezzo-cluster/mezzo/sdk/serve"
+)
+
+// version is the plugin's version.
+const version = "0.1.0"
+
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == "remove" {
+		os.Exit(remove(os.Args[2:]))
+	}
+	serve.Isolator("cluster", version, network.New,
+		serve.Doc("Connects containers to the network cluster: one encrypted network across all agents, in which teams are kept apart."))
+}
+
+// remove runs the command of that name, and returns its exit status.
+func remove(args []string) int {
+	if len(args) != 1 {
+		fmt.Fprintln(os.Stderr, "usage: isolator-cluster remove DATA_DIR")
+		return 2
+	}
+	if err := network.Remove(args[0]); err != nil {
+		fmt.Fprintln(os.Stderr, "remove the network cluster:", err)
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,35 @@
+//go:build linux
+
+package network
+
+import (
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/mesh"
+)
+
+// Config is the plugin's config block.
+type Config struct {
+	Endpoint    string `config:"endpoint" doc:"Where other agents reach this machine's WireGuard, over UDP: HOST:PORT, HOST or :PORT. By default, the plugin finds an address of the machine, and the port is 5054."`
+	MTU         int    `config:"mtu" default:"0" doc:"The largest packet that containers send, in bytes. With 0, the plugin derives it from the machine's network."`
+	WireGuardGo string `config:"wireguard_go" doc:"The program that runs WireGuard if the kernel lacks it. The default is wireguard-go, on the PATH or in /usr/bin."`
+	CgroupRoot  string `config:"cgroup_root" default:"mezzo" doc:"The setting root of isolator-cgroups. The firewall knows tasks on the agent's own network by this cgroup."`
+	DNS         *DNS   `config:"dns" doc:"DNS servers for the containers. Without this block, they use the machine's servers."`
+}
+
+// DNS says how containers resolve names.
+type DNS struct {
+	Nameservers []string `config:"nameservers,required" min:"1" doc:"IP addresses of the DNS servers."`
+	Search      []string `config:"search" doc:"Domains to search for short names."`
+	Options     []string `config:"options" doc:"Options of resolv.conf(5), such as ndots:2."`
+}
+
+func (c Config) mesh() mesh.Config {
+	return mesh.Config{Endpoint: c.Endpoint, MTU: c.MTU, WireGuardGo: c.WireGuardGo}
+}
+
+func (c Config) dns() netns.DNS {
+	if c.DNS == nil {
+		return netns.DNS{}
+	}
+	return netns.DNS{Nameservers: c.DNS.Nameservers, Search: c.DNS.Search, Options: c.DNS.Options}
+}

@@ -1,0 +1,108 @@
+//go:build linux
+
+package network
+
+import (
+	"errors"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
+)
+
+// firewall opens the filter when the mesh has its first view. Until then, the rules of the previous process stay as they are, and a
+// machine whose cluster has no network gets no rules at all.
+type firewall struct {
+	mu     sync.RWMutex
+	filter *filter.Filter // nil until it's open
+
+	config  filter.Config
+	earlier recovered
+	report  func(topic string, err error)
+}
+
+// recovered has the containers that earlier processes have connected.
+type recovered struct {
+	all []filter.Container
+	// ended lose their rules at once, because their ports can go to other tasks before their Cleanup.
+	ended []netip.Addr
+}
+
+// expect says how to open the filter. report gets the problems that the filter finds on the machine.
+func (f *firewall) expect(config filter.Config, earlier recovered, report func(topic string, err error)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.config, f.earlier, f.report = config, earlier, report
+}
+
+func (f *firewall) setView(view lease.View) error {
+	if open := f.opened(); open != nil {
+		return open.SetView(view)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	open, err := filter.Open(f.config, view, f.earlier.all)
+	if err != nil {
+		return err
+	}
+	for _, address := range f.earlier.ended {
+		err = errors.Join(err, open.Remove(address))
+	}
+	f.filter, f.earlier = open, recovered{}
+	go watchProblems(open, f.report)
+	return err
+}
+
+func (f *firewall) opened() *filter.Filter {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.filter
+}
+
+func (f *firewall) add(c filter.Container) error {
+	open := f.opened()
+	if open == nil {
+		return errors.New("the agent has no lease yet; see `mezzo status`")
+	}
+	return open.Add(c)
+}
+
+func (f *firewall) remove(address netip.Addr) error {
+	f.mu.Lock()
+	open := f.filter
+	if open == nil {
+		f.earlier.ended = append(f.earlier.ended, address)
+	}
+	f.mu.Unlock()
+	if open == nil {
+		return nil
+	}
+	return open.Remove(address)
+}
+
+// taskCgroups returns the cgroups by which the filter knows a task on the agent's own network.
+func (f *firewall) taskCgroups() ([]string, error) {
+	open := f.opened()
+	if open == nil {
+		return nil, nil
+	}
+	return open.TaskCgroups()
+}
+
+// problemsInterval is how often the machine is checked for other firewalls that block the network.
+const problemsInterval = 30 * time.Second
+
+// watchProblems runs as long as the process.
+func watchProblems(f *filter.Filter, report func(topic string, err error)) {
+	for {
+		var err error
+		if problems := f.Problems(); len(problems) > 0 {
+			err = errors.New(strings.Join(problems, "; "))
+		}
+		report("firewall", err)
+		time.Sleep(problemsInterval)
+	}
+}

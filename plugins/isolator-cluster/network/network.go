@@ -1,0 +1,164 @@
+//go:build linux
+
+// Package network is the isolator that connects containers to the network cluster. It gives each container an address, a network
+// namespace, and a veth through which the machine routes to it. Package mesh gets the addresses from the masters and connects the
+// machines, and package filter decides who reaches whom.
+//
+// Everything that carries packets is in the kernel, so containers keep talking while the plugin is down.
+//
+// The package imports only the SDK, those two packages, a few in internal, netlink and nftables.
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+
+	"github.com/google/nftables"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/mesh"
+	"github.com/mezzo-cluster/mezzo/sdk"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Isolator connects containers to the network. All it knows about them can be recovered from the disk.
+type Isolator struct {
+	log        *slog.Logger
+	dns        netns.DNS
+	cgroupRoot string
+	// unfit says why this agent can't have the network at all. Its other tasks still run.
+	unfit error
+
+	store     store
+	addresses *pool
+	mesh      *mesh.Mesh
+	firewall  firewall
+	veths     remover
+}
+
+// New returns an isolator, or an error that says what is wrong with the configuration. It changes nothing on the machine.
+func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
+	i := &Isolator{log: host.Logger, dns: c.dns(), cgroupRoot: c.CgroupRoot, store: store{host.DataDir}, addresses: newPool()}
+	var err error
+	i.mesh, err = mesh.New(host, c.mesh(), i.firewall.setView)
+	if err := errors.Join(err, i.dns.Check("dns")); err != nil {
+		return nil, err
+	}
+	if i.unfit = checkMachine(); i.unfit != nil {
+		host.Warn(explain("containers can't join", i.unfit))
+	}
+	return i, nil
+}
+
+// checkMachine returns an error if the plugin lacks what even the network of a single machine needs.
+func checkMachine() error {
+	if os.Geteuid() != 0 {
+		return fmt.Errorf("the plugin runs as user %d; run the agent as root", os.Geteuid())
+	}
+	if _, err := new(nftables.Conn).ListTables(); err != nil {
+		return fmt.Errorf("use nftables: %w (the kernel needs nf_tables, and the agent CAP_NET_ADMIN)", err)
+	}
+	return nil
+}
+
+// Resources contributes the attribute by which frameworks find the agents that have the network.
+func (i *Isolator) Resources(ctx context.Context, _ isolator.ResourcesRequest, emit func(isolator.Contribution) error) error {
+	var c isolator.Contribution
+	if i.unfit == nil {
+		c.Attributes = map[string]string{clusternet.Attribute: "true"}
+	}
+	if err := emit(c); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// UpdateDocuments takes the leases of all agents.
+func (i *Isolator) UpdateDocuments(ctx context.Context, u document.Update) error {
+	return i.mesh.UpdateDocuments(ctx, u)
+}
+
+// UpdateRights lets the plugin ask the masters for addresses.
+func (i *Isolator) UpdateRights(r document.Rights) { i.mesh.UpdateRights(r) }
+
+// Recover reserves the addresses of the containers that have a record, joins the network, and returns the containers that the agent
+// doesn't know. If the network doesn't work, only the tasks that ask for it fail.
+func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
+	recorded, err := i.store.containers(r.Instance)
+	if err != nil {
+		return nil, err
+	}
+	var unknown []isolator.Container
+	var earlier recovered
+	for _, c := range recorded {
+		known := slices.ContainsFunc(r.Containers, func(k isolator.Container) bool { return k.ID == c.ID })
+		if !known {
+			unknown = append(unknown, c)
+		}
+		found := i.recoverAddress(c)
+		if found == nil {
+			continue
+		}
+		earlier.all = append(earlier.all, found.forFilter())
+		if !known || slices.Contains(r.Ended, c.ID) {
+			earlier.ended = append(earlier.ended, found.Address)
+		}
+	}
+	i.addresses.recoverReleased(i.store.released())
+	i.firewall.expect(filter.Config{Instance: r.Instance, TaskCgroup: i.cgroupRoot, Log: i.log}, earlier, i.mesh.Report)
+	if err := i.join(r.Instance); err != nil {
+		i.log.Error("containers can't join the network", "error", err)
+	}
+	return unknown, nil
+}
+
+// recoverAddress reserves a container's address, and returns its record. It returns nil if there is none that can be read.
+func (i *Isolator) recoverAddress(c isolator.Container) *record {
+	r, err := i.store.load(c)
+	if err != nil {
+		i.log.Error("could not read the record of a container", "container", c.ID, "error", err)
+	}
+	if r != nil {
+		i.addresses.reserve(c.ID, r.Group, r.Address)
+	}
+	return r
+}
+
+// join starts the mesh, unless it's running.
+func (i *Isolator) join(instance string) error {
+	if i.unfit != nil {
+		return i.unfit
+	}
+	// Containers can detach the folder of the namespaces only if it's mounted before they start.
+	if err := netns.Share(); err != nil {
+		return fmt.Errorf("prepare %s: %w", netns.Dir, err)
+	}
+	if err := i.store.open(instance); err != nil {
+		return err
+	}
+	return i.mesh.Start(instance)
+}
+
+// Usage returns what containers have received and sent.
+func (i *Isolator) Usage(ctx context.Context, r isolator.UsageRequest) (map[string]isolator.Usage, error) {
+	return netns.Usage(ctx, r.Containers, namespacePath)
+}
+
+// namespacePath returns where a container's namespace is mounted. It differs from isolator-cni's path, because each isolator is asked
+// to measure and to clean up all containers.
+func namespacePath(c isolator.Container) string { return netns.Path(c) + "." + clusternet.Name }
+
+var (
+	_ isolator.Cleaner     = (*Isolator)(nil)
+	_ isolator.UsageReader = (*Isolator)(nil)
+	_ isolator.Contributor = (*Isolator)(nil)
+	_ document.Author      = (*Isolator)(nil)
+)

@@ -1,0 +1,116 @@
+//go:build linux
+
+package network
+
+import (
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
+)
+
+// pool gives containers addresses from their groups' blocks. Clients remember an address for a while after its container has ended, so
+// the pool always picks the address that has been free the longest.
+type pool struct {
+	mu       sync.Mutex
+	holders  map[string]holder // by container ID
+	taken    map[netip.Addr]bool
+	released map[netip.Addr]time.Time // lacks the addresses that were never used
+}
+
+// holder is a container with an address.
+type holder struct {
+	group   lease.Group
+	address netip.Addr
+}
+
+func newPool() *pool {
+	return &pool{holders: map[string]holder{}, taken: map[netip.Addr]bool{}, released: map[netip.Addr]time.Time{}}
+}
+
+// take reserves an address for a container. blocks returns the group's blocks once they have at least as many addresses as needed.
+func (p *pool) take(id string, group lease.Group, blocks func(needed int) ([]netip.Prefix, error)) (netip.Addr, error) {
+	needed := p.count(func(g lease.Group) bool { return g == group }) + 1
+	for {
+		all, err := blocks(needed)
+		if err != nil {
+			return netip.Addr{}, err
+		}
+		if address, ok := p.takeFrom(all, id, group); ok {
+			return address, nil
+		}
+		needed = sizeOf(all) + 1 // other launches were faster
+	}
+}
+
+func (p *pool) takeFrom(blocks []netip.Prefix, id string, group lease.Group) (best netip.Addr, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, block := range blocks {
+		for a := block.Addr(); block.Contains(a); a = a.Next() {
+			if !p.taken[a] && (!best.IsValid() || p.released[a].Before(p.released[best])) {
+				best = a
+			}
+		}
+	}
+	if best.IsValid() {
+		p.holders[id], p.taken[best] = holder{group, best}, true
+	}
+	return best, best.IsValid()
+}
+
+func sizeOf(blocks []netip.Prefix) (addresses int) {
+	for _, block := range blocks {
+		addresses += 1 << (block.Addr().BitLen() - block.Bits())
+	}
+	return addresses
+}
+
+// reserve notes an address that an earlier process has given to a container.
+func (p *pool) reserve(id string, group lease.Group, address netip.Addr) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.holders[id], p.taken[address] = holder{group, address}, true
+}
+
+// recoverReleased notes when earlier processes have released addresses.
+func (p *pool) recoverReleased(times map[netip.Addr]time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.Copy(p.released, times)
+}
+
+func (p *pool) release(id string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	address := p.holders[id].address
+	p.released[address] = time.Now()
+	delete(p.taken, address)
+	delete(p.holders, id)
+}
+
+// of returns a container's address, if it has one.
+func (p *pool) of(id string) (netip.Addr, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	h, ok := p.holders[id]
+	return h.address, ok
+}
+
+// countOf returns how many containers a principal has.
+func (p *pool) countOf(principal string) uint32 {
+	return uint32(p.count(func(g lease.Group) bool { return g.Principal == principal })) //nolint:gosec // a count
+}
+
+func (p *pool) count(match func(lease.Group) bool) (n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, h := range p.holders {
+		if match(h.group) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,53 @@
+//go:build linux
+
+package network
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/mesh"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// Remove removes everything that the plugin with a data folder has made on the machine. The plugin must not be running. Containers
+// that are still running lose their network.
+func Remove(dataDir string) error {
+	s := store{dataDir}
+	instances, err := s.instances()
+	if err != nil {
+		return err
+	}
+	for _, instance := range instances {
+		if err := removeInstance(s, instance); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(filepath.Join(dataDir, releasedFolder))
+}
+
+// removeInstance removes the filter last, so that no container is ever unprotected.
+func removeInstance(s store, instance string) error {
+	containers, err := s.containers(instance)
+	if err != nil {
+		return err
+	}
+	var veths remover
+	var errs []error
+	for _, c := range containers {
+		if r, _ := s.load(c); r != nil { // otherwise, the veth goes with the namespace
+			errs = append(errs, veths.remove(vethOf(c, r.Address)))
+		}
+		errs = append(errs, netns.Remove(namespacePath(c)))
+	}
+	if err := errors.Join(append(errs, mesh.Remove(instance))...); err != nil {
+		return err
+	}
+	if err := filter.Destroy(instance); err != nil {
+		return err
+	}
+	return s.remove(isolator.Container{Instance: instance})
+}

@@ -1,0 +1,136 @@
+//go:build linux
+
+package network
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// store is the isolator's part of the plugin's data folder:
+//
+//	containers/INSTANCE/ID/   a container's record, and the files that it gets in /etc
+//	released/ADDRESS          an empty file that was written when the address was last released
+//
+// Nothing is synced. It describes only what is in the kernel, and a power failure takes that away, too.
+type store struct{ dir string }
+
+const (
+	containersFolder = "containers"
+	releasedFolder   = "released"
+	recordName       = "record.json"
+)
+
+// open makes the folders. That of the instance also tells Remove whose network is on the machine.
+func (s store) open(instance string) error {
+	return errors.Join(
+		os.MkdirAll(filepath.Join(s.dir, containersFolder, instance), 0o700),
+		os.MkdirAll(filepath.Join(s.dir, releasedFolder), 0o700))
+}
+
+func (s store) folder(c isolator.Container) string {
+	return filepath.Join(s.dir, containersFolder, c.Instance, c.ID)
+}
+
+func (s store) instances() ([]string, error) { return namesIn(filepath.Join(s.dir, containersFolder)) }
+
+// containers returns the containers that have a folder.
+func (s store) containers(instance string) ([]isolator.Container, error) {
+	ids, err := namesIn(filepath.Join(s.dir, containersFolder, instance))
+	if err != nil {
+		return nil, fmt.Errorf("list connected containers: %w", err)
+	}
+	var all []isolator.Container
+	for _, id := range ids {
+		all = append(all, isolator.Container{ID: id, Instance: instance})
+	}
+	return all, nil
+}
+
+func (s store) has(c isolator.Container) bool {
+	_, err := os.Lstat(s.folder(c))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// load returns a container's record, or nil if there is none.
+func (s store) load(c isolator.Container) (*record, error) {
+	file := filepath.Join(s.folder(c), recordName)
+	b, err := os.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil //nolint:nilnil // documented
+	}
+	if err != nil {
+		return nil, err
+	}
+	var r record
+	if err := json.Unmarshal(b, &r); err != nil {
+		return nil, fmt.Errorf("decode %s: %w", file, err)
+	}
+	if !r.Address.Is4() {
+		return nil, fmt.Errorf("%s has no address", file)
+	}
+	if r.parsed, err = clusternet.ParseLabels(r.Labels); err != nil {
+		return nil, fmt.Errorf("decode %s: %w", file, err)
+	}
+	return &r, nil
+}
+
+// save replaces a container's record in one step.
+func (s store) save(c isolator.Container, r *record) error {
+	b, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.folder(c), 0o700); err != nil {
+		return err
+	}
+	file := filepath.Join(s.folder(c), recordName)
+	if err := os.WriteFile(file+".new", b, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
+
+func (s store) remove(c isolator.Container) error { return os.RemoveAll(s.folder(c)) }
+
+// noteReleased ignores errors, because a full disk must not keep containers from being removed. The address is then only reused sooner.
+func (s store) noteReleased(address netip.Addr) {
+	_ = os.WriteFile(filepath.Join(s.dir, releasedFolder, address.String()), nil, 0o600)
+}
+
+// released returns when addresses were last released, as far as that is known.
+func (s store) released() map[netip.Addr]time.Time {
+	times := map[netip.Addr]time.Time{}
+	files, _ := os.ReadDir(filepath.Join(s.dir, releasedFolder))
+	for _, f := range files {
+		address, err := netip.ParseAddr(f.Name())
+		if err != nil {
+			continue
+		}
+		if info, err := f.Info(); err == nil {
+			times[address] = info.ModTime()
+		}
+	}
+	return times
+}
+
+// namesIn lists a folder. One that doesn't exist is empty.
+func namesIn(folder string) ([]string, error) {
+	entries, err := os.ReadDir(folder)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names, nil
+}
