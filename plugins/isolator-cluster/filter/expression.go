@@ -142,13 +142,14 @@ var (
 		&expr.Cmp{Register: 1, Data: number(unix.RTN_LOCAL)},
 	}
 
-	accept        = clause{&expr.Verdict{Kind: expr.VerdictAccept}}
-	drop          = clause{&expr.Verdict{Kind: expr.VerdictDrop}}
-	resetTCP      = clause{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
-	rejectPort    = clause{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: portUnreachable}}
-	masquerade    = clause{&expr.Masq{}}
-	setPacketMark = clause{&expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: 1}}
-	setSource     = clause{&expr.Payload{
+	accept             = clause{&expr.Verdict{Kind: expr.VerdictAccept}}
+	drop               = clause{&expr.Verdict{Kind: expr.VerdictDrop}}
+	resetTCP           = clause{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
+	rejectPort         = clause{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: portUnreachable}}
+	masquerade         = clause{&expr.Masq{}}
+	masqueradeRandomly = clause{&expr.Masq{FullyRandom: true}}
+	setPacketMark      = clause{&expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: 1}}
+	setSource          = clause{&expr.Payload{
 		OperationType: expr.PayloadWrite, SourceRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: sourceOffset, Len: 4,
 		CsumType: expr.CsumTypeInet, CsumOffset: checksumOffset,
 	}}
@@ -178,13 +179,14 @@ func inCgroup(c cgroup) clause {
 
 type portRange struct{ first, last uint16 }
 
-// translateSource gives a flow one of the ports, and the address. Without an address, the flow gets that of the device that it leaves by.
+func (f field) among(ports portRange) clause {
+	return append(f.load(1), &expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: portBytes(ports.first), ToData: portBytes(ports.last)})
+}
+
+// translateSource gives a flow the address and one of the ports.
+// Masquerading can't do that: the library omits the flag without which the kernel ignores its ports.
 func translateSource(address netip.Addr, ports portRange) clause {
-	load := rule(constant(2, portBytes(ports.first)), constant(3, portBytes(ports.last)))
-	if !address.IsValid() {
-		return append(load, &expr.Masq{ToPorts: true, RegProtoMin: 2, RegProtoMax: 3})
-	}
-	return rule(constant(1, address.AsSlice()), load,
+	return rule(constant(1, address.AsSlice()), constant(2, portBytes(ports.first)), constant(3, portBytes(ports.last)),
 		clause{&expr.NAT{Type: expr.NATTypeSourceNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1, RegProtoMin: 2, RegProtoMax: 3}})
 }
 

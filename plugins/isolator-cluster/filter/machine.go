@@ -26,14 +26,28 @@ func (f *Filter) newLayout(l *leases) (layout, error) {
 		if made.addresses.Contains(address) && !ours { // the rules would cut the machine off
 			return layout{}, fmt.Errorf("the network's range %s contains the address %s of %s: choose another range", made.addresses, address, a.Label)
 		}
-		if address == l.view.Own.Endpoint.Addr().Unmap() && !address.IsLoopback() {
-			made.agent = address
-		}
 	}
+	made.agent = sourceFor(l.view.Own.Endpoint.Addr().Unmap())
 	if made.tasks, err = findCgroup(f.config.TaskCgroup); err != nil {
 		f.config.Log.Warn("tasks on the agent's network can reach forwarded ports, unless isolator-cgroups has the controller net_cls", "error", err)
 	}
 	return made, nil
+}
+
+// sourceFor returns an endpoint's address if the machine has it, and otherwise the address that a NAT turns into it.
+func sourceFor(endpoint netip.Addr) netip.Addr {
+	if !endpoint.Is4() || endpoint.IsLoopback() {
+		return netip.Addr{}
+	}
+	if machineAddresses()[endpoint] {
+		return endpoint
+	}
+	routes, err := netlink.RouteGet(endpoint.AsSlice())
+	if err != nil || len(routes) == 0 {
+		return netip.Addr{}
+	}
+	address, _ := netip.AddrFromSlice(routes[0].Src.To4())
+	return address
 }
 
 // sameLayout reports whether two leases lead to the same rules.

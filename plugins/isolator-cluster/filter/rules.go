@@ -4,6 +4,7 @@ package filter
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -40,7 +41,7 @@ type layout struct {
 	veths     string // the prefix of this agent's
 	addresses netip.Prefix
 	blockBits int
-	// agent is the address by which other agents know this one, if the machine has it.
+	// agent is the machine's address that other agents see as this one's. It's invalid if they know none of IPv4.
 	agent netip.Addr
 	tasks cgroup
 }
@@ -58,7 +59,6 @@ func (l layout) chains() []chain {
 		{name: "admit", rules: l.admit()},
 		{name: "admitted", rules: []clause{rule(constant(1, number(0)), setPacketMark, accept)}},
 		{name: "refuse", rules: []clause{rule(isInvalid, drop), rule(isTCP, resetTCP), rejectPort}},
-		{name: "to_agent", rules: l.toAgent()},
 	}
 }
 
@@ -89,7 +89,7 @@ func (l layout) redirectArriving() []clause {
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
 		rule(inDevice.startsWith(VethPrefix), accept),
 		rule(inDevice.startsWith(bridgePrefix), accept),
-		rule(in(agentSet, source), sourcePort.compare(expr.CmpOpGte, portBytes(taskPorts.first)), accept),
+		rule(in(agentSet, source), sourcePort.among(taskPorts), accept),
 		rule(isForMachine, valueIn(portMap, protocol, destinationPort), redirect),
 	}
 }
@@ -150,25 +150,31 @@ func (l layout) output() []clause {
 }
 
 func (l layout) translate() []clause {
-	var ofDevice netip.Addr
 	leaving := rule(source.within(l.addresses), destination.outside(l.addresses))
-	return []clause{
+	return slices.Concat([]clause{
 		rule(outDevice.startsWith(loopbackName), accept),
 		rule(outDevice.startsWith(l.veths), source.within(loopback), replaceSource(standIn)),
 		rule(in(vethSet, outDevice, source), replaceSource(standIn)), // a container that calls its own forwarded port
-		rule(leaving, in(agentSet, destination), goTo("to_agent")),
-		rule(flowMark.hasAny(number(taskMark)), in(agentSet, destination), goTo("to_agent")),
-		rule(leaving, isTCP, translateSource(ofDevice, ordinaryPorts)),
-		rule(leaving, isUDP, translateSource(ofDevice, ordinaryPorts)),
-		rule(leaving, masquerade),
-		// With a wider ip_local_port_range, people would sometimes be taken for tasks.
-		rule(isTCP, sourcePort.compare(expr.CmpOpGte, portBytes(taskPorts.first)), in(agentSet, destination), isFromMachine,
-			translateSource(l.agent, ordinaryPorts)),
-	}
+	}, l.translateToAgents(leaving), []clause{
+		rule(leaving, sourcePort.among(ordinaryPorts), masquerade),
+		// If a container could choose an offered port, it would get the packets that a client sends to that port's owner.
+		rule(leaving, masqueradeRandomly),
+	})
 }
 
-func (l layout) toAgent() []clause {
-	return []clause{rule(isTCP, translateSource(l.agent, taskPorts)), rule(isUDP, translateSource(l.agent, taskPorts)), masquerade}
+// translateToAgents tells other agents by the source port whether a flow is a task's.
+func (l layout) translateToAgents(leaving clause) []clause {
+	if !l.agent.IsValid() {
+		return nil
+	}
+	var rules []clause
+	for _, isTask := range []clause{leaving, flowMark.hasAny(number(taskMark))} {
+		for _, hasPorts := range []clause{isTCP, isUDP} {
+			rules = append(rules, rule(isTask, hasPorts, in(agentSet, destination), translateSource(l.agent, taskPorts)))
+		}
+	}
+	// With a wider ip_local_port_range, people would sometimes be taken for tasks.
+	return append(rules, rule(isTCP, sourcePort.among(taskPorts), in(agentSet, destination), isFromMachine, translateSource(l.agent, ordinaryPorts)))
 }
 
 // leave keeps the range off the wire, even if its route is gone.
