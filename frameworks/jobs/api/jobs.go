@@ -46,6 +46,8 @@ type Status struct {
 	Demand *Demand `json:"demand,omitempty"`
 	// Templates says what is wrong with the files that are templates, and whether instances wait for a change.
 	Templates []string `json:"templates,omitempty"`
+	// Routes says how the job's routes are doing. Lists leave it out.
+	Routes []job.RouteStatus `json:"routes,omitempty"`
 	// Certificates has one for each host of the job's routes, unless those have tls = "none". Lists leave it out.
 	Certificates []job.CertificateStatus `json:"certificates,omitempty"`
 	// NotReady is the last result of a failing check of the current version. It leaves out instances that have only just started.
@@ -213,6 +215,7 @@ func status(t *access.Team, r *http.Request) (any, error) {
 		return nil, err
 	}
 	s := describe(t, state, j, r.URL.Query().Has("brief"))
+	s.Routes = t.Routes(j)
 	s.Certificates = t.Certificates(j)
 	if j.Queued {
 		s.Position = state.Positions()[j.Name]

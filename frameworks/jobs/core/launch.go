@@ -47,7 +47,7 @@ func withFiles(e *cache.Entry, i *job.Instance, v *job.Version) *job.Version {
 	}
 	i.Templated = job.Templated{Launched: r.Generation, Delivered: r.Generation}
 	v = new(*v)
-	v.Spec.Task.FileBlocks = slices.Clone(v.Spec.Task.FileBlocks)
+	v.Spec.Task.FileBlocks = slices.Concat(v.Spec.Task.FileBlocks, v.Spec.Task.FrontDoor.Files())
 	files := r.Files
 	for n := range v.Spec.Task.FileBlocks {
 		if f := &v.Spec.Task.FileBlocks[n]; f.Template {

@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
@@ -37,6 +38,7 @@ type teams struct {
 	login   leader.Config
 	secrets map[string]func() string
 	public  discovery.Public
+	doors   *scheduler.Doors
 	// tasks is nil if tasks can't ask for names. Set it before the first update.
 	tasks *discovery.TaskDNS
 
@@ -73,6 +75,10 @@ type openTeam struct {
 
 func (c *Config) newTeams(server *api.Server, shared *documents, login leader.Config, log *slog.Logger) (*teams, error) {
 	t := &teams{config: c, documents: shared, server: server, log: log, login: login, secrets: map[string]func() string{}, changed: make(chan struct{})}
+	t.doors = &scheduler.Doors{Store: server.Store, Certificates: certificate.ForDoors(func() *job.State {
+		state, _ := server.Store.State(certificate.StoreName)
+		return state
+	})}
 	for _, block := range c.Teams {
 		if block.Principal == "" {
 			continue
@@ -187,7 +193,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 	}
 	s := &scheduler.Team{
 		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters,
-		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name),
+		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name), Doors: t.doors,
 		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: ram.Usable() / quotaShare, DefaultNetwork: t.config.DefaultNetwork, PrincipalOf: t.principalOf,
 	}
 	if t.tasks != nil {

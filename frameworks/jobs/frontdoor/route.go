@@ -1,9 +1,10 @@
 // Package frontdoor turns the routes of all teams into the files of HAProxy. It does no I/O, and of the scheduler it imports only
-// packages job and discovery.
+// package job.
 package frontdoor
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,7 +16,7 @@ type Route struct {
 	job.Route
 
 	Team, Job string
-	// Since is the time of the earliest stored version since which the job has had the host and the path.
+	// Since is when the job has got the host and the path.
 	Since time.Time
 }
 
@@ -36,7 +37,9 @@ func Routes(states map[string]*job.State) (all []Route) {
 	for team, state := range states {
 		for _, j := range state.Jobs() {
 			for _, r := range j.Routes() {
-				all = append(all, Route{Route: r, Team: team, Job: j.Name, Since: j.RoutedSince(r)})
+				if r.Valid() { // Normalize has checked it, but the proxy's files must not depend on that
+					all = append(all, Route{Route: r, Team: team, Job: j.Name, Since: j.RoutedSince(r)})
+				}
 			}
 		}
 	}
@@ -45,4 +48,46 @@ func Routes(states map[string]*job.State) (all []Route) {
 			cmp.Compare(a.Team, b.Team), cmp.Compare(a.Job, b.Job))
 	})
 	return slices.CompactFunc(all, func(a, b Route) bool { return a.Same(b.Route) })
+}
+
+// holderFor names the route's job for a member of a team. Other teams' jobs are none of their business.
+func (r Route) holderFor(team string) string {
+	if r.Team == team {
+		return "the job " + r.Job
+	}
+	return "another team"
+}
+
+// Conflict returns an error if a team's submission asks for a host and a path that another job holds. The team can move a route
+// between its own jobs by submitting both.
+func Conflict(held []Route, team string, s job.Submission) error {
+	holders, submitted := map[string]Route{}, map[string]bool{}
+	for _, spec := range s.Jobs {
+		submitted[spec.Name] = true
+	}
+	for _, name := range s.Stop {
+		submitted[name] = true
+	}
+	for _, r := range held {
+		if r.Team != team || !submitted[r.Job] {
+			holders[r.String()] = r
+		}
+	}
+	for _, r := range Claims(team, s) {
+		if other, taken := holders[r.String()]; taken && (other.Team != team || other.Job != r.Job) {
+			return fmt.Errorf("%w: job %q: the route %s belongs to %s; choose another host or path", job.ErrConflict, r.Job, r, other.holderFor(team))
+		}
+		holders[r.String()] = r
+	}
+	return nil
+}
+
+// Claims returns the routes that a team's submission asks for.
+func Claims(team string, s job.Submission) (all []Route) {
+	for _, spec := range s.Jobs {
+		for _, r := range spec.Routes {
+			all = append(all, Route{Route: r, Team: team, Job: spec.Name})
+		}
+	}
+	return all
 }

@@ -26,6 +26,8 @@ type Job struct {
 	// Stable is the number of the latest version that was deployed successfully, or 0.
 	Stable  int  `json:"stable,omitempty"`
 	Stopped bool `json:"stopped,omitempty"`
+	// Resumed is when a job with routes was last run again after a stop.
+	Resumed time.Time `json:"resumed,omitzero"`
 	// Purge removes a stopped job when its last instance has ended.
 	Purge bool `json:"purge,omitempty"`
 	// Wanted is how many instances there should be, and Waiting why some of them haven't been launched.
@@ -233,6 +235,8 @@ type Instance struct {
 	Standby bool `json:"standby,omitempty"`
 	// Templated is set if the instance has files that are templates.
 	Templated Templated `json:"templated,omitzero"`
+	// Unrouted is when the front doors had dropped a draining instance.
+	Unrouted time.Time `json:"unrouted,omitzero"`
 	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure. It's never unset,
 	// and such an instance is never Starting or Running again.
 	Dismissed bool `json:"dismissed,omitempty"`

@@ -62,24 +62,25 @@ func validPath(path string) bool {
 }
 
 // RoutedPort returns the port in an instance's container that a Route.Port means, or 0.
-func (t *Task) RoutedPort(port string, i *Instance) int {
+func (t *Task) RoutedPort(port string, i *Instance) uint16 {
 	n := t.PortIndex(port)
 	if n < 0 {
 		return portNumber(port)
 	}
-	if n >= len(i.Ports) {
-		return t.Ports[n].To
+	number := t.Ports[n].To
+	if number == 0 && n < len(i.Ports) {
+		number = i.Ports[n].Number
 	}
-	return cmp.Or(t.Ports[n].To, i.Ports[n].Number)
+	return uint16(number) //nolint:gosec // it's a port
 }
 
 // portNumber returns 0 for a text that isn't the number of a port.
-func portNumber(text string) int {
+func portNumber(text string) uint16 {
 	number, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
 		return 0
 	}
-	return int(number)
+	return uint16(number)
 }
 
 func (s *Spec) normalizeRoutes(p *problems) {
@@ -170,7 +171,7 @@ func (j *Job) Routes() []Route {
 	return routes
 }
 
-// RoutedSince returns the time of the earliest stored version since which a job has had a route's host and path.
+// RoutedSince returns since when a job has held a route's host and path, as far as its stored versions tell.
 func (j *Job) RoutedSince(r Route) (since time.Time) {
 	for _, v := range slices.Backward(j.Versions) {
 		if slices.ContainsFunc(v.Spec.Routes, r.Same) {
@@ -179,5 +180,46 @@ func (j *Job) RoutedSince(r Route) (since time.Time) {
 			break
 		}
 	}
+	if j.Resumed.After(since) { // while it was stopped, another job may have taken them
+		return j.Resumed
+	}
 	return since
+}
+
+// HasHadRoutes reports whether any of a job's stored versions has a route.
+func (j *Job) HasHadRoutes() bool {
+	return slices.ContainsFunc(j.Versions, func(v *Version) bool { return len(v.Spec.Routes) > 0 })
+}
+
+const (
+	// doorPatience is how long a draining instance waits for the front doors. A door that can't be reached must not hold up updates.
+	doorPatience = 30 * time.Second
+	// doorReload is how long a door may need to load the files that it has got.
+	doorReload = 2 * time.Second
+)
+
+// DrainEnd returns when to stop a draining instance. If it has routes, its time for finishing requests begins when the front doors have
+// dropped it.
+func (j *Job) DrainEnd(i *Instance) time.Time {
+	drain := j.Spec().Update.Drain.Value()
+	switch {
+	case len(j.TaskOf(i).Routed) == 0:
+		return i.Since.Add(drain)
+	case i.Unrouted.IsZero():
+		return i.Since.Add(doorPatience + drain)
+	}
+	return i.Unrouted.Add(max(drain, doorReload))
+}
+
+// RouteStatus is how a route is doing.
+type RouteStatus struct {
+	Host string `json:"host"`
+	Path string `json:"path"`
+	Port string `json:"port"`
+	// URL has the scheme https once the route has a certificate.
+	URL string `json:"url"`
+	// Instances counts those that can get its requests.
+	Instances int `json:"instances"`
+	// Problem says why the route isn't served.
+	Problem string `json:"problem,omitempty"`
 }

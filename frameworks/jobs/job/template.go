@@ -58,14 +58,14 @@ type Templated struct {
 // ValidName reports whether a job can have a name.
 func ValidName(name string) bool { return len(name) <= 128 && jobName.MatchString(name) }
 
-// Templates returns the files that are templates. Rendering.Files has the same order.
+// Templates returns the files that are templates, or those of a front door. Rendering.Files has the same order.
 func (t *Task) Templates() (all []File) {
 	for _, f := range t.FileBlocks {
 		if f.Template {
 			all = append(all, f)
 		}
 	}
-	return all
+	return append(all, t.FrontDoor.Files()...)
 }
 
 // Rendering returns that of a revision, or nil.

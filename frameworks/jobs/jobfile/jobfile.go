@@ -118,6 +118,7 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 		if t := &s.Task; s.Type != job.Batch && t.Ready == nil && len(t.Health) == 0 && len(t.Ports) > 0 && t.Ports[0].Protocol != "udp" {
 			t.Ready = &job.Check{}
 		}
+		addRouteCheck(s)
 		if err := f.restore(s); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -129,6 +130,17 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 		}
 	}
 	return content.Jobs, nil
+}
+
+// addRouteCheck makes a job without port blocks and checks ready when the port of its first route accepts connections.
+func addRouteCheck(s *job.Spec) {
+	t := &s.Task
+	if t.Ready != nil || len(t.Health) > 0 || len(s.Routes) == 0 {
+		return
+	}
+	if number := t.RoutedPort(s.Routes[0].Port, &job.Instance{}); number != 0 {
+		t.Ready = &job.Check{Number: int(number)}
+	}
 }
 
 // explain returns the first few problems, one in each line.

@@ -51,7 +51,7 @@ func (t *Team) withExposures(l placement.Launch, info *mesos.TaskInfo) *mesos.Ta
 func (t *Team) exposures(l placement.Launch) (all []clusternet.Exposure) {
 	task := &l.Version.Spec.Task
 	for _, e := range task.Expose {
-		port := uint16(task.RoutedPort(e.Port, &l.Instance)) //nolint:gosec // Normalize has checked the range
+		port := task.RoutedPort(e.Port, &l.Instance)
 		for _, team := range e.Teams {
 			principal, _ := t.principalOf(team)
 			if principal == "" {

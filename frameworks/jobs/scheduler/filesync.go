@@ -48,7 +48,8 @@ type fileSyncer struct {
 type delivery struct {
 	instance   *job.Instance
 	generation int
-	arguments  []string
+	files      []job.RenderedFile
+	signals    []string
 	// Since the last success, there were so many failures and refusals, the first at failing.
 	failures, refusals int
 	failing, next      time.Time
@@ -107,10 +108,7 @@ func (f *fileSyncer) due(state *job.State, now time.Time) map[string][]*delivery
 			if f.pending[i.ID] = d; f.busy[i.Agent] || now.Before(d.next) {
 				continue
 			}
-			d.instance, d.generation, d.arguments = i, r.Generation, jobproto.ReplaceArguments(signals)
-			for _, f := range files {
-				d.arguments = append(d.arguments, f.Path, f.Content)
-			}
+			d.instance, d.generation, d.files, d.signals = i, r.Generation, files, signals
 			due[i.Agent] = append(due[i.Agent], d)
 		}
 	}
@@ -158,14 +156,38 @@ func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (prob
 	return err.Error(), !d.instance.Templated.Undelivered && (d.refusals >= maxRefusals || now.Sub(d.failing) >= retryDeadline)
 }
 
+// commands returns the arguments of the sessions that make a delivery. Only a front door's files need several. The last has the signals.
+func (d *delivery) commands() (all [][]string) {
+	var pairs []string
+	size := 0
+	for _, f := range d.files {
+		if size > 0 && size+len(f.Content) > job.MaxDoorPart {
+			all = append(all, append(jobproto.ReplaceArguments(nil), pairs...))
+			pairs, size = nil, 0
+		}
+		pairs = append(pairs, f.Path, f.Content)
+		size += len(f.Content)
+	}
+	return append(all, append(jobproto.ReplaceArguments(d.signals), pairs...))
+}
+
 // send has an agent's runtime replace the files, and send the signals.
 func (t *Team) send(ctx context.Context, d *delivery) error {
+	for _, arguments := range d.commands() {
+		if err := t.replaceFiles(ctx, d.instance, arguments); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Team) replaceFiles(ctx context.Context, i *job.Instance, arguments []string) error {
 	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()
-	request, err := leader.Post("/agents/"+url.PathEscape(d.instance.Agent)+"/api/v1?input=false", &agent.Call{
+	request, err := leader.Post("/agents/"+url.PathEscape(i.Agent)+"/api/v1?input=false", &agent.Call{
 		Type: agent.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(), LaunchNestedContainerSession: &agent.Call_LaunchNestedContainerSession{
-			ContainerId: &mesos.ContainerID{Value: new("files-" + rand.Text()), Parent: &mesos.ContainerID{Value: &d.instance.Templated.Container}},
-			Command:     &mesos.CommandInfo{Shell: new(false), Value: &d.arguments[0], Arguments: d.arguments},
+			ContainerId: &mesos.ContainerID{Value: new("files-" + rand.Text()), Parent: &mesos.ContainerID{Value: &i.Templated.Container}},
+			Command:     &mesos.CommandInfo{Shell: new(false), Value: &arguments[0], Arguments: arguments},
 		},
 	})
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -28,10 +29,12 @@ const (
 
 // renderer evaluates a team's templates when the endpoints that they read change. It works beside the loop, from what is stored.
 type renderer struct {
+	doors   *Doors
 	watched map[revision]*watch
 	// These belong to one pass.
 	state    *job.State
 	services map[serviceKey]*service
+	routes   *frontdoor.Table
 	room     int
 }
 
@@ -71,7 +74,7 @@ type service struct {
 }
 
 func (s *session) render(ctx context.Context) error {
-	r := &renderer{}
+	r := &renderer{doors: s.team.Doors}
 	for {
 		began := time.Now()
 		results := r.pass(ctx, s.team.State(), began)
@@ -97,8 +100,8 @@ func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) ma
 	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
 	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()
 	known := r.watched
-	*r = renderer{watched: map[revision]*watch{}, state: state, services: map[serviceKey]*service{}, room: maxRendered}
-	defer func() { r.state, r.services = nil, nil }()
+	*r = renderer{doors: r.doors, watched: map[revision]*watch{}, state: state, services: map[serviceKey]*service{}, room: maxRendered}
+	defer func() { r.state, r.services, r.routes = nil, nil, nil }()
 	for _, j := range jobs {
 		for _, stored := range j.Renderings {
 			r.room -= stored.Size()
@@ -146,8 +149,19 @@ func (r *renderer) service(name string, view discovery.View) *service {
 	return r.services[key]
 }
 
+// table returns the same routes for a whole pass.
+func (r *renderer) table() *frontdoor.Table {
+	if r.routes == nil {
+		r.routes = r.doors.current()
+	}
+	return r.routes
+}
+
 // tag changes with the endpoints that a version's templates read.
 func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
+	if v.Spec.Task.FrontDoor != nil {
+		return string(r.table().Tag)
+	}
 	hash := sha256.New()
 	for _, f := range files {
 		for _, name := range f.Jobs {
@@ -159,7 +173,10 @@ func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 
 // evaluate renders a version's templates. stored can be nil. If ctx ends, it returns only some, which ask then drops.
 func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Rendering) (files []job.RenderedFile) {
-	room := job.MaxSize // a session's command must have room for all files
+	if door := v.Spec.Task.FrontDoor; door != nil {
+		return r.doorFiles(door)
+	}
+	room := job.MaxSize
 	for n, template := range v.Spec.Task.Templates() {
 		if ctx.Err() != nil {
 			break
@@ -177,6 +194,14 @@ func (r *renderer) evaluate(ctx context.Context, v *job.Version, stored *job.Ren
 			had, r.room = len(f.Content), r.room+had-len(f.Content)
 		}
 		files, room = append(files, f), room-had
+	}
+	return files
+}
+
+// doorFiles returns the files of a front door. The table limits their size.
+func (r *renderer) doorFiles(door *job.FrontDoor) (files []job.RenderedFile) {
+	for _, f := range door.Files() {
+		files = append(files, job.RenderedFile{Path: f.Path, Content: r.table().File(door, f.Path)})
 	}
 	return files
 }

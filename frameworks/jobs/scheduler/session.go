@@ -105,7 +105,10 @@ func (s *session) run(ctx context.Context) error {
 		}
 		return s.framework.Run(ctx, s.handlers())
 	}
-	for _, part := range []func(context.Context) error{subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.prober.run, s.render, s.syncFiles, s.loop} {
+	parts := []func(context.Context) error{
+		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.loop,
+	}
+	for _, part := range parts {
 		group.Go(func() (err error) {
 			defer s.catchPanic(&err)
 			return part(ctx)

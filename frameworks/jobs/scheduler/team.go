@@ -56,6 +56,8 @@ type Team struct {
 	PrincipalOf func(team string) (principal string, found bool)
 	// WebUI is the URL of the team's pages, for the master's links. It may be empty.
 	WebUI string
+	// Doors is the same for all teams. It can be nil if no job has routes, and none is a front door.
+	Doors *Doors
 	// Quota is that of core.Core.
 	Quota int64
 
@@ -163,7 +165,14 @@ func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Rece
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
-	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
+	routes := &claim{t}
+	defer routes.release()
+	r, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) {
+		if err := routes.take(s); err != nil {
+			return job.Receipt{}, err
+		}
+		return c.Submit(s)
+	})
 	if err == nil {
 		r.Note = cmp.Or(r.Note, t.firstOutsideHint(s.Jobs))
 	}
@@ -182,6 +191,9 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 		return nil, err
 	}
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
+		return nil, err
+	}
+	if err := t.checkRoutes(s); err != nil {
 		return nil, err
 	}
 	agents, err := t.listAgents(ctx, t.pools(s.Jobs)...)
@@ -211,7 +223,14 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 
 // Rollback deploys an earlier version of a job. expect is as in a Submission.
 func (t *Team) Rollback(ctx context.Context, name string, r job.Rollback, expect map[string]int) (job.Receipt, error) {
-	return t.change(ctx, expect, func(c *core.Core) (job.Receipt, error) { return c.Rollback(name, r) })
+	routes := &claim{t}
+	defer routes.release()
+	return t.change(ctx, expect, func(c *core.Core) (job.Receipt, error) {
+		if err := routes.takeForRollback(c.Job(name), r); err != nil {
+			return job.Receipt{}, err
+		}
+		return c.Rollback(name, r)
+	})
 }
 
 // Promote continues a canary or blue-green update.

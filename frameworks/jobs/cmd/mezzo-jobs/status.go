@@ -57,6 +57,7 @@ func (a *app) printStatus(s api.Status) {
 	for _, note := range s.Templates {
 		say("Templates: %s", note)
 	}
+	printRoutes(s)
 	for _, c := range s.Certificates {
 		say("Certificate for %s: %s", c.Host, describeCertificate(c, time.Now()))
 	}
@@ -88,6 +89,16 @@ func (a *app) printStatus(s api.Status) {
 		}
 		return []any{i.ID, i.Index, i.Version, stateOf(i), address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
 	})
+}
+
+func printRoutes(s api.Status) {
+	for _, r := range s.Routes {
+		if r.Problem != "" {
+			say("Route %s isn't served: %s", r.URL, r.Problem)
+		} else {
+			say("Route %s leads to port %s of %d of the instances", r.URL, r.Port, r.Instances)
+		}
+	}
 }
 
 func stateOf(i *job.Instance) string {

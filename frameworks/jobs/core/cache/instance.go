@@ -84,7 +84,7 @@ func (c *Cache) DismissNow(i *job.Instance, why string) {
 	switch {
 	case i.Phase == job.Unreachable && !c.volumes.MayWrite(i, c.Jobs[i.Job].VersionOf(i)):
 		c.End(i, job.Lost)
-	case i.Serving() && len(i.Ports) > 0 && !c.Jobs[i.Job].VersionOf(i).Spec.Gang:
+	case i.Serving() && len(i.Ports)+len(c.Jobs[i.Job].TaskOf(i).Routed) > 0 && !c.Jobs[i.Job].VersionOf(i).Spec.Gang:
 		c.Enter(i, job.Draining)
 	default:
 		c.Kill(i)
@@ -149,11 +149,10 @@ func DelayAfter(failures int, r *job.Restart) time.Duration {
 
 // WatchInstances acts on instances whose time is up.
 func (c *Cache) WatchInstances(e *Entry) {
-	s := e.Spec()
-	drain, timeout := s.Update.Drain.Value(), s.Restart.Timeout.Value()
+	timeout := e.Spec().Restart.Timeout.Value()
 	for _, i := range e.Instances {
 		switch c.watchAnchored(e, i); {
-		case i.Phase == job.Draining && c.Due(e, i.Since.Add(drain)) && c.Spend(e):
+		case i.Phase == job.Draining && c.Due(e, e.DrainEnd(i)) && c.Spend(e):
 			c.Kill(i)
 		case i.Phase.Active() && job.OutOfTouch(i):
 			c.watchUnreachable(e, i)

@@ -85,6 +85,9 @@ func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
 	}
 	v.Revision = cmp.Or(v.Revision, v.Number)
 	ro.cache.AddVersion(e, v)
+	if e.Stopped && e.HasHadRoutes() {
+		e.Resumed = ro.Now
+	}
 	e.Stopped, e.Purge = false, false
 	if v.Spec.Type == job.Batch {
 		ro.Begin(e, job.Deployment{}, "")

@@ -1,0 +1,114 @@
+package frontdoor
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// maxServers limits the servers in the backends of one job, so that its entry fits into a part.
+const maxServers = 600
+
+var (
+	notInName = regexp.MustCompile(`[^a-z0-9-]`)
+	base64URL = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+)
+
+// backendPrefix returns what the names of a job's backends begin with. The team and the job are in it for HAProxy's log.
+func backendPrefix(id jobID) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", id.team, id.name))
+	return fmt.Sprintf("%.30s.%.30s.%x", notInName.ReplaceAllString(id.team, "_"), notInName.ReplaceAllString(id.name, "_"), sum[:8])
+}
+
+// addRoutes adds a job's routes, and their backends. Routes that lead to the same servers share one.
+func (e *entry) addRoutes(state *job.State, routes []job.Route) {
+	var backends [][]netip.AddrPort
+	for _, r := range routes {
+		servers := serversOf(state, e.job.name, r)
+		n := slices.IndexFunc(backends, func(other []netip.AddrPort) bool { return slices.Equal(other, servers) })
+		if n < 0 {
+			n = len(backends)
+			backends = append(backends, servers)
+		}
+		plainHTTP := "redirect"
+		if r.TLS == job.TLSNone {
+			plainHTTP = "plain"
+		}
+		// With the slash at the end, /api/ is no prefix of /apix/.
+		e.add("routes.map", fmt.Sprintf("%s/ %s.%d+%s", strings.TrimSuffix(r.String(), "/"), e.key, n, plainHTTP))
+	}
+	for n, servers := range backends {
+		servers = sample(servers, maxServers/len(backends))
+		// Without an answer, nobody knows whether a request was carried out, so only those that change nothing are sent again.
+		e.addBackend(fmt.Sprintf("%s.%d", e.key, n), "http-request disable-l7-retry unless METH_GET", servers)
+		e.addBackend(fmt.Sprintf("%s.%d-grpc", e.key, n), "retry-on conn-failure\ntimeout server 1h\ndefault-server proto h2", servers)
+	}
+}
+
+func (e *entry) addBackend(name, settings string, servers []netip.AddrPort) {
+	e.add("backends.cfg", "backend "+name+"\n"+settings)
+	for _, s := range servers {
+		e.add("backends.cfg", fmt.Sprintf("server %s %[1]s", s))
+	}
+}
+
+// addChallenges has the doors answer ACME's challenges for the hosts that need it.
+func (e *entry) addChallenges(routes []job.Route, thumbprint string) {
+	hosts := map[string]bool{}
+	for _, r := range routes {
+		if r.TLS == job.TLSACME && base64URL.MatchString(thumbprint) {
+			hosts[r.Host] = true
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(hosts)) {
+		e.add("challenges.map", host+" "+thumbprint)
+	}
+}
+
+// serversOf returns the sorted addresses that a job's route leads to. A canary counts like any other instance.
+func serversOf(state *job.State, name string, r job.Route) (servers []netip.AddrPort) {
+	j, versions := state.Job(name), map[int]*job.Version{}
+	for _, v := range j.Versions {
+		versions[v.Revision] = v
+	}
+	for i := range state.InstancesFrom(name, 0) {
+		// An executor can report anything as its address.
+		address, err := netip.ParseAddr(i.IP)
+		if err != nil || !address.Is4() || !address.IsGlobalUnicast() || !i.Serving() {
+			continue
+		}
+		if port := portOf(&versions[i.Revision].Spec, r, i); port != 0 {
+			servers = append(servers, netip.AddrPortFrom(address, port))
+		}
+	}
+	slices.SortFunc(servers, netip.AddrPort.Compare)
+	return slices.Compact(servers)
+}
+
+// portOf returns where an instance of a spec takes a route's requests, or 0. During an update, old instances may have another port for it.
+func portOf(s *job.Spec, r job.Route, i *job.Instance) uint16 {
+	if n := slices.IndexFunc(s.Routes, r.Same); n >= 0 {
+		r = s.Routes[n]
+	}
+	if !slices.Contains(s.Task.Routed, r.Port) { // the network wouldn't let the door in
+		return 0
+	}
+	return s.Task.RoutedPort(r.Port, i)
+}
+
+// sample returns at most some of the servers. It chooses by a hash, so that they are on many machines, and change little.
+func sample(servers []netip.AddrPort, most int) []netip.AddrPort {
+	if len(servers) <= most {
+		return servers
+	}
+	rank := func(s netip.AddrPort) int { return int(crc32.ChecksumIEEE(s.Addr().AsSlice()) >> 1) }
+	slices.SortStableFunc(servers, func(a, b netip.AddrPort) int { return rank(a) - rank(b) })
+	return servers[:most]
+}

@@ -1,0 +1,71 @@
+package frontdoor
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// door is a running instance of a front door.
+type door struct {
+	job      *job.Job
+	instance *job.Instance
+}
+
+// doorsOf returns the running doors of all teams, and whether there is any job that should have some.
+func doorsOf(states map[string]*job.State) (running []door, installed bool) {
+	for _, state := range states {
+		for _, j := range state.Jobs() {
+			isDoor := j.Spec().Task.FrontDoor != nil
+			installed = installed || isDoor && !j.Stopped
+			if !isDoor && len(j.Renderings) == 0 {
+				continue
+			}
+			for i := range state.InstancesFrom(j.Name, 0) {
+				if i.Phase == job.Running && j.TaskOf(i).FrontDoor != nil {
+					running = append(running, door{j, i})
+				}
+			}
+		}
+	}
+	return running, installed
+}
+
+// Targets returns the addresses that the running doors send requests to. It reports false while a door lacks the latest files, because
+// its older ones aren't stored.
+func Targets(states map[string]*job.State) (addresses map[string]bool, known bool) {
+	addresses, read := map[string]bool{}, map[*job.Rendering]bool{}
+	doors, _ := doorsOf(states)
+	for _, d := range doors {
+		r := d.job.Rendering(d.instance.Revision)
+		if r == nil { // the job is being stopped
+			continue
+		}
+		if d.instance.Templated.Delivered < r.Generation {
+			if files, _ := r.Deliverable(d.job.TaskOf(d.instance).Templates(), d.instance.Templated); len(files) > 0 {
+				return nil, false
+			}
+		}
+		if !read[r] {
+			read[r] = true
+			addTargets(addresses, r)
+		}
+	}
+	return addresses, true
+}
+
+func addTargets(addresses map[string]bool, r *job.Rendering) {
+	for _, f := range r.Files {
+		for line := range strings.Lines(f.Content) {
+			rest, isServer := strings.CutPrefix(line, " server ")
+			if !isServer {
+				continue
+			}
+			name, _, _ := strings.Cut(rest, " ")
+			if server, err := netip.ParseAddrPort(name); err == nil {
+				addresses[server.Addr().String()] = true
+			}
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package frontdoor
+
+import (
+	"cmp"
+	"hash/crc32"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// A running container can get new contents for its files, but no new files, and HAProxy needs a file for each certificate. So a door has a
+// fixed number of parts, which run.sh unpacks. An entry stays in the same part, so a change usually sends only that part to the doors.
+
+// entry has the lines that a job or a certificate adds to HAProxy's files. It needs nothing from other entries.
+type entry struct {
+	team string
+	// key is unique, and chooses the entry's part.
+	key string
+	// An entry is either a job's, or has the certificate of some hosts.
+	job       jobID
+	certifies []string
+
+	file string // that of the last line
+	text strings.Builder
+}
+
+// add appends lines to a file. They begin with a space in the part, so none can be taken for the name of a file.
+func (e *entry) add(file, lines string) {
+	if file != e.file {
+		e.file = file
+		e.text.WriteString("@" + file + "\n")
+	}
+	for line := range strings.Lines(lines) {
+		e.text.WriteString(" " + strings.TrimSuffix(line, "\n") + "\n")
+	}
+}
+
+// pack returns the parts, and the entries that there is no room for. The teams that need the least come first, so a team that fills the
+// doors loses only its own routes.
+func pack(entries []*entry) (parts []string, left []*entry) {
+	sizes := map[string]int{}
+	for _, e := range entries {
+		sizes[e.team] += e.text.Len()
+	}
+	slices.SortFunc(entries, func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(sizes[a.team], sizes[b.team]), cmp.Compare(a.team, b.team), cmp.Compare(a.key, b.key))
+	})
+	var members [job.DoorParts][]*entry
+	var used [job.DoorParts]int
+	for _, e := range entries {
+		n := e.findPart(used[:])
+		if n < 0 {
+			left = append(left, e)
+			continue
+		}
+		members[n] = append(members[n], e)
+		used[n] += e.text.Len()
+	}
+	for _, all := range members {
+		parts = append(parts, join(all))
+	}
+	return parts, left
+}
+
+// findPart returns the entry's own part, or else the next one with room, or -1.
+func (e *entry) findPart(used []int) int {
+	own := int(crc32.ChecksumIEEE([]byte(e.key)) % job.DoorParts)
+	for offset := range len(used) {
+		if n := (own + offset) % len(used); used[n]+e.text.Len() <= job.MaxDoorPart {
+			return n
+		}
+	}
+	return -1
+}
+
+// join sorts by key, so that a part stays the same when the order of the teams changes.
+func join(entries []*entry) string {
+	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.key, b.key) })
+	var part strings.Builder
+	for _, e := range entries {
+		part.WriteString(e.text.String())
+	}
+	return part.String()
+}

@@ -1,0 +1,105 @@
+#!/bin/sh
+# Runs HAProxy with the files that the job scheduler keeps in this folder. At SIGHUP, a new HAProxy takes over the listening sockets, and
+# the old one finishes its connections.
+set -u
+umask 077
+PATH=$PATH:/usr/local/sbin:/usr/sbin
+haproxy=${HAPROXY:-haproxy}
+folder=$(dirname "$0")
+# Each old HAProxy stays in memory while it has a connection, so only this many are kept.
+most_old=50
+
+state=changed
+trap '[ $state = stopping ] || state=changed' HUP
+trap 'state=stopping' TERM INT USR1
+
+if ! command -v "$haproxy" >/dev/null; then
+	echo "$haproxy not found: install the package haproxy on this machine, or give the front door an image" >&2
+	exit 127
+fi
+# Private keys must not reach a disk.
+FRONT_DOOR=$(mktemp -d /dev/shm/front-door.XXXXXX) || exit 1
+export FRONT_DOOR
+files=$FRONT_DOOR/files
+current=
+old=
+
+# In the parts, a line @NAME chooses a file, and the other lines are added to that file without their first character.
+unpack() {
+	mkdir "$files" && cp "$folder/haproxy.cfg" "$files" || return
+	touch "$files/backends.cfg" "$files/routes.map" "$files/certificates.list" "$files/challenges.map"
+	awk -v folder="$files" '
+		/^@/ { if (file != "") close(file); file = folder "/" substr($0, 2); next }
+		{ print substr($0, 2) >> file }' "$folder"/part-*
+}
+
+# launch returns when the new HAProxy listens, or has failed. HAProxy logs to descriptor 3, because a daemon closes its standard output.
+launch() (
+	cd "$files" || exit
+	cut -d ' ' -f 2 certificates.list >certified.list
+	# shellcheck disable=SC2086 # without an earlier HAProxy, there must be no word
+	exec "$haproxy" -D -p "$FRONT_DOOR/pid" -f haproxy.cfg -f backends.cfg ${current:+-x $FRONT_DOOR/admin -sf $current} 3>&1 2>"$FRONT_DOOR/errors"
+)
+
+# drop_certificate leaves out the certificate that HAProxy has refused, so that it doesn't hold up the others. It fails if there is none.
+drop_certificate() {
+	refused=$(grep -o 'certificate-[0-9a-f]*\.pem' "$FRONT_DOOR/errors" | head -n 1)
+	[ -n "$refused" ] && hosts=$(grep -F "$refused" "$files/certificates.list") || return
+	cat "$FRONT_DOOR/errors" >&2
+	echo "serving without the certificate that HAProxy has refused: $hosts" >&2
+	grep -vF "$refused" "$files/certificates.list" >"$files/rest"
+	mv "$files/rest" "$files/certificates.list"
+}
+
+reload() {
+	unpack || return
+	until launch; do
+		drop_certificate || { cat "$FRONT_DOOR/errors" >&2 && return 1; }
+	done
+	old="$old $current"
+	current=$(cat "$FRONT_DOOR/pid")
+	echo "HAProxy $current serves $(wc -l <"$files/routes.map") routes"
+}
+
+# running reports whether a process exists, and isn't a zombie.
+running() { read -r _ _ status _ 2>/dev/null <"/proc/$1/stat" && [ "$status" != Z ]; }
+
+prune_old() {
+	set --
+	for pid in $old; do
+		if running "$pid"; then set -- "$@" "$pid"; fi
+	done
+	[ $# -le $most_old ] || kill "$1"
+	old=$*
+}
+
+# A signal interrupts wait, but not a command in the foreground.
+pause() {
+	sleep "$1" &
+	wait $!
+}
+
+while [ $state != stopping ]; do
+	if [ $state = changed ]; then
+		state=serving
+		if ! reload && [ $state = serving ] && [ -n "$current" ]; then
+			echo "HAProxy $current keeps its routes, because the new ones can't be loaded; trying again" >&2
+			state=changed
+			pause 5
+		fi
+		rm -rf "$files"
+	else
+		pause 1
+	fi
+	if [ $state != stopping ] && ! running "${current:-none}"; then
+		echo "HAProxy isn't running" >&2
+		rm -rf "$FRONT_DOOR"
+		exit 1
+	fi
+	prune_old
+done
+
+[ -z "$current" ] || kill -USR1 "$current" 2>/dev/null
+old="$old $current"
+while prune_old && [ -n "$old" ]; do pause 0.1; done
+rm -rf "$FRONT_DOOR"

@@ -1,0 +1,123 @@
+package frontdoor
+
+import (
+	"crypto/sha256"
+	_ "embed"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+var (
+	//go:embed run.sh
+	script string
+	//go:embed haproxy.cfg
+	configurationSource string
+
+	configuration = template.Must(template.New("").Parse(configurationSource))
+)
+
+// Table is what the front doors should serve at one moment. It's never modified.
+type Table struct {
+	// Tag changes when the doors' files do.
+	Tag []byte
+
+	states    map[string]*job.State
+	routes    []Route
+	certified map[string]bool
+	// parts has the contents of the files by their paths, and omitted the jobs that there was no room for.
+	parts   map[string]string
+	omitted map[jobID]bool
+}
+
+type jobID struct{ team, name string }
+
+// New returns the table for the states of all teams, by their names. certificates can be nil.
+func New(states map[string]*job.State, certificates Certificates) *Table {
+	t := &Table{states: states, routes: Routes(states), certified: map[string]bool{}, parts: map[string]string{}, omitted: map[jobID]bool{}}
+	var secure TLS
+	if certificates != nil {
+		secure = certificates(t.routes)
+	}
+	entries := append(t.jobEntries(secure.Thumbprint), t.certificateEntries(secure.Certificates)...)
+	parts, left := pack(entries)
+	for _, e := range left {
+		t.omitted[e.job] = true
+		for _, host := range e.certifies {
+			delete(t.certified, host)
+		}
+	}
+	hash := sha256.New()
+	for n, part := range parts {
+		t.parts[job.DoorPart(n)] = part
+		fmt.Fprintln(hash, len(part), part)
+	}
+	t.Tag = hash.Sum(nil)
+	return t
+}
+
+// File returns the content of a file that job.FrontDoor.Files lists. It contains private keys.
+func (t *Table) File(door *job.FrontDoor, path string) string {
+	switch path {
+	case job.DoorScript:
+		return script
+	case job.DoorConfiguration:
+		var text strings.Builder
+		settings := map[string]any{"ListenHTTP": job.DoorHTTP, "ListenHTTPS": job.DoorHTTPS, "PortOfHTTPS": portSuffix(door.HTTPSPort, 443)}
+		_ = configuration.Execute(&text, settings) // the template only prints them
+		return text.String()
+	}
+	return t.parts[path]
+}
+
+// portSuffix returns what follows the host in a URL.
+func portSuffix(port, usual int) string {
+	if port == usual {
+		return ""
+	}
+	return ":" + strconv.Itoa(port)
+}
+
+// jobEntries returns an entry for each job that has routes.
+func (t *Table) jobEntries(thumbprint string) (entries []*entry) {
+	byJob := map[jobID][]job.Route{}
+	for _, r := range t.routes {
+		id := jobID{r.Team, r.Job}
+		byJob[id] = append(byJob[id], r.Route)
+	}
+	for id, routes := range byJob {
+		e := &entry{team: id.team, key: backendPrefix(id), job: id}
+		e.addRoutes(t.states[id.team], routes)
+		e.addChallenges(routes, thumbprint)
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+// certificateEntries returns an entry for each certificate that a route's host has. It counts for the team of the first such route.
+func (t *Table) certificateEntries(certificates map[string][]byte) []*entry {
+	byFile := map[string]*entry{}
+	for _, r := range t.routes {
+		pem := certificates[r.Host]
+		if len(pem) == 0 || t.certified[r.Host] {
+			continue
+		}
+		sum := sha256.Sum256(pem)
+		file := fmt.Sprintf("certificate-%x.pem", sum[:16])
+		if byFile[file] == nil {
+			byFile[file] = &entry{team: r.Team, key: file}
+			byFile[file].add(file, string(pem))
+		}
+		// HAProxy uses the certificate only for this host, whatever other names it has.
+		e := byFile[file]
+		e.add("certificates.list", file+" "+r.Host)
+		e.certifies = append(e.certifies, r.Host)
+		t.certified[r.Host] = true
+	}
+	return slices.Collect(maps.Values(byFile))
+}

@@ -1,0 +1,172 @@
+package scheduler
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// tableLifetime is how long a table is used while the store doesn't change. Certificates can expire meanwhile.
+const tableLifetime = time.Minute
+
+// Doors has what the teams share about routes. Set its fields before the first call. It's then safe for concurrent use.
+type Doors struct {
+	Store *store.Store
+	// Certificates can be nil.
+	Certificates frontdoor.Certificates
+
+	tableMu  sync.Mutex
+	table    *frontdoor.Table
+	built    time.Time
+	outdated <-chan struct{}
+
+	claimsMu sync.Mutex
+	// claims has the routes of the requests that are being stored. Each team has its own core, which can't know those of the others.
+	claims map[*claim][]frontdoor.Route
+}
+
+// current returns the table for what is stored.
+func (d *Doors) current() *frontdoor.Table {
+	d.tableMu.Lock()
+	defer d.tableMu.Unlock()
+	select {
+	case <-d.outdated:
+	default:
+		if d.table != nil && time.Since(d.built) < tableLifetime {
+			return d.table
+		}
+	}
+	_, d.outdated = d.Store.State("") // before the states, so that no change is missed
+	d.table, d.built = frontdoor.New(d.Store.States(), d.Certificates), time.Now()
+	return d.table
+}
+
+// claim keeps other requests from a request's routes, until the store has them.
+type claim struct{ team *Team }
+
+// take returns an error if another job has one of the submission's routes, or is about to.
+func (c *claim) take(s job.Submission) error {
+	d, wanted := c.team.Doors, frontdoor.Claims(c.team.Name, s)
+	if d == nil || len(wanted) == 0 {
+		return nil
+	}
+	d.claimsMu.Lock()
+	defer d.claimsMu.Unlock()
+	pending := slices.Concat(slices.Collect(maps.Values(d.claims))...)
+	if err := frontdoor.Conflict(append(frontdoor.Routes(d.Store.States()), pending...), c.team.Name, s); err != nil {
+		return err
+	}
+	if d.claims == nil {
+		d.claims = map[*claim][]frontdoor.Route{}
+	}
+	d.claims[c] = wanted
+	return nil
+}
+
+func (c *claim) release() {
+	if d := c.team.Doors; d != nil {
+		d.claimsMu.Lock()
+		defer d.claimsMu.Unlock()
+		delete(d.claims, c)
+	}
+}
+
+// takeForRollback takes the routes of the version that a job would go back to. j can be nil.
+func (c *claim) takeForRollback(j *job.Job, r job.Rollback) error {
+	if j == nil || r.Target(j) == nil {
+		return nil // the core says what is missing
+	}
+	return c.take(job.Submission{Jobs: []job.Spec{r.Target(j).Spec}})
+}
+
+// checkRoutes returns an error if another job has one of the submission's routes.
+func (t *Team) checkRoutes(s job.Submission) error {
+	if len(frontdoor.Claims(t.Name, s)) == 0 {
+		return nil
+	}
+	return frontdoor.Conflict(frontdoor.Routes(t.Store.States()), t.Name, s)
+}
+
+// RouteStatus returns how a job's routes are doing.
+func (t *Team) RouteStatus(j *job.Job) []job.RouteStatus {
+	if t.Doors == nil || len(j.Routes()) == 0 {
+		return nil
+	}
+	return t.Doors.current().Status(t.Name, j.Name)
+}
+
+// watchDoors tells the core which of the team's draining instances the front doors no longer send requests to.
+func (s *session) watchDoors(ctx context.Context) error {
+	for {
+		began := time.Now()
+		ids := s.team.unrouted()
+		rest := max(templateRound, renderRest*time.Since(began))
+		if len(ids) > 0 {
+			if _, err := ask(ctx, s.team, func(c *core.Core) (none struct{}, _ error) {
+				c.Unrouted(ids)
+				return none, nil
+			}); err != nil {
+				return err
+			}
+		}
+		if err := backoff.Sleep(ctx, rest); err != nil {
+			return err
+		}
+	}
+}
+
+// unrouted returns the IDs of the instances that wait for the doors to drop them, and that all doors have dropped.
+func (t *Team) unrouted() (ids []string) {
+	var waiting []*job.Instance
+	state := t.State()
+	for _, j := range state.Jobs() {
+		if !j.HasHadRoutes() {
+			continue
+		}
+		for i := range state.InstancesFrom(j.Name, 0) {
+			if i.Phase == job.Draining && i.Unrouted.IsZero() {
+				waiting = append(waiting, i)
+			}
+		}
+	}
+	if len(waiting) == 0 {
+		return nil
+	}
+	targets, known := frontdoor.Targets(t.Store.States())
+	for _, i := range waiting {
+		if known && !targets[i.IP] {
+			ids = append(ids, i.ID)
+		}
+	}
+	return ids
+}
+
+// doorLabels returns the labels that let the front doors in, or that make the task one. Such a task has no other network than cluster.
+func (t task) doorLabels() map[string]string {
+	labels := map[string]string{}
+	var ports []uint16
+	for _, port := range t.Routed {
+		ports = append(ports, t.RoutedPort(port, t.instance))
+	}
+	if len(ports) > 0 {
+		slices.Sort(ports)
+		labels[clusternet.RoutedLabel] = clusternet.FormatRouted(slices.Compact(ports))
+	}
+	if d := t.FrontDoor; d != nil {
+		//nolint:gosec // Normalize has checked the ports
+		labels[clusternet.FrontDoorLabel] = clusternet.FormatFrontDoor([]clusternet.Forward{
+			{MachinePort: uint16(d.HTTPPort), ContainerPort: job.DoorHTTP, Protocol: clusternet.TCP},
+			{MachinePort: uint16(d.HTTPSPort), ContainerPort: job.DoorHTTPS, Protocol: clusternet.TCP},
+		})
+	}
+	return labels
+}
