@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// maxItems limits a label, because every entry on an agent makes all launches there a little slower.
+const maxItems = 1024
+
 // Labels is what a task's labels ask of the network.
 type Labels struct {
 	Exposures []Exposure
@@ -116,6 +119,9 @@ func parsePort(text string) (uint16, error) {
 func parseList[T any](value string, parse func(string) (T, error)) ([]T, error) {
 	if strings.TrimSpace(value) == "" {
 		return nil, nil
+	}
+	if items := strings.Count(value, ",") + 1; items > maxItems {
+		return nil, fmt.Errorf("%d entries are too many; the limit is %d", items, maxItems)
 	}
 	var list []T
 	for item := range strings.SplitSeq(value, ",") {

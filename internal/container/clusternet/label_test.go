@@ -30,6 +30,7 @@ func TestBadLabels(t *testing.T) {
 		{ExposeLabel, "0=a", "isn't a port"},
 		{RoutedLabel, "80,", "isn't a port"},
 		{RoutedLabel, "65536", "isn't a port"},
+		{RoutedLabel, strings.Repeat("80,", maxItems) + "80", "too many"},
 		{FrontDoorLabel, "80", "such as 80:8080"},
 		{FrontDoorLabel, "80:1, 80:2", "listed twice"},
 	} {

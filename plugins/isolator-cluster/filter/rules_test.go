@@ -74,7 +74,9 @@ func TestSourcesAreChecked(t *testing.T) {
 	outside.ip("addr add 10.112.2.9/32 dev lan; route add 10.112.1.0/24 via 192.0.2.1")
 	outside.expectWith(from("10.112.2.9:0"), "udp", "10.112.1.1:80", silent)
 	outside.expectWith(from("192.0.2.100:0"), "udp", "10.112.1.1:80", silent)
-	if arrived() {
+	arrivedAtMachine := a.count("input", "udp dport 90")
+	outside.expectWith(from("10.112.2.9:0"), "udp", "192.0.2.1:90", silent)
+	if arrived() || arrivedAtMachine() {
 		t.Error("a packet with a false source, or from the wire, has arrived")
 	}
 }
@@ -141,6 +143,7 @@ func TestSegmentsFitTheTunnel(t *testing.T) {
 func TestForwardedPortsAreForPeople(t *testing.T) {
 	a, b, outside := newMachines(t)
 	a.start("db", "10.112.1.1", nil, both(31000, 80)...)
+	a.run("", "sysctl", "-qw", "net.ipv4.conf.all.rp_filter=1") // as on Red Hat's systems
 	outside.expectBoth("192.0.2.1:31000", "db 192.0.2.100:")
 	outside.expectWith(from("192.0.2.100:62000"), "udp", "192.0.2.1:31000", "db")
 	a.expectBoth("192.0.2.1:31000", "db 192.0.2.1:")
