@@ -63,16 +63,18 @@ func kernelKnowsCgroups() bool {
 }
 
 // TaskCgroups returns the cgroups that a task on the agent's own network must join, so that the rules know it as a task.
-// With cgroups of version 2 there are none, because isolator-cgroups puts every task below Config.TaskCgroup.
+// With cgroups of version 2 there are none, because isolator-cgroups puts every task below TaskCgroup. It needs no open Filter.
+func (c Config) TaskCgroups() []string {
+	if tasks, _ := findCgroup(c.TaskCgroup); strings.HasPrefix(tasks.folder, hybridMount+"/") { // newLayout warns of errors
+		return []string{tasks.folder}
+	}
+	return nil
+}
+
+// TaskCgroups is like that of Config, and also makes sure that the rules name the cgroup.
 func (f *Filter) TaskCgroups() ([]string, error) {
 	tasks, _ := findCgroup(f.config.TaskCgroup) // newLayout has warned
-	if err := f.followCgroup(tasks); err != nil {
-		return nil, err
-	}
-	if strings.HasPrefix(tasks.folder, hybridMount+"/") {
-		return []string{tasks.folder}, nil
-	}
-	return nil, nil
+	return f.config.TaskCgroups(), f.followCgroup(tasks)
 }
 
 // followCgroup replaces the rules if somebody has removed the cgroup, because the new one has another ID.

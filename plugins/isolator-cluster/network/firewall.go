@@ -85,11 +85,12 @@ func (f *firewall) remove(address netip.Addr) error {
 
 // taskCgroups returns the cgroups by which the filter knows a task on the agent's own network.
 func (f *firewall) taskCgroups() ([]string, error) {
-	open := f.opened()
-	if open == nil {
-		return nil, nil
+	if open := f.opened(); open != nil {
+		return open.TaskCgroups()
 	}
-	return open.TaskCgroups()
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.config.TaskCgroups(), nil // a task that starts before the first lease must be known later
 }
 
 // problemsInterval is how often the machine is checked for other firewalls that block the network.
