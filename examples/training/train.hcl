@@ -7,7 +7,7 @@ variable "launcher" {
 variable "networks" {
   description = "With [], the workers use the agents' network, where every task can reach them"
   type        = list(string)
-  default     = ["training"]
+  default     = ["cluster"]
 }
 
 variable "checkpoint" {

@@ -35,6 +35,7 @@ const masterConfig = `master {
   insecure     = true
 }
 plugin "allocator" "drf" {}
+plugin "hook" "cluster" {}
 `
 
 const jobsConfig = `data_dir = "/var/lib/mezzo/jobs"
@@ -53,6 +54,7 @@ const agentConfig = `agent {
   insecure  = true
 }
 plugin "isolator" "cgroups" {}
+plugin "isolator" "cluster" {}
 plugin "isolator" "cni" {}
 `
 

@@ -25,7 +25,6 @@ const train = "mezzo job run examples/training/train.hcl"
 func TestTraining(t *testing.T) {
 	t.Parallel()
 	s := startSite(t)
-	s.follow(t, "Give the team a network")
 	t.Run("tutorial", s.tutorial)
 	for name, flags := range map[string]string{
 		"python":                          "--set launcher=python",
@@ -47,7 +46,7 @@ func (s *site) tutorial(t *testing.T) {
 	s.reset(t)
 	s.follow(t, "Start the training")
 	first := s.gang(t, s.status(t).Instances)
-	s.checkNobodyGetsIn(t, first[0])
+	s.checkNobodyGetsIn(t, first[0], first[1])
 
 	s.follow(t, "Kill a worker")
 	second, resumed := s.awaitResumed(t, first)
@@ -72,19 +71,21 @@ func (s *site) tutorial(t *testing.T) {
 	checkLossFell(t, s.log(t, first[0]), s.log(t, s.gang(t, s.status(t).Ended)[0]))
 }
 
-// checkNobodyGetsIn tries a worker's port from each network on both agents, and sends packets to the ends of the tunnel from the bridge.
-func (s *site) checkNobodyGetsIn(t *testing.T, worker *job.Instance) {
+// checkNobodyGetsIn tries a worker's port from the team's other worker, and as another principal from each network on both agents.
+func (s *site) checkNobodyGetsIn(t *testing.T, worker, peer *job.Instance) {
 	t.Helper()
+	try := `timeout 20 bash -c ": </dev/tcp/` + worker.IP + `/29500" && echo open || echo closed`
+	if out := s.run(t, "master1", "mezzo exec "+peer.ID+" -- sh -c '"+try+"'"); strings.TrimSpace(out) != "open" {
+		t.Errorf("for the other worker, the port is %s", out)
+	}
+	secret := cluster.Write(t, s.dir, "secret", "the master checks no secrets")
 	for _, agent := range machines[1:] {
-		run := "mezzo run --user nobody --constraint hostname=" + agent
-		for flags, want := range map[string]string{" --network training": "open", " --network bridge": "closed", "": "closed"} {
-			out := s.run(t, "master1", run+flags+` -- 'timeout 20 bash -c ": </dev/tcp/`+worker.IP+`/29500" && echo open || echo closed'`)
-			if strings.TrimSpace(out) != want {
+		run := "mezzo run --principal other --secret-file " + secret + " --user nobody --constraint hostname=" + agent
+		for _, flags := range []string{" --network cluster", " --network bridge", ""} {
+			if out := s.run(t, "master1", run+flags+" -- '"+try+"'"); strings.TrimSpace(out) != "closed" {
 				t.Errorf("for %s%s, the worker's port is %s", run, flags, out)
 			}
 		}
-		s.run(t, "master1", run+` --network bridge -- 'bash -c "echo >/dev/udp/10.0.0.2/4790; echo >/dev/udp/10.0.0.3/4790"'`)
-		s.await(t, agent, `iptables-save -c -t raw | grep '^\[2:.*DROP'`, "DROP")
 	}
 }
 
@@ -95,12 +96,12 @@ func (s *site) follow(t *testing.T, heading string) {
 	must(t, err)
 	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	steps := regexp.MustCompile("(?s)(?:`(agent.)`:\n\n)?```sh\n(.*?)```\n(?:\n```text\n(.*?)```)?").FindAllStringSubmatch(section, -1)
+	steps := regexp.MustCompile("(?s)```sh\n(.*?)```\n(?:\n```text\n(.*?)```)?").FindAllStringSubmatch(section, -1)
 	if len(steps) == 0 {
 		t.Fatalf("the tutorial has no commands below %q", heading)
 	}
 	for _, step := range steps {
-		machine, script, want := cmp.Or(step[1], "master1"), step[2], step[3]
+		machine, script, want := "master1", step[1], step[2]
 		if strings.HasPrefix(script, "mezzo logs") {
 			s.await(t, machine, script, want)
 		} else {
