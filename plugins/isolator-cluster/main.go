@@ -4,9 +4,12 @@
 //
 // The network outlives the plugin. When its agent has stopped for good, `isolator-cluster remove DATA_DIR` removes the network from the
 // machine. DATA_DIR is the plugin's folder in the agent's work_dir.
+//
+// `isolator-cluster probe [WIREGUARD_GO]` prints in JSON what the machine lacks for the network, for `mezzo cluster` and `mezzo doctor`.
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 
@@ -21,8 +24,20 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == "remove" {
 		os.Exit(remove(os.Args[2:]))
 	}
+	if len(os.Args) > 1 && os.Args[1] == "probe" {
+		os.Exit(probe(os.Args[2:]))
+	}
 	serve.Isolator("cluster", version, network.New,
 		serve.Doc("Connects containers to the network cluster: one encrypted network across all agents, in which teams are kept apart."))
+}
+
+// probe runs the command of that name, and returns its exit status.
+func probe(args []string) int {
+	wireguardGo := append(args, "")[0]
+	if err := json.NewEncoder(os.Stdout).Encode(network.Probe(wireguardGo)); err != nil {
+		return 1
+	}
+	return 0
 }
 
 // remove runs the command of that name, and returns its exit status.

@@ -38,10 +38,7 @@ func runLocal(t *testing.T, without []string, script string, want ...string) str
 	t.Helper()
 	bin := t.TempDir()
 	programs := strings.Fields("mezzo mezzod mezzo-init mezzo-fetch mezzo-jobs allocator-drf authorizer-opa isolator-linux isolator-cgroups isolator-cni volume-local")
-	network, _ := filepath.Glob(filepath.Join(cluster.Suite.Bin, "*-cluster")) // the pattern is valid
-	for _, path := range network {
-		programs = append(programs, filepath.Base(path))
-	}
+	programs = append(programs, "hook-cluster", "isolator-cluster")
 	for _, name := range slices.DeleteFunc(programs, func(name string) bool { return slices.Contains(without, name) }) {
 		from := filepath.Join(cluster.Suite.Bin, name)
 		if os.Link(from, filepath.Join(bin, name)) == nil {
@@ -119,7 +116,7 @@ func TestBuiltInClusterWithSeveralMasters(t *testing.T) {
 }
 
 func TestBuiltInClusterLeavesOutWhatIsMissing(t *testing.T) {
-	runLocal(t, []string{"mezzo-jobs", "authorizer-opa", "volume-local"}, `
+	runLocal(t, []string{"mezzo-jobs", "authorizer-opa", "volume-local", "hook-cluster"}, `
 		for dir in /opt/cni /usr/lib/cni; do [ ! -d $dir ] || mount -t tmpfs tmpfs $dir; done
 		start mezzo local
 		try
@@ -128,6 +125,7 @@ func TestBuiltInClusterLeavesOutWhatIsMissing(t *testing.T) {
 		rm /run/bin/allocator-drf
 		mezzo local || echo "status $?"`,
 		`^hello$`, `leaving out policies: there is no program authorizer-opa in /run/bin$`, `leaving out volumes: `,
-		`leaving out the job scheduler: `, `leaving out the bridge: the CNI plugin bridge `, `lacks CAP_SYS_ADMIN`, `launcher += "posix"`,
+		`leaving out the job scheduler: `, `leaving out the network "cluster": there is no program hook-cluster`,
+		`leaving out the bridge: the CNI plugin bridge `, `lacks CAP_SYS_ADMIN`, `launcher += "posix"`,
 		`no program allocator-drf.*\nstatus 1`)
 }

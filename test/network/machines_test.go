@@ -8,10 +8,16 @@ import (
 )
 
 // teamsPrelude adds to setupPrelude what tests need that use a cluster, rather than set one up. The script itself is a client outside the
-// cluster, at 10.7.0.254, which is also the machines' default route.
+// cluster, at 10.7.0.254, which is also the machines' default route. Their DNS server, at 10.7.0.253, knows no names.
 const teamsPrelude = `
 ip address add 10.7.0.254/24 dev lan
+ip address add 10.7.0.253/24 dev lan
+dnsmasq --conf-file=/dev/null --pid-file --user=root --no-resolv --no-hosts --address='/#/' --bind-interfaces --listen-address=10.7.0.253
+echo 'nameserver 10.7.0.253' >resolv.conf
+mount --bind resolv.conf /etc/resolv.conf
 power_on() { boot $1; on $1 ip route add default via 10.7.0.254; }
+# power_off N ends all processes of a machine at once, and with them its interfaces and firewall rules.
+power_off() { ip link del to$1; kill -KILL ${first[$1]}; wait ${command[$1]} || true; unset first[$1]; }
 
 # cluster N FLAGS sets up N machines. m1 is the master, and gets the flags. The agents find their images in the folder shared.
 cluster() {

@@ -20,6 +20,8 @@ boot() {
 		mount --bind /mnt/tmp/disk$1 /var/lib
 		mkdir -p -m 700 /var/lib/home
 		echo m$1 >/proc/sys/kernel/hostname
+		cat /proc/sys/kernel/random/uuid >/run/boot_id
+		mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 		touch /mnt/tmp/up$1
 		sleep infinity & wait" &
 	until [ -e up$1 ]; do sleep 0.05; done

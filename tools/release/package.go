@@ -21,7 +21,7 @@ func (r *release) describe() *nfpm.Info {
 		Description: description, Homepage: homepage, License: license, Maintainer: "The Mezzo authors",
 	}
 	info.Depends = []string{"systemd"}
-	info.Recommends = []string{"ca-certificates"}
+	info.Recommends = []string{"ca-certificates", "wireguard-go"} // the second is for kernels without WireGuard
 	info.Suggests = []string{"containernetworking-plugins"}
 	info.Scripts = nfpm.Scripts{
 		PostInstall: filepath.Join(r.scripts, "after-install"),

@@ -15,7 +15,8 @@ import (
 )
 
 const clusterInitHelp = `Creates a cluster, with a master, a job scheduler and an agent on this machine. The cluster has TLS, logins, the shipped
-policies and the team "default". The command signs you in as its administrator, "admin", and prints the line that adds more machines.
+policies, the team "default", and the network "cluster", which connects the containers of all machines. The command signs you in as
+its administrator, "admin", and prints the line that adds more machines.
 
 ` + setUpHelp
 
@@ -85,6 +86,8 @@ func newClusterInit(o *cli.Options) *cobra.Command {
 		Example: "  mezzo cluster init --address 10.0.0.1\n  mezzo cluster init --dir /srv/mezzo --foreground",
 	}
 	flags := addSetUpFlags(cmd, fmt.Sprint(machine.DefaultPort))
+	cmd.Flags().StringVar(&flags.NetworkRange, "network-range", "",
+		"`RANGE` of addresses for containers, such as 10.64.0.0/12, or \"none\" for a cluster without the network (default: chosen and printed)")
 	name := cmd.Flags().String("name", "", "`NAME` of the cluster among your saved logins (default: the address)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := savedlogin.CheckName(*name); err != nil && *name != "" {

@@ -19,10 +19,10 @@ func newDoctor(o *cli.Options) *cobra.Command {
 		Long: `Checks this machine with a configuration file or folder (default: /etc/mezzo/agent.hcl), and prints what is wrong and the
 command that fixes it. It changes nothing. Run it as root; the daemon may be running or not.
 
-For an agent, it checks the configuration, work_dir, the kernel, cgroups, sysctls, overlayfs, CNI plugins, the GPU driver and its device files,
-the clock, and the connections to the masters and to the registries that the configuration names. For a master, it checks the
-configuration, data_dir and the clock. For the job scheduler, it checks the configuration, the files that it names, and the clock.
-It exits with 1 if it finds an error, and with 0 if it finds only warnings.`,
+For an agent, it checks the configuration, work_dir, the kernel, cgroups, sysctls, overlayfs, what the network "cluster" needs, CNI plugins,
+the GPU driver and its device files, the clock, and the connections to the masters and to the registries that the configuration names.
+For a master, it checks the configuration, data_dir and the clock. For the job scheduler, it checks the configuration, the files
+that it names, and the clock. It exits with 1 if it finds an error, and with 0 if it finds only warnings.`,
 		Example: "  mezzo doctor\n  mezzo doctor /etc/mezzo/master.hcl\n  mezzo doctor --registry registry.example.com -o json",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			file := append(a, "/etc/mezzo/agent.hcl")[0]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/builtin"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
@@ -17,10 +18,10 @@ import (
 
 const localHelp = `Runs a master and an agent in one process. Plugins need no checksums.
 
-Without a file, it uses a built-in configuration, with the shipped policies, the job scheduler and the network "bridge". It
-leaves out what can't run here, and says so: containers need root on Linux, and the bridge needs CNI plugins. The data is in
-/var/lib/mezzo-local for root, and in ~/.local/state/mezzo-local for other users. You can edit the folders policies and
-networks there; delete one to get the shipped files again.
+Without a file, it uses a built-in configuration, with the shipped policies, the job scheduler and the networks "cluster" and
+"bridge". It leaves out what can't run here, and says so: containers need root on Linux, the network "cluster" needs a kernel
+with nftables, and the bridge needs CNI plugins. The data is in /var/lib/mezzo-local for root, and in ~/.local/state/mezzo-local
+for other users. You can edit the folders policies and networks there; delete one to get the shipped files again.
 
 A file needs a master block and an agent block. Then only those two run.
 
@@ -51,9 +52,17 @@ func newLocal(*cli.Options) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return masters.run(cmd.Context(), o)
+		return runLocal(cmd.Context(), masters, o)
 	}
 	return cmd
+}
+
+// runLocal runs the daemons. Once they have ended the tasks, it removes what the network has left on the machine.
+func runLocal(ctx context.Context, masters *localMasters, o daemon.Options) error {
+	if err := masters.run(ctx, o); err != nil || masters.member > 0 {
+		return err
+	}
+	return network.Remove(context.WithoutCancel(ctx), o.Settings.Agent.PluginDir, o.Settings.Agent.WorkDir)
 }
 
 func runBuiltIn(cmd *cobra.Command, masters *localMasters, data string, printConfig bool) error {
@@ -65,14 +74,14 @@ func runBuiltIn(cmd *cobra.Command, masters *localMasters, data string, printCon
 		return err
 	}
 	if printConfig {
-		text, err := c.Config()
+		text, err := c.Config(cmd.Context())
 		if err == nil {
 			_, err = cmd.OutOrStdout().Write(text)
 		}
 		return err
 	}
 	if masters.member == 0 {
-		if err := c.Write(); err != nil {
+		if err := c.Write(cmd.Context()); err != nil {
 			return err
 		}
 	}
@@ -91,7 +100,7 @@ func runBuiltIn(cmd *cobra.Command, masters *localMasters, data string, printCon
 	for _, m := range all {
 		addresses = append(addresses, m.Listen)
 	}
-	return c.Run(cmd.Context(), addresses, func(ctx context.Context) error { return masters.run(ctx, o) })
+	return c.Run(cmd.Context(), addresses, func(ctx context.Context) error { return runLocal(ctx, masters, o) })
 }
 
 func loadLocal(cmd *cobra.Command, path, data string) (daemon.Options, error) {

@@ -49,6 +49,7 @@ func newStatus(o *cli.Options) *cobra.Command {
 		Use: "status", Short: "Summarize the cluster and its problems", GroupID: "work", Args: cli.Args(cobra.NoArgs),
 		Long: `Shows what is wrong, how many agents, frameworks and tasks there are, and how much of the resources is allocated.
 Tasks that have ended are counted since the leader was elected. It asks each agent about its plugins, through the master.
+Administrators also see the problems of the network "cluster", such as a blocked UDP port or a range that is used up.
 
 It also shows each daemon's version, and the revisions of its policies, teams and logins. Differences between them are problems, except
 for other versions and for agents with their own logins, which are warnings. Only administrators see the job schedulers. It's a problem if the
@@ -95,6 +96,9 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	if err := s.readAgents(ctx, c); err != nil {
+		return err
+	}
+	if err := s.readNetwork(ctx, c); err != nil {
 		return err
 	}
 	return s.readRevisions(ctx, c)

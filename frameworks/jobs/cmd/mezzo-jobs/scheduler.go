@@ -27,11 +27,11 @@ It becomes the only member, and the latest changes may be lost. Start the others
 data_dir: they join by themselves.`
 
 func (a *app) newScheduler() *cobra.Command {
-	var data string
+	var data, network string
 	var untilEOF bool
 	c := command("scheduler [CONFIG]", "Run the job scheduler", "mezzo job scheduler /etc/mezzo/jobs.hcl\nmezzo job scheduler --data data/jobs    # to try it out, without a configuration",
 		func(ctx context.Context, args []string) error {
-			config, err := a.configuration(args, data)
+			config, err := a.configuration(args, data, network)
 			if err != nil {
 				return err
 			}
@@ -51,6 +51,7 @@ func (a *app) newScheduler() *cobra.Command {
 			return daemon.Run(ctx, config, log)
 		})
 	c.Flags().StringVar(&data, "data", "", "run without a configuration, and keep the data in this `FOLDER`")
+	c.Flags().StringVar(&network, "default-network", "", "with --data, the `NETWORK` of jobs that have an image and name none, such as cluster")
 	c.Flags().BoolVar(&untilEOF, "until-eof", false, "stop when the input is closed, so that the scheduler ends with `mezzo local`")
 	c.Flags().Lookup("until-eof").Hidden = true
 	recovery := command("recover CONFIG", "Continue after most schedulers are lost", "mezzo job scheduler recover /etc/mezzo/jobs.hcl",
@@ -78,9 +79,12 @@ func (a *app) newScheduler() *cobra.Command {
 
 func newLogger(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, nil)) }
 
-func (a *app) configuration(args []string, data string) (*daemon.Config, error) {
+func (a *app) configuration(args []string, data, network string) (*daemon.Config, error) {
 	if (len(args) == 0) == (data == "") {
 		return nil, errors.New("pass either a configuration file or --data FOLDER")
+	}
+	if data == "" && network != "" {
+		return nil, errors.New("--default-network needs --data; in a configuration file, set default_network")
 	}
 	if data == "" {
 		return daemon.Load(args[0])
@@ -90,6 +94,7 @@ func (a *app) configuration(args []string, data string) (*daemon.Config, error) 
 		team.LocalUser = u.Username // as with `mezzo run`: an agent that isn't root can't switch users
 	}
 	c := &daemon.Config{DataDir: data, Masters: a.login.Masters, CAFile: a.login.CAFile, Listen: a.schedulers, DNSListen: "127.0.0.1:5057", Teams: []daemon.Team{team}}
+	c.DefaultNetwork = network
 	return c, c.Normalize()
 }
 

@@ -4,6 +4,7 @@ package builtin
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -53,6 +54,8 @@ type Cluster struct {
 	programs     string
 	out          io.Writer
 	bridge, jobs bool
+	// networkRange is empty if the cluster lacks the network cluster.
+	networkRange string
 }
 
 // New returns the cluster whose state is in dir, or in this user's default folder if dir is empty. It prints its messages to out.
@@ -88,11 +91,11 @@ func defaultDir() (string, error) {
 func (c *Cluster) Path() string { return filepath.Join(c.Dir, "builtin.hcl") }
 
 // Write checks that the master's address is free, and writes the configuration.
-func (c *Cluster) Write() error {
+func (c *Cluster) Write(ctx context.Context) error {
 	if err := checkAddress(); err != nil {
 		return err
 	}
-	text, err := c.Config()
+	text, err := c.Config(ctx)
 	if err != nil {
 		return err
 	}
@@ -100,7 +103,7 @@ func (c *Cluster) Write() error {
 }
 
 // Config returns the configuration, and creates the folders that it names. It prints a line for each part that it leaves out.
-func (c *Cluster) Config() ([]byte, error) {
+func (c *Cluster) Config(ctx context.Context) ([]byte, error) {
 	for _, name := range []string{"allocator-drf", "mezzo-init", "mezzo-fetch"} {
 		if why := c.lacks(name); why != "" {
 			return nil, errors.New(why + "; all of Mezzo's programs must be in one folder")
@@ -122,8 +125,11 @@ func (c *Cluster) Config() ([]byte, error) {
 	if diags.HasErrors() {
 		return nil, diags
 	}
-	c.fit(file.Body())
+	c.fit(ctx, file.Body())
 	text = append(bytes.TrimSpace(file.Bytes()), '\n')
+	if c.networkRange != "" {
+		text = fmt.Appendf(text, networkBlocks, c.networkRange)
+	}
 	if c.bridge {
 		text = fmt.Appendf(text, bridgeBlock, hclwrite.TokensForValue(c.path("networks")).Bytes())
 	}
@@ -131,7 +137,7 @@ func (c *Cluster) Config() ([]byte, error) {
 }
 
 // fit sets the paths, and removes what can't run here.
-func (c *Cluster) fit(body *hclwrite.Body) {
+func (c *Cluster) fit(ctx context.Context, body *hclwrite.Body) {
 	master, agent := body.FirstMatchingBlock("master", nil).Body(), body.FirstMatchingBlock("agent", nil).Body()
 	master.SetAttributeValue("data_dir", c.path("master"))
 	agent.SetAttributeValue("work_dir", c.path("agent"))
@@ -143,7 +149,7 @@ func (c *Cluster) fit(body *hclwrite.Body) {
 		body.RemoveBlock(opa)
 	}
 
-	containers := c.has("containers, limits, images, volumes and the bridge", c.noContainers())
+	containers := c.has("containers, limits, images, volumes and networks", c.noContainers())
 	if !containers && runtime.GOOS != "windows" {
 		agent.SetAttributeValue("launcher", cty.StringVal("posix"))
 	}
@@ -151,6 +157,9 @@ func (c *Cluster) fit(body *hclwrite.Body) {
 		if !containers || !c.has(p[0], c.lacks(p[1]+"-"+p[2])) {
 			body.RemoveBlock(body.FirstMatchingBlock("plugin", p[1:]))
 		}
+	}
+	if containers {
+		c.has(`the network "cluster"`, c.noNetwork(ctx))
 	}
 	c.bridge = containers && c.has("the bridge", c.noBridge())
 	c.jobs = c.has("the job scheduler", c.lacks("mezzo-jobs"))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -95,8 +96,12 @@ func (c *Cluster) schedule(ctx context.Context, master string) {
 		return
 	}
 	defer log.Close()
+	arguments := []string{"job", "scheduler", master, "--data", filepath.Join(c.Dir, "jobs"), "--until-eof"}
+	if c.networkRange != "" {
+		arguments = append(arguments, "--default-network", clusternet.Name)
+	}
 	for {
-		cmd := c.command(ctx, "mezzo-jobs", "job", "scheduler", master, "--data", filepath.Join(c.Dir, "jobs"), "--until-eof")
+		cmd := c.command(ctx, "mezzo-jobs", arguments...)
 		cmd.Stderr = log
 		var input io.Closer
 		if input, err = cmd.StdinPipe(); err == nil {

@@ -69,6 +69,7 @@ func checkMachine(ctx context.Context, file string, s *config.Settings) []Findin
 		named("cgroups", withSettings(isolators["cgroups"], m.checkCgroups)),
 		named("sysctls", m.checkSysctls()),
 		named("overlay", storage),
+		named("network", withSettings(isolators["cluster"], func(c *clusterSettings) []Finding { return m.checkClusterNetwork(ctx, s, c) })),
 		named("cni", withSettings(isolators["cni"], m.checkCNI)),
 		named("gpus", withSettings(isolators["gpu"], m.checkGPUs)),
 		clock)

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclwrite"
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
@@ -121,6 +122,7 @@ func (m *Machine) render(r *record, d daemon) []byte {
 	if d == agent && hasContainers() {
 		text += containerBlocks
 	}
+	text += r.networkPart(d)
 	if !m.canDropRights() {
 		text = strings.NewReplacer("  $PLUGIN_USER\n\n", "", "\n  $PLUGIN_USER\n", "").Replace(text)
 	}
@@ -146,6 +148,7 @@ func (m *Machine) values(r *record) map[string]string {
 	}
 	values := map[string]string{"MASTERS": literal(cty.TupleVal(masters)), "OFFER": offer(r), "PLUGIN_USER": `user = "dynamic"`}
 	for name, text := range map[string]string{
+		"TUNNEL": r.at(tunnelPort), "RANGE": r.NetworkRange,
 		"MASTER": r.at(masterPort), "AGENT": r.at(agentPort), "LINK": r.at(linkPort), "RAFT": r.at(raftPort),
 		"JOBS": r.at(jobsPort), "GROUP": r.at(groupPort),
 		"MASTER_DATA": m.dataDir(master), "AGENT_DATA": m.dataDir(agent), "JOBS_DATA": m.dataDir(scheduler),
@@ -190,18 +193,28 @@ func openToAll(dir string) bool {
 }
 
 // checkPrograms returns an error if a program that the machine needs is missing.
-func (m *Machine) checkPrograms(k Kind) error {
+func (m *Machine) checkPrograms(r *record) error {
 	needed := []string{"mezzod", "mezzo-init", "mezzo-fetch", "authorizer-" + authorizer}
-	if k == MasterKind {
+	if r.Kind == MasterKind {
 		needed = append(needed, "mezzo-jobs", "allocator-drf")
+	}
+	if r.Kind == MasterKind && r.hasNetwork() {
+		needed = append(needed, network.HookProgram)
 	}
 	if hasContainers() {
 		needed = append(needed, "isolator-linux", "isolator-cgroups", "volume-local")
 	}
 	for _, name := range needed {
-		if _, err := exec.LookPath(config.Program(m.programs, name)); err != nil {
-			return fmt.Errorf("there is no program %s in %s; all of Mezzo's programs must be in one folder", name, m.programs)
+		if err := m.checkProgram(name); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (m *Machine) checkProgram(name string) error {
+	if _, err := exec.LookPath(config.Program(m.programs, name)); err != nil {
+		return fmt.Errorf("there is no program %s in %s; all of Mezzo's programs must be in one folder", name, m.programs)
 	}
 	return nil
 }

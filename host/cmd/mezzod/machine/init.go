@@ -45,14 +45,14 @@ type founding struct {
 	InitOptions
 }
 
-func (f founding) plan(_ context.Context, r *record) error {
+func (f founding) plan(ctx context.Context, r *record) error {
 	r.Kind, r.Origin, r.Port = MasterKind, byInit, cmp.Or(r.Port, DefaultPort)
 	f.chooseAddress(r)
 	if err := cmp.Or(checkAddress(r), certificate.Machine(r.hosts()).Check()); err != nil {
 		return err
 	}
 	r.Masters = []string{r.at(masterPort)}
-	return nil
+	return f.foundNetwork(ctx, r)
 }
 
 func (f founding) resume(r *record) error {

@@ -58,7 +58,10 @@ func (j joining) plan(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	if err := checkAddress(r); err != nil || r.Kind != MasterKind {
+	if err := checkAddress(r); err != nil {
+		return err
+	}
+	if err := j.joinNetwork(ctx, r, cluster.Network); err != nil || r.Kind != MasterKind {
 		return err
 	}
 	return checkNewMaster(ctx, r, cluster)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
@@ -203,13 +204,15 @@ func (m *Machine) deregister(ctx context.Context, r *record) error {
 	return removeMaster(ctx, c, r.at(raftPort))
 }
 
-// clear stops the daemons of a machine that has left, and sets its files aside. The record goes last.
+// clear stops the daemons of a machine that has left, removes its network, and sets its files aside. The record goes last.
 func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 	if err := stopAll(ctx, m.services); err != nil {
 		return Departure{}, err
 	}
 	if m.hasTasks() {
 		m.say("Some tasks are still running, because the agent couldn't end them. They end when the machine restarts.")
+	} else if err := network.Remove(ctx, m.programs, m.dataDir(agent)); err != nil {
+		m.say("The network's interfaces and firewall rules stay until the machine restarts: %v.", err)
 	}
 	paths := append(m.dataDirs(), m.keyFile(), m.secretFile())
 	for _, d := range r.Kind.daemons() {

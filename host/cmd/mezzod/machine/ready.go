@@ -104,7 +104,11 @@ func (m *Machine) groupSteps(r *record) []step {
 			return do(ctx, c, r)
 		}
 	}
-	return []step{{"the masters to accept this one", withKey(joinMasters)}, {"the job schedulers to accept this one", withKey(joinSchedulers)}}
+	return []step{
+		{"the masters to accept this one", withKey(joinMasters)},
+		{"the job schedulers to accept this one", withKey(joinSchedulers)},
+		{"the network", withKey(awaitNetwork)},
+	}
 }
 
 func joinMasters(ctx context.Context, c *client.Client, r *record) error {

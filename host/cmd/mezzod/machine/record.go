@@ -67,6 +67,7 @@ const (
 	agentPort  port = 1
 	linkPort   port = 2
 	raftPort   port = 3
+	tunnelPort port = 4
 	jobsPort   port = 5
 	groupPort  port = 6
 )
@@ -83,6 +84,8 @@ type record struct {
 	Masters []string `json:"masters"`
 	// Fingerprint is that of the cluster's CA. It's empty until init has created the CA.
 	Fingerprint string `json:"fingerprint"`
+	// AgentOnNetwork is set if the agent has the network cluster.
+	AgentOnNetwork bool `json:"agent_on_network,omitempty"`
 }
 
 // at returns the host:port of one of the machine's listeners.

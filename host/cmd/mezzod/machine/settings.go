@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 )
@@ -23,6 +24,8 @@ type Settings struct {
 	// Resources and Attributes are the agent's settings of the same names.
 	Resources  string            `json:"resources,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`
+	// NetworkRange has the addresses of the network cluster, or is NoNetwork. A machine that joins takes it from the cluster.
+	NetworkRange string `json:"network_range,omitempty"`
 }
 
 // maxPort is the highest first port that leaves room for the others.
@@ -38,6 +41,11 @@ func (s Settings) Validate() error {
 		return fmt.Errorf("--address must be one IP address or host name, without a port, not %q", s.Address)
 	case ip != nil && ip.IsUnspecified():
 		return fmt.Errorf("--address must be one that other machines can connect to, not %s", s.Address)
+	case s.NetworkRange == "" || s.NetworkRange == NoNetwork:
+		return nil
+	}
+	if _, err := network.ParseRange(s.NetworkRange); err != nil {
+		return fmt.Errorf("--network-range: %w", err)
 	}
 	return nil
 }
@@ -53,6 +61,8 @@ func (s Settings) differsFrom(first Settings) string {
 		return "--resources"
 	case len(s.Attributes) > 0 && !maps.Equal(s.Attributes, first.Attributes):
 		return "--attribute"
+	case s.NetworkRange != "" && s.NetworkRange != first.NetworkRange:
+		return "--network-range"
 	}
 	return ""
 }
@@ -151,6 +161,9 @@ func checkPorts(r *record, daemons []daemon) error {
 	return nil
 }
 
+// errPortInUse continues a sentence that names the port.
+var errPortInUse = errors.New("which is in use: stop the program that has the port (`ss -lntup` names it), or choose other ports with --port")
+
 func checkPort(address string, p port) error {
 	l, err := listener.Listen(address, "a check")
 	if err == nil {
@@ -164,7 +177,7 @@ func checkPort(address string, p port) error {
 	}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return errors.New("which is in use: stop the program that has the port (`ss -lntup` names it), or choose other ports with --port")
+		return errPortInUse
 	case err != nil:
 		return fmt.Errorf("which it can't have: %w", err)
 	}

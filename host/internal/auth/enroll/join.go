@@ -23,6 +23,8 @@ type Joined struct {
 	Masters []string
 	// CA has the cluster's CAs, in PEM.
 	CA []byte
+	// Network is that of join.Cluster.
+	Network []byte
 }
 
 // Try checks the masters, the clocks and the token as Join does, but it writes nothing and takes up no use of the token.
@@ -119,7 +121,7 @@ func joinedTo(c join.Cluster, name string) (Joined, error) {
 	if err != nil {
 		return Joined{}, fmt.Errorf("read the cluster's CA: %w", err)
 	}
-	j := Joined{Name: name, Masters: c.Masters}
+	j := Joined{Name: name, Masters: c.Masters, Network: c.Network}
 	for _, ca := range cas {
 		j.CA = append(j.CA, certificate.Encode(ca.Raw)...)
 	}

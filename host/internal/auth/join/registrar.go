@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
 // The endpoints of a Registrar.
@@ -32,6 +33,8 @@ type Cluster struct {
 	CAs []byte `json:"cas"`
 	// Masters are the addresses of the masters' HTTP APIs.
 	Masters []string `json:"masters"`
+	// Network is the document that describes the network cluster, if the masters have that.
+	Network []byte `json:"network,omitempty"`
 }
 
 // Application asks to enroll a machine with a token from `mezzo cluster token`. Certificate requests are in DER.
@@ -85,7 +88,8 @@ func (g *Registrar) Describe(w http.ResponseWriter, _ *http.Request, _ auth.Prin
 }
 
 func (g *Registrar) cluster() Cluster {
-	return Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters()}
+	network := g.Authority.documents.Get(document.Key{Owner: "cluster", Name: "network"})
+	return Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters(), Network: network.Data}
 }
 
 // Enroll answers a request to EnrollPath. A stranger's request costs one hash, and isn't logged.

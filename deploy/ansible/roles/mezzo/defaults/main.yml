@@ -6,5 +6,9 @@ mezzo_secrets: "{{ inventory_dir }}/secrets" # gets the administrator's secret, 
 mezzo_attributes: {}
 mezzo_resources: ""
 
+# The addresses for containers, as in 10.64.0.0/12. No machine may use them for anything else. It counts only when the cluster is created.
+# By default, the first master chooses a range that its own routes leave free.
+mezzo_network_range: ""
+
 # Whether remove.yml also deletes the registry, the jobs, the sandboxes, the persistent and local volumes, and the logs.
 mezzo_delete_data: false

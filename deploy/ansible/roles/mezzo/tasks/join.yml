@@ -18,7 +18,7 @@
   vars:
     step: "{{ ('join' if mezzo_sponsors else 'init') if mezzo_is_new | bool else 'repeat' }}"
     commands:
-      init: "{{ ['init'] + mezzo_flags }}"
+      init: "{{ ['init', '--network-range=' ~ mezzo_network_range] + mezzo_flags }}"
       join: "{{ ['join', '--join-token-file', '-'] + mezzo_flags }}"
       repeat: "{{ ['init' if mezzo_record.origin | default('') == 'init' and mezzo_record.state != 'member' else 'join', '--output', 'json'] }}"
   register: mezzo_result

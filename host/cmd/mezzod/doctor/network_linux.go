@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"context"
+	"os"
+
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+)
+
+type clusterSettings struct {
+	WireGuardGo string `json:"wireguard_go"`
+}
+
+// checkClusterNetwork checks what the network cluster needs of this machine. What takes other machines to find out, such as a blocked
+// port, only the running plugin knows.
+func (m machine) checkClusterNetwork(ctx context.Context, s *config.Settings, c *clusterSettings) (found []Finding) {
+	switch {
+	case c == nil:
+		return []Finding{fine("isolator-cluster isn't configured, so no task can join the network \"cluster\" here")}
+	case os.Geteuid() != 0:
+		return []Finding{warning("", "not checked: only root can check nftables and WireGuard")}
+	}
+	lacks, err := network.Probe(ctx, s.Agent.PluginDir, c.WireGuardGo)
+	if err != nil {
+		return []Finding{warning("", "%v", err)}
+	}
+	if lacks.NFTables != "" {
+		found = append(found, failure("modprobe nf_tables", "%s", lacks.NFTables))
+	}
+	if lacks.WireGuard != "" && s.Master == nil { // `mezzo local` has no other machines
+		found = append(found, warning(m.install("wireguard-go"), "containers can't reach those on other machines: %s", lacks.WireGuard))
+	}
+	found = append(found, checkRange(s.Agent.WorkDir)...)
+	return orOK(found, "this machine can have the network \"cluster\"; `mezzo status` shows problems between machines, such as a blocked port")
+}
+
+// checkRange compares the machine's routes with the range that the agent has last got from the masters.
+func checkRange(workDir string) []Finding {
+	documents, err := replica.Open(daemon.DocumentDir(workDir))
+	if err != nil {
+		return []Finding{warning("", "the range wasn't checked: %v", err)}
+	}
+	if err := network.ReadRoutes().Foreign().Check(network.RangeIn(documents.Get(network.Key()).Data)); err != nil {
+		return []Finding{failure("ip route", "%v; remove that route", err)}
+	}
+	return nil
+}

@@ -1,0 +1,152 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+)
+
+// NoNetwork is the NetworkRange of a cluster without the network cluster.
+const NoNetwork = "none"
+
+// What the network adds to the daemons' configurations.
+const (
+	hookBlock = `
+# Gives the agents addresses for their containers. All masters need the same range.
+plugin "hook" "cluster" {
+  $PLUGIN_USER
+
+  config {
+    range = $RANGE
+  }
+}
+`
+
+	isolatorBlock = `
+# Connects containers to the network "cluster". Other machines send their encrypted traffic to this UDP port.
+plugin "isolator" "cluster" {
+  config {
+    endpoint = $TUNNEL
+  }
+}
+`
+
+	defaultNetworkLines = `
+# Jobs with an image get this network, unless they name another.
+default_network = "cluster"
+`
+)
+
+// hasNetwork reports whether the machine's cluster has the network.
+func (r *record) hasNetwork() bool { return r.NetworkRange != "" && r.NetworkRange != NoNetwork }
+
+// networkPart returns what the network adds to a daemon's configuration.
+func (r *record) networkPart(d daemon) string {
+	if !r.hasNetwork() || d == agent && !r.AgentOnNetwork {
+		return ""
+	}
+	return map[daemon]string{master: hookBlock, agent: isolatorBlock, scheduler: defaultNetworkLines}[d]
+}
+
+// foundNetwork chooses or checks the range of a new cluster.
+func (m *Machine) foundNetwork(ctx context.Context, r *record) error {
+	if r.NetworkRange == NoNetwork {
+		return nil
+	}
+	routes := network.ReadRoutes()
+	if r.NetworkRange == "" {
+		free, err := routes.FreeRange()
+		if err != nil {
+			return fmt.Errorf("%w; pass one that none of your machines uses, with --network-range", err)
+		}
+		r.NetworkRange = free.String()
+	} else if err := routes.Check(netip.MustParsePrefix(r.NetworkRange)); err != nil { // Validate has parsed it
+		return fmt.Errorf("%w; pass another --network-range, or leave the flag out", err)
+	}
+	if err := m.planAgentNetwork(ctx, r); err != nil {
+		return err
+	}
+	if hasContainers() && !r.AgentOnNetwork {
+		r.NetworkRange = NoNetwork // as the default, it would keep all jobs with an image waiting
+		m.say("So the cluster doesn't get that network, and containers use their machines' own. docs/networks.md says how to add it later.")
+		return nil
+	}
+	m.say("Containers get addresses from %s. To choose others, pass --network-range.", r.NetworkRange)
+	return nil
+}
+
+// joinNetwork takes the range from the cluster's document, if there is one.
+func (m *Machine) joinNetwork(ctx context.Context, r *record, document []byte) error {
+	addresses := network.RangeIn(document)
+	if !addresses.IsValid() {
+		return nil
+	}
+	r.NetworkRange = addresses.String()
+	if err := m.planAgentNetwork(ctx, r); err != nil || !r.AgentOnNetwork {
+		return err
+	}
+	if err := network.ReadRoutes().Foreign().Check(addresses); err != nil {
+		m.say("The network \"cluster\" won't work here until you remove a route: %v.", err)
+	}
+	return nil
+}
+
+// planAgentNetwork decides whether the agent gets the network, and says what the machine lacks for it.
+func (m *Machine) planAgentNetwork(ctx context.Context, r *record) error {
+	const without = "This machine's agent can't have the network \"cluster\": %s."
+	if !hasContainers() {
+		m.say(without, "containers need root on Linux")
+		return nil
+	}
+	if err := m.checkProgram(network.IsolatorProgram); err != nil {
+		return err
+	}
+	lacks, err := network.Probe(ctx, m.programs, "")
+	switch {
+	case err != nil:
+		return err
+	case lacks.NFTables != "":
+		m.say(without, lacks.NFTables)
+		return nil
+	case lacks.WireGuard != "":
+		m.say("This machine's containers can't reach those on other machines yet: %s.", lacks.WireGuard)
+	}
+	r.AgentOnNetwork = true
+	return checkTunnelPort(r)
+}
+
+// checkTunnelPort is only for new machines, because WireGuard keeps its port while the agent is down. It listens at all addresses.
+func checkTunnelPort(r *record) error {
+	number := strconv.Itoa(r.Port + int(tunnelPort))
+	packets, err := net.ListenPacket("udp", ":"+number)
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fmt.Errorf("the network needs the UDP port %s, %w", number, errPortInUse)
+	case err != nil:
+		return fmt.Errorf("the network needs the UDP port %s, which it can't have: %w", number, err)
+	}
+	return packets.Close()
+}
+
+// awaitNetwork fails until the first master has published the range. A machine that joined before that would be left without the network.
+func awaitNetwork(ctx context.Context, c *client.Client, r *record) error {
+	if r.Origin != byInit || !r.hasNetwork() {
+		return nil
+	}
+	var cluster join.Cluster
+	if err := c.GetJSON(ctx, nil, join.ClusterPath, &cluster); err != nil {
+		return err
+	}
+	if !network.RangeIn(cluster.Network).IsValid() {
+		return errors.New("the plugin hook-cluster hasn't published the range")
+	}
+	return nil
+}

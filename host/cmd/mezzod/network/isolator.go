@@ -1,0 +1,68 @@
+package network
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+)
+
+// The network's programs, for masters and for agents.
+const (
+	HookProgram     = "hook-" + clusternet.Name
+	IsolatorProgram = "isolator-" + clusternet.Name
+)
+
+// Lacks says what a machine lacks for the network. A field is empty if the machine has that part.
+type Lacks struct {
+	// NFTables keeps teams apart. Without it, no container can join the network.
+	NFTables string `json:"nftables"`
+	// WireGuard connects machines. Without it, containers reach only those on their own machine.
+	WireGuard string `json:"wireguard"`
+}
+
+// Probe finds out what this machine lacks. It needs root, and changes nothing. programs is the folder with Mezzo's programs, and
+// wireguardGo is the isolator's setting of that name, or empty.
+func Probe(ctx context.Context, programs, wireguardGo string) (lacks Lacks, _ error) {
+	out, err := runIsolator(ctx, programs, "probe", wireguardGo)
+	if err == nil {
+		err = json.Unmarshal(out, &lacks)
+	}
+	if err != nil {
+		return lacks, fmt.Errorf("check this machine for the network %s: %w", clusternet.Name, err)
+	}
+	return lacks, nil
+}
+
+// Remove removes the interfaces, routes and firewall rules that an agent's network has made. The agent and its tasks must have ended.
+func Remove(ctx context.Context, programs, workDir string) error {
+	data := filepath.Join(workDir, "plugins", IsolatorProgram)
+	if _, err := os.Stat(data); err != nil {
+		return nil //nolint:nilerr // the agent has never had the network
+	}
+	if _, err := runIsolator(ctx, programs, "remove", data); err != nil {
+		return fmt.Errorf("remove the network %s from this machine: %w", clusternet.Name, err)
+	}
+	return nil
+}
+
+// runIsolator runs the isolator's program as a command. If programs is empty, it looks next to this program.
+func runIsolator(ctx context.Context, programs string, arguments ...string) ([]byte, error) {
+	if self, err := os.Executable(); err == nil && programs == "" {
+		programs = filepath.Dir(self)
+	}
+	var complaint bytes.Buffer
+	cmd := exec.CommandContext(ctx, config.Program(programs, IsolatorProgram), arguments...)
+	cmd.Stderr = &complaint
+	out, err := cmd.Output()
+	if err != nil && complaint.Len() > 0 {
+		err = fmt.Errorf("%s (%w)", bytes.TrimSpace(complaint.Bytes()), err)
+	}
+	return out, err
+}

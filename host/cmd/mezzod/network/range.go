@@ -1,0 +1,125 @@
+// Package network fits the network cluster to this machine, for the commands that set a cluster up or check it. It chooses the range
+// of addresses. What needs the kernel, it leaves to the program isolator-cluster.
+//
+// Only mezzod's commands import the package.
+package network
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/bits"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// The largest and the smallest range, as lengths of their prefixes.
+const (
+	largestRange  = 8
+	smallestRange = 24
+)
+
+// candidates are the ranges to choose from, best first. They avoid the bridge's range, and the defaults of clouds and of Kubernetes.
+const candidates = "10.64.0.0/12 10.80.0.0/12 10.48.0.0/12 100.80.0.0/12 198.18.0.0/15"
+
+// ParseRange parses a range of addresses for containers.
+func ParseRange(text string) (netip.Prefix, error) {
+	p, err := netip.ParsePrefix(text)
+	switch {
+	case err != nil || !p.Addr().Is4():
+		return p, fmt.Errorf("%q isn't a range of IPv4 addresses, such as 10.64.0.0/12", text)
+	case p != p.Masked():
+		return p, fmt.Errorf("%s doesn't begin at the start of a range; did you mean %s?", p, p.Masked())
+	case p.Bits() < largestRange || p.Bits() > smallestRange:
+		return p, fmt.Errorf("%s must have a length between /%d and /%d", p, largestRange, smallestRange)
+	case !p.Addr().IsGlobalUnicast():
+		return p, fmt.Errorf("%s has addresses that containers can't have; choose a private range, such as 10.64.0.0/12", p)
+	}
+	return p, nil
+}
+
+// Key returns the key of the document in which the masters publish the range.
+func Key() document.Key { return document.Key{Owner: clusternet.Name, Name: "network"} }
+
+// RangeIn returns the range in the document with Key. It's invalid if the cluster doesn't have the network.
+func RangeIn(data []byte) netip.Prefix {
+	var network struct {
+		Range netip.Prefix `json:"range"`
+	}
+	_ = json.Unmarshal(data, &network) // there may be no document
+	return network.Range
+}
+
+// Route is a range of addresses that a machine reaches through one of its interfaces.
+type Route struct {
+	To        netip.Prefix
+	Interface string
+}
+
+// Routes are a machine's routes.
+type Routes []Route
+
+// ReadRoutes returns this machine's routes, including those to its own addresses and their subnets.
+func ReadRoutes() (all Routes) {
+	interfaces, _ := net.Interfaces() // the routes remain
+	for _, i := range interfaces {
+		addresses, _ := i.Addrs()
+		for _, a := range addresses {
+			if p, err := netip.ParsePrefix(a.String()); err == nil {
+				all = append(all, Route{p.Masked(), i.Name}, Route{netip.PrefixFrom(p.Addr(), p.Addr().BitLen()), i.Name})
+			}
+		}
+	}
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return all
+	}
+	routes, _ := proc.NetRoute() // only Linux has them
+	for _, r := range routes {
+		var to [4]byte
+		binary.NativeEndian.PutUint32(to[:], r.Destination)
+		all = append(all, Route{netip.PrefixFrom(netip.AddrFrom4(to), bits.OnesCount32(r.Mask)), r.Iface})
+	}
+	return all
+}
+
+// Foreign returns the routes without those that an agent's network has added.
+func (rs Routes) Foreign() (foreign Routes) {
+	for _, r := range rs {
+		if !strings.HasPrefix(r.Interface, "mz") && r.Interface != "*" { // the route to a range without a tunnel has no interface
+			foreign = append(foreign, r)
+		}
+	}
+	return foreign
+}
+
+// Check returns an error if one of the routes leads into a range. A route to more than the range, such as to all of 10.0.0.0/8, is fine,
+// because the operator may have set the range aside.
+func (rs Routes) Check(p netip.Prefix) error {
+	for _, r := range rs {
+		if r.To.Bits() >= p.Bits() && r.To.Overlaps(p) {
+			return fmt.Errorf("the range %s overlaps this machine's route to %s (interface %s)", p, r.To, r.Interface)
+		}
+	}
+	return nil
+}
+
+// FreeRange returns a range that overlaps none of the routes. Default routes don't count, and neither do the halves into which VPNs
+// split them.
+func (rs Routes) FreeRange() (netip.Prefix, error) {
+	for text := range strings.FieldsSeq(candidates) {
+		p := netip.MustParsePrefix(text)
+		if !slices.ContainsFunc(rs, func(r Route) bool { return r.To.Bits() > 1 && r.To.Overlaps(p) }) {
+			return p, nil
+		}
+	}
+	return netip.Prefix{}, errors.New("this machine's routes overlap all of the usual ranges for containers")
+}

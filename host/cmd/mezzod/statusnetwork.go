@@ -1,0 +1,36 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// readNetwork adds the report of the network cluster, if the cluster has one and the user may read it.
+func (s *clusterStatus) readNetwork(ctx context.Context, c *client.Client) error {
+	d, err := replica.Client{Masters: c.Client}.Get(ctx, document.Key{Owner: clusternet.Name, Name: clusternet.ReportName})
+	if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusNotFound) { // older masters have no documents
+		return nil
+	}
+	if err != nil || d.Version == 0 {
+		return err
+	}
+	var report clusternet.Report
+	if err := json.Unmarshal(d.Data, &report); err != nil {
+		report.Problems = []string{fmt.Sprintf("its report is damaged: %v", err)}
+	}
+	for _, problem := range report.Problems {
+		s.problem(true, "network: "+problem)
+	}
+	for _, warning := range report.Warnings {
+		s.Warnings = append(s.Warnings, "network: "+warning)
+	}
+	return nil
+}

@@ -1,0 +1,31 @@
+//go:build linux
+
+package network
+
+import (
+	"fmt"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/mesh"
+)
+
+// Lacks says what a machine lacks for the network. A field is empty if the machine has that part.
+type Lacks struct {
+	NFTables  string `json:"nftables"`
+	WireGuard string `json:"wireguard"`
+}
+
+// Probe returns what this machine lacks. wireguardGo is the setting of that name. Probe changes nothing, but the kernel may load modules.
+func Probe(wireguardGo string) (lacks Lacks) {
+	if err := checkMachine(); err != nil {
+		lacks.NFTables = err.Error()
+	}
+	if _, err := netlink.GenlFamilyGet("wireguard"); err == nil {
+		return lacks
+	}
+	if _, err := mesh.FindUserspace(wireguardGo); err != nil {
+		lacks.WireGuard = fmt.Sprintf("the kernel has no WireGuard, and %v", err)
+	}
+	return lacks
+}
