@@ -24,10 +24,10 @@ import (
 )
 
 // saveImage puts the image "box" into a folder, as `docker save` does. It contains only busybox.
-func saveImage(t *testing.T, dir string) { saveImageOf(t, dir, "box", 0) }
+func saveImage(t testing.TB, dir string) { saveImageOf(t, dir, "box", 0) }
 
 // saveImageOf puts an image into a folder that contains busybox, and a file of the given size.
-func saveImageOf(t *testing.T, dir, as string, size int) {
+func saveImageOf(t testing.TB, dir, as string, size int) {
 	t.Helper()
 	program, err := os.ReadFile("/bin/busybox")
 	if err != nil {

@@ -34,7 +34,7 @@ await_end() { while pgrep "$1" &>/dev/null; do sleep 0.1; done; }
 `
 
 // runLocal runs a script with a folder that has only Mezzo's programs, and checks that its output matches the patterns.
-func runLocal(t *testing.T, without []string, script string, want ...string) string {
+func runLocal(t testing.TB, without []string, script string, want ...string) string {
 	t.Helper()
 	bin := t.TempDir()
 	programs := strings.Fields("mezzo mezzod mezzo-init mezzo-fetch mezzo-jobs allocator-drf authorizer-opa isolator-linux isolator-cgroups isolator-cni volume-local")

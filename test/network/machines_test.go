@@ -58,7 +58,7 @@ as() { MEZZO_MASTER=10.7.0.1:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=$1 MEZZO_
 
 // runMachines runs a script with teamsPrelude, and checks that its output matches the patterns. The script and its machines find the files
 // of the folder shared in ./shared, which on a machine is /mnt/tmp/shared. runMachines adds the image "box" to them, which has busybox.
-func runMachines(t *testing.T, shared, script string, want ...string) string {
+func runMachines(t testing.TB, shared, script string, want ...string) string {
 	t.Helper()
 	saveImage(t, shared)
 	mount := fmt.Sprintf("mkdir shared; mount --bind %q shared; chmod -R a+rX shared\n", shared)
