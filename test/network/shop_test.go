@@ -103,11 +103,11 @@ done
 for job in container1 container2 plain1 plain2; do eventually "as other-dev exec $job -- busybox true"; done
 eventually 'as shop-dev exec friend -- busybox true'
 redis_port=$(forwarded redis) redis_address=$(inner redis):6379 db_address=$(inner db):5432
-is open shop-dev friend redis:6379 db:5432 redis.shop:6379 db.shop:5432 $redis_address $db_address
+is open shop-dev friend redis:6379 db:5432 redis.shop.mezzo:6379 db.shop.mezzo:5432 $redis_address $db_address
 printf 'PING\r\nQUIT\r\n' | curl -sS -m 10 telnet://$redis_port | grep PONG
 for job in container1 container2 plain1 plain2; do
 	is open other-dev $job 10.7.0.1:5050
-	is closed other-dev $job redis:6379 redis.shop:6379 db.shop:5432 $redis_address $db_address $redis_port redis.shop:${redis_port#*:}
+	is closed other-dev $job redis:6379 redis.shop.mezzo:6379 db.shop.mezzo:5432 $redis_address $db_address $redis_port redis.shop.mezzo:${redis_port#*:}
 done
 is closed other-dev plain1 127.0.0.1:${redis_port#*:}
 
@@ -117,8 +117,8 @@ redis 'expose {
   teams = ["other"]
 }'
 for job in container1 container2; do
-	eventually "is open other-dev $job redis.shop:6379"
-	is closed other-dev $job db.shop:5432 $db_address
+	eventually "is open other-dev $job redis.shop.mezzo:6379"
+	is closed other-dev $job db.shop.mezzo:5432 $db_address
 done
 is closed other-dev plain2 $(inner redis):6379
 eventually visit
@@ -159,8 +159,8 @@ for n in 1 2 3; do power_off $n; done
 for n in 1 2 3; do power_on $n; done
 start_all
 eventually 'webs=$(forwarded web); visit'
-eventually 'is open other-dev container2 redis.shop:6379'
-is closed other-dev container2 db.shop:5432 $(inner db):5432
+eventually 'is open other-dev container2 redis.shop.mezzo:6379'
+is closed other-dev container2 db.shop.mezzo:5432 $(inner db):5432
 eventually 'as admin status'
 echo the containers talk after a reboot
 `
