@@ -26,6 +26,7 @@ type cluster struct {
 	bin, dir      string
 	resources     string // the agent's
 	plugins       string // the agent's further plugin blocks
+	masterPlugins string // the master's
 	master, agent string // host:port of the HTTP listeners
 	masterConfig  string
 	agentConfig   string
@@ -35,7 +36,12 @@ type cluster struct {
 
 // startCluster starts a cluster whose agent has room for so many tasks, and waits until the agent is registered. plugins are blocks
 // of further plugins for the agent.
-func startCluster(ctx context.Context, bin string, tasks int, plugins ...string) (_ *cluster, err error) {
+func startCluster(ctx context.Context, bin string, tasks int, plugins ...string) (*cluster, error) {
+	return startClusterWith(ctx, bin, tasks, "", strings.Join(plugins, ""))
+}
+
+// startClusterWith is like startCluster, with further plugins for the master, too.
+func startClusterWith(ctx context.Context, bin string, tasks int, masterPlugins, agentPlugins string) (_ *cluster, err error) {
 	bin, err = filepath.Abs(bin)
 	if err != nil {
 		return nil, err
@@ -44,7 +50,7 @@ func startCluster(ctx context.Context, bin string, tasks int, plugins ...string)
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{bin: bin, dir: dir, resources: resourcesFor(tasks), plugins: strings.Join(plugins, "")}
+	c := &cluster{bin: bin, dir: dir, resources: resourcesFor(tasks), plugins: agentPlugins, masterPlugins: masterPlugins}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.stop())
@@ -119,7 +125,7 @@ func (c *cluster) configure(ctx context.Context) error {
 	}
 	c.master, c.agent = ports[0], ports[1]
 	c.masterConfig, c.agentConfig = filepath.Join(c.dir, "master.hcl"), filepath.Join(c.dir, "agent.hcl")
-	master := fmt.Sprintf(masterHCL, c.master, filepath.Join(c.dir, "master"), c.bin, policies)
+	master := fmt.Sprintf(masterHCL, c.master, filepath.Join(c.dir, "master"), c.bin, policies) + c.masterPlugins
 	agent := fmt.Sprintf(agentHCL, c.agent, c.master, filepath.Join(c.dir, "agent"), c.bin, c.resources, c.images()) + c.plugins
 	if err := errors.Join(os.WriteFile(c.masterConfig, []byte(master), 0o600), os.WriteFile(c.agentConfig, []byte(agent), 0o600)); err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 	"github.com/containernetworking/cni/libcni"
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/protobuf/proto"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -47,12 +46,12 @@ and iptables.`,
 			if err != nil {
 				return err
 			}
-			c, err := startCluster(ctx, *bin, containers, fmt.Sprintf("plugin \"isolator\" \"cni\" {\n  config {\n    config_dir = %q\n  }\n}\n", dir))
+			c, err := startCluster(ctx, *bin, containers, cniPlugin(dir))
 			if err != nil {
 				return err
 			}
 			defer func() { err = errors.Join(err, c.stop()) }()
-			launch, destroy, err := launchConnected(ctx, c, containers)
+			launch, destroy, err := launchConnected(ctx, c, bridgeName, containers)
 			if err != nil {
 				return fmt.Errorf("%w%s", err, c.logTail())
 			}
@@ -67,6 +66,13 @@ and iptables.`,
 	cmd.Flags().IntVar(&containers, "containers", containers, "how many containers to launch at once")
 	return cmd
 }
+
+func cniPlugin(configDir string) string {
+	return fmt.Sprintf("plugin \"isolator\" \"cni\" {\n  config {\n    config_dir = %q\n  }\n}\n", configDir)
+}
+
+// bridgeName is the name of bridgeNetwork.
+const bridgeName = "bench"
 
 const bridgeNetwork = `{"cniVersion": "1.0.0", "name": "bench", "plugins": [
 	{"type": "bridge", "bridge": "bench0", "isGateway": true, "ipMasq": true, "ipam": {
@@ -126,8 +132,9 @@ func together(containers []*libcni.RuntimeConf, f func(*libcni.RuntimeConf) erro
 	return time.Since(began).Seconds(), err
 }
 
-// launchConnected launches and kills tasks with the network, and returns how many seconds each of that took.
-func launchConnected(ctx context.Context, c *cluster, n int) (launch, destroy float64, err error) {
+// launchConnected launches and kills tasks, and returns how many seconds each of that took. Without a network's name, they use
+// the machine's.
+func launchConnected(ctx context.Context, c *cluster, network string, n int) (launch, destroy float64, err error) {
 	s, err := subscribe(ctx, c.master)
 	if err != nil {
 		return 0, 0, err
@@ -140,7 +147,9 @@ func launchConnected(ctx context.Context, c *cluster, n int) (launch, destroy fl
 	var tasks []*mesos.TaskInfo
 	for i := range n {
 		t := sleeper(fmt.Sprintf("connected-%d", i), offer)
-		t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: proto.String("bench")}}}
+		if network != "" {
+			t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: &network}}}
+		}
 		tasks = append(tasks, t)
 	}
 	began := time.Now()
@@ -164,10 +173,13 @@ func launchConnected(ctx context.Context, c *cluster, n int) (launch, destroy fl
 	return launch, time.Since(began).Seconds(), err
 }
 
-// awaitDisconnected waits until isolator-cni has no more records of containers. The agent doesn't wait that long before it reports the
+// awaitDisconnected waits until the isolators have no more records of containers. The agent doesn't wait that long before it reports the
 // end of a task.
 func (c *cluster) awaitDisconnected(ctx context.Context) error {
-	left, err := filepath.Glob(filepath.Join(c.dir, "agent", "plugins", "*", "*", "*", "record.json"))
+	plugins := filepath.Join(c.dir, "agent", "plugins")
+	onBridge, _ := filepath.Glob(filepath.Join(plugins, "isolator-cni", "*", "*", "record.json"))
+	left, err := filepath.Glob(filepath.Join(plugins, "isolator-cluster", "containers", "*", "*", "record.json"))
+	left = append(left, onBridge...)
 	for len(left) > 0 { // listing them again each time would take CPU time from what is measured
 		if _, err := os.Stat(left[0]); errors.Is(err, os.ErrNotExist) {
 			left = left[1:]
