@@ -9,7 +9,8 @@ const networkTraces = `
 traces='ip -o link | grep -o " mz[^:@]*"; ip route | grep "proto 77"; nft list tables | grep mezzo; pgrep -l -r R,S,D ^wireguard; true'
 `
 
-// A job with an image gets the network in the built-in cluster, whose range avoids the machine's routes. Nothing is left afterward.
+// A job with an image gets the network in the built-in cluster, whose range avoids the machine's routes. The network
+// survives a kill, and nothing is left of it after Ctrl-C.
 func TestBuiltInClusterHasTheNetwork(t *testing.T) {
 	t.Parallel()
 	runLocal(t, nil, networkTraces+`
@@ -22,6 +23,11 @@ func TestBuiltInClusterHasTheNetwork(t *testing.T) {
 		job hello service 'networks = ["cluster"]' 'exec busybox nc -ll -p 8080 -e /bin/echo hello from a job'
 		job client batch 'networks = ["cluster"]' 'hostname -i; busybox nc hello 8080'
 		mezzo logs client
+		kill -KILL $pid
+		await_end '^mezzo(d|-jobs)$'
+		start mezzo local
+		if grep 'leaving out' log; then false; fi
+		job again batch 'networks = ["cluster"]' 'busybox nc hello 8080'
 		mezzo status
 		echo "running: $(sh -c "$traces" | xargs)"
 		stop
@@ -59,10 +65,10 @@ func TestMachinesGetTheNetwork(t *testing.T) {
 			grep 'install the package wireguard-go' log3
 			on 3 mezzo doctor $dir/agent.hcl | grep -A1 '^warning *network' | grep 'install wireguard-go'
 			eventually 'as admin status | grep "on m3: .*wireguard-go"'
-			for program in /usr/bin/wireguard{,-go}; do on 3 umount $program || true; done
+			for program in /usr/bin/wireguard{,-go}; do [ ! -e $program ] || on 3 umount $program; done
 		fi
 		eventually 'on 3 ip link | grep mzw && as admin status'
-		on 3 mezzo doctor $dir/agent.hcl | grep '^ok *network'
+		on 3 mezzo doctor $dir/agent.hcl | grep " network " | tee /dev/stderr | grep -q ^ok
 
 		as admin run --network cluster --constraint hostname=m3 -- hostname -i
 		echo "member: $(on 3 sh -c "$traces" | xargs)"

@@ -94,7 +94,7 @@ func ReadRoutes() (all Routes) {
 // Foreign returns the routes without those that an agent's network has added.
 func (rs Routes) Foreign() (foreign Routes) {
 	for _, r := range rs {
-		if !strings.HasPrefix(r.Interface, "mz") && r.Interface != "*" { // the route to a range without a tunnel has no interface
+		if !strings.HasPrefix(r.Interface, "mz") && r.Interface != "blackhole" { // procfs calls unreachable routes so; an agent has one for the range
 			foreign = append(foreign, r)
 		}
 	}
