@@ -15,7 +15,15 @@ import (
 const throughputScript = `
 cluster 2
 for n in 1 2; do
-	as admin run --detach --name box$n --image box --network cluster --constraint hostname=m$n -- 'busybox sleep 3600' >/dev/null
+	as admin job run - >/dev/null <<-END
+	job "box$n" {
+	  constraint "hostname" { is = "m$n" }
+	  task {
+	    image   = "box"
+	    command = "exec busybox sleep 3600"
+	  }
+	}
+	END
 	eventually "on $n sh -c 'nsenter --net=\$(echo /run/netns/*.cluster) ip route | grep default'"
 	(umask 077; wg genkey >key$n)
 	on $n ip link add plain type wireguard 2>/dev/null || on $n wireguard-go plain 2>/dev/null

@@ -22,6 +22,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
+// startTimeout keeps a wireguard-go that hangs from holding up the agent's start.
+const startTimeout = 15 * time.Second
+
 // Mesh is one agent's part of the network. It's safe for concurrent use.
 type Mesh struct {
 	host     sdk.Host
@@ -92,7 +95,11 @@ func (m *Mesh) Start(instance string) error {
 		m.running.Go(func() { newReconciler(m, instance).run(ctx) })
 		m.running.Go(func() { m.keepPublishing(ctx) })
 	})
-	<-m.ready
+	select {
+	case <-m.ready:
+	case <-time.After(startTimeout):
+		m.log.Warn("setting up the network takes long; the agent starts meanwhile")
+	}
 	return nil
 }
 
