@@ -39,7 +39,7 @@ in the same run.`,
 		newPull(r, bin), newAllocator(r, bin), newFilters(r), newQuota(r), newFailover(r, bin), newSim(r))
 	root.AddCommand(newGroups(r, bin), newExecutors(r, bin))
 	root.AddCommand(newExec(r, bin), newClusterNetwork(r, bin))
-	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newSoak(r, bin), newLarge(r, bin), newDocuments(r, bin))
+	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newSoak(r, bin), newLarge(r, bin), newDocuments(r, bin), newLeases(r, bin))
 	root.AddCommand(newAuthorizer(r, bin), newPolicyDiff(r, bin), newPs(r, bin))
 	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newGang(r, bin), newService(r, bin))
 	return root

@@ -19,7 +19,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -37,7 +36,7 @@ type Crowd struct {
 	mu         sync.Mutex
 	epoch      uint64 // the latest
 	registered int    // in that epoch
-	copies     []*replica.Replica
+	copies     []Copy
 }
 
 // mostJoining is how many new agents register at a time. Unlike real ones, they share their CPUs.
@@ -54,7 +53,7 @@ func (c *Crowd) Add(ctx context.Context, r *linkv1.Register, masters []string, d
 		return err
 	}
 	a.client = link.NewClient(masters, dial, a, slog.New(slog.DiscardHandler))
-	c.subscribe(a.client)
+	c.subscribe(a)
 	c.running.Go(func() { a.client.Run(ctx) })
 	return nil
 }
