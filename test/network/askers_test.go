@@ -1,0 +1,90 @@
+//go:build linux
+
+package network
+
+import "testing"
+
+// askingPrelude has functions for jobs that serve their own name over HTTP, on port 8080.
+const askingPrelude = `
+teams shop
+# site NAME MACHINE TASK_SETTINGS
+site() {
+	cat <<-END
+	job "$1" {
+	  constraint "hostname" { is = "m$2" }
+	  update { healthy_for = "0s" }
+	  task {
+	    command = "echo $1 >index.html; exec busybox httpd -f -p 8080"
+	    mem     = 32
+	    $3
+	  }
+	}
+	END
+}
+# get JOB HOST prints what a job's instance gets from a host, or why it doesn't.
+get() { as shop-dev exec $1 -- busybox timeout 10 busybox wget -qO- http://$2:8080/ 2>&1 || true; }
+`
+
+// noUpstream makes queries for other names fail at once. The machines of a test have no DNS server.
+const noUpstream = `
+mkdir /run/etc /run/etc-work
+mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc-work /etc
+rm -f /etc/resolv.conf; echo nameserver 10.7.0.254 >/etc/resolv.conf
+`
+
+// Both machines give their first container on the bridge the same address. A network whose subnets differ keeps its names.
+func TestNamesOnBridges(t *testing.T) {
+	t.Parallel()
+	runMachines(t, t.TempDir(), noUpstream+`
+		cluster 2
+		for n in 1 2; do
+			mkdir -m 755 net$n
+			network() { echo '{"cniVersion": "1.0.0", "name": "'$1'", "type": "bridge", "bridge": "'$1'0", "isGateway": true, "ipam":
+				{"type": "host-local", "subnet": "'$2'", "routes": [{"dst": "0.0.0.0/0"}]}}' >net$n/$1.conf; }
+			network same 10.44.0.0/16
+			network routed 10.45.$n.0/24
+			printf 'plugin "isolator" "cni" {\n config { config_dir = "/mnt/tmp/net%s" }\n}\n' $n | on $n tee -a $dir/agent.hcl >/dev/null
+			on $n mezzo plugin lock $dir/agent.hcl
+			on $n ip route add 10.45.$((3 - n)).0/24 via 10.7.0.$((3 - n))
+		done
+		restart agent 1 2`+askingPrelude+`
+		same='networks = ["same"]' routed='networks = ["routed"]'
+		{ site a 1 "$same"; site b 2 "$same"; site c 1 "$routed"; site d 2 "$routed"; } | as shop-dev job run -
+		site shop/near 1 "$same" | as shop-dev job run -
+		echo "far: $(get a b)"
+		echo "near: $(get a near.shop)"
+		echo "app: $(get a near-shop.marathon.mesos)"
+		echo "routed: $(get c d)"`,
+		`^far: wget: bad address`, `^near: shop/near$`, `^app: shop/near$`, `^routed: d$`)
+}
+
+// Jobs with an image reach each other by name and port, with or without a port block, and also while the scheduler is down.
+func TestNamesOnTheClusterNetwork(t *testing.T) {
+	t.Parallel()
+	runMachines(t, t.TempDir(), noUpstream+`
+		cluster 2`+askingPrelude+`
+		box='image = "box"'
+		servers='file "/servers" {
+			template  = true
+			on_change = "none"
+			content   = "%%{ for e in endpoints(\"shop/db\") }server $${e.address}:$${e.port}%%{ endfor }"
+		}'
+		{ site shop/web 1 "$box"$'\n'"$servers"; site shop/db 2 "$box"$'\n port "http" { to = 8080 }'; site db 2 "$box"; } >jobs.hcl
+		as shop-dev job plan jobs.hcl
+		as shop-dev job run jobs.hcl
+		site script 1 'env = { DB = "db:8080" }' | as shop-dev job plan -
+		echo "group: $(get shop/web db)"
+		echo "full: $(get shop/web db.shop.mezzo)"
+		eventually "as shop-dev exec shop/web -- busybox cat /servers | grep 'server 10\.64\..*:8080'"
+
+		web=$(on 1 pgrep -f '^busybox httpd')
+		direct() { on 1 nsenter --target $web --all --root /bin/busybox timeout 10 /bin/busybox wget -qO- http://$1:8080/; }
+		on 1 kill -STOP $(on 1 cat $dir/jobs.pid)
+		echo "stale: $(direct db)"
+		on 1 kill -CONT $(on 1 cat $dir/jobs.pid)
+
+		ip link set to2 down
+		eventually "as shop-dev job status db | grep \"scheduler can't connect\""
+		ip link set to2 up`,
+		`^  network: cluster$`, `note: script mentions db, which is on the network "cluster"`, `^group: shop/db$`, `^full: db$`, `^stale: shop/db$`)
+}
