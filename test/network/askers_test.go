@@ -25,17 +25,10 @@ site() {
 get() { as shop-dev exec $1 -- busybox timeout 10 busybox wget -qO- http://$2:8080/ 2>&1 || true; }
 `
 
-// noUpstream makes queries for other names fail at once. The machines of a test have no DNS server.
-const noUpstream = `
-mkdir /run/etc /run/etc-work
-mount -t overlay overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc-work /etc
-rm -f /etc/resolv.conf; echo nameserver 10.7.0.254 >/etc/resolv.conf
-`
-
 // Both machines give their first container on the bridge the same address. A network whose subnets differ keeps its names.
 func TestNamesOnBridges(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), noUpstream+`
+	runMachines(t, t.TempDir(), `
 		cluster 2
 		for n in 1 2; do
 			mkdir -m 755 net$n
@@ -58,10 +51,10 @@ func TestNamesOnBridges(t *testing.T) {
 		`^far: wget: bad address`, `^near: shop/near$`, `^app: shop/near$`, `^routed: d$`)
 }
 
-// Jobs with an image reach each other by name and port, with or without a port block, and also while the scheduler is down.
+// Jobs with an image reach each other by name and port, with or without a port block, and also while their usual DNS server or the scheduler is silent.
 func TestNamesOnTheClusterNetwork(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), noUpstream+`
+	runMachines(t, t.TempDir(), `
 		cluster 2`+askingPrelude+`
 		box='image = "box"'
 		servers='file "/servers" {
@@ -77,6 +70,9 @@ func TestNamesOnTheClusterNetwork(t *testing.T) {
 		echo "full: $(get shop/web db.shop.mezzo)"
 		eventually "as shop-dev exec shop/web -- busybox cat /servers | grep 'server 10\.64\..*:8080'"
 
+		ip address del 10.7.0.253/24 dev lan
+		echo "silent: $(as shop-dev exec shop/web -- busybox timeout 3 busybox wget -qO- http://db.shop:8080/)"
+
 		web=$(on 1 pgrep -f '^busybox httpd')
 		direct() { on 1 nsenter --target $web --all --root /bin/busybox timeout 10 /bin/busybox wget -qO- http://$1:8080/; }
 		on 1 kill -STOP $(on 1 cat $dir/jobs.pid)
@@ -86,5 +82,6 @@ func TestNamesOnTheClusterNetwork(t *testing.T) {
 		ip link set to2 down
 		eventually "as shop-dev job status db | grep \"scheduler can't connect\""
 		ip link set to2 up`,
-		`^  network: cluster$`, `note: script mentions db, which is on the network "cluster"`, `^group: shop/db$`, `^full: db$`, `^stale: shop/db$`)
+		`^  network: cluster$`, `note: script mentions db, which is on the network "cluster"`, `^group: shop/db$`, `^full: db$`,
+		`^silent: shop/db$`, `^stale: shop/db$`)
 }

@@ -28,8 +28,6 @@ const (
 	shortPatience = time.Second
 	// longPatience is how long a truncated reply waits for the whole one.
 	longPatience = time.Second
-	// maxName is how long a name can be, without its last dot.
-	maxName = 253
 )
 
 // ServeDNS implements dns.Handler.
@@ -70,53 +68,12 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 			return nil
 		}
 		return c.askSchedulers(ctx, lookup{name: name, kind: query.Question[0].Qtype}, query, elsewhere)
-	case len(name+c.Zone.Domain) <= maxName && !dns.IsSubDomain("arpa.", name) && name != ".":
-		return c.resolveRelative(ctx, protocol, query)
+	case !c.mayBeJob(name):
+		return c.askServers(ctx, protocol, query)
+	case c.JobsFirst:
+		return c.resolveJobFirst(ctx, protocol, query)
 	}
-	return c.askServers(ctx, protocol, query)
-}
-
-// resolveRelative answers for a name such as db or db.shop. A job comes last, after the usual servers and the search domains, so it takes no
-// name from another host. That's why the team's domain isn't a search domain.
-func (c *container) resolveRelative(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
-	name := query.Question[0].Name
-	usual := c.askServers(ctx, protocol, query)
-	if c.belongsToOthers(name, usual) {
-		return usual
-	}
-	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), shortPatience)
-	defer cancel()
-	m := c.askSchedulers(late, lookup{name: name + c.Zone.Domain + ".", kind: query.Question[0].Qtype, relative: true}, query)
-	if m == nil || !exists(m) {
-		return usual
-	}
-	// A client also gets here if the servers of a search domain have failed. The name may be theirs.
-	for _, domain := range c.usualConfig().Search {
-		if domain == "." { // systemd-resolved's way to name none
-			continue
-		}
-		reply := c.askServers(ctx, "udp", new(dns.Msg).SetQuestion(dns.Fqdn(name+domain), dns.TypeA))
-		if reply == nil || !certain(reply) || len(reply.Answer) > 0 {
-			return usual
-		}
-	}
-	for _, r := range m.Answer {
-		r.Header().Name = name
-	}
-	m.Ns = nil
-	return m
-}
-
-// belongsToOthers reports whether a name can't be a job's, given the usual servers' reply. That can be nil.
-func (c *container) belongsToOthers(name string, usual *dns.Msg) bool {
-	if usual != nil && len(usual.Answer) > 0 {
-		return true
-	}
-	if dns.CountLabel(name) == 1 { // top-level domains such as app exist, but have no addresses
-		return false
-	}
-	searched := func(domain string) bool { return domain != "." && dns.IsSubDomain(dns.Fqdn(domain), name) }
-	return usual != nil && exists(usual) || slices.ContainsFunc(c.usualConfig().Search, searched)
+	return c.resolveJobLast(ctx, protocol, query)
 }
 
 // usualConfig reads the file for each query, because the machine's can change.

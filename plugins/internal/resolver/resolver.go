@@ -31,6 +31,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -53,6 +54,8 @@ type Record struct {
 	Zone      Zone   `json:"ticket"`
 	// Task is the task's ID. The records of 0.1.0 have none.
 	Task string `json:"task,omitempty"`
+	// JobsFirst lets the name of a job hide that of another host. It's set on the network cluster.
+	JobsFirst bool `json:"jobs_first,omitempty"`
 	// Trusted has the zone's servers that are asked from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`
 	// Usual is the path of the resolv.conf that the container would have had.
@@ -100,6 +103,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	}
 	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Task: r.Spec.Task, Usual: resolvConf, MachineFiles: len(r.Plan.RootFS) == 0}
 	record.request, record.Zone = *r.Resolver, Zone{Domain: r.Resolver.Domain, Key: r.Resolver.Key}
+	record.JobsFirst = slices.ContainsFunc(r.Spec.Networks, func(n isolator.Network) bool { return n.Name == clusternet.Name })
 	for _, text := range r.Resolver.Servers {
 		server, err := netip.ParseAddrPort(text)
 		if err != nil {

@@ -1,0 +1,95 @@
+//go:build linux
+
+package resolver
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// maxName is how long a name can be, without its last dot.
+const maxName = 253
+
+// mayBeJob reports whether a name outside the schedulers' domain could be a job's without that domain, as db and db.shop are.
+func (c *container) mayBeJob(name string) bool {
+	searched := func(domain string) bool { return domain != "." && dns.IsSubDomain(dns.Fqdn(domain), name) }
+	return name != "." && len(name+c.Zone.Domain) <= maxName && !dns.IsSubDomain("arpa.", name) &&
+		(dns.CountLabel(name) == 1 || !slices.ContainsFunc(c.usualConfig().Search, searched))
+}
+
+func (c *container) relativeLookup(query *dns.Msg) lookup {
+	return lookup{name: query.Question[0].Name + c.Zone.Domain + ".", kind: query.Question[0].Qtype, relative: true}
+}
+
+// askForJob returns the schedulers' reply to a query for a relative name, or nil unless they know such a job.
+func (c *container) askForJob(ctx context.Context, query *dns.Msg) *dns.Msg {
+	ctx, cancel := context.WithTimeout(ctx, shortPatience)
+	defer cancel()
+	if m := c.askSchedulers(ctx, c.relativeLookup(query), query); m != nil && exists(m) {
+		return withName(m, query)
+	}
+	return nil
+}
+
+// withName gives the records of a reply the name that the task has asked for.
+func withName(m, query *dns.Msg) *dns.Msg {
+	for _, r := range m.Answer {
+		r.Header().Name = query.Question[0].Name
+	}
+	m.Ns = nil
+	return m
+}
+
+// resolveJobFirst prefers a job to other hosts, since anybody can register db.shop. It asks both sides at once, so that neither can hold up
+// the other's names for long.
+func (c *container) resolveJobFirst(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
+	ofJob, ofOthers := make(chan *dns.Msg, 1), make(chan *dns.Msg, 1)
+	go func() { ofJob <- c.askForJob(ctx, query) }()
+	go func() { ofOthers <- c.askServers(ctx, protocol, query) }()
+	var usual *dns.Msg
+	var impatient <-chan time.Time
+	for ofJob != nil || ofOthers != nil {
+		select {
+		case m := <-ofJob:
+			if ofJob = nil; m != nil {
+				return m
+			}
+		case usual = <-ofOthers:
+			if ofOthers = nil; usual != nil && exists(usual) && c.stale.get(c.relativeLookup(query)) == nil {
+				impatient = time.After(schedulerPatience)
+			}
+		case <-impatient:
+			return usual
+		}
+	}
+	return usual
+}
+
+// resolveJobLast lets a job take no name from another host, not even from one in a search domain. That's why the team's domain isn't a
+// search domain.
+func (c *container) resolveJobLast(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
+	name := query.Question[0].Name
+	usual := c.askServers(ctx, protocol, query)
+	// Top-level domains such as app exist, but have no addresses.
+	if usual != nil && (len(usual.Answer) > 0 || exists(usual) && dns.CountLabel(name) > 1) {
+		return usual
+	}
+	m := c.askForJob(context.WithoutCancel(ctx), query)
+	if m == nil {
+		return usual
+	}
+	// A client also gets here if the servers of a search domain have failed. The name may be theirs.
+	for _, domain := range c.usualConfig().Search {
+		if domain == "." { // systemd-resolved's way to name none
+			continue
+		}
+		reply := c.askServers(ctx, "udp", new(dns.Msg).SetQuestion(dns.Fqdn(name+domain), dns.TypeA))
+		if reply == nil || !certain(reply) || len(reply.Answer) > 0 {
+			return usual
+		}
+	}
+	return m
+}
