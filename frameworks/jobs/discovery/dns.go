@@ -42,6 +42,8 @@ type DNS struct {
 
 	// forTasks is set if the clients are tasks' resolvers. They must tell a missing job from one without instances, and cache nothing.
 	forTasks bool
+	// exposing returns a team that isn't visible, if the named job of it exposes a port to the clients. It can be nil.
+	exposing func(team, dnsName string, from asker) *Directory
 	hosts    hosts
 }
 
@@ -126,12 +128,15 @@ func (d *DNS) answer(m *dns.Msg, q dns.Question, from asker) int {
 		}
 		return dns.RcodeSuccess
 	}
-	name := labels[len(labels)-1]
+	name, dnsName := labels[len(labels)-1], strings.Join(labels[:len(labels)-1], ".")
 	team := cmp.Or(d.Teams[name], d.Public.find(name))
+	if team == nil && d.exposing != nil {
+		team = d.exposing(name, dnsName, from)
+	}
 	if team == nil {
 		return dns.RcodeNameError
 	}
-	switch endpoints, err := team.sample(strings.Join(labels[:len(labels)-1], "."), from); {
+	switch endpoints, err := team.sample(dnsName, from); {
 	case errors.Is(err, job.ErrUnavailable):
 		return dns.RcodeServerFailure
 	case err != nil && d.forTasks:

@@ -50,10 +50,28 @@ func (d *TaskDNS) SetTeams(teams []*Directory) {
 	for _, own := range teams {
 		key := own.Team + "." + d.public.Domain
 		if views[key] = d.teams[key]; views[key].own != own { // a view has a cache, so keep it if possible
-			views[key] = taskView{&DNS{Domain: d.public.Domain, Teams: map[string]*Directory{own.Team: own}, Public: d.public.Public, forTasks: true}, own}
+			views[key] = taskView{own: own, DNS: &DNS{
+				Domain: d.public.Domain, Teams: map[string]*Directory{own.Team: own}, Public: d.public.Public,
+				forTasks: true, exposing: d.exposingTo(own.Team),
+			}}
 		}
 	}
 	d.teams = views
+}
+
+// exposingTo returns DNS.exposing for a team's tasks. An exposed port would be of no use if the job's name didn't resolve.
+func (d *TaskDNS) exposingTo(client string) func(team, dnsName string, from asker) *Directory {
+	return func(team, dnsName string, from asker) *Directory {
+		view, found := d.view(team + "." + d.public.Domain)
+		if !found {
+			return nil
+		}
+		state, _ := view.own.Store.State(team)
+		if j := from.find(state, dnsName); j == nil || !j.Spec().Task.ExposesTo(client) {
+			return nil
+		}
+		return view.own
+	}
 }
 
 // SetPeers replaces the hosts of the other schedulers, which must use the same port.
