@@ -23,12 +23,13 @@ var gateway = netip.MustParseAddr("169.254.1.1")
 
 // veth is a pair of interfaces that connects a container with the machine. There is no bridge: the machine routes every packet.
 type veth struct {
-	name    string // of the machine's end
-	address netip.Addr
+	name     string // of the machine's end
+	address  netip.Addr
+	instance string
 }
 
 func vethOf(c isolator.Container, address netip.Addr) veth {
-	return veth{filter.VethName(c.Instance, address), address}
+	return veth{filter.VethName(c.Instance, address), address, c.Instance}
 }
 
 // create makes the pair, with one end in the namespace at path. It carries no packets until start is called.
