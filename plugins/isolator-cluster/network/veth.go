@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
@@ -53,44 +55,56 @@ func (v veth) create(path string, mtu int) error {
 
 // start sets up both ends.
 func (v veth) start(path string) error {
-	if _, err := startEnd(v.name, gateway, v.address); err != nil {
+	if err := (end{name: v.name, own: gateway, other: v.address}).start(); err != nil {
 		return fmt.Errorf("set up veth %s: %w", v.name, err)
 	}
-	err := netns.Do(path, func() error {
-		index, err := startEnd(containerInterface, v.address, gateway)
-		if err != nil {
-			return err
-		}
-		return netlink.RouteAdd(&netlink.Route{LinkIndex: index, Gw: gateway.AsSlice()})
-	})
-	if err != nil {
+	inner := end{name: containerInterface, own: v.address, other: gateway, routes: []netlink.Route{{Gw: gateway.AsSlice()}}}
+	if err := netns.Do(path, inner.start); err != nil {
 		return fmt.Errorf("set up the container's %s: %w", containerInterface, err)
 	}
 	return nil
 }
 
-// startEnd gives an interface its address and a route to the other end, and returns its index.
-func startEnd(name string, own, other netip.Addr) (index int, err error) {
-	link, err := netlink.LinkByName(name)
+// end is one of a veth's interfaces.
+type end struct {
+	name       string
+	own, other netip.Addr
+	// routes are those that it has besides the one to the other end.
+	routes []netlink.Route
+}
+
+// start sets up the interface, which is in the current thread's namespace.
+func (e end) start() error {
+	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE) // without a handle, each request would open a socket
 	if err != nil {
-		return 0, err
+		return err
 	}
-	index = link.Attrs().Index
-	if err := netlink.AddrAdd(link, &netlink.Addr{IPNet: only(own), Broadcast: net.IPv4zero}); err != nil {
-		return 0, fmt.Errorf("add address %s: %w", own, err)
+	defer kernel.Close()
+	link, err := kernel.LinkByName(e.name)
+	if err != nil {
+		return err
 	}
-	if err := netlink.LinkSetUp(link); err != nil {
-		return 0, err
+	// The network has no IPv6. With a link-local address, each end would probe for duplicates and look for routers.
+	_ = kernel.LinkSetIP6AddrGenMode(link, nl.IN6_ADDR_GEN_MODE_NONE) // fails if the kernel has no IPv6 either
+	if err := kernel.AddrAdd(link, &netlink.Addr{IPNet: only(e.own), Broadcast: net.IPv4zero}); err != nil {
+		return fmt.Errorf("add address %s: %w", e.own, err)
+	}
+	if err := kernel.LinkSetUp(link); err != nil {
+		return err
 	}
 	// All namespaces share the kernel's limit of 1,024 neighbors, which permanent entries don't count against.
-	neighbor := &netlink.Neigh{LinkIndex: index, IP: other.AsSlice(), HardwareAddr: hardwareAddress(other), State: netlink.NUD_PERMANENT}
-	if err := netlink.NeighSet(neighbor); err != nil {
-		return 0, fmt.Errorf("add neighbor %s: %w", other, err)
+	index := link.Attrs().Index
+	neighbor := &netlink.Neigh{LinkIndex: index, IP: e.other.AsSlice(), HardwareAddr: hardwareAddress(e.other), State: netlink.NUD_PERMANENT}
+	if err := kernel.NeighSet(neighbor); err != nil {
+		return fmt.Errorf("add neighbor %s: %w", e.other, err)
 	}
-	if err := netlink.RouteAdd(&netlink.Route{LinkIndex: index, Dst: only(other), Scope: netlink.SCOPE_LINK}); err != nil {
-		return 0, fmt.Errorf("add a route to %s: %w", other, err)
+	for _, route := range append([]netlink.Route{{Dst: only(e.other), Scope: netlink.SCOPE_LINK}}, e.routes...) {
+		route.LinkIndex = index
+		if err := kernel.RouteAdd(&route); err != nil {
+			return fmt.Errorf("add route %s: %w", route, err)
+		}
 	}
-	return index, nil
+	return nil
 }
 
 // only returns the network that has one address.
