@@ -139,7 +139,7 @@ func (i *Isolator) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
 func (i *Isolator) disconnect(c isolator.Container, address netip.Addr) error {
 	// The veth goes first, so that nothing starts a flow after the filter has ended them. It would go with the namespace, too, but a
 	// socket that the task has passed on can keep that alive.
-	if err := i.veths.remove(vethOf(c, address)); err != nil {
+	if err := vethOf(c, address).remove(); err != nil {
 		return err
 	}
 	if err := i.firewall.remove(address); err != nil {

@@ -40,7 +40,6 @@ type Isolator struct {
 	addresses *pool
 	mesh      *mesh.Mesh
 	firewall  firewall
-	veths     remover
 }
 
 // New returns an isolator, or an error that says what is wrong with the configuration. It changes nothing on the machine.

@@ -35,11 +35,10 @@ func removeInstance(s store, instance string) error {
 	if err != nil {
 		return err
 	}
-	var veths remover
 	var errs []error
 	for _, c := range containers {
 		if r, _ := s.load(c); r != nil { // otherwise, the veth goes with the namespace
-			errs = append(errs, veths.remove(vethOf(c, r.Address)))
+			errs = append(errs, vethOf(c, r.Address).remove())
 		}
 		errs = append(errs, netns.Remove(namespacePath(c)))
 	}

@@ -3,7 +3,9 @@
 package network
 
 import (
+	"errors"
 	"fmt"
+	"hash/crc32"
 	"net"
 	"net/netip"
 	"os"
@@ -51,6 +53,34 @@ func (v veth) create(path string, mtu int) error {
 		return fmt.Errorf("create veth %s: %w", v.name, err)
 	}
 	return nil
+}
+
+// remove deletes the pair. It succeeds if the pair doesn't exist.
+//
+// For each request to delete interfaces, the kernel waits several times for all CPUs, while it holds the lock that every launch needs. So
+// remove moves the veth into an interface group, and deletes the group. One request then does the work of all that wait for the lock.
+func (v veth) remove() error {
+	number := 1<<30 | crc32.ChecksumIEEE([]byte(v.instance))>>2 // far above the numbers that people give to their groups
+	group := nl.NewRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(number))
+	err := askKernel(unix.RTM_SETLINK, nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(v.name)), group)
+	if err == nil {
+		err = askKernel(unix.RTM_DELLINK, group)
+	}
+	if err != nil && !errors.Is(err, unix.ENODEV) {
+		return fmt.Errorf("delete veth %s: %w", v.name, err)
+	}
+	return nil
+}
+
+// askKernel sends a request that selects interfaces by attributes. The functions of package netlink select them only by index.
+func askKernel(kind int, attributes ...*nl.RtAttr) error {
+	request := nl.NewNetlinkRequest(kind, unix.NLM_F_ACK)
+	request.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
+	for _, a := range attributes {
+		request.AddData(a)
+	}
+	_, err := request.Execute(unix.NETLINK_ROUTE, 0)
+	return err
 }
 
 // start sets up both ends.
