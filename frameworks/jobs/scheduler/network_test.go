@@ -47,3 +47,15 @@ func TestMachineOfAnInstanceWithoutPortsIsProbed(t *testing.T) {
 	must(t, agent.Close())
 	must(t, p.try(t.Context(), b))
 }
+
+// Marathon's apps expect the agent's port in their variables, so only listen changes them.
+func TestListenSetsThePortsVariables(t *testing.T) {
+	t.Parallel()
+	env := task{
+		&job.Task{Ports: []job.Port{{Name: "a", To: 80, Listen: 80}, {Name: "b", To: 81}}},
+		&job.Instance{Ports: []job.BoundPort{{Name: "a", Number: 31000}, {Name: "b", Number: 31001}}}, &job.Version{},
+	}.environment()
+	if env["PORT"] != "80" || env["PORT_B"] != "31001" {
+		t.Errorf("got %v", env)
+	}
+}
