@@ -140,6 +140,7 @@ func TestStatusExplainsTheNetwork(t *testing.T) {
 		as admin cluster leave m3 --yes
 		as blue-dev job restart on-m2
 		as blue-dev exec on-m2 -- busybox hostname -i
-		eventually 'as admin status'`,
+		eventually 'as admin status'
+		power_on 3 # so that its agent removes its cgroups, which all machines here share`,
 		`^10\.200\.0\.\d+$`)
 }
