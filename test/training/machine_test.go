@@ -91,6 +91,7 @@ func startSite(t *testing.T) *site {
 	s.start(t, "master1", masterConfig, syscall.SIGTERM, "master")
 	for i, name := range machines[1:] {
 		s.run(t, name, "install -D -m 644 configs/networks/bridge.conflist /etc/cni/net.d/bridge.conflist")
+		t.Cleanup(func() { s.run(t, name, "isolator-cluster remove /var/lib/mezzo/agent/plugins/isolator-cluster") }) // after the agent has ended
 		s.start(t, name, fmt.Sprintf(agentConfig, fmt.Sprint("10.0.0.", i+2)), syscall.SIGUSR1, "agent")
 	}
 	s.run(t, "master1", "mezzo wait --agents 2 --timeout 2m")
