@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -21,14 +22,23 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/fault"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 )
 
 // The tests in this file aren't parallel, because they look at all interfaces of the machine.
 
-// withClusterNetwork starts a cluster whose agent has isolator-cluster after the site's isolators. hook has the settings of hook-cluster.
+// withClusterNetwork starts a cluster whose agent has isolator-cluster after more isolators. hook has the settings of hook-cluster.
 // Without any, the masters lack that plugin.
 func withClusterNetwork(t *testing.T, hook string, more func(*cluster.Cluster) string) (*cluster.Cluster, *cluster.Agent) {
+	t.Helper()
+	c := newWithClusterNetwork(t, hook, more)
+	c.Start()
+	return c, c.Agents[0]
+}
+
+// newWithClusterNetwork is like withClusterNetwork, but doesn't start the cluster.
+func newWithClusterNetwork(t *testing.T, hook string, more func(*cluster.Cluster) string) *cluster.Cluster {
 	t.Helper()
 	c := cluster.New(t, cluster.Site{
 		Isolators: func(c *cluster.Cluster) string {
@@ -53,8 +63,7 @@ func withClusterNetwork(t *testing.T, hook string, more func(*cluster.Cluster) s
 			t.Errorf("removing the network has left %q", left)
 		}
 	})
-	c.Start()
-	return c, a
+	return c
 }
 
 func clusterDataDir(a *cluster.Agent) string {
@@ -75,14 +84,19 @@ func interfacesLike(t *testing.T, prefix string) (names []string) {
 	return names
 }
 
-// awaitDisconnected waits until no veths, namespaces and records of containers are left.
+// leftOnClusterNetwork returns the veth, the namespace and the folder of each container.
+func leftOnClusterNetwork(t *testing.T, a *cluster.Agent) []string {
+	t.Helper()
+	namespaces, _ := filepath.Glob("/run/netns/mezzo-" + a.Instance() + "-*")
+	folders, _ := filepath.Glob(filepath.Join(clusterDataDir(a), "containers", "*", "*"))
+	return slices.Concat(interfacesLike(t, "mzc"), namespaces, folders)
+}
+
 func awaitDisconnected(t *testing.T, a *cluster.Agent) {
 	t.Helper()
 	cluster.Eventually(t, "nothing is left of the containers", func() error {
-		namespaces, _ := filepath.Glob("/run/netns/mezzo-" + a.Instance() + "-*")
-		records, _ := filepath.Glob(filepath.Join(clusterDataDir(a), "containers", "*", "*"))
-		if veths := interfacesLike(t, "mzc"); len(veths)+len(namespaces)+len(records) > 0 {
-			return fmt.Errorf("left behind: %q, %q, %q", veths, namespaces, records)
+		if left := leftOnClusterNetwork(t, a); len(left) > 0 {
+			return fmt.Errorf("left behind: %q", left)
 		}
 		return nil
 	})
@@ -297,6 +311,46 @@ func TestClusterNetworkKilledHalfway(t *testing.T) { //nolint:paralleltest // se
 	}
 	killWhen(func(veths int) bool { return veths < count })
 	awaitDisconnected(t, a)
+}
+
+// The plugin is killed before each kind of system call with which it connects and disconnects a container, and before the last of each kind.
+func TestClusterNetworkKilledAtEachStep(t *testing.T) { //nolint:paralleltest // see above
+	c := newWithClusterNetwork(t, `range = "10.248.0.0/16"`, nil)
+	a, watcher := c.Agents[0], fault.New(t, "isolator-cluster")
+	a.Through = watcher.Through()
+	c.Start()
+	f, on := cluster.Subscribe(t, c, ofPrincipal("shop")), joining(clusternet.Name)
+	f.Run(cluster.Shell("server", greeter, on))
+	line := fmt.Sprintf("until busybox nc -w 5 %s 80 </dev/null; do sleep 0.1; done", clusterAddress(t, f, "server"))
+	run := func(id string, planned *fault.Fault) {
+		watcher.Plan(planned)
+		f.Output(a, id, line, on)
+		cluster.Eventually(t, "only the server is left", func() error {
+			if left := leftOnClusterNetwork(t, a); len(left) != 3 {
+				return fmt.Errorf("after %+v: %q", planned, left)
+			}
+			return nil
+		})
+	}
+	run("undisturbed", nil)
+	counts := map[fault.Step]int{}
+	for _, step := range watcher.Steps() {
+		counts[step]++
+	}
+	tasks := 0
+	for step, count := range counts {
+		for _, pass := range slices.Compact([]int{0, count - 1}) {
+			t.Logf("killing the plugin at %q, after %d of them", step, pass)
+			tasks++
+			run(strconv.Itoa(tasks), &fault.Fault{At: step, Pass: pass})
+			watcher.Plan(nil)
+			a.Kill() // the next agent doesn't wait longer and longer before it restarts the plugin
+			c.Restart(a)
+		}
+	}
+	if watcher.Hits() < len(counts)/2 || len(counts) == 0 {
+		t.Errorf("the plugin was killed only %d times in %d steps", watcher.Hits(), len(counts))
+	}
 }
 
 // After a reboot, the kernel has nothing of what the records describe. The agent cleans up, and launches work again.
