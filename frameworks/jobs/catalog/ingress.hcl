@@ -50,10 +50,17 @@ variable "mem" {
   default     = 512
 }
 
+variable "max_surge" {
+  description = "1 starts a machine's new front door beside the old one; 0 stops the old one first"
+  default     = 1
+}
+
 job "ingress" {
   type = "system"
 
   constraint "hostname" { like = var.machines }
+
+  update { max_surge = var.max_surge }
 
   task {
     image = var.image == "none" ? "" : var.image

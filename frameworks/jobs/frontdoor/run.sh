@@ -99,6 +99,11 @@ while [ $state != stopping ]; do
 	prune_old
 done
 
+# An HAProxy that stops closes each connection after its next response, and needs a successor for that request.
+if [ -n "$current" ] && running "$current" && reload; then
+	tenths=50
+	while prune_old && [ -n "$old" ] && [ $((tenths -= 1)) -gt 0 ]; do pause 0.1; done
+fi
 [ -z "$current" ] || kill -USR1 "$current" 2>/dev/null
 old="$old $current"
 while prune_old && [ -n "$old" ]; do pause 0.1; done

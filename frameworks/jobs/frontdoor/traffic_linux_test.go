@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -199,7 +200,9 @@ func TestUpdatesLoseNoRequest(t *testing.T) {
 	s, roots := site{}, x509.NewCertPool()
 	secure := TLS{Certificates: map[string][]byte{"shop.test": certify(t, roots, "shop.test")}}
 	update := func(version int) (*http.Server, *Table) {
-		server, port := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("X-Forwarded-For"), " ", version) }))
+		server, port := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, r.Header.Get("X-Forwarded-For"), " ", version)
+		}))
 		s = site{}
 		s.run(t, "shop", "web", []string{"shop.test", "plain.test"}, port)
 		return server, New(s, func([]Route) TLS { return secure })
@@ -276,5 +279,22 @@ func TestHostileTextsStayText(t *testing.T) {
 	p := startProxy(t, table)
 	for _, route := range append(accepted, "shop.test") {
 		p.expect("http://"+route, "200 web")
+	}
+}
+
+func TestStoppingDoorAnswersOnOpenConnections(t *testing.T) {
+	t.Parallel()
+	s := site{}
+	s.run(t, "shop", "web", []string{"shop.test"}, answering(t, "web"))
+	p := startProxy(t, New(s, nil))
+	client := p.client()
+	fetch(t.Context(), client, http.MethodPost, "http://shop.test")
+	must(t, p.script.Process.Signal(syscall.SIGTERM))
+	p.awaitLoad()
+	if got := fetch(t.Context(), client, http.MethodPost, "http://shop.test"); got != "200 web" {
+		t.Error(got)
+	}
+	for line := range p.output { // until the script and all of HAProxy have ended
+		t.Error(line)
 	}
 }

@@ -112,7 +112,7 @@ func (s *Spec) normalize(p *problems) {
 	s.normalizeFrontDoor(p)
 	t.normalizeExposures(p)
 	t.normalize(p)
-	s.Update.normalize(p, s.Type)
+	s.Update.normalize(p, s.Type, t.FrontDoor != nil)
 	s.Restart.normalize(p, s.Type)
 	s.checkPlacement(p)
 	s.normalizeTemplates(p)
@@ -227,10 +227,12 @@ func (c *Check) normalize(p *problems, t *Task, block string) {
 	p.require(len(c.Path) <= maxCheckPath, "%s.path can have up to %d bytes", block, maxCheckPath)
 }
 
-func (u *Update) normalize(p *problems, t Type) {
+func (u *Update) normalize(p *problems, t Type, frontDoor bool) {
 	p.choice("update.strategy", &u.Strategy, Rolling, Canary, BlueGreen)
 	p.require(t == Service || u.Strategy == Rolling, "only services have canary and blue-green updates")
-	if t == System {
+	// The network gives a machine's ports to its newest front door, so two can run side by side.
+	overlaps := frontDoor && *cmp.Or(u.MaxSurge, new(1)) > 0
+	if t == System && !overlaps {
 		u.MaxSurge, u.MaxUnavailable = cmp.Or(u.MaxSurge, new(0)), cmp.Or(u.MaxUnavailable, 1)
 		p.require(*u.MaxSurge == 0, "a system job has one instance on each agent; remove max_surge")
 	}

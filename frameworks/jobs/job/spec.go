@@ -341,7 +341,8 @@ type Update struct {
 	// Strategy is "rolling", "canary" or "blue-green". A canary update first adds a few instances that get requests. A blue-green update
 	// first adds a full set that gets none, and then switches. Both are only for services, and wait for `mezzo job promote`.
 	Strategy string `json:"strategy,omitempty" hcl:"strategy,optional"`
-	// MaxSurge is how many more instances than `count` there can be. For system jobs, it's 0.
+	// MaxSurge is how many more instances than `count` there can be. For system jobs, it's 0. A front door is the exception: unless
+	// it's 0, each machine's new door starts beside the old one.
 	MaxSurge *int `json:"max_surge,omitempty" hcl:"max_surge,optional"`
 	// MaxUnavailable is how many fewer than `count` may serve. Raise it if there is no room for another instance. System jobs stop the
 	// old instance first, so they get 1 instead of 0.

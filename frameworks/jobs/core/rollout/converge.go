@@ -38,7 +38,12 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 		}
 		staying = staying[:g.count]
 	}
-	healthy = job.Count(staying, func(i *job.Instance) bool { return !i.Ready.IsZero() && ro.cache.Due(e, i.Ready.Add(healthyFor)) })
+	proven, _ := job.Split(staying, func(i *job.Instance) bool { return !i.Ready.IsZero() && ro.cache.Due(e, i.Ready.Add(healthyFor)) })
+	healthy = len(proven)
+	if g.version.Spec.Type == job.System && *u.MaxSurge > 0 && !volume.Stateful(g.version) {
+		ro.replaceBeside(e, g, old, proven, slices.Concat(staying, ending))
+		return healthy
+	}
 
 	ro.sortByWorth(old, e.Spec())
 	needed := enough(e, g.count) - ro.maxUnavailable(e, g, old) - healthy
@@ -67,6 +72,23 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 	}
 	ro.queue.Request(e, &placement.Demand{Version: g.version, Indexes: indexes, Peers: staying})
 	return healthy
+}
+
+// replaceBeside starts the new instances of a system job beside the old ones, each of which serves until its agent has a proven one.
+// The agents of others get no new instance.
+func (ro *Rollouts) replaceBeside(e *cache.Entry, g goal, old, proven, others []*job.Instance) {
+	replaced := map[string]bool{}
+	for _, i := range proven {
+		replaced[i.Agent] = true
+	}
+	for _, i := range old {
+		if replaced[i.Agent] || !i.Serving() {
+			ro.cache.Dismiss(i, ro.outdated(e, i, g))
+		}
+	}
+	peers, _ := job.Split(others, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
+	indexes := job.FreeIndexes(peers, g.first, g.count-len(peers), nil)
+	ro.queue.Request(e, &placement.Demand{Version: g.version, Indexes: indexes, Peers: peers})
 }
 
 // outdated returns why an instance has to be replaced, if it has to.

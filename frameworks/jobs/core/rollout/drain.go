@@ -112,10 +112,11 @@ func (ro *Rollouts) drainOf(i *job.Instance) *drain {
 }
 
 // awaited reports whether a drain waits for an instance. It doesn't for one that is being killed, so that it can shorten the grace period.
-// A system job without ports has no discovery to leave, and other teams' services may still need it.
+// A system job without ports and routes has no discovery to leave, and other teams' services may still need it.
 func (ro *Rollouts) awaited(i *job.Instance) bool {
-	kind := ro.cache.Jobs[i.Job].Spec().Type
-	return (kind == job.Service || kind == job.System && len(i.Ports) > 0) && (job.Live(i) || i.Phase == job.Draining) && !job.OutOfTouch(i)
+	e := ro.cache.Jobs[i.Job]
+	kind, listed := e.Spec().Type, len(i.Ports) > 0 || e.Spec().Task.Routed != nil
+	return (kind == job.Service || kind == job.System && listed) && (job.Live(i) || i.Phase == job.Draining) && !job.OutOfTouch(i)
 }
 
 func movable(e *cache.Entry, i *job.Instance) bool {
