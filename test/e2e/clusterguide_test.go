@@ -18,7 +18,11 @@ func TestClusterGuide(t *testing.T) {
 	m := startMachines(t, all...)
 	for _, name := range all {
 		m.run(name, "make install; export MEZZO_CONFIG_DIR=/root/logins")
-		t.Cleanup(func() { m.run(name, "systemctl stop mezzo-jobs") })
+		t.Cleanup(func() {
+			m.run(name, "systemctl stop mezzo-jobs")
+			m.stop(name)
+			m.run(name, "/usr/local/lib/mezzo/isolator-cluster remove /var/lib/mezzo/agent/plugins/isolator-cluster") // wireguard-go outlives the agent
+		})
 	}
 	refused := func(machine, command, want string) {
 		t.Helper()
