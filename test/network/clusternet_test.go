@@ -183,6 +183,11 @@ func TestClusterNetworkConnectsContainers(t *testing.T) { //nolint:paralleltest 
 			t.Errorf("%s, which isn't on the network, gets %q", id, out)
 		}
 	}
+	for id, changes := range map[string][]cluster.Change{"forwarded": nil, "forwarded-runc": {inRunc}} {
+		if out := f.Output(a, id, "busybox nc -w 2 127.0.0.1 31971 </dev/null || echo refused", changes...); out != "refused\n" {
+			t.Errorf("%s, which is on the agent's network, gets %q from the forwarded port", id, out)
+		}
+	}
 	pod := cluster.DefaultExecutor("pod")
 	pod.Container = cluster.Shell("", "", on).Container
 	f.LaunchGroup(pod, cluster.Shell("nested", fmt.Sprintf(`test "$(%s)" = server.test`, ask)))

@@ -47,10 +47,10 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 
 // planOutside returns the plan of a container that isn't on the network. It never fails, so that a broken network stops no other tasks.
 func (i *Isolator) planOutside(s isolator.Spec) isolator.Plan {
-	if len(s.Networks) > 0 {
+	if len(s.Networks) > 0 || i.unfit != nil {
 		return isolator.Plan{Passive: true}
 	}
-	cgroups, err := i.firewall.taskCgroups()
+	cgroups, err := i.makeCgroups(s.Container)
 	if err != nil {
 		i.log.Warn("could not tell the firewall about a task on the agent's network", "container", s.Container.ID, "error", err)
 	}
@@ -151,6 +151,7 @@ func (i *Isolator) disconnect(c isolator.Container, address netip.Addr) error {
 // forget removes what is left of a container without an address.
 func (i *Isolator) forget(c isolator.Container) error {
 	if !i.store.has(c) {
+		i.removeCgroups(c)
 		return nil
 	}
 	if err := netns.Remove(namespacePath(c)); err != nil {

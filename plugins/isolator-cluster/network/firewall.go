@@ -83,7 +83,7 @@ func (f *firewall) remove(address netip.Addr) error {
 	return open.Remove(address)
 }
 
-// taskCgroups returns the cgroups by which the filter knows a task on the agent's own network.
+// taskCgroups returns the cgroups below which the filter knows a task on the agent's own network.
 func (f *firewall) taskCgroups() ([]string, error) {
 	if open := f.opened(); open != nil {
 		return open.TaskCgroups()

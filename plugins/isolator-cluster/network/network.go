@@ -95,19 +95,17 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	if err != nil {
 		return nil, err
 	}
-	var unknown []isolator.Container
+	isKnown := func(c isolator.Container) bool {
+		return slices.ContainsFunc(r.Containers, func(k isolator.Container) bool { return k.ID == c.ID })
+	}
 	var earlier recovered
 	for _, c := range recorded {
-		known := slices.ContainsFunc(r.Containers, func(k isolator.Container) bool { return k.ID == c.ID })
-		if !known {
-			unknown = append(unknown, c)
-		}
 		found := i.recoverAddress(c)
 		if found == nil {
 			continue
 		}
 		earlier.all = append(earlier.all, found.forFilter())
-		if !known || slices.Contains(r.Ended, c.ID) {
+		if !isKnown(c) || slices.Contains(r.Ended, c.ID) {
 			earlier.ended = append(earlier.ended, found.Address)
 		}
 	}
@@ -116,7 +114,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	if err := i.join(r.Instance); err != nil {
 		i.log.Error("containers can't join the network", "error", err)
 	}
-	return unknown, nil
+	return slices.DeleteFunc(append(recorded, i.containersWithCgroups(r.Instance)...), isKnown), nil
 }
 
 // recoverAddress reserves a container's address, and returns its record. It returns nil if there is none that can be read.

@@ -1,0 +1,77 @@
+//go:build linux
+
+package network
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// The filter knows a task on the agent's own network by its cgroup of version 2. Where isolator-cgroups uses version 1, this plugin
+// gives each such container an otherwise unused cgroup, below the one that the filter looks for.
+
+// cgroupParents returns the folders in which the containers get cgroups. There are none if isolator-cgroups makes them.
+func (i *Isolator) cgroupParents() []string {
+	if i.unfit != nil {
+		return nil
+	}
+	return filter.Config{TaskCgroup: i.cgroupRoot}.TaskCgroups()
+}
+
+func cgroupName(c isolator.Container) string { return c.Instance + "." + c.ID }
+
+// makeCgroups returns the cgroups that a container must join. After an error, it returns those that it could make.
+func (i *Isolator) makeCgroups(c isolator.Container) (made []string, err error) {
+	parents, err := i.firewall.taskCgroups()
+	for _, parent := range parents {
+		folder := filepath.Join(parent, cgroupName(c))
+		if failed := os.MkdirAll(folder, 0o755); failed != nil { //nolint:gosec // like all cgroups
+			return made, errors.Join(err, failed)
+		}
+		made = append(made, folder)
+	}
+	return made, err
+}
+
+// containersWithCgroups returns the containers for which makeCgroups has made one.
+func (i *Isolator) containersWithCgroups(instance string) (all []isolator.Container) {
+	for _, parent := range i.cgroupParents() {
+		names, _ := namesIn(parent) // an empty cgroup that stays does no harm
+		for _, name := range names {
+			if id, ok := strings.CutPrefix(name, instance+"."); ok {
+				all = append(all, isolator.Container{ID: id, Instance: instance})
+			}
+		}
+	}
+	return all
+}
+
+// removeCgroups only logs errors. A frozen process ends only when isolator-cgroups cleans up, which may come after this plugin. The next
+// Recover finds what is left.
+func (i *Isolator) removeCgroups(c isolator.Container) {
+	for _, parent := range i.cgroupParents() {
+		if err := removeCgroup(filepath.Join(parent, cgroupName(c))); err != nil && !errors.Is(err, unix.ENOENT) {
+			i.log.Warn("could not remove a container's cgroup", "container", c.ID, "error", err)
+		}
+	}
+}
+
+// removeCgroup kills the processes that are still in a cgroup, and waits a little for their end.
+func removeCgroup(folder string) error {
+	const tries, pause = 200, 10 * time.Millisecond
+	for try := 1; ; try++ {
+		if err := unix.Rmdir(folder); !errors.Is(err, unix.EBUSY) || try == tries {
+			return err
+		}
+		_ = os.WriteFile(filepath.Join(folder, "cgroup.kill"), []byte("1"), 0) // Linux before 5.14 lacks the file
+		time.Sleep(pause)
+	}
+}
