@@ -1,0 +1,84 @@
+// Package compose translates a Compose project into jobs. It reads the project's files as Docker does, and talks to no cluster.
+// Of the scheduler, it imports only package job.
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Options say which project to load. They match the options of `docker compose`.
+type Options struct {
+	// Files are merged in order. A single file with a standard name, such as compose.yaml, is followed by its override file.
+	Files []string
+	// Profiles are the profiles to enable. By default, they come from COMPOSE_PROFILES.
+	Profiles []string
+	// Name is the project's name. By default, it's COMPOSE_PROJECT_NAME, the file's `name`, or the name of its folder.
+	Name string
+	// EnvFiles are read instead of the project's .env.
+	EnvFiles []string
+	// Env has the variables for interpolation, as from os.Environ.
+	Env []string
+}
+
+// Project is a translated Compose project.
+type Project struct {
+	// Name is the group of the jobs.
+	Name string
+	// Dir is the absolute path of the project's folder.
+	Dir string
+	// Jobs has a job NAME/SERVICE for each service. Each comes after those that it depends on. They aren't normalized.
+	Jobs []job.Spec
+	// Secrets must be stored before the jobs run.
+	Secrets []Secret
+	// Notes are sorted by file and line.
+	Notes []Note
+}
+
+// Secret is a secret of the team that the jobs use.
+type Secret struct {
+	Name  string
+	Value []byte
+}
+
+// Kind says how serious a Note is.
+type Kind string
+
+// The kinds of notes.
+const (
+	Info    Kind = "note"    // something works differently in a cluster
+	Warning Kind = "warning" // something has no effect
+	refusal Kind = "error"   // something can't work; Load returns it as an error
+)
+
+// Note tells the user what became of a key.
+type Note struct {
+	Kind Kind
+	File string
+	Line int // 0 if it's unknown
+	Text string
+}
+
+// String returns the note in the form "compose.yaml:12: warning: text".
+func (n Note) String() string {
+	if n.Line == 0 {
+		return fmt.Sprintf("%s: %s: %s", n.File, n.Kind, n.Text)
+	}
+	return fmt.Sprintf("%s:%d: %s: %s", n.File, n.Line, n.Kind, n.Text)
+}
+
+// IsFile reports whether a file's name is that of a YAML file, which a Compose file is.
+func IsFile(path string) bool {
+	extension := strings.ToLower(filepath.Ext(path))
+	return extension == ".yaml" || extension == ".yml"
+}
+
+// Load reads a project and translates it. The error lists everything that can't work, each with its line and what to do instead.
+func Load(ctx context.Context, options Options) (*Project, error) {
+	return nil, errors.ErrUnsupported
+}
