@@ -164,6 +164,7 @@ func (t *Task) normalize(p *problems) {
 	}
 	t.normalizePorts(p)
 	t.checkMounts(p)
+	t.checkUploads(p)
 	t.normalizeIdentities(p)
 	t.checkUlimits(p)
 	for _, s := range t.Secrets {

@@ -161,6 +161,8 @@ type Task struct {
 	FrontDoor *FrontDoor `json:"front_door,omitempty" hcl:"front_door,block"`
 	// Fetch downloads a file into the sandbox.
 	Fetch []Fetch `json:"fetch,omitempty" hcl:"fetch,block"`
+	// Uploads are folders or files of your machine that are sent with the job. See docs/uploads.md.
+	Uploads []Upload `json:"upload,omitempty" hcl:"upload,block"`
 	// Volumes are mounted at their paths.
 	Volumes []Volume `json:"volume,omitempty" hcl:"volume,block"`
 	// Persistent has the volumes that each instance has for itself. They can't change.

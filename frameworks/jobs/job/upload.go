@@ -1,0 +1,51 @@
+package job
+
+import (
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// Upload is a folder or file of the user's machine that is sent with the job.
+type Upload struct {
+	// Source is the folder or file, relative to the job file.
+	Source string `json:"source" hcl:"source,label"`
+	// Path is where the upload appears in the container, such as "/app". By default, its files are in the sandbox, and the task starts
+	// there, whatever WORKDIR its image has.
+	Path string `json:"path,omitempty" hcl:"path,optional"`
+	// ReadOnly keeps the task from changing the files at `path`. Otherwise, each instance can change its own copy.
+	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
+	// All also sends .git, and the files that .gitignore lists.
+	All bool `json:"all,omitempty" hcl:"all,optional"`
+	// Digest identifies the content, as in "sha256:9f86...". `mezzo job run` computes it. If you set it, the source isn't read, and the
+	// scheduler must have that content already.
+	Digest string `json:"digest,omitempty" hcl:"digest,optional"`
+	// File is the file's name, if the source is a single file. It's computed along with `digest`.
+	File string `json:"file,omitempty" hcl:"file,optional"`
+}
+
+var digest = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+
+// ValidDigest reports whether s can be an Upload's Digest.
+func ValidDigest(s string) bool { return digest.MatchString(s) }
+
+// checkUploads accepts an upload without a digest, because commands normalize a job before they read its folders.
+func (t *Task) checkUploads(p *problems) {
+	p.between("the number of uploads", len(t.Uploads), 0, maxBlocks)
+	paths := map[string]bool{}
+	for _, u := range t.Uploads {
+		p.require(u.Source != "", `an upload needs a folder or a file, as in: upload "." {}`)
+		p.require(u.Digest == "" || ValidDigest(u.Digest), `upload %.60q: a digest is "sha256:" and 64 hexadecimal digits`, u.Source)
+		p.require(u.File == "" || filepath.IsLocal(u.File) && !strings.ContainsAny(u.File, "/\x00"),
+			"upload %.60q: file must be a name without a folder", u.Source)
+		if u.Path == "" {
+			p.require(!u.ReadOnly, "upload %.60q: read_only needs a path", u.Source)
+			continue
+		}
+		clean := path.Clean(u.Path)
+		p.require(path.IsAbs(clean) && clean != "/", `upload %.60q: path must be an absolute path, such as "/app"`, u.Source)
+		p.require(!paths[clean], "two uploads have the path %.60q", clean)
+		paths[clean] = true
+	}
+}
