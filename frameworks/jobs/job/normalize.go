@@ -106,6 +106,7 @@ func (s *Spec) normalize(p *problems) {
 		return
 	}
 	s.normalizeHostNetwork()
+	s.normalizeAliases(p)
 	s.normalizeQueue(p)
 	s.normalizeParameters(p)
 	s.normalizeRoutes(p)
@@ -191,6 +192,8 @@ func (t *Task) normalizePorts(p *problems) {
 			"port %.40q has the name or number of another", port.Name)
 		names[port.Name] = true
 		p.between("port.static", port.Static, 0, 65535)
+		p.between("port.prefer", port.Prefer, 0, 65535)
+		p.require(port.Static == 0 || port.Prefer == 0, "port %.40q can have static or prefer, not both", port.Name)
 		p.between("port.to", port.To, 0, 65535)
 	}
 }

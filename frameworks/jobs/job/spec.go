@@ -41,6 +41,9 @@ type Spec struct {
 	MaxParallel int `json:"max_parallel,omitempty" hcl:"max_parallel,optional"`
 	// After names jobs that must be deployed, or have succeeded, before this one starts or is updated.
 	After []string `json:"after,omitempty" hcl:"after,optional"`
+	// Aliases are more host names by which the jobs of its group find this one, on the network "cluster". They can have underscores and
+	// dots. Changing them restarts nothing. See docs/service-discovery.md#groups-and-aliases.
+	Aliases []string `json:"aliases,omitempty" hcl:"aliases,optional"`
 	// Rebalance moves the instances of a service, one at a time, if there is a better place, such as a new machine.
 	Rebalance bool `json:"rebalance,omitempty" hcl:"rebalance,optional"`
 	// Gang starts all instances of a batch job together, or none. If one fails, all start again. See docs/gangs.md.
@@ -195,6 +198,8 @@ type Port struct {
 	Name string `json:"name" hcl:"name,label"`
 	// Static is a fixed number among the agent's `ports`. By default, any free one is used.
 	Static int `json:"static,omitempty" hcl:"static,optional"`
+	// Prefer is like `static`, but if the instance's agent doesn't offer this number, or it's in use there, any free one is used.
+	Prefer int `json:"prefer,omitempty" hcl:"prefer,optional"`
 	// To is where a task with a network of its own listens. By default, it's the same number as on the agent.
 	To int `json:"to,omitempty" hcl:"to,optional"`
 	// Listen is like `to`, for a program that takes its port from $PORT or $PORT_NAME: those variables have this number, too. On the agent's
