@@ -80,8 +80,11 @@ func TestJobSchedulerIsAnOrdinaryFramework(t *testing.T) {
 	forbid(t, list(t, "../..", "./frameworks/jobs/...", "./internal/..."), module+"/host", module+"/plugins")
 	forbid(t, list(t, "../..", "./host/cmd/mezzo", "./host/cmd/mezzod"), module+"/frameworks/jobs")
 	core := list(t, "../..", "./frameworks/jobs/core/...")
-	forbid(t, core, "net", "github.com/hashicorp/raft", "github.com/hashicorp/hcl")
+	forbid(t, core, "github.com/hashicorp/raft", "github.com/hashicorp/hcl")
 	for _, p := range core {
+		if slices.Contains(p.Deps, "net") { // net/url and net/netip only parse, and don't need it
+			t.Errorf("%s depends on net", p.ImportPath)
+		}
 		for _, i := range p.Imports { // fmt depends on some of these, so only direct imports count
 			if below(i, "os", "io", "syscall", "log", "math/rand", "crypto/rand") {
 				t.Errorf("%s imports %s", p.ImportPath, i)

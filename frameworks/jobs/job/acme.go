@@ -2,14 +2,17 @@ package job
 
 import (
 	"cmp"
-	"crypto/x509"
-	"net/mail"
+	"encoding/pem"
 	"net/url"
+	"regexp"
 	"strings"
 )
 
 // letsEncrypt is the directory for an operator who gives only an e-mail address.
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
+
+// emailAddress only catches slips. The certificate authority decides what it accepts.
+var emailAddress = regexp.MustCompile(`^[^@\s<>,]+@[^@\s<>,]+$`)
 
 // ACME has the scheduler get and renew certificates for the routes of all teams. By setting `email` or `directory`, you turn it on, and
 // accept the terms of the certificate authority.
@@ -31,12 +34,12 @@ func (d *FrontDoor) normalizeACME(p *problems) {
 	a := *d.ACME
 	d.ACME = &a
 	if a.Email != "" {
-		address, err := mail.ParseAddress(a.Email)
-		p.require(err == nil && address.Address == a.Email, "acme.email must be an address such as ops@example.com, not %.80q", a.Email)
+		p.require(emailAddress.MatchString(a.Email), "acme.email must be an address such as ops@example.com, not %.80q", a.Email)
 	}
 	if a.CA = strings.TrimPrefix(a.CA, "\uFEFF"); a.CA != "" {
 		p.require(a.Directory != "", "acme.ca needs a directory")
-		p.require(x509.NewCertPool().AppendCertsFromPEM([]byte(a.CA)), "acme.ca must be a certificate in PEM, not the name of a file")
+		first, _ := pem.Decode([]byte(a.CA))
+		p.require(first != nil && first.Type == "CERTIFICATE", "acme.ca must be a certificate in PEM, not the name of a file")
 		p.require(!strings.Contains(a.CA, "PRIVATE KEY"), "acme.ca must have only certificates, and no private key")
 	}
 	a.Directory = cmp.Or(a.Directory, letsEncrypt)
