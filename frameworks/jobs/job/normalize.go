@@ -100,7 +100,7 @@ func (s *Spec) normalize(p *problems) {
 	p.require(s.Type != System || *s.Count == 1, "a system job has one instance on each agent; remove count")
 	p.require(s.Type == Service || !s.Rebalance, "only services can rebalance")
 	t := &s.Task
-	if max(len(s.After), len(s.Constraints), len(s.Affinities), len(s.Spread), len(t.Fetch), len(t.Volumes), len(t.Secrets), len(t.Files)+len(t.FileBlocks), len(t.Networks)) > maxBlocks ||
+	if max(len(s.After), len(s.AfterStart), len(s.Constraints), len(s.Affinities), len(s.Spread), len(t.Fetch), len(t.Volumes), len(t.Secrets), len(t.Files)+len(t.FileBlocks), len(t.Networks)) > maxBlocks ||
 		len(t.Ports) > MaxPorts {
 		p.require(false, "there can be at most %d dependencies, files, networks and blocks of each kind, but %d ports", maxBlocks, MaxPorts)
 		return
@@ -263,7 +263,7 @@ func (r *Restart) normalize(p *problems, t Type) {
 	r.Factor = cmp.Or(r.Factor, 2)
 	p.require(r.Factor >= 1 && r.Factor <= 1000, "restart.factor must be between 1 and 1000")
 	p.between("restart.retries", r.RetryLimit(), 0, 100)
-	p.require(t == Batch || r.RetryLimit() == 0 && r.Timeout.Value() == 0, "only batch jobs have retries and a timeout; others always restart")
+	r.checkPolicy(p, t)
 }
 
 // selects reports whether the constraint looks only at an agent, and not at other instances.

@@ -41,6 +41,8 @@ type Spec struct {
 	MaxParallel int `json:"max_parallel,omitempty" hcl:"max_parallel,optional"`
 	// After names jobs that must be deployed, or have succeeded, before this one starts or is updated.
 	After []string `json:"after,omitempty" hcl:"after,optional"`
+	// AfterStart is like `after`, but waits only until an instance of each job has started, whether it's healthy or not.
+	AfterStart []string `json:"after_start,omitempty" hcl:"after_start,optional"`
 	// Aliases are more host names by which the jobs of its group find this one, on the network "cluster". They can have underscores and
 	// dots. Changing them restarts nothing. See docs/service-discovery.md#groups-and-aliases.
 	Aliases []string `json:"aliases,omitempty" hcl:"aliases,optional"`
@@ -229,6 +231,8 @@ type Volume struct {
 	HostPath string `json:"host_path,omitempty" hcl:"host_path,optional"`
 	// Name is the name of a driver's volume.
 	Name string `json:"name,omitempty" hcl:"name,optional"`
+	// TeamPrefix puts the prefix that the team's volumes must have before `name`, so that the same file works for every team.
+	TeamPrefix bool `json:"team_prefix,omitempty" hcl:"team_prefix,optional"`
 	// Driver is the volume's driver. By default, it's "local", whose volumes are on the agents' disks.
 	Driver string `json:"driver,omitempty" hcl:"driver,optional"`
 	// Options are options for the driver.
@@ -373,6 +377,9 @@ type Update struct {
 
 // Restart says what happens when instances fail.
 type Restart struct {
+	// When says which instances of a service are replaced. By default, it's "always". With "failure", an instance that exits with 0 has
+	// finished, and isn't replaced.
+	When string `json:"when,omitempty" hcl:"when,optional"`
 	// Delay is the pause before the next launch, if replacements fail within a minute. The first failure is repaired at once.
 	Delay Duration `json:"delay,omitempty" hcl:"delay,optional"`
 	// Factor is what each further pause is multiplied by.
@@ -383,7 +390,7 @@ type Restart struct {
 	// killed, so both can run for a while. The writer of a volume is always waited for.
 	Unreachable Duration `json:"unreachable,omitempty" hcl:"unreachable,optional"`
 	// Retries is how often each instance of a batch job can fail, by default never. Losing its machine isn't a failure. For a gang, it counts the failures
-	// of all instances, and is 3 by default.
+	// of all instances, and is 3 by default. A service with when = "failure" can have it, too, and has no limit by default.
 	Retries *int `json:"retries,omitempty" hcl:"retries,optional"`
 	// MaxFailed is how many indexes of an array can use up their retries while the others go on, up to 1,000. By default, it's 100. The
 	// run fails in the end even if only one has.
