@@ -131,18 +131,18 @@ func (o *jobObject) Each(yield func(string, authorizer.Value) bool) {
 
 // commandsOf returns all that a task runs: its own command, and those of its checks and its containers.
 func commandsOf(t *job.Task) []string {
-	all := []string{t.Command, strings.Join(t.Args, " ")}
+	all := []string{t.Command, strings.TrimSpace(strings.Join(slices.Concat(t.Entrypoint, t.Args), " "))}
 	for _, p := range t.DockerParameters {
 		if entrypoint, ok := strings.CutPrefix(p, "entrypoint="); ok {
 			all = append(all, entrypoint)
 		}
 	}
 	for _, c := range t.Health {
-		all = append(all, c.Command)
+		all = append(all, c.Command, strings.Join(c.Args, " "))
 	}
 	for _, c := range []*job.Check{t.Ready, t.Watch} {
 		if c != nil {
-			all = append(all, c.Command)
+			all = append(all, c.Command, strings.Join(c.Args, " "))
 		}
 	}
 	for n := range t.Containers {

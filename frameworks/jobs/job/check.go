@@ -21,7 +21,7 @@ func ChecksAtAddress(j *Job, next *Spec) bool {
 
 // SendsToAddress reports whether one of the version's checks goes to the address that clients get.
 func (v *Version) SendsToAddress(c *Check) bool {
-	return v.ChecksAtAddress && c.Command == "" && !c.Loopback && !c.IPv6
+	return v.ChecksAtAddress && !c.IsCommand() && !c.Loopback && !c.IPv6
 }
 
 // WhyNotReady returns the last result of a failing check among the instances of a revision, or "" if there is none.

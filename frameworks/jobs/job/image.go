@@ -30,7 +30,7 @@ func (s *Spec) DropDefaults(imageDefaults bool) {
 // A batch job needs no check: it often borrows the image of a service, whose check it would fail.
 func (s *Spec) lacksCheck() bool {
 	t := &s.Task
-	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || t.Ready.Command+t.Ready.Path == "")
+	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || !t.Ready.IsCommand() && t.Ready.Path == "")
 }
 
 // NamesUser reports whether the task says who runs it.

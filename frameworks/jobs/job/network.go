@@ -44,11 +44,15 @@ func (s *Spec) checkNetworks(p *problems) {
 		p.between("port.listen", port.Listen, 0, 65535)
 		p.require(port.To == 0 || port.Listen == 0 || port.To == port.Listen, "port %.40q can have to or listen, not both", port.Name)
 	}
+	p.require(t.Hostname == "" || len(t.Networks) > 0 || s.leavesNetworkOpen(), "%s", hostnameNeedsNetworks)
 	forwards := slices.ContainsFunc(t.Ports, func(port Port) bool { return port.To != 0 })
 	p.require(!forwards || len(t.Networks) > 0 || s.leavesNetworkOpen(), "%s", toNeedsNetworks)
 }
 
-const toNeedsNetworks = "port.to needs networks; on the agent's network, use static"
+const (
+	toNeedsNetworks       = "port.to needs networks; on the agent's network, use static"
+	hostnameNeedsNetworks = "hostname needs networks; on the agent's network, a task has the agent's host name"
+)
 
 // ChooseNetwork gives a normalized spec the scheduler's default network, if that applies. The default can be empty, and stored is nil for a
 // new job. Clients normalize, too, but only the scheduler knows these two. A second call changes nothing.
@@ -56,6 +60,9 @@ func (s *Spec) ChooseNetwork(fallback string, stored *Job) error {
 	t := &s.Task
 	if fallback != "" && fallback != hostNetwork && s.leavesNetworkOpen() && !keepsAgentsNetwork(stored) {
 		t.Networks = []string{fallback}
+	}
+	if t.Hostname != "" && len(t.Networks) == 0 {
+		return fmt.Errorf("%w %q: %s", ErrInvalid, s.Name, hostnameNeedsNetworks)
 	}
 	t.Ports = slices.Clone(t.Ports)
 	for n := range t.Ports {

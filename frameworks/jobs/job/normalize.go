@@ -168,6 +168,7 @@ func (t *Task) normalize(p *problems) {
 	t.checkUploads(p)
 	t.normalizeIdentities(p)
 	t.checkUlimits(p)
+	t.checkProcess(p)
 	for _, s := range t.Secrets {
 		if s.Env != "" {
 			p.variable(s.Env)
@@ -206,8 +207,8 @@ func (t *Task) normalizeChecks(p *problems) {
 		p.duration("health.grace", &h.Grace, "1m")
 		h.Failures = cmp.Or(h.Failures, 3)
 		p.between("health.failures", h.Failures, 1, 1<<31-1)
-		p.require(i == 0 || h.Command == "", "only the first health check can be a command")
-		p.require(i == 0 || h.Command != "" || !h.OnlyOnAgent(), "only the first health check can have loopback, a number or ipv6")
+		p.require(i == 0 || !h.IsCommand(), "only the first health check can be a command")
+		p.require(i == 0 || h.IsCommand() || !h.OnlyOnAgent(), "only the first health check can have loopback, a number or ipv6")
 		p.require(len(h.Statuses) == 0, "only a ready check has statuses")
 	}
 	p.require(t.Ready == nil || t.Watch == nil, "the task can have ready or watch, not both")
@@ -223,10 +224,11 @@ const maxCheckPath = 2 << 10
 func (c *Check) normalize(p *problems, t *Task, block string) {
 	p.duration(block+".interval", &c.Interval, "2s")
 	p.duration(block+".timeout", &c.Timeout, "5s")
-	p.require(c.Command == "" || c.Port+c.Path == "", "a %s check has either a command, or a port and a path", block)
-	p.require(!c.Loopback || c.Command == "" && !c.AtAddress, "a %s check with loopback can't have a command or at_address", block)
+	p.require(c.Command == "" || len(c.Args) == 0, "a %s check can have command or args, not both", block)
+	p.require(!c.IsCommand() || c.Port+c.Path == "", "a %s check has either a command, or a port and a path", block)
+	p.require(!c.Loopback || !c.IsCommand() && !c.AtAddress, "a %s check with loopback can't have a command or at_address", block)
 	p.between(block+".number", c.Number, 0, 65535)
-	p.require(c.Command != "" || c.Number != 0 || t.PortIndex(c.Port) >= 0, "the %s check needs a block like: port %.40q {}", block, cmp.Or(c.Port, "http"))
+	p.require(c.IsCommand() || c.Number != 0 || t.PortIndex(c.Port) >= 0, "the %s check needs a block like: port %.40q {}", block, cmp.Or(c.Port, "http"))
 	p.require(c.Path == "" || c.Path[0] == '/', "%s.path must begin with /", block)
 	p.require(len(c.Path) <= maxCheckPath, "%s.path can have up to %d bytes", block, maxCheckPath)
 }

@@ -17,10 +17,10 @@ const (
 
 // Persistent is a volume that each instance has for itself, on reserved disk space. It lasts until it's wiped, or the job is purged.
 type Persistent struct {
-	// Path is in the sandbox.
-	Path string `json:"path"`
-	// Size is in MB.
-	Size int `json:"size"`
+	// Path is the folder's name in the sandbox.
+	Path string `json:"path" hcl:"path,label"`
+	// Size is the volume's size, in MB.
+	Size int `json:"size" hcl:"size"`
 }
 
 // ID returns the persistence ID of the volume in a reservation.
@@ -43,7 +43,7 @@ func (j *Job) CheckPersistent(next *Spec) error {
 		return slices.SortedFunc(slices.Values(s.Task.Persistent), func(a, b Persistent) int { return strings.Compare(a.Path, b.Path) })
 	}
 	if !j.Purge && !slices.Equal(byPath(&j.Current().Spec), byPath(next)) {
-		return fmt.Errorf("%w %q: persistent volumes can't be added, changed or removed; create another app, and copy the data", ErrInvalid, j.Name)
+		return fmt.Errorf("%w %q: persistent volumes can't be added, changed or removed; create another job or app, and copy the data", ErrInvalid, j.Name)
 	}
 	return nil
 }

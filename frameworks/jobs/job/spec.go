@@ -79,16 +79,17 @@ type Spec struct {
 	// Parameters make a batch job run only through `mezzo job dispatch`. Each is an environment variable of the task.
 	Parameters []Parameter `json:"parameter,omitempty" hcl:"parameter,block"`
 
-	// Roles has the roles whose reservations the instances can use. With "*", they can also use what the team's other jobs can.
-	Roles []string `json:"roles,omitempty"`
+	// Roles are the roles whose reservations the instances of a service can use. With "*", they can also use what the team's other jobs can.
+	Roles []string `json:"roles,omitempty" hcl:"roles,optional"`
+	// KillFirst says which of equally healthy instances end first: "youngest", "oldest", or by default those with the highest index.
+	KillFirst string `json:"kill_first,omitempty" hcl:"kill_first,optional"`
+
 	// ReserveIn is the role of the reservations for Task.Persistent. The scheduler sets it.
 	ReserveIn string `json:"reserve_in,omitempty"`
 	// DispatchOf is the job that this one was dispatched from. The defaults of its Parameters are then their values.
 	DispatchOf string `json:"dispatch_of,omitempty"`
 	// HostNetwork keeps the default network from applying. Normalize sets it for the network "host".
 	HostNetwork bool `json:"host_network,omitempty"`
-	// KillFirst says which of equally healthy instances end first: Youngest, Oldest, or by default those with the highest index.
-	KillFirst string `json:"kill_first,omitempty"`
 }
 
 // AppKey is where Meta has the definition of a job that was submitted through Marathon's API.
@@ -101,6 +102,12 @@ type Task struct {
 	// Args are a program and its arguments, instead of `command`. With an image, they replace its CMD. If the image has a `pull` secret
 	// and no ENTRYPOINT, use `command`.
 	Args []string `json:"args,omitempty" hcl:"args,optional"`
+	// Entrypoint replaces the image's ENTRYPOINT, and drops its CMD. `args` follow it. With [""], the image has no ENTRYPOINT.
+	Entrypoint []string `json:"entrypoint,omitempty" hcl:"entrypoint,optional"`
+	// WorkingDir is an absolute path that replaces the image's WORKDIR.
+	WorkingDir string `json:"working_dir,omitempty" hcl:"working_dir,optional"`
+	// Hostname is the host name in the container. The task needs a network other than the agent's.
+	Hostname string `json:"hostname,omitempty" hcl:"hostname,optional"`
 	// User is a name, a number or UID:GID. By default, it's the `user` in the team's configuration, or else the image's USER or root.
 	// Without either, it's the team's default user.
 	User string `json:"user,omitempty" hcl:"user,optional"`
@@ -108,8 +115,8 @@ type Task struct {
 	Env map[string]string `json:"env,omitempty" hcl:"env,optional"`
 	// Labels are the task's labels, which policies and plugins can read.
 	Labels map[string]string `json:"labels,omitempty" hcl:"labels,optional"`
-	// EnvAliases has more names for variables that the scheduler sets, for programs that were written for another one.
-	EnvAliases map[string]string `json:"env_aliases,omitempty"`
+	// EnvAliases gives more names to variables that the scheduler sets, as in { RANK = "MEZZO_INDEX" }.
+	EnvAliases map[string]string `json:"env_aliases,omitempty" hcl:"env_aliases,optional"`
 
 	// CPUs is how many CPUs each instance gets.
 	CPUs float64 `json:"cpus,omitempty" hcl:"cpus,optional"`
@@ -119,8 +126,9 @@ type Task struct {
 	Disk float64 `json:"disk,omitempty" hcl:"disk,optional"`
 	// GPUs is the number of GPUs.
 	GPUs int `json:"gpus,omitempty" hcl:"gpus,optional"`
-	// Limits say how much of "cpus" and "mem" the task can use beyond what it gets. 0 means no limit.
-	Limits map[string]float64 `json:"limits,omitempty"`
+	// Limits let the task use more than its `cpus` and `mem` while the machine has some to spare, as in { cpus = 4, mem = 2048 }. 0 means no
+	// limit. By default, the limits are what the task gets.
+	Limits map[string]float64 `json:"limits,omitempty" hcl:"limits,optional"`
 
 	// Image is the container image. See docs/images.md.
 	Image string `json:"image,omitempty" hcl:"image,optional"`
@@ -140,10 +148,11 @@ type Task struct {
 	// the agent's profile.
 	Seccomp string `json:"seccomp,omitempty" hcl:"seccomp,optional"`
 	// TTY gives the task a terminal.
-	TTY bool `json:"tty,omitempty"`
-	// ShareIPC puts the task into its agent's IPC namespace. Otherwise, ShmSize is the size of /dev/shm, in MB.
-	ShareIPC bool   `json:"share_ipc,omitempty"`
-	ShmSize  uint32 `json:"shm_size,omitempty"`
+	TTY bool `json:"tty,omitempty" hcl:"tty,optional"`
+	// ShareIPC puts the task into its agent's IPC namespace.
+	ShareIPC bool `json:"share_ipc,omitempty" hcl:"share_ipc,optional"`
+	// ShmSize is the size of /dev/shm, in MB.
+	ShmSize uint32 `json:"shm_size,omitempty" hcl:"shm_size,optional"`
 	// Ulimits are limits of the task's processes, as NAME=SOFT:HARD or NAME=BOTH, such as ["nofile=65536", "memlock=-1"]. Sizes are in
 	// bytes, and -1 means no limit. By default, the task has the agent's.
 	Ulimits []string `json:"ulimits,omitempty" hcl:"ulimits,optional"`
@@ -152,8 +161,8 @@ type Task struct {
 	// Networks are the networks to join. Ports are forwarded to the first. ["host"] is the agent's own network. By default, a task with
 	// an image joins the scheduler's default_network, and any other task uses the agent's. See docs/networks.md.
 	Networks []string `json:"networks,omitempty" hcl:"networks,optional"`
-	// NetworkLabels has labels for the plugins of Networks, by network.
-	NetworkLabels map[string]map[string]string `json:"network_labels,omitempty"`
+	// NetworkLabels are labels for the plugins of `networks`, by network, as in { overlay = { zone = "web" } }.
+	NetworkLabels map[string]map[string]string `json:"network_labels,omitempty" hcl:"network_labels,optional"`
 
 	// Ports are the ports of the agent that each instance gets.
 	Ports []Port `json:"port,omitempty" hcl:"port,block"`
@@ -170,8 +179,8 @@ type Task struct {
 	Uploads []Upload `json:"upload,omitempty" hcl:"upload,block"`
 	// Volumes are mounted at their paths.
 	Volumes []Volume `json:"volume,omitempty" hcl:"volume,block"`
-	// Persistent has the volumes that each instance has for itself. They can't change.
-	Persistent []Persistent `json:"persistent,omitempty"`
+	// Persistent volumes are folders on reserved disk space that each instance of a service has for itself. They can't change.
+	Persistent []Persistent `json:"persistent,omitempty" hcl:"persistent,block"`
 	// Containers make the task a pod.
 	Containers []Container `json:"containers,omitempty"`
 	// Secrets are those of the team that the task gets.
@@ -249,7 +258,9 @@ type Volume struct {
 type File struct {
 	Path string `json:"path" hcl:"path,label"`
 	// Content is the file's text.
-	Content string `json:"content" hcl:"content"`
+	Content string `json:"content" hcl:"content,optional"`
+	// Base64 replaces `content` for a file that isn't UTF-8 text.
+	Base64 string `json:"content_base64,omitempty" hcl:"content_base64,optional"`
 	// Mode is the file's permissions, up to "0777". By default, they're as for `files`. The file is read-only, and belongs to the task's
 	// user.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
@@ -264,9 +275,6 @@ type File struct {
 	// Signal is "SIGHUP", which is the default, "SIGUSR1", "SIGUSR2" or "SIGWINCH". The command gets it, or if that doesn't handle it, its
 	// nearest descendants that do.
 	Signal string `json:"signal,omitempty" hcl:"signal,optional"`
-
-	// Base64 replaces Content for a file that isn't UTF-8 text.
-	Base64 string `json:"content_base64,omitempty"`
 }
 
 // Secret puts one of the team's secrets into a variable or a file, or uses it to pull the image.
@@ -290,6 +298,8 @@ type Secret struct {
 type Check struct {
 	// Command is a line of shell, instead of `port` and `path`. It passes if it exits with 0.
 	Command string `json:"command,omitempty" hcl:"command,optional"`
+	// Args are a program and its arguments, instead of `command`, for an image without a shell.
+	Args []string `json:"args,omitempty" hcl:"args,optional"`
 	// Port is the name of one of the task's ports. By default, it's the first.
 	Port string `json:"port,omitempty" hcl:"port,optional"`
 	// Path is what to request with HTTP. Status 200 to 399 passes. Without a path, the check only connects.
@@ -309,16 +319,20 @@ type Check struct {
 	// Loopback sends the check to 127.0.0.1 in the task's network. By default, it goes to the address that clients get: the container's
 	// in its first network, or else the agent's.
 	Loopback bool `json:"loopback,omitempty" hcl:"loopback,optional"`
+	// Number replaces `port` with any port in the task's network. Only the agent can run such a check.
+	Number int `json:"number,omitempty" hcl:"number,optional"`
+	// IPv6 sends a health check to ::1. Only the agent can run such a check.
+	IPv6 bool `json:"ipv6,omitempty" hcl:"ipv6,optional"`
 
-	// The rest is only for checks that the agent runs. Number replaces Port with any port in the task's network.
-	Number int `json:"number,omitempty"`
-	// AtAddress sends the check to the container's address or the agent's host name, as Marathon does. IPv6 sends a health check to ::1.
+	// AtAddress sends the agent's check to the container's address or the agent's host name, as Marathon does.
 	AtAddress bool `json:"at_address,omitempty"`
-	IPv6      bool `json:"ipv6,omitempty"`
 }
 
+// IsCommand reports whether the check runs a program.
+func (c *Check) IsCommand() bool { return c.Command != "" || len(c.Args) > 0 }
+
 // OnlyOnAgent reports whether the scheduler can't run the check. It connects to nothing but the ports that an instance was given.
-func (c *Check) OnlyOnAgent() bool { return c.Command != "" || c.Number != 0 || c.IPv6 || c.Loopback }
+func (c *Check) OnlyOnAgent() bool { return c.IsCommand() || c.Number != 0 || c.IPv6 || c.Loopback }
 
 // Constraint is a rule about an attribute of agents, or their "hostname", "region" or "zone". It has one condition.
 type Constraint struct {

@@ -3,7 +3,6 @@ package scheduler
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -14,14 +13,12 @@ import (
 
 func (t task) container() *mesos.ContainerInfo {
 	c := &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Volumes: t.volumes(), NetworkInfos: t.networks(), LinuxInfo: t.linux()}
-	c.RlimitInfo = t.rlimits()
+	c.RlimitInfo, c.Hostname = t.rlimits(), optional(t.Hostname)
 	if t.TTY {
 		c.TtyInfo = &mesos.TTYInfo{}
 	}
-	// Only in a container of type DOCKER do arguments replace all of CMD, but it can't have a secret for its image.
-	private := slices.ContainsFunc(t.Secrets, func(s job.Secret) bool { return s.Pull })
 	switch {
-	case t.Privileged || len(t.DockerParameters) > 0 || t.Image != "" && len(t.Args) > 0 && !private:
+	case t.likeDocker():
 		c.Type, c.Docker = mesos.ContainerInfo_DOCKER.Enum(), t.docker()
 	case t.Image != "":
 		image := &mesos.Image_Docker{Name: &t.Image}
@@ -35,6 +32,13 @@ func (t task) container() *mesos.ContainerInfo {
 		return nil
 	}
 	return c
+}
+
+// likeDocker reports whether the container has the type DOCKER. Only there do arguments replace all of CMD, but it can't have a secret for
+// its image.
+func (t task) likeDocker() bool {
+	hasArguments := t.Image != "" && len(t.Args)+len(t.Entrypoint) > 0
+	return t.Privileged || len(t.DockerParameters) > 0 || t.WorkingDir != "" || hasArguments && !t.PullsWithSecret()
 }
 
 func (t task) linux() *mesos.LinuxInfo {
@@ -79,6 +83,12 @@ func (t task) docker() *mesos.ContainerInfo_DockerInfo {
 	d := &mesos.ContainerInfo_DockerInfo{Image: &t.Image, Privileged: &t.Privileged, ForcePullImage: &t.ForcePull}
 	if len(t.Networks) > 0 {
 		d.Network = mesos.ContainerInfo_DockerInfo_USER.Enum()
+	}
+	if len(t.Entrypoint) > 0 {
+		d.Parameters = append(d.Parameters, parameter("entrypoint", t.Entrypoint[0]))
+	}
+	if t.WorkingDir != "" {
+		d.Parameters = append(d.Parameters, parameter("workdir", t.WorkingDir))
 	}
 	for _, p := range t.DockerParameters {
 		key, value, _ := strings.Cut(p, "=")

@@ -124,10 +124,8 @@ func optional(s string) *string {
 
 func (t task) command() *mesos.CommandInfo {
 	env := t.environment()
-	c := &mesos.CommandInfo{Shell: new(t.Command != ""), Value: optional(t.Command), Arguments: t.Args, User: optional(t.User), Environment: &mesos.Environment{}}
-	if len(t.Args) > 0 && t.Image == "" {
-		c.Value = &t.Args[0]
-	}
+	c := &mesos.CommandInfo{Shell: new(t.Command != ""), User: optional(t.User), Environment: &mesos.Environment{}}
+	c.Value, c.Arguments = t.program()
 	for _, s := range t.Secrets {
 		if s.Env != "" {
 			delete(env, s.Env)
@@ -141,6 +139,19 @@ func (t task) command() *mesos.CommandInfo {
 		c.Uris = append(c.Uris, &mesos.CommandInfo_URI{Value: &f.URI, OutputFile: optional(f.File), Extract: &f.Extract, Executable: &f.Executable, Cache: &f.Cache})
 	}
 	return c
+}
+
+// program returns the value and the arguments of the task's command. Without a value, the image's ENTRYPOINT gets the arguments.
+func (t task) program() (value *string, arguments []string) {
+	switch whole := slices.Concat(t.Entrypoint, t.Args); {
+	case len(t.Entrypoint) > 0 && t.likeDocker(): // a parameter has the program
+		return nil, whole[1:]
+	case len(t.Entrypoint) > 0 && whole[0] == "":
+		return &whole[1], whole[1:]
+	case len(t.Entrypoint) > 0, len(t.Args) > 0 && t.Image == "":
+		return &whole[0], whole
+	}
+	return optional(t.Command), t.Args
 }
 
 func (t task) environment() map[string]string {
@@ -234,14 +245,21 @@ func (t task) healthCheck() *mesos.HealthCheck {
 		protocol = mesos.NetworkInfo_IPv6.Enum()
 	}
 	switch {
-	case c.Command != "":
-		h.Type, h.Command = mesos.HealthCheck_COMMAND.Enum(), &mesos.CommandInfo{Value: &c.Command}
+	case c.IsCommand():
+		h.Type, h.Command = mesos.HealthCheck_COMMAND.Enum(), checkCommand(&c)
 	case c.Path != "":
 		h.Type, h.Http = mesos.HealthCheck_HTTP.Enum(), &mesos.HealthCheck_HTTPCheckInfo{Scheme: new(scheme(c)), Port: t.target(&c), Path: &c.Path, Protocol: protocol}
 	default:
 		h.Type, h.Tcp = mesos.HealthCheck_TCP.Enum(), &mesos.HealthCheck_TCPCheckInfo{Port: t.target(&c), Protocol: protocol}
 	}
 	return h
+}
+
+func checkCommand(c *job.Check) *mesos.CommandInfo {
+	if len(c.Args) > 0 {
+		return &mesos.CommandInfo{Shell: new(false), Value: &c.Args[0], Arguments: c.Args}
+	}
+	return &mesos.CommandInfo{Value: &c.Command}
 }
 
 func scheme(c job.Check) string {
@@ -258,8 +276,8 @@ func (t task) readyCheck() *mesos.CheckInfo {
 	}
 	info := &mesos.CheckInfo{DelaySeconds: new(0.0), IntervalSeconds: seconds(c.Interval), TimeoutSeconds: seconds(c.Timeout)}
 	switch {
-	case c.Command != "":
-		info.Type, info.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: &mesos.CommandInfo{Value: &c.Command}}
+	case c.IsCommand():
+		info.Type, info.Command = mesos.CheckInfo_COMMAND.Enum(), &mesos.CheckInfo_Command{Command: checkCommand(c)}
 	case c.Path != "":
 		info.Type, info.Http = mesos.CheckInfo_HTTP.Enum(), &mesos.CheckInfo_Http{Port: t.target(c), Path: &c.Path}
 	default:

@@ -1,0 +1,28 @@
+package job
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var hostname = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$`)
+
+// PullsWithSecret reports whether the task's image needs a secret.
+func (t *Task) PullsWithSecret() bool {
+	return slices.ContainsFunc(t.Secrets, func(s Secret) bool { return s.Pull })
+}
+
+// checkProcess checks the settings that replace those of an image.
+func (t *Task) checkProcess(p *problems) {
+	p.require(t.Hostname == "" || hostname.MatchString(t.Hostname), "hostname can have up to 63 letters, digits, dots and dashes, not %.70q", t.Hostname)
+	if t.WorkingDir != "" {
+		p.require(t.Image != "", "working_dir needs an image; without one, the task runs in its sandbox")
+		p.require(strings.HasPrefix(t.WorkingDir, "/"), "working_dir must be an absolute path, not %.70q", t.WorkingDir)
+		p.require(!t.PullsWithSecret(), "working_dir doesn't go with secret.pull; begin the command with cd")
+	}
+	if len(t.Entrypoint) > 0 {
+		p.require(t.Image != "" && t.Command == "", "entrypoint needs an image, and goes with args, not with command")
+		p.require(t.Entrypoint[0] != "" || len(t.Entrypoint) == 1 && len(t.Args) > 0, `entrypoint must begin with a program, or be [""] in a task with args`)
+	}
+}
