@@ -71,7 +71,8 @@ type Config struct {
 	// DNSDomain is the domain of the jobs' names.
 	DNSDomain string `hcl:"dns_domain,optional"`
 	// DefaultNetwork is the network of new jobs that have an image and no `networks`, such as "cluster". Without it, they use their agents'
-	// network. Jobs that already exist stay where they are.
+	// network. Jobs that already exist stay where they are. With any value, such as "host", the name host in `networks` means the agents'
+	// network.
 	DefaultNetwork string `hcl:"default_network,optional"`
 
 	// RaftListen is the host:port for other schedulers.

@@ -27,6 +27,7 @@ func shop() (c job.Change) {
 		addJob(&c, j.name, 0)
 		task := &c.Jobs[len(c.Jobs)-1].Versions[0].Spec.Task
 		i := &job.Instance{ID: taskOf(j.name), Job: j.name, Phase: job.Running, Address: j.agent, IP: j.ip}
+		task.ClusterNetwork = j.network == "cluster"
 		if task.Networks = strings.Fields(j.network); j.port != 0 {
 			task.Ports, i.Ports = []job.Port{{Name: "sql", To: j.port}}, []job.BoundPort{{Name: "sql", Number: 31000, Protocol: "tcp"}}
 		}

@@ -12,8 +12,20 @@ import (
 // hostNetwork is the name by which a job asks for its agents' network.
 const hostNetwork = "host"
 
-// OnCluster reports whether the task is on the network cluster.
-func (t *Task) OnCluster() bool { return slices.Contains(t.Networks, clusternet.Name) }
+// Site is what a scheduler knows about its cluster's networks. The names "cluster" and "host" can also be those of a site's own CNI
+// networks, so they get their special meanings only where the operator has opted in. The zero value has no special names.
+type Site struct {
+	// Default is the scheduler's default network. It can be empty.
+	Default string
+	// HasCluster is set if an agent has Mezzo's network cluster.
+	HasCluster bool
+}
+
+// OnCluster reports whether the task is on Mezzo's network cluster. A CNI network of the same name doesn't count.
+func (t *Task) OnCluster() bool { return t.ClusterNetwork || t.needsCluster() }
+
+// needsCluster reports whether the task has a setting that works only on Mezzo's network cluster.
+func (t *Task) needsCluster() bool { return len(t.Routed)+len(t.Expose) > 0 || t.FrontDoor != nil }
 
 // InnerPorts returns an instance's ports with the numbers that they have inside its container.
 func (t *Task) InnerPorts(i *Instance) []BoundPort {
@@ -24,22 +36,10 @@ func (t *Task) InnerPorts(i *Instance) []BoundPort {
 	return ports
 }
 
-// normalizeHostNetwork replaces the name "host", so that a task with Networks always has a network of its own. Marathon's apps have a
-// mode for that instead.
-func (s *Spec) normalizeHostNetwork() {
-	if t := &s.Task; slices.Contains(t.Networks, hostNetwork) && s.Meta[AppKey] == "" {
-		s.HostNetwork = true
-		if t.Networks = slices.DeleteFunc(t.Networks, func(name string) bool { return name == hostNetwork }); len(t.Networks) == 0 {
-			t.Networks = nil
-		}
-	}
-}
-
 // checkNetworks comes after everything that can add a network.
 func (s *Spec) checkNetworks(p *problems) {
 	t := &s.Task
 	p.require(!s.HostNetwork || len(t.Networks) == 0, `the network "host" doesn't go with other networks, or with blocks that need the network %q`, clusternet.Name)
-	p.require(!t.OnCluster() || len(t.Networks) == 1, "the network %q doesn't go with other networks", clusternet.Name)
 	for _, port := range t.Ports {
 		p.between("port.listen", port.Listen, 0, 65535)
 		p.require(port.To == 0 || port.Listen == 0 || port.To == port.Listen, "port %.40q can have to or listen, not both", port.Name)
@@ -54,16 +54,47 @@ const (
 	hostnameNeedsNetworks = "hostname needs networks; on the agent's network, a task has the agent's host name"
 )
 
-// ChooseNetwork gives a normalized spec the scheduler's default network, if that applies. The default can be empty, and stored is nil for a
-// new job. Clients normalize, too, but only the scheduler knows these two. A second call changes nothing.
-func (s *Spec) ChooseNetwork(fallback string, stored *Job) error {
+// ChooseNetwork decides what the names of a normalized spec's networks mean, and gives it the default network if that applies. stored is nil
+// for a new job. Clients normalize, too, but only the scheduler knows the site and the stored job. A second call changes nothing.
+func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
+	t, before := &s.Task, &Spec{}
+	if stored != nil && !stored.Purge {
+		before = stored.Spec()
+	}
+	if err := s.chooseHostNetwork(site, before); err != nil {
+		return err
+	}
+	if site.Default != "" && site.Default != hostNetwork && s.leavesNetworkOpen() && !keepsAgentsNetwork(stored) {
+		t.Networks = []string{site.Default}
+	}
+	// What the job has counts, too, because a new leader hasn't listed the agents yet.
+	isMezzos := site.HasCluster || site.Default == clusternet.Name || before.Task.OnCluster()
+	t.ClusterNetwork = t.needsCluster() || isMezzos && slices.Contains(t.Networks, clusternet.Name)
+	if t.ClusterNetwork && len(t.Networks) > 1 {
+		return fmt.Errorf("%w %q: the network %q doesn't go with other networks", ErrInvalid, s.Name, clusternet.Name)
+	}
+	return s.chooseInnerPorts()
+}
+
+// chooseHostNetwork replaces the name "host" if it means the agents' network, so that a task with Networks always has a network of its own.
+// Marathon's apps have a mode for that instead. before is the job's stored spec.
+func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	t := &s.Task
-	if fallback != "" && fallback != hostNetwork && s.leavesNetworkOpen() && !keepsAgentsNetwork(stored) {
-		t.Networks = []string{fallback}
+	isAgents := (site != Site{} || before.HostNetwork) && !slices.Contains(before.Task.Networks, hostNetwork)
+	if !isAgents || !slices.Contains(t.Networks, hostNetwork) || s.Meta[AppKey] != "" {
+		return nil
 	}
-	if t.Hostname != "" && len(t.Networks) == 0 {
-		return fmt.Errorf("%w %q: %s", ErrInvalid, s.Name, hostnameNeedsNetworks)
+	s.HostNetwork = true
+	t.Networks = slices.DeleteFunc(slices.Clone(t.Networks), func(name string) bool { return name == hostNetwork })
+	if len(t.Networks) == 0 {
+		t.Networks = nil
 	}
+	return s.Normalize() // on the agents' network, a gang needs a port
+}
+
+// chooseInnerPorts applies Port.Listen, once the task's networks are known.
+func (s *Spec) chooseInnerPorts() error {
+	t := &s.Task
 	t.Ports = slices.Clone(t.Ports)
 	for n := range t.Ports {
 		switch port := &t.Ports[n]; {

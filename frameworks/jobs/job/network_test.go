@@ -9,7 +9,7 @@ import (
 )
 
 // chosen returns a spec in JSON as the scheduler would store it. A client normalizes it first.
-func chosen(text, fallback string, stored *Job) (s Spec, _ error) {
+func chosen(text string, site Site, stored *Job) (s Spec, _ error) {
 	if err := json.Unmarshal([]byte(`{"name": "web", `+text+`}`), &s); err != nil {
 		return s, err
 	}
@@ -17,7 +17,7 @@ func chosen(text, fallback string, stored *Job) (s Spec, _ error) {
 		if err := s.Normalize(); err != nil {
 			return s, err
 		}
-		if err := s.ChooseNetwork(fallback, stored); err != nil {
+		if err := s.ChooseNetwork(site, stored); err != nil {
 			return s, err
 		}
 	}
@@ -48,23 +48,66 @@ func TestDefaultNetwork(t *testing.T) {
 	} {
 		var stored *Job
 		if c.stored != "" { // from before the scheduler had a default
-			before, err := chosen(c.stored, "", nil)
+			before, err := chosen(c.stored, Site{HasCluster: true}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			stored = &Job{Versions: []*Version{{Spec: before}}}
 		}
-		s, err := chosen(c.spec, "cluster", stored)
+		s, err := chosen(c.spec, Site{Default: "cluster"}, stored)
 		if got := fmt.Sprint(cmp.Or[any](err, s.Task.Networks)); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }
 
+func TestSiteKeepsItsOwnNetworksNamedClusterAndHost(t *testing.T) {
+	t.Parallel()
+	plain, plugin := Site{}, Site{HasCluster: true}
+	for _, c := range []struct {
+		networks, want string
+		storedAt       *Site
+		site           Site
+	}{
+		{`"cluster"`, "[cluster] false", nil, plain},
+		{`"cluster", "lan"`, "[cluster lan] false", &plain, plain},
+		{`"host"`, "[host] false", nil, plain},
+		{`"host", "lan"`, "[host lan] false", nil, plain},
+		{`"host"`, "[host] false", &plain, Site{Default: "cluster"}},
+		{`"cluster"`, "[cluster] false", nil, Site{Default: "lan"}},
+		{`"cluster"`, "[cluster] true", nil, plugin},
+		{`"cluster"`, "[cluster] true", &plugin, plain},
+		{`"host"`, "[] false", nil, Site{Default: "host"}},
+		{`"host"`, "[] false", &plugin, plain},
+	} {
+		text := `"task": {"image": "i", "networks": [` + c.networks + `]}`
+		var stored *Job
+		if c.storedAt != nil {
+			before, err := chosen(text, *c.storedAt, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stored = &Job{Versions: []*Version{{Spec: before}}}
+		}
+		s, err := chosen(text, c.site, stored)
+		if got := fmt.Sprint(s.Task.Networks, s.Task.OnCluster()); err != nil || got != c.want {
+			t.Errorf("%+v: got %s, %v", c, got, err)
+		}
+	}
+}
+
+func TestGangOnHostHasAPort(t *testing.T) {
+	t.Parallel()
+	s := Spec{Name: "train", Type: Batch, Gang: true, Task: Task{Image: "i", Networks: []string{"host"}}}
+	if err := cmp.Or(s.Normalize(), s.ChooseNetwork(Site{Default: "cluster"}, nil)); err != nil || s.Task.PortIndex(GangPort) < 0 {
+		t.Errorf("got %+v, %v", s.Task.Ports, err)
+	}
+}
+
 func TestListenAppliesOnlyInANetwork(t *testing.T) {
 	t.Parallel()
 	for fallback, want := range map[string]Port{"": {Name: "p", Protocol: "tcp"}, "cluster": {Name: "p", Protocol: "tcp", To: 80, Listen: 80}} {
-		s, err := chosen(`"task": {"image": "i", "port": [{"name": "p", "listen": 80}]}`, fallback, nil)
+		s, err := chosen(`"task": {"image": "i", "port": [{"name": "p", "listen": 80}]}`, Site{Default: fallback}, nil)
 		if err != nil || s.Task.Ports[0] != want {
 			t.Errorf("with the default %q, got %+v, %v", fallback, s.Task.Ports, err)
 		}

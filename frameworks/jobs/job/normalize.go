@@ -105,7 +105,6 @@ func (s *Spec) normalize(p *problems) {
 		p.require(false, "there can be at most %d dependencies, files, networks and blocks of each kind, but %d ports", maxBlocks, MaxPorts)
 		return
 	}
-	s.normalizeHostNetwork()
 	s.normalizeAliases(p)
 	s.normalizeQueue(p)
 	s.normalizeParameters(p)

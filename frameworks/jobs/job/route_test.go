@@ -53,7 +53,7 @@ func TestJobsThatCannotHaveRoutes(t *testing.T) {
 	for want, change := range map[string]func(*Spec){
 		"only services and system jobs":  func(s *Spec) { s.Type = Batch },
 		`runs on the network "cluster"`:  func(s *Spec) { s.Task.Networks = []string{"bridge"} },
-		`the network "host" doesn't go`:  func(s *Spec) { s.Task.Networks = []string{"host"} },
+		`the network "host" doesn't go`:  func(s *Spec) { s.HostNetwork = true },
 		`two routes for "shop.test/api"`: func(s *Spec) { s.Routes = append(s.Routes, Route{Host: "SHOP.test", Path: "/api/", Port: "80"}) },
 	} {
 		s := Spec{Name: "web", Routes: []Route{{Host: "shop.test", Path: "/api", Port: "80"}}, Task: Task{Command: "serve"}}

@@ -88,7 +88,7 @@ type Spec struct {
 	ReserveIn string `json:"reserve_in,omitempty"`
 	// DispatchOf is the job that this one was dispatched from. The defaults of its Parameters are then their values.
 	DispatchOf string `json:"dispatch_of,omitempty"`
-	// HostNetwork keeps the default network from applying. Normalize sets it for the network "host".
+	// HostNetwork keeps the default network from applying. The scheduler sets it for the network "host".
 	HostNetwork bool `json:"host_network,omitempty"`
 }
 
@@ -161,6 +161,8 @@ type Task struct {
 	// Networks are the networks to join. Ports are forwarded to the first. ["host"] is the agent's own network. By default, a task with
 	// an image joins the scheduler's default_network, and any other task uses the agent's. See docs/networks.md.
 	Networks []string `json:"networks,omitempty" hcl:"networks,optional"`
+	// ClusterNetwork says that "cluster" in Networks is Mezzo's own network, and not a CNI network of that name. The scheduler sets it.
+	ClusterNetwork bool `json:"cluster_network,omitempty"`
 	// NetworkLabels are labels for the plugins of `networks`, by network, as in { overlay = { zone = "web" } }.
 	NetworkLabels map[string]map[string]string `json:"network_labels,omitempty" hcl:"network_labels,optional"`
 

@@ -381,6 +381,7 @@ func (c *call) foresee(ch *change) []action {
 		var before *job.Version
 		if j := c.app("/" + s.Name); j != nil {
 			before = j.Current()
+			s.Task.ClusterNetwork = before.Spec.Task.ClusterNetwork // the scheduler sets it later
 		}
 		same := before != nil && !ch.Restart && reflect.DeepEqual(before.Spec.Task, s.Task) && slices.Equal(before.Spec.Constraints, s.Constraints) &&
 			slices.Equal(before.Spec.OnlyRoles(), s.OnlyRoles())

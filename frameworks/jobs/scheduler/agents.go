@@ -27,6 +27,7 @@ func (s *session) watchAgents(ctx context.Context) error {
 			s.post(func() { s.core.Queue.SetLimit(limits, unused) })
 		}
 		if err == nil {
+			s.team.noteNetwork(agents)
 			s.prober.noteAgents(agents)
 			s.post(func() {
 				s.core.SetAgents(agents)

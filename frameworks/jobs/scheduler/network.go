@@ -7,18 +7,27 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
 // ChooseNetworks applies the default network to the jobs of a submission, after Normalize.
 func (t *Team) ChooseNetworks(s *job.Submission) error {
+	site := job.Site{Default: t.DefaultNetwork, HasCluster: t.hasCluster.Load()}
 	for n := range s.Jobs {
-		if err := s.Jobs[n].ChooseNetwork(t.DefaultNetwork, t.State().Job(s.Jobs[n].Name)); err != nil {
+		if err := s.Jobs[n].ChooseNetwork(site, t.State().Job(s.Jobs[n].Name)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// noteNetwork remembers that some of the agents have the network cluster. That stays so while they are away.
+func (t *Team) noteNetwork(agents []*fleet.Agent) {
+	if slices.ContainsFunc(agents, func(a *fleet.Agent) bool { return a.Attributes[clusternet.Attribute] == "true" }) {
+		t.hasCluster.Store(true)
+	}
 }
 
 // networkNotes returns what may surprise the authors of some jobs about their networks, by job.

@@ -20,7 +20,7 @@ func TestHintForJobsOutsideTheNetwork(t *testing.T) {
 		{job.Task{Command: "redis-cli -h redis ping"}, "mentions redis,"},
 		{job.Task{Env: map[string]string{"URL": "pg://u@db.shop.web.mezzo:5432/x"}}, "mentions db.shop,"},
 		{job.Task{Command: "redis-cli ping"}, ""},
-		{job.Task{Command: "redis-cli -h redis ping", Networks: []string{"cluster"}}, ""},
+		{job.Task{Command: "redis-cli -h redis ping", Networks: []string{"cluster"}, ClusterNetwork: true}, ""},
 	} {
 		if got := team.outsideHint(&job.Spec{Name: "a", Task: c.task}, inside); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q", c.task, got)
@@ -36,7 +36,7 @@ func TestMachineOfAnInstanceWithoutPortsIsProbed(t *testing.T) {
 	p := newProber(nil)
 	p.noteAgents([]*fleet.Agent{{ID: "a", Port: int(netip.MustParseAddrPort(agent.Addr().String()).Port())}})
 	p.list(job.NewState().Apply(job.Change{
-		Jobs:      []*job.Job{{Name: "db", Versions: []*job.Version{{Spec: job.Spec{Task: job.Task{Networks: []string{"cluster"}}}}}}},
+		Jobs:      []*job.Job{{Name: "db", Versions: []*job.Version{{Spec: job.Spec{Task: job.Task{Networks: []string{"cluster"}, ClusterNetwork: true}}}}}},
 		Instances: []*job.Instance{{ID: "db.1", Job: "db", Agent: "a", Address: "127.0.0.1", IP: "10.64.0.1", Phase: job.Running}},
 	}))
 	b := p.probes[probeKey{"db.1", job.Reachable}]

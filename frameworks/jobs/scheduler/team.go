@@ -45,7 +45,7 @@ type Team struct {
 	// Domain follows job.DNSName and job.InstanceDNSName in the full names of the team's jobs, as ml.mezzo does.
 	Domain string
 	Names  Names
-	// DefaultNetwork is the argument of job.Spec.ChooseNetwork.
+	// DefaultNetwork is job.Site.Default.
 	DefaultNetwork string
 	// Masters signs in as Principal.
 	Principal string
@@ -65,6 +65,8 @@ type Team struct {
 	session atomic.Pointer[session]
 	problem atomic.Pointer[string]
 	added   atomic.Int64
+	// hasCluster is job.Site.HasCluster.
+	hasCluster atomic.Bool
 	// nextRoles has more roles for the next subscription; see session.rejected.
 	nextRoles atomic.Pointer[[]string]
 

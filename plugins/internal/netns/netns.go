@@ -28,6 +28,10 @@ func Path(c isolator.Container) string {
 	return filepath.Join(Dir, "mezzo-"+c.Instance+"-"+c.ID)
 }
 
+// ClusterPath is Path for a container on Mezzo's network cluster. It differs, because each isolator is asked to measure and to clean up
+// all containers.
+func ClusterPath(c isolator.Container) string { return Path(c) + ".cluster" }
+
 // Share prepares the folder of the namespaces as ip-netns(8) does. Otherwise, the first `ip netns add` would cover the
 // namespaces that are there, and they couldn't be removed any more.
 //

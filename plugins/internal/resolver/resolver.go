@@ -9,7 +9,7 @@
 //
 // Each container has a folder with its files and a record. The forwarder that serves it holds a lock on the folder.
 //
-// The package imports only the SDK, a few packages in internal, miekg/dns, netlink, procfs and golang.org/x.
+// The package imports only the SDK, netns, a few packages in internal, miekg/dns, netlink, procfs and golang.org/x.
 package resolver
 
 import (
@@ -31,9 +31,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -103,7 +103,7 @@ func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	}
 	record := &Record{UID: r.Confinement.UID, Principal: r.Spec.Principal, Task: r.Spec.Task, Usual: resolvConf, MachineFiles: len(r.Plan.RootFS) == 0}
 	record.request, record.Zone = *r.Resolver, Zone{Domain: r.Resolver.Domain, Key: r.Resolver.Key}
-	record.JobsFirst = slices.ContainsFunc(r.Spec.Networks, func(n isolator.Network) bool { return n.Name == clusternet.Name })
+	record.JobsFirst = onCluster(r)
 	for _, text := range r.Resolver.Servers {
 		server, err := netip.ParseAddrPort(text)
 		if err != nil {
@@ -282,3 +282,8 @@ func (s *Service) Resume() {
 
 // Remove deletes a container's files. Its forwarder notices by itself that it has ended.
 func (s *Service) Remove(id string) error { return os.RemoveAll(filepath.Join(s.Folder, id)) }
+
+// onCluster reports whether a container is on Mezzo's network cluster. The name doesn't tell, because a CNI network can have it, too.
+func onCluster(r *isolator.LaunchRequest) bool {
+	return slices.ContainsFunc(r.Plan.Namespaces, func(n isolator.Namespace) bool { return n.Path == netns.ClusterPath(r.Spec.Container) })
+}

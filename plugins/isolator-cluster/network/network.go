@@ -149,9 +149,8 @@ func (i *Isolator) Usage(ctx context.Context, r isolator.UsageRequest) (map[stri
 	return netns.Usage(ctx, r.Containers, namespacePath)
 }
 
-// namespacePath returns where a container's namespace is mounted. It differs from isolator-cni's path, because each isolator is asked
-// to measure and to clean up all containers.
-func namespacePath(c isolator.Container) string { return netns.Path(c) + "." + clusternet.Name }
+// namespacePath returns where a container's namespace is mounted.
+func namespacePath(c isolator.Container) string { return netns.ClusterPath(c) }
 
 var (
 	_ isolator.Cleaner     = (*Isolator)(nil)

@@ -96,10 +96,11 @@ func (c *Cluster) schedule(ctx context.Context, master string) {
 		return
 	}
 	defer log.Close()
-	arguments := []string{"job", "scheduler", master, "--data", filepath.Join(c.Dir, "jobs"), "--until-eof"}
+	defaultNetwork := "host"
 	if c.networkRange != "" {
-		arguments = append(arguments, "--default-network", clusternet.Name)
+		defaultNetwork = clusternet.Name
 	}
+	arguments := []string{"job", "scheduler", master, "--data", filepath.Join(c.Dir, "jobs"), "--until-eof", "--default-network", defaultNetwork}
 	for {
 		cmd := c.command(ctx, "mezzo-jobs", arguments...)
 		cmd.Stderr = log
