@@ -23,7 +23,7 @@ COMMANDS = mezzo mezzod mezzo-fetch
 INIT     = ./plugins/isolator-linux/mezzo-init
 # Every task has a mezzo-init, which is 60 KiB smaller with Go's older collector. This is empty for a Go that doesn't have it.
 INITENV  = $(shell GOEXPERIMENT=nogreenteagc $(GO) env GOEXPERIMENT >/dev/null 2>&1 && echo GOEXPERIMENT=nogreenteagc)
-PLUGINS  = allocator-drf authorizer-opa oversubscription-slack hook-cluster hook-zookeeper secret-vault
+PLUGINS  = allocator-drf authorizer-opa oversubscription-slack hook-cluster hook-zookeeper secret-vault logger-otlp
 EXAMPLES = logger-archive hook-site secret-files authenticator-tokens
 # What the demo runs. Only a cluster that keeps running has the job scheduler.
 DEMO     = $(addprefix ./host/cmd/,mezzo mezzod mezzo-fetch) $(INIT) ./plugins/allocator-drf ./plugins/authorizer-opa ./examples/framework \

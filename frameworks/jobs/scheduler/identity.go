@@ -4,19 +4,14 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// withClaims labels a task that may need identity tokens with its team and job, which the master puts into them. A job can't set these
-// labels itself.
+// withClaims labels a task with its team and job, which the master puts into identity tokens, and loggers into their records. A job can't
+// set these labels itself.
 func (t *Team) withClaims(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	info.Labels = withoutClaims(info.GetLabels())
-	task := &l.Version.Spec.Task
-	if len(task.Identities) == 0 && !slices.ContainsFunc(task.Secrets, func(s job.Secret) bool { return s.Plugin }) {
-		return info
-	}
 	claims := labelsOf(map[string]string{team.TeamLabel: t.Name, team.JobLabel: l.Instance.Job})
 	info.Labels = &mesos.Labels{Labels: slices.Concat(info.GetLabels().GetLabels(), claims.GetLabels())}
 	return info

@@ -1,13 +1,10 @@
 package vault
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"strings"
@@ -16,6 +13,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"github.com/mezzo-cluster/mezzo/plugins/internal/remote"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
@@ -64,15 +62,10 @@ func (c Config) validateAddress() error {
 		return errors.New("must be a URL such as https://vault.example.com:8200")
 	case u.User != nil || u.RawQuery != "":
 		return errors.New("must not have a user or a query: tasks see the address in errors")
-	case u.Scheme == "http" && !c.Insecure && !isLoopback(u.Hostname()):
+	case remote.InClearText(u) && !c.Insecure:
 		return errors.New("tokens and secrets would cross the network unencrypted; use https://, or set insecure = true")
 	}
 	return nil
-}
-
-func isLoopback(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
 // maxPath is far more than any path that people choose.
@@ -86,15 +79,12 @@ func isPlainPath(path string) bool {
 
 // newClient returns a client without a token, which doesn't repeat requests: the agent does that.
 func (c Config) newClient() (*api.Client, error) {
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
-	if c.CAFile != "" {
-		authorities, err := readAuthorities(c.CAFile)
-		if err != nil {
-			return nil, sdk.ConfigError(err, "ca_file")
-		}
-		transport.TLSClientConfig.RootCAs = authorities
+	trust, err := remote.TLS(c.CAFile)
+	if err != nil {
+		return nil, sdk.ConfigError(err, "ca_file")
 	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.TLSClientConfig = trust
 	if err := clearEnvironment(); err != nil {
 		return nil, err
 	}
@@ -103,18 +93,6 @@ func (c Config) newClient() (*api.Client, error) {
 	return api.NewClient(&api.Config{
 		Address: c.Address, Timeout: c.RequestTimeout, HttpClient: &http.Client{Transport: transport, CheckRedirect: keepRedirect},
 	})
-}
-
-func readAuthorities(file string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM([]byte(strings.TrimPrefix(string(text), "\ufeff"))) {
-		return nil, fmt.Errorf("%s has no certificate in PEM format", file)
-	}
-	return pool, nil
 }
 
 // clearEnvironment removes the variables that Vault's client reads, which no option turns off. With VAULT_TOKEN, every task could act

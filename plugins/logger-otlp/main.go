@@ -1,0 +1,14 @@
+// Command logger-otlp is a plugin that sends the output of tasks to a log store, with OpenTelemetry's protocol.
+package main
+
+import (
+	"github.com/mezzo-cluster/mezzo/plugins/logger-otlp/otlp"
+	"github.com/mezzo-cluster/mezzo/sdk/serve"
+)
+
+// version is the plugin's version.
+const version = "0.1.0"
+
+func main() {
+	serve.Logger("otlp", version, otlp.New, serve.Doc("Sends the output of tasks, line by line, to a log store that accepts OTLP over HTTP."))
+}

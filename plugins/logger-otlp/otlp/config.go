@@ -1,0 +1,85 @@
+package otlp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+
+	"go.opentelemetry.io/otel/exporters/otlp/otlplog/otlploghttp"
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/remote"
+	"github.com/mezzo-cluster/mezzo/sdk"
+)
+
+// Config is the plugin's config block.
+type Config struct {
+	Endpoint    string `config:"endpoint,required" doc:"The URL that accepts OTLP over HTTP, such as https://logs.example.com:4318. Without a path, /v1/logs is added."`
+	HeadersFile string `config:"headers_file" doc:"A file with headers for each request, such as a token. Each line has the form Name: value."`
+	CAFile      string `config:"ca_file" doc:"A PEM file with the authorities that may sign the receiver's certificate. The default is those of the machine."`
+	Insecure    bool   `config:"insecure" doc:"Allows an http:// endpoint that isn't on loopback. The output of tasks then crosses the network unencrypted."`
+}
+
+// newExporter returns an exporter that doesn't repeat requests: the agent does that.
+func (c Config) newExporter(ctx context.Context) (*otlploghttp.Exporter, error) {
+	endpoint, err := c.endpoint()
+	if err != nil {
+		return nil, sdk.ConfigError(err, "endpoint")
+	}
+	headers, err := readHeaders(c.HeadersFile)
+	if err != nil {
+		return nil, sdk.ConfigError(err, "headers_file")
+	}
+	trust, err := remote.TLS(c.CAFile)
+	if err != nil {
+		return nil, sdk.ConfigError(err, "ca_file")
+	}
+	options := []otlploghttp.Option{
+		otlploghttp.WithEndpointURL(endpoint.String()), otlploghttp.WithHeaders(headers),
+		otlploghttp.WithCompression(otlploghttp.GzipCompression), otlploghttp.WithRetry(otlploghttp.RetryConfig{}),
+	}
+	if endpoint.Scheme == "https" {
+		options = append(options, otlploghttp.WithTLSClientConfig(trust))
+	}
+	return otlploghttp.New(ctx, options...)
+}
+
+func (c Config) endpoint() (*url.URL, error) {
+	u, err := url.Parse(c.Endpoint)
+	switch {
+	case err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http":
+		return nil, errors.New("must be a URL such as https://logs.example.com:4318")
+	case u.User != nil || u.RawQuery != "":
+		return nil, errors.New("must not have a user or a query; put credentials into headers_file")
+	case remote.InClearText(u) && !c.Insecure:
+		return nil, errors.New("the output of tasks would cross the network unencrypted; use https://, or set insecure = true")
+	case u.Path == "" || u.Path == "/":
+		u.Path = "/v1/logs"
+	}
+	return u, nil
+}
+
+func readHeaders(file string) (map[string]string, error) {
+	headers := map[string]string{}
+	if file == "" {
+		return headers, nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	for n, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		name, value, found := strings.Cut(line, ":")
+		if !found || !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value) {
+			return nil, fmt.Errorf("line %d of %s must have the form Name: value", n+1, file) // the line may be a secret
+		}
+		headers[name] = strings.TrimSpace(value)
+	}
+	return headers, nil
+}

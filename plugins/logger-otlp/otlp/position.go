@@ -1,0 +1,94 @@
+package otlp
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"unicode/utf8"
+)
+
+// A task decides how long its lines are, and how many it prints. These limits keep that from using up the plugin's memory.
+const (
+	// maxLine is where a line is split. Loki refuses lines of more than 256 KiB.
+	maxLine = 64 << 10
+	// maxLines is how many lines one request has.
+	maxLines = 1000
+)
+
+// position says how far a stream has been handled. Like the output itself, it survives the plugin, but perhaps not the machine.
+type position struct {
+	// Offset is that of the next byte that the plugin expects.
+	Offset int64 `json:"offset"`
+	// Unsent is the beginning of a line, and ends at Offset.
+	Unsent []byte `json:"unsent,omitempty"`
+}
+
+func loadPosition(file string) (position, error) {
+	var p position
+	data, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return p, fmt.Errorf("read how much output was sent: %w", err)
+	}
+	if json.Unmarshal(data, &p) != nil { // the stream is new, or a power cut has torn the file
+		return position{}, nil
+	}
+	return p, nil
+}
+
+// saveAfter saves the position if send succeeds. It writes the file first, or a full disk would have the same lines sent again and again.
+func (p *position) saveAfter(file string, send func() error) error {
+	data, err := json.Marshal(p)
+	next := file + ".new"
+	if err == nil {
+		err = os.WriteFile(next, data, 0o600)
+	}
+	if err == nil {
+		err = send()
+	}
+	if err != nil {
+		_ = os.Remove(next) // it may not exist
+		return err
+	}
+	return os.Rename(next, file)
+}
+
+// unseen returns the part of data that hasn't been handled yet. The agent repeats bytes after errors and crashes.
+func (p *position) unseen(offset int64, data []byte) []byte {
+	p.Offset = max(p.Offset, offset)
+	return data[min(p.Offset-offset, int64(len(data))):]
+}
+
+// advance takes the lines for one request from the beginning of data.
+func (p *position) advance(data []byte) (lines []string, rest []byte) {
+	text := slices.Concat(p.Unsent, data)
+	for len(lines) < maxLines {
+		line, after, complete := cutLine(text)
+		if !complete {
+			p.Offset, p.Unsent = p.Offset+int64(len(data)), text
+			return lines, nil
+		}
+		lines, text = append(lines, string(line)), after
+	}
+	// Unsent is less than a line, so text is now a part of data.
+	p.Offset, p.Unsent = p.Offset+int64(len(data)-len(text)), nil
+	return lines, text
+}
+
+// cutLine returns the first line without its line break, or the first piece of a line that is too long.
+func cutLine(text []byte) (line, after []byte, complete bool) {
+	if end := bytes.IndexByte(text[:min(len(text), maxLine+1)], '\n'); end >= 0 {
+		return bytes.TrimSuffix(text[:end], []byte("\r")), text[end+1:], true
+	}
+	if len(text) <= maxLine {
+		return nil, text, false
+	}
+	end := maxLine
+	for end > maxLine-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end], text[end:], true
+}

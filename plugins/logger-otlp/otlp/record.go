@@ -1,0 +1,65 @@
+package otlp
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/log"
+	sdklog "go.opentelemetry.io/otel/sdk/log"
+	"go.opentelemetry.io/otel/sdk/resource"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/sdk/logger"
+)
+
+// records turns lines into log records. Only a provider can give a record its resource, so each call makes one.
+func records(ctx context.Context, c logger.Container, stream string, lines []string) []sdklog.Record {
+	made := &gatherer{records: make([]sdklog.Record, 0, len(lines))}
+	out := sdklog.NewLoggerProvider(sdklog.WithResource(source(c)), sdklog.WithProcessor(made)).Logger("mezzo")
+	now := time.Now()
+	for n, line := range lines {
+		var r log.Record
+		at := now.Add(time.Duration(n)) // stores sort by time, and some drop equal lines that have the same
+		r.SetTimestamp(at)
+		r.SetObservedTimestamp(at)
+		r.SetBody(attribute.StringValue(strings.ToValidUTF8(line, "\uFFFD"))) // the protocol allows nothing else
+		r.AddAttributes(attribute.String("log.iostream", stream))
+		out.Emit(ctx, r)
+	}
+	return made.records
+}
+
+// source describes whose output it is. Log stores index the attributes that begin with "service".
+func source(c logger.Container) *resource.Resource {
+	teamName, job := c.Labels[team.TeamLabel], c.Labels[team.JobLabel]
+	all := map[string]string{
+		"service.namespace": cmp.Or(teamName, c.Role), "service.name": cmp.Or(job, c.Framework), "service.instance.id": cmp.Or(c.Task, c.Executor),
+		"container.id": c.ID, "mezzo.agent": c.Agent, "mezzo.framework": c.Framework, "mezzo.role": c.Role, "mezzo.task": c.Task,
+		"mezzo.team": teamName, "mezzo.job": job,
+	}
+	if job != "" { // the tasks of an instance share its executor
+		all["mezzo.instance"] = cmp.Or(c.Executor, c.Task)
+	}
+	var present []attribute.KeyValue
+	for key, value := range all {
+		if value != "" {
+			present = append(present, attribute.String(key, value))
+		}
+	}
+	return resource.NewSchemaless(present...)
+}
+
+// gatherer is a processor that only keeps the records.
+type gatherer struct{ records []sdklog.Record }
+
+func (g *gatherer) OnEmit(_ context.Context, r *sdklog.Record) error {
+	g.records = append(g.records, r.Clone())
+	return nil
+}
+
+func (*gatherer) Enabled(context.Context, sdklog.EnabledParameters) bool { return true }
+func (*gatherer) Shutdown(context.Context) error                         { return nil }
+func (*gatherer) ForceFlush(context.Context) error                       { return nil }
