@@ -1,4 +1,5 @@
-// Package jobfile reads jobs in HCL, and the templates in their files. Only clients read jobs, and only the scheduler fills in templates.
+// Package jobfile reads and writes jobs in HCL, and reads the templates in their files.
+// Only clients read jobs, and only the scheduler fills in templates.
 // It imports packages job and hclfile.
 package jobfile
 
@@ -114,15 +115,10 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 	}
 	for n := range content.Jobs {
 		s := &content.Jobs[n]
-		// Without any check, an instance would get requests before it listens.
-		if t := &s.Task; s.Type != job.Batch && t.Ready == nil && len(t.Health) == 0 && len(t.Ports) > 0 && t.Ports[0].Protocol != "udp" {
-			t.Ready = &job.Check{}
-		}
-		addRouteCheck(s)
 		if err := f.restore(s); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
-		if err := s.Normalize(); err != nil {
+		if err := Complete(s); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
 		if err := CheckTemplates(s, f.included); err != nil {
@@ -130,6 +126,16 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 		}
 	}
 	return content.Jobs, nil
+}
+
+// Complete normalizes a job, and gives it the checks that jobs from files have by default.
+func Complete(s *job.Spec) error {
+	// Without any check, an instance would get requests before it listens.
+	if t := &s.Task; s.Type != job.Batch && t.Ready == nil && len(t.Health) == 0 && len(t.Ports) > 0 && t.Ports[0].Protocol != "udp" {
+		t.Ready = &job.Check{}
+	}
+	addRouteCheck(s)
+	return s.Normalize()
 }
 
 // addRouteCheck makes a job without port blocks and checks ready when the port of its first route accepts connections.
