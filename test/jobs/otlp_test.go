@@ -5,12 +5,14 @@ package jobs
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -111,7 +113,12 @@ func TestOutputReachesTheCollector(t *testing.T) {
 
 	collector.Kill()
 	run("meanwhile")
-	c.Agents[0].AwaitLog("output not sent to the logger")
+	cluster.Eventually(t, "the agent reports the failure", func() error {
+		if !strings.Contains(c.Agents[0].Output(), "output not sent to the logger") {
+			return errors.New("its log has no warning")
+		}
+		return nil
+	})
 	c.Agents[0].Kill()
 	c.Restart(c.Agents[0])
 	collector.Start()
