@@ -1,0 +1,163 @@
+package jobfile
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/hashicorp/hcl/v2/hclwrite"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Format returns a job file with some valid jobs, as FormatJob writes them.
+func Format(jobs []job.Spec) ([]byte, error) {
+	blocks := make([][]byte, len(jobs))
+	for n := range jobs {
+		text, _, err := FormatJob(jobs[n])
+		if err != nil {
+			return nil, err
+		}
+		blocks[n] = text
+	}
+	return bytes.Join(blocks, []byte("\n")), nil
+}
+
+// FormatJob returns the block of a valid job, without the settings that have their defaults. Some jobs from the APIs have settings that
+// no file can give. differences has a line for each of those, and a comment above the block repeats them.
+func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
+	s.DispatchOf, s.ReserveIn = "", "" // the scheduler has added them
+	if err := s.Normalize(); err != nil {
+		return nil, nil, err
+	}
+	file := hclwrite.NewEmptyFile()
+	appendBlock(file.Body(), "job", reflect.ValueOf(withHostNetwork(withoutDefaults(&s))).Elem())
+	differences = differencesFrom(&s, file.Bytes())
+	var comment []byte
+	if len(differences) > 0 {
+		comment = []byte("# A job file can't say everything about this job. The block below differs from it:\n")
+	}
+	for _, line := range differences {
+		comment = fmt.Appendf(comment, "#   %s\n", job.OneLine(line))
+	}
+	return append(comment, file.Bytes()...), differences, nil
+}
+
+// withHostNetwork gives back the network "host", which Normalize has turned into a field that files don't have.
+func withHostNetwork(s *job.Spec) *job.Spec {
+	if s.HostNetwork {
+		s.Task.Networks = []string{"host"}
+	}
+	return s
+}
+
+// differencesFrom reads a job's block, and says where the result isn't that job.
+func differencesFrom(want *job.Spec, text []byte) []string {
+	f, err := Read(want.Name, bytes.NewReader(text))
+	if err != nil {
+		return []string{err.Error()}
+	}
+	got, err := f.Jobs(nil)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	return job.Diff(&job.Version{Spec: *want}, &job.Version{Spec: got[0]})
+}
+
+// form is how a field of a struct appears in HCL, as its tag says.
+type form struct{ name, kind string }
+
+// The kinds of forms. A required attribute has none.
+const (
+	labelForm    = "label"
+	blockForm    = "block"
+	optionalForm = "optional"
+)
+
+func formOf(field reflect.StructField) form {
+	name, kind, _ := strings.Cut(field.Tag.Get("hcl"), ",")
+	return form{name, kind}
+}
+
+// appendBlock writes a struct, with its attributes before its blocks.
+func appendBlock(parent *hclwrite.Body, name string, v reflect.Value) {
+	if len(parent.Attributes())+len(parent.Blocks()) > 0 {
+		parent.AppendNewline()
+	}
+	block := parent.AppendNewBlock(name, nil)
+	for field, value := range v.Fields() {
+		switch f := formOf(field); {
+		case f.name == "" || f.kind == blockForm:
+		case f.kind == labelForm:
+			block.SetLabels(append(block.Labels(), value.String()))
+		case f.kind != optionalForm || !value.IsZero():
+			block.Body().SetAttributeRaw(f.name, tokensOf(value))
+		}
+	}
+	for field, value := range v.Fields() {
+		if f := formOf(field); f.kind == blockForm {
+			for _, item := range structsIn(value) {
+				appendBlock(block.Body(), f.name, item)
+			}
+		}
+	}
+}
+
+// structsIn returns the structs that a field holds: itself, what it points to, or the items of a list.
+func structsIn(v reflect.Value) (all []reflect.Value) {
+	switch v.Kind() {
+	case reflect.Struct:
+		return []reflect.Value{v}
+	case reflect.Pointer:
+		return structsIn(v.Elem())
+	case reflect.Slice:
+		for _, item := range v.Seq2() {
+			all = append(all, structsIn(item)...)
+		}
+	}
+	return all
+}
+
+// tokensOf returns the expression for the value of an attribute.
+func tokensOf(v reflect.Value) hclwrite.Tokens {
+	switch v.Kind() {
+	case reflect.Pointer:
+		return tokensOf(v.Elem())
+	case reflect.String:
+		return tokensOfText(v.String())
+	case reflect.Map:
+		return tokensOfMap(v)
+	case reflect.Slice:
+		var items []hclwrite.Tokens
+		for _, item := range v.Seq2() {
+			items = append(items, tokensOfItem(item))
+		}
+		return hclwrite.TokensForTuple(items)
+	}
+	return tokensOfScalar(v)
+}
+
+// tokensOfItem writes no heredoc, because a comma can't follow one.
+func tokensOfItem(v reflect.Value) hclwrite.Tokens {
+	if v.Kind() == reflect.String {
+		return quoted(v.String())
+	}
+	return tokensOf(v)
+}
+
+func tokensOfMap(v reflect.Value) hclwrite.Tokens {
+	keys := v.MapKeys()
+	slices.SortFunc(keys, func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
+	entries := make([]hclwrite.ObjectAttrTokens, len(keys))
+	for n, key := range keys {
+		entries[n] = hclwrite.ObjectAttrTokens{Name: quoted(key.String()), Value: tokensOf(v.MapIndex(key))}
+		if name := key.String(); hclsyntax.ValidIdentifier(name) && name != "for" { // that word would begin a loop
+			entries[n].Name = hclwrite.TokensForIdentifier(name)
+		}
+	}
+	return hclwrite.TokensForObject(entries)
+}
