@@ -172,6 +172,9 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err
 	}
+	if err := t.team.NameVolumes(ctx, &ch.Submission); err != nil {
+		return err
+	}
 	if err := t.team.ChooseNetworks(&ch.Submission); err != nil || len(ch.Expect) == 0 {
 		return err
 	}

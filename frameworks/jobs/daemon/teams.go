@@ -196,6 +196,12 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name), Doors: t.doors,
 		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: ram.Usable() / quotaShare, DefaultNetwork: t.config.DefaultNetwork, PrincipalOf: t.principalOf,
 	}
+	if w.id != "" {
+		s.ListedVolumes = func() []string {
+			shared, _ := t.documents.teams.Get() // the team is only open because the document could be read
+			return shared.Teams[w.Name].Volumes
+		}
+	}
 	if t.tasks != nil {
 		s.Names = scheduler.Names{Servers: t.tasks.Servers, Public: w.DNS}
 	}

@@ -54,6 +54,8 @@ type Team struct {
 	Log       *slog.Logger
 	// PrincipalOf returns the principal of a team, and whether the team exists. It may be nil if there are no others.
 	PrincipalOf func(team string) (principal string, found bool)
+	// ListedVolumes returns the prefixes, as DRIVER/NAME, that a shared team's volumes can have. It's nil for a team block.
+	ListedVolumes func() []string
 	// WebUI is the URL of the team's pages, for the master's links. It may be empty.
 	WebUI string
 	// Doors is the same for all teams. It can be nil if no job has routes, and none is a front door.
@@ -153,13 +155,13 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 	if err := Normalize(ctx, &s); err != nil {
 		return job.Receipt{}, err
 	}
-	if err := t.ChooseNetworks(&s); err != nil {
+	if err := cmp.Or(t.NameVolumes(ctx, &s), t.ChooseNetworks(&s)); err != nil {
 		return job.Receipt{}, err
 	}
 	return t.SubmitNormalized(ctx, s)
 }
 
-// SubmitNormalized is like Submit, after Normalize and ChooseNetworks.
+// SubmitNormalized is like Submit, after Normalize, NameVolumes and ChooseNetworks.
 func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Receipt, error) {
 	if err := t.checkExposures(s.Jobs); err != nil {
 		return job.Receipt{}, err
@@ -189,7 +191,7 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err := t.checkExposures(s.Jobs); err != nil {
 		return nil, err
 	}
-	if err := t.ChooseNetworks(&s); err != nil {
+	if err := cmp.Or(t.NameVolumes(ctx, &s), t.ChooseNetworks(&s)); err != nil {
 		return nil, err
 	}
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {

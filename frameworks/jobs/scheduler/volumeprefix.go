@@ -1,0 +1,93 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// NameVolumes replaces Volume.TeamPrefix with the prefix itself, after Normalize. So a stored job always has the real names.
+func (t *Team) NameVolumes(ctx context.Context, s *job.Submission) error {
+	var asking []*job.Volume
+	var sample *job.Spec
+	for n := range s.Jobs {
+		for _, v := range s.Jobs[n].Task.VolumeRefs() {
+			if v.TeamPrefix && v.Local() {
+				asking, sample = append(asking, v), &s.Jobs[n]
+			}
+			v.TeamPrefix = false
+		}
+	}
+	if len(asking) == 0 {
+		return nil
+	}
+	prefix, err := t.volumePrefix(ctx, sample)
+	if err != nil {
+		return err
+	}
+	used := t.State().LocalVolumes()
+	for _, v := range asking {
+		v.Name = t.fullName(v.Name, prefix, used)
+	}
+	return nil
+}
+
+// fullName prefers a name under which the volume has data already. A change of the team's prefix must not give a database an empty volume.
+func (t *Team) fullName(name, prefix string, used map[string]bool) string {
+	for _, p := range slices.Concat([]string{prefix}, t.listedPrefixes(), t.usualPrefixes()) {
+		if known := p + strings.TrimPrefix(name, p); used[known] {
+			return known
+		}
+	}
+	return prefix + strings.TrimPrefix(name, prefix)
+}
+
+// listedPrefixes returns the prefixes of a shared team's local volumes.
+func (t *Team) listedPrefixes() (all []string) {
+	if t.ListedVolumes == nil {
+		return nil
+	}
+	for _, listed := range t.ListedVolumes() {
+		if prefix, local := strings.CutPrefix(listed, job.LocalDriver+"/"); local {
+			all = append(all, prefix)
+		}
+	}
+	return all
+}
+
+func (t *Team) usualPrefixes() []string { return []string{"", t.Principal + "_", t.Principal + "-"} }
+
+// volumePrefix returns the prefix of the team's local volumes. Only policies know that of a team block, so it asks them about the usual
+// ones, with a task like the sample's. If they allow none, the job's tasks are refused later, with the policies' own reason.
+func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (string, error) {
+	if listed := t.listedPrefixes(); len(listed) > 0 {
+		return listed[0], nil
+	}
+	if t.Principal == "" {
+		return "", nil
+	}
+	question, candidates := signin.Question{Action: authorizer.RunTask, Framework: t.frameworkInfo()}, t.usualPrefixes()
+	for _, prefix := range candidates {
+		probe := job.Spec{Name: sample.Name, Task: job.Task{
+			Command: "true", Image: sample.Task.Image, User: sample.Task.User, Volumes: []job.Volume{{Path: "data", Name: prefix + "0"}},
+		}}
+		if err := probe.Normalize(); err != nil {
+			return "", err
+		}
+		tasks, _ := t.Preview(&job.Version{Spec: probe, ImageDefaults: true})
+		question.Tasks = append(question.Tasks, tasks...)
+	}
+	master := signin.Checker{Config: signin.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
+	answer, err := master.Authorize(ctx, "", question)
+	if err != nil && !errors.Is(err, signin.ErrNotSupported) { // not wrapped: a status such as 401 wouldn't be about the caller
+		return "", fmt.Errorf("%w: ask the policies for the prefix of the team's volumes: %s", job.ErrUnavailable, err.Error())
+	}
+	allowed := slices.IndexFunc(answer.Decisions, func(d signin.Decision) bool { return d.Allowed })
+	return candidates[max(allowed, 0)], nil
+}
