@@ -215,7 +215,7 @@ func (c *Core) earlierCount(name string) int {
 func checkOrder(versions []*job.Version, specs map[string]*job.Spec) error {
 	cleared := map[string]bool{}
 	for _, v := range versions {
-		for _, name := range v.Spec.After {
+		for _, name := range v.Spec.Predecessors() {
 			if specs[name] == nil {
 				return fmt.Errorf("%w %q: it comes after %q, but there is no such job", job.ErrInvalid, v.Spec.Name, name)
 			}
@@ -238,7 +238,7 @@ func findCircle(specs map[string]*job.Spec, cleared map[string]bool, path []stri
 		return append(path[at:], name)
 	}
 	path = append(path, name)
-	for _, before := range specs[name].After {
+	for _, before := range specs[name].Predecessors() {
 		if circle := findCircle(specs, cleared, path, before); circle != nil {
 			return circle
 		}

@@ -50,6 +50,7 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	i.Containers[n], i.IP = state, cmp.Or(addressOf(s), i.IP)
 	if phase == job.Running && i.Started.IsZero() {
 		i.Started = c.Now // it may write to the volumes, even if the others never start
+		c.cache.NoteStarted(i)
 		c.volumes.NoteUsed(i)
 	}
 	c.updatePod(i, state.Name, s)

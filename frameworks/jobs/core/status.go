@@ -35,6 +35,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	c.cache.Edit(i)
 	if phase == job.Running && i.Started.IsZero() {
 		i.Started = c.Now // even if it's being killed
+		c.cache.NoteStarted(i)
 		c.volumes.NoteUsed(i)
 	} else if neverRan(i, s) {
 		c.volumes.Unsettle(i, c.cache.Jobs[i.Job].TaskOf(i))

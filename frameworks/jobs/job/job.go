@@ -49,6 +49,8 @@ type Job struct {
 	Ended []*Instance `json:"ended,omitempty"`
 	// Replaced has the Instance.Replaced for the successors of instances that have failed, until they are launched.
 	Replaced map[Slot]int `json:"replaced,omitempty"`
+	// Outcomes has Succeeded or Failed for each instance of a service that isn't replaced, because of Restart.When.
+	Outcomes map[Slot]Phase `json:"outcomes,omitempty"`
 	// Renderings has the content of templates, for the revisions that need it. In a Change, nil keeps those that the job has.
 	Renderings []*Rendering `json:"renderings,omitzero"`
 	// Settled is set once State.Homes has had the job's local volumes. Format 3 of the store has no homes.

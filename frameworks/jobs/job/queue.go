@@ -23,7 +23,7 @@ func (s *Spec) normalizeQueue(p *problems) {
 	p.require(s.Type == Batch || !s.Gang && !s.Preemptible, `gang and preemptible need type = "batch"`)
 	p.require(s.CanQueue() || !s.Queues() && !s.Preemptible, "gang, priority and preemptible don't work with system jobs, roles, pods and persistent volumes")
 	if !s.Gang {
-		if s.Restart.RetryLimit() == 0 {
+		if s.Restart.RetryLimit() == 0 && s.Restart.When != OnFailure {
 			s.Restart.Retries = nil
 		}
 		return

@@ -20,3 +20,13 @@ func (r *Restart) checkPolicy(p *problems, t Type) {
 
 // Predecessors returns the jobs of After and AfterStart. A name can appear twice.
 func (s *Spec) Predecessors() []string { return slices.Concat(s.After, s.AfterStart) }
+
+// CountOutcomes returns how many instances of the current version have ended for good in a phase.
+func (j *Job) CountOutcomes(phase Phase) (n int) {
+	for slot, outcome := range j.Outcomes {
+		if outcome == phase && slot.Of(j.Current().Revision) {
+			n++
+		}
+	}
+	return n
+}

@@ -99,6 +99,9 @@ func rename(jobs []job.Spec, name string) {
 		for n, before := range s.After {
 			s.After[n] = cmp.Or(names[before], before)
 		}
+		for n, before := range s.AfterStart {
+			s.AfterStart[n] = cmp.Or(names[before], before)
+		}
 	}
 }
 

@@ -127,6 +127,8 @@ func summary(s api.Status) (text string) {
 		text = fmt.Sprintf("ready for: mezzo job dispatch %s %s", s.Name, job.Usage(s.Parameters))
 	case s.Type == job.Batch:
 		text = runSummary(s)
+	case d.Phase == job.Succeeded && s.Wanted == 0 && len(s.Outcomes) > 0:
+		text = fmt.Sprintf("version %d has finished", s.Number)
 	case d.Phase == job.Succeeded:
 		text = fmt.Sprintf("version %d is deployed, %d of %d ready", s.Number, s.Serving, s.Wanted)
 	case d.Phase == job.Failed:

@@ -12,7 +12,7 @@ import (
 // clone copies the parts of a job that are modified in place.
 func clone(j job.Job) job.Job {
 	j.Runs, j.Ended = slices.Clone(j.Runs), slices.Clone(j.Ended)
-	j.Replaced = maps.Clone(j.Replaced)
+	j.Replaced, j.Outcomes = maps.Clone(j.Replaced), maps.Clone(j.Outcomes)
 	for n := range j.Runs {
 		r := &j.Runs[n]
 		r.Attempts, r.Array.Again, r.Array.Failed = slices.Clone(r.Attempts), slices.Clone(r.Array.Again), slices.Clone(r.Array.Failed)

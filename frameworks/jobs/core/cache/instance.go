@@ -104,10 +104,11 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	e := c.Jobs[i.Job]
 	if i.Dismissed {
 		phase = job.Stopped
-	} else if phase == job.Succeeded && e.Spec().Type != job.Batch {
+	} else if phase == job.Succeeded && !e.mayFinish(i) {
 		phase = job.Failed
 	}
 	c.Enter(i, phase)
+	e.noteOutcome(i)
 	delete(c.Instances, i.ID)
 	c.volumes.RemoveWriter(i, e.TaskOf(i))
 	// Keep the job small: users only see the first port.

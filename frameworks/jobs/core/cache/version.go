@@ -64,14 +64,17 @@ func (c *Cache) HasRoomFor(v *job.Version) bool {
 
 // WithoutPurged returns a stored spec without its dependencies that no longer exist. They must not block a rollback or a new secret.
 func (c *Cache) WithoutPurged(s job.Spec) job.Spec {
-	var left []string
-	for _, name := range s.After {
+	s.After, s.AfterStart = c.existing(s.After), c.existing(s.AfterStart)
+	return s
+}
+
+func (c *Cache) existing(names []string) (left []string) {
+	for _, name := range names {
 		if c.Jobs[name] != nil {
 			left = append(left, name)
 		}
 	}
-	s.After = left
-	return s
+	return left
 }
 
 // SecretsOf returns the values of the secrets that a spec uses.
@@ -127,29 +130,6 @@ func overheadOf(v reflect.Value) (size int) {
 	return size
 }
 
-// Blocker returns which other job, or which template, this one waits for, if any.
-func (c *Cache) Blocker(e *Entry) string {
-	for _, name := range e.Spec().After {
-		before := c.Jobs[name]
-		if before == nil || before.Stopped {
-			return fmt.Sprintf("it comes after %s, which is stopped", name)
-		}
-		phase := before.Deployment.Phase
-		if before.Spec().Type == job.Batch {
-			phase = before.LastRun().Phase
-		}
-		switch {
-		case phase == job.Failed:
-			return fmt.Sprintf("it comes after %s, which has failed", name)
-		case before.Deployment.Rollback && e.Deployment.Phase == job.Pending && before.Current().Time.After(e.Current().Time):
-			return fmt.Sprintf("it comes after %s, which was rolled back", name)
-		case phase != job.Succeeded:
-			return "it comes after " + name
-		}
-	}
-	return e.Unrendered(e.Current())
-}
-
 // HasDependents reports whether any job comes after this one.
 func (c *Cache) HasDependents(e *Entry) bool { return len(c.dependents[e.Name]) > 0 }
 
@@ -167,10 +147,12 @@ func (c *Cache) TouchDependents(e *Entry) {
 	}
 }
 
-// link makes a job a dependent of those that its current version comes after.
+// link makes a job a dependent of those that its current version comes after, and a user of its volumes.
 func (c *Cache) link(e *Entry) {
-	for n, name := range e.Spec().After {
-		if !slices.Contains(e.Spec().After[:n], name) { // repeats would make the lists much longer
+	c.volumes.AddUser(&e.Job)
+	before := e.Spec().Predecessors()
+	for n, name := range before {
+		if !slices.Contains(before[:n], name) { // repeats would make the lists much longer
 			c.dependents[name] = append(c.dependents[name], e)
 		}
 	}
@@ -178,7 +160,8 @@ func (c *Cache) link(e *Entry) {
 
 // unlink undoes link. Call it before the current version changes.
 func (c *Cache) unlink(e *Entry) {
-	for _, name := range e.Spec().After {
+	c.volumes.RemoveUser(&e.Job)
+	for _, name := range e.Spec().Predecessors() {
 		if c.dependents[name] = slices.DeleteFunc(c.dependents[name], func(o *Entry) bool { return o == e }); len(c.dependents[name]) == 0 {
 			delete(c.dependents, name)
 		}

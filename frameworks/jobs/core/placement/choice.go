@@ -144,6 +144,8 @@ func (p *Placer) obstacle(at *Candidate, objects func(*volume.Claim) bool) strin
 		return "without " + at.Room.Lacks(p.need) + " free"
 	case len(p.claims[n].Found) == 0 && p.claims[n].Blocker(at.Agent.Machine()) != nil:
 		return fmt.Sprintf("where another instance writes to the volume %.60q (set shared = true if several may)", p.claims[n].Name)
+	case !p.claims[n].Suits(at.Agent.Machine()):
+		return "that doesn't suit the other jobs and instances with its local volumes"
 	default:
 		return fmt.Sprintf("without this instance's data of the volume %.60q", p.claims[n].Name)
 	}

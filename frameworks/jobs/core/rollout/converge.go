@@ -39,7 +39,8 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 		staying = staying[:g.count]
 	}
 	proven, _ := job.Split(staying, func(i *job.Instance) bool { return !i.Ready.IsZero() && ro.cache.Due(e, i.Ready.Add(healthyFor)) })
-	healthy = len(proven)
+	finished := g.finished(e, staying, ending)
+	healthy = len(proven) + job.Count(finished, succeeded)
 	if g.version.Spec.Type == job.System && *u.MaxSurge > 0 && !volume.Stateful(g.version) {
 		ro.replaceBeside(e, g, old, proven, slices.Concat(staying, ending))
 		return healthy
@@ -57,7 +58,7 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 		}
 	}
 
-	missing := g.count - len(staying)
+	missing := g.count - len(staying) - len(finished)
 	if g.version.Spec.Type == job.System {
 		staying, _ = job.Split(group, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
 		missing = g.count - len(staying)
@@ -66,9 +67,9 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 		present := len(alive) + job.Count(ending, func(i *job.Instance) bool { return i.Dismissed || *u.MaxSurge == 0 })
 		missing = min(missing, g.count+*u.MaxSurge-present)
 	}
-	indexes := job.FreeIndexes(staying, g.first, missing, nil)
+	indexes := job.FreeIndexes(slices.Concat(staying, finished), g.first, missing, nil)
 	if volume.Stateful(g.version) {
-		indexes = g.nextIndexes(group, staying, missing)
+		indexes = g.nextIndexes(group, slices.Concat(staying, finished), missing)
 	}
 	ro.queue.Request(e, &placement.Demand{Version: g.version, Indexes: indexes, Peers: staying})
 	return healthy

@@ -69,6 +69,7 @@ func (ro *Rollouts) Begin(e *cache.Entry, d job.Deployment, phase job.Phase) {
 	e.Deployment, e.Demands, e.Revived, e.Move = d, nil, false, cache.Move{}
 	e.ForgetFailures()
 	e.ForgetReplaced()
+	e.ForgetOutcomes()
 	ro.SetPhase(e, phase, "")
 	ro.cache.Touch(e)
 }
@@ -147,6 +148,7 @@ func (ro *Rollouts) Review(e *cache.Entry) {
 			ro.rebalance(e)
 		}
 		ro.judge(e, healthy, e.Wanted)
+		e.Wanted, e.Waiting = max(0, e.Wanted-e.CountOutcomes(job.Succeeded)), cmp.Or(e.Waiting, e.GivenUp())
 	}
 }
 
@@ -183,6 +185,8 @@ func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 	switch {
 	case d.Phase != job.Running:
 		return
+	case e.GivenUp() != "":
+		why = e.GivenUp()
 	case *u.MaxFailures > 0 && d.Failures >= *u.MaxFailures:
 		why = "new instances keep failing: " + e.LastFailure.Message
 	case healthy < wanted && ro.overdue(e, u.Deadline.Value()):

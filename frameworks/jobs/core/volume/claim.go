@@ -24,6 +24,8 @@ type Claim struct {
 	owners map[fleet.Machine]int
 	// Found has the machines where other jobs have a local volume of this name, with one of those jobs. New indexes go there.
 	Found map[fleet.Machine]string
+	// suitable limits where the job's first instance can go, unless it's empty; see steer.
+	suitable map[fleet.Machine]bool
 }
 
 // ClaimsOf returns the claims of a version's next instances. With vacated, they are as if the job had no instances but its peers.
@@ -57,6 +59,9 @@ func (vs *Volumes) ClaimsOf(v *job.Version, peers []*job.Instance, vacated bool)
 		if ids := vs.strangers[s.Name]; len(ids) > 0 && volume.Exclusive() {
 			cl.blockers[fleet.Machine{}] = &job.Instance{ID: ids[0], Phase: job.Killing}
 		}
+	}
+	if !vacated {
+		vs.steer(all, s)
 	}
 	return all
 }
@@ -113,7 +118,7 @@ func (cl *Claim) Allows(index int, m fleet.Machine) bool {
 		return m == home
 	}
 	_, owned := cl.owners[m]
-	return (!owned || !cl.reserve) && (len(cl.Found) == 0 || cl.Found[m] != "")
+	return (!owned || !cl.reserve) && (len(cl.Found) == 0 || cl.Found[m] != "") && cl.Suits(m)
 }
 
 // Homed reports whether an index has had the volume before.
@@ -132,6 +137,7 @@ func (cl *Claim) Owner(index int, m fleet.Machine) string {
 
 // Take notes a new instance.
 func (cl *Claim) Take(i *job.Instance, m fleet.Machine) {
+	cl.suitable = nil
 	if cl.alone {
 		cl.block(m, i)
 	}

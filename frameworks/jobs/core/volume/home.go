@@ -22,6 +22,8 @@ type Volumes struct {
 	homes     map[string]map[string][]job.Home
 	homesSize int
 	writers   map[volumeID]map[*job.Instance]writer
+	// users has the jobs whose current versions name a local volume, by volume and job.
+	users map[string]map[string]*job.Job
 	// strangers has, by job, tasks that aren't instances, may write to its volumes, and are being killed.
 	strangers map[string][]string
 	// releasable says which released reservations are free to be destroyed, and missing since when others haven't been listed.
@@ -34,6 +36,7 @@ func New(s *step.State, fl *fleet.Fleet, homes map[string][]job.Home) *Volumes {
 	vs := &Volumes{
 		State: s, fleet: fl,
 		homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{}, strangers: map[string][]string{},
+		users: map[string]map[string]*job.Job{},
 	}
 	for key, stored := range homes {
 		name, volume, _ := strings.Cut(key, " ") // see homeKey

@@ -1,0 +1,50 @@
+package cache
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// mayFinish reports whether an exit with 0 is a success for an instance. One that is being killed for its health checks has failed anyway.
+func (e *Entry) mayFinish(i *job.Instance) bool {
+	return e.Spec().Type == job.Batch || e.VersionOf(i).Spec.Restart.When == job.OnFailure && i.Phase != job.Killing
+}
+
+// IsLastAttempt reports whether a service's instance wouldn't be replaced if it failed.
+func (e *Entry) IsLastAttempt(i *job.Instance) bool {
+	r := e.VersionOf(i).Spec.Restart
+	return r.When == job.OnFailure && r.Retries != nil && i.Replaced >= *r.Retries
+}
+
+// noteOutcome records that an instance of a service has ended for good, if it has.
+func (e *Entry) noteOutcome(i *job.Instance) {
+	if e.Spec().Type == job.Service && (i.Phase == job.Succeeded || i.Phase == job.Failed && e.IsLastAttempt(i)) {
+		if e.Outcomes == nil {
+			e.Outcomes = map[job.Slot]job.Phase{}
+		}
+		e.Outcomes[i.Slot()] = i.Phase
+		if delete(e.Replaced, i.Slot()); len(e.Replaced) == 0 {
+			e.Replaced = nil // as in the store
+		}
+	}
+}
+
+// ForgetOutcomes lets a new deployment start instances again. Only those that have succeeded with the same task stay finished.
+func (e *Entry) ForgetOutcomes() {
+	maps.DeleteFunc(e.Outcomes, func(s job.Slot, outcome job.Phase) bool {
+		return outcome != job.Succeeded || e.Stopped || !s.Of(e.Current().Revision) || e.Spec().Restart.When != job.OnFailure
+	})
+	if len(e.Outcomes) == 0 {
+		e.Outcomes = nil
+	}
+}
+
+// GivenUp returns why the current version lacks an instance that has used up its retries, or "" if it lacks none.
+func (e *Entry) GivenUp() string {
+	if e.CountOutcomes(job.Failed) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("an instance has failed with no retries left (%s); to try again, run the job again", e.LastFailure.Message)
+}

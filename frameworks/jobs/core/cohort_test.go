@@ -1,0 +1,45 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+)
+
+func mounting(names ...string) (blocks string) {
+	for _, name := range names {
+		blocks += fmt.Sprintf(`volume "/%s" { name = %[1]q; shared = true };`, name)
+	}
+	return blocks
+}
+
+// The jobs a and b have no volume in common, but the job that starts last needs both of theirs, and one of the racks.
+func TestJobsWithSharedVolumesStayTogether(t *testing.T) {
+	for rack, host := range map[string]string{"a": "a0", "b": "a1", "c": "a2"} {
+		t.Run(rack, func(t *testing.T) {
+			w := guarded(t)
+			w.submit("%s", service("a", 1, "a", mounting("one"), "")+service("b", 1, "b", mounting("two"), "")+
+				service("both", 1, "both", mounting("one", "two"), fmt.Sprintf(`after = ["a", "b"]; constraint "rack" { is = %q }`, rack)))
+			w.pass(40)
+			w.equal(w.running(), fmt.Sprintf("[0:a@%s 0:b@%[1]s 0:both@%[1]s]", host))
+		})
+	}
+}
+
+func TestVolumesOfOneJobEndUpTogether(t *testing.T) {
+	w := guarded(t)
+	w.submit("%s", service("a", 1, "a", mounting("one"), "")+service("b", 1, "b", mounting("two"), "")+
+		service("both", 1, "both", mounting("one", "two"), `after = ["a", "b"]`))
+	w.pass(40)
+	w.equal(w.running(), "[0:a@a0 0:b@a0 0:both@a0]")
+}
+
+// The first job would fit on the agent that is offered first, but the second one wouldn't fit beside it.
+func TestFirstJobLeavesRoomForTheOthers(t *testing.T) {
+	w := guarded(t)
+	w.submit("%s", service("x", 5, "other", "", `constraint "rack" { is = "a" }`)+service("y", 5, "other", "", `constraint "rack" { is = "b" }`))
+	w.pass(20)
+	w.submit("%s", service("first", 1, "first", mounting("one"), `affinity "rack" { is = "a" }`)+
+		service("second", 4, "second", mounting("one"), `after = ["first"]; constraint "hostname" { same = true }`))
+	w.pass(40)
+	w.equal([]any{w.state.Instances("first")[0].Host, w.serving("second")}, "[a2 map[second:4]]")
+}

@@ -1,0 +1,137 @@
+package volume
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// maxCohort bounds the search for a cohort, which is repeated for each of its jobs while they wait.
+const maxCohort = 64
+
+// maxAmount is more than any agent has, and keeps the sum of a cohort's needs from overflowing.
+const maxAmount = math.MaxInt64 / (maxCohort * job.MaxCount)
+
+// AddUser notes the local volumes that the current version of a job names.
+func (vs *Volumes) AddUser(j *job.Job) {
+	for _, name := range localNames(j.Spec()) {
+		if vs.users[name] == nil {
+			vs.users[name] = map[string]*job.Job{}
+		}
+		vs.users[name][j.Name] = j
+	}
+}
+
+// RemoveUser undoes AddUser. Call it before the current version changes.
+func (vs *Volumes) RemoveUser(j *job.Job) {
+	for _, name := range localNames(j.Spec()) {
+		if delete(vs.users[name], j.Name); len(vs.users[name]) == 0 {
+			delete(vs.users, name)
+		}
+	}
+}
+
+// localNames returns the local volumes that tie a job to a machine.
+func localNames(s *job.Spec) (names []string) {
+	for _, v := range s.Task.Volumes {
+		if v.Local() && s.Type != job.System {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// cohortOf returns a job, followed by those that share local volumes with it, directly or through others.
+func (vs *Volumes) cohortOf(s *job.Spec) []*job.Spec {
+	cohort, seen, searched := []*job.Spec{s}, map[string]bool{s.Name: true}, map[string]bool{}
+	for n := 0; n < len(cohort); n++ {
+		for _, volume := range localNames(cohort[n]) {
+			if searched[volume] {
+				continue
+			}
+			searched[volume] = true
+			vs.Look(len(vs.users[volume]))
+			for _, name := range slices.Sorted(maps.Keys(vs.users[volume])) {
+				if j := vs.users[volume][name]; !seen[name] && !j.Stopped && len(cohort) < maxCohort {
+					cohort, seen[name] = append(cohort, j.Spec()), true
+				}
+			}
+		}
+	}
+	return cohort
+}
+
+// steer decides where a job's first instance goes if none of its local volumes exists yet. The rest of its cohort will have to follow, so it
+// joins those that have a machine already, or else takes one that suits them all.
+func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
+	first := slices.IndexFunc(claims, func(cl *Claim) bool { return cl.homes != nil })
+	if first < 0 || slices.ContainsFunc(claims, func(cl *Claim) bool { return len(cl.homes)+len(cl.Found) > 0 }) {
+		return
+	}
+	cohort := vs.cohortOf(s)
+	if len(cohort) == 1 && together(s) == 1 {
+		return
+	}
+	found, searched := map[fleet.Machine]string{}, map[string]bool{}
+	for _, member := range cohort[1:] {
+		for _, name := range localNames(member) {
+			if other := (&Claim{Volume: job.Volume{Name: name}}); !searched[name] {
+				vs.findHomes(other, s)
+				maps.Copy(found, other.Found)
+				searched[name] = true
+			}
+		}
+	}
+	switch len(found) {
+	case 0:
+		claims[first].suitable = vs.suitableFor(cohort)
+	case 1: // a cohort on several machines isn't meant to be together
+		claims[first].Found = found
+	}
+}
+
+// together returns how many instances of a job are sure to run on one agent.
+func together(s *job.Spec) int {
+	if slices.ContainsFunc(s.Constraints, func(c job.Constraint) bool { return c.Same && c.Attribute == "hostname" }) {
+		return *s.Count
+	}
+	return min(*s.Count, 1)
+}
+
+// suitableFor returns the machines that meet the constraints of all jobs of a cohort, and have room for all. If none has room, it returns
+// those that meet the constraints. An empty result rules out nothing.
+func (vs *Volumes) suitableFor(cohort []*job.Spec) map[fleet.Machine]bool {
+	var rules []fleet.Rule
+	var need fleet.Need
+	for _, s := range cohort {
+		if len(s.Roles) > 0 || s.Task.Resident() { // their room isn't in Agent.Free
+			return nil
+		}
+		one := fleet.NeedOf(&s.Task)
+		for n, amount := range one.Amounts {
+			need.Amounts[n] += min(amount, maxAmount) * resource.Scalar(min(together(s), job.MaxCount))
+		}
+		rules, need.Ports = append(rules, vs.fleet.RulesOf(s)...), append(need.Ports, one.Ports...)
+	}
+	vs.Look(len(vs.fleet.Agents) * (1 + len(rules) + len(need.Ports)))
+	matching, roomy := map[fleet.Machine]bool{}, map[fleet.Machine]bool{}
+	for _, a := range vs.fleet.Agents {
+		if a.Closed || a.Draining || a.Refusal != "" || vs.fleet.Leaving(a.ID) || fleet.Mismatch(rules, a) != "" {
+			continue
+		}
+		if matching[a.Machine()] = true; a.Free.Lacks(&need) == "" {
+			roomy[a.Machine()] = true
+		}
+	}
+	if len(roomy) > 0 {
+		return roomy
+	}
+	return matching
+}
+
+// Suits reports whether a machine suits the other jobs that would have to follow the next instance there.
+func (cl *Claim) Suits(m fleet.Machine) bool { return len(cl.suitable) == 0 || cl.suitable[m] }
