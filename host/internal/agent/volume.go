@@ -43,6 +43,7 @@ func checkVolumes(all []*mesos.Volume) error {
 		return fmt.Errorf("the task has %d volumes, and at most %d are allowed", len(all), maxVolumes)
 	}
 	volumes, paths := map[string]bool{}, map[string]bool{}
+	seeds := map[string]bool{} // the paths of folders from the sandbox, which a later volume of a driver may cover to be filled from them
 	for _, v := range all {
 		if err := checkPathSizes(v); err != nil {
 			return err
@@ -57,6 +58,7 @@ func checkVolumes(all []*mesos.Volume) error {
 			if err := checkLocalVolume(v, paths); err != nil {
 				return err
 			}
+			seeds[filepath.Clean(v.GetContainerPath())] = v.GetSource().GetType() == mesos.Volume_Source_SANDBOX_PATH
 			continue
 		}
 		path, d := filepath.Clean(v.GetContainerPath()), external(v)
@@ -80,14 +82,14 @@ func checkVolumes(all []*mesos.Volume) error {
 			return fmt.Errorf("volume %q of driver %q is listed twice", d.Name, d.Driver)
 		case path == "." || !filepath.IsAbs(path) && !filepath.IsLocal(path):
 			return fmt.Errorf("volume %q can't be mounted at container_path %q: use an absolute path, or one in the sandbox", d.Name, v.GetContainerPath())
-		case paths[path]:
+		case paths[path] && !seeds[path]:
 			return fmt.Errorf("two volumes have the container_path %q", v.GetContainerPath())
 		case v.Mode == nil:
 			return errors.New("a volume has no mode")
 		case d.Name == "" || len(d.Name) > maxVolumeName || strings.Contains(d.Name, "\x00"):
 			return fmt.Errorf("invalid volume name %.80q: it must have 1 to %d bytes, without zero bytes", d.Name, maxVolumeName)
 		}
-		volumes[id], paths[path] = true, true
+		volumes[id], paths[path], seeds[path] = true, true, false
 	}
 	return nil
 }

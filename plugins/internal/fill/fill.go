@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package fill copies what an image has in a folder to the empty volume that is mounted there, as Docker does. mezzo-init links it, so it
-// imports little.
+// Package fill copies what an image has in a folder to the empty volume that is mounted there, as Docker does. A folder of the sandbox that
+// the volume covers takes the image's place. mezzo-init links this package, so it imports little.
 package fill
 
 import (
@@ -22,6 +22,7 @@ type User struct {
 	UID, GID int  // on the machine
 	IsRoot   bool // in the container
 	Trusted  bool // the image may choose owners
+	OwnsAll  bool // the files aren't the image's, so their owners mean nothing in the container
 }
 
 // draft is the folder in a volume that gets the copy first. A launch that is killed halfway leaves a volume that still counts as empty.
@@ -35,13 +36,14 @@ type filler struct {
 	uid, gid int  // of the command's user
 	isRoot   bool // in the container
 	trusted  bool // the image may choose owners
+	ownsAll  bool
 	buffer   []byte
 	files    int
 }
 
 // Volume gives an empty volume the content, the owner and the mode of the image's folder. Both are descriptors; folder is -1 if the image has none.
 func Volume(volume, folder int, u User) error {
-	f := &filler{uid: u.UID, gid: u.GID, isRoot: u.IsRoot, trusted: u.Trusted}
+	f := &filler{uid: u.UID, gid: u.GID, isRoot: u.IsRoot, trusted: u.Trusted, ownsAll: u.OwnsAll}
 	var s unix.Stat_t
 	if err := unix.Fstat(volume, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFDIR || !f.trusted && !f.mayWrite(s.Uid, s.Gid, s.Mode) {
 		return err
@@ -232,7 +234,7 @@ func (f *filler) copyFile(from, to *os.Root, name string) error {
 // copyAttributes sets the owner, the mode and the time. No file becomes a setuid or setgid program.
 func (f *filler) copyAttributes(info fs.FileInfo, to *os.Root, name string) error {
 	uid, gid := f.uid, f.gid
-	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted && !f.ownsAll {
 		uid, gid = int(s.Uid), int(s.Gid)
 	}
 	if err := unlessRefused(to.Lchown(name, uid, gid)); err != nil || info.Mode().Type() == fs.ModeSymlink {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
@@ -14,7 +15,11 @@ func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 		if !v.Fill {
 			continue
 		}
-		if err := r.fill(plan, v.Target, volumes[i]); err != nil {
+		if i > 0 && plan.Volumes[i-1].Target == v.Target && strings.HasPrefix(plan.Volumes[i-1].Source, plan.Dir+"/") {
+			if err := fill.Volume(int(volumes[i]), int(volumes[i-1]), fillUser(plan, true)); err != nil {
+				return errors.New("copy the first files to the empty volume at " + v.Target + ": " + err.Error())
+			}
+		} else if err := r.fill(plan, v.Target, volumes[i]); err != nil {
 			return errors.New("copy the image's " + v.Target + " to its empty volume: " + err.Error())
 		}
 	}
@@ -53,5 +58,9 @@ func (r root) fill(plan *initproto.Plan, path string, volume tree) error {
 			folder = fd
 		}
 	}
-	return fill.Volume(int(volume), folder, fill.User{UID: plan.MachineID(plan.UID), GID: plan.MachineID(plan.GID), IsRoot: plan.UID == 0, Trusted: plan.Root.Trusted})
+	return fill.Volume(int(volume), folder, fillUser(plan, false))
+}
+
+func fillUser(plan *initproto.Plan, ownsAll bool) fill.User {
+	return fill.User{UID: plan.MachineID(plan.UID), GID: plan.MachineID(plan.GID), IsRoot: plan.UID == 0, Trusted: plan.Root.Trusted, OwnsAll: ownsAll}
 }

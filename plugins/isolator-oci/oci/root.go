@@ -32,8 +32,9 @@ type root struct {
 	GID     uint32
 	Parent  heritage // empty unless the container is nested
 
-	Secrets    []isolator.TaskMount // the files to make at their sources
-	Empty      []isolator.Mount     // the volumes to fill from the image, if they're empty
+	Secrets    []isolator.TaskMount      // the files to make at their sources
+	Empty      []isolator.Mount          // the volumes to fill from the image, if they're empty
+	Seeds      map[string]isolator.Mount // the folders of the sandbox to fill them from instead, by destination
 	KeepOwners bool
 
 	Folders  []string // those that the image declares with VOLUME

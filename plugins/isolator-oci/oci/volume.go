@@ -39,10 +39,23 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 			c.Root.Secrets = append(c.Root.Secrets, isolator.TaskMount{Mount: m, Content: v.Content, Mode: cmp.Or(v.Mode, 0o400)})
 		} else if v.Fill && m.Type == "bind" && len(r.Plan.RootFS) > 0 {
 			c.Root.Empty = append(c.Root.Empty, m)
+			c.Root.noteSeed(mounts, m.Destination)
 		}
 		mounts = append(mounts, m)
 	}
 	return mounts, nil
+}
+
+// noteSeed remembers the last of the earlier mounts if it's a folder of the sandbox that a volume covers.
+func (r *root) noteSeed(earlier []isolator.Mount, destination string) {
+	last := len(earlier) - 1
+	if last < 0 || earlier[last].Destination != destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {
+		return
+	}
+	if r.Seeds == nil {
+		r.Seeds = map[string]isolator.Mount{}
+	}
+	r.Seeds[destination] = earlier[last]
 }
 
 // prepareVolumes does what comes before the mounts. Nothing but the image may be mounted at the root yet.
@@ -55,7 +68,7 @@ func (r *root) prepareVolumes(at string) error {
 	r.Secrets = nil
 	for _, m := range r.Empty {
 		if err := r.fill(at, m); err != nil {
-			return fmt.Errorf("copy the image's %s to its empty volume: %w", m.Destination, err)
+			return fmt.Errorf("fill the empty volume at %s: %w", m.Destination, err)
 		}
 	}
 	return r.addFolders(at)
@@ -79,6 +92,16 @@ func (r *root) fill(at string, m isolator.Mount) error {
 		return err
 	}
 	defer unix.Close(volume) //nolint:errcheck // it only names the folder
+	user := fill.User{UID: int(r.UID), GID: int(r.GID), IsRoot: r.UID == 0, Trusted: r.KeepOwners}
+	if seed, found := r.Seeds[m.Destination]; found {
+		folder, err := r.open(seed)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(folder) //nolint:errcheck // as above
+		user.OwnsAll = true
+		return fill.Volume(volume, folder, user)
+	}
 	folder := -1
 	if found, err := pathrs.OpenInRoot(at, m.Destination); err == nil {
 		defer found.Close() //nolint:errcheck // as above
@@ -86,7 +109,7 @@ func (r *root) fill(at string, m isolator.Mount) error {
 			folder = int(found.Fd())
 		}
 	}
-	return fill.Volume(volume, folder, fill.User{UID: int(r.UID), GID: int(r.GID), IsRoot: r.UID == 0, Trusted: r.KeepOwners})
+	return fill.Volume(volume, folder, user)
 }
 
 // addFolders makes the folders that the image declares. As mounts of their own, they stay writable in a read-only root filesystem.

@@ -223,7 +223,10 @@ func (m *merged) placeVolumes(sandbox string) error {
 			}
 		}
 	}
-	// A volume below another one is mounted after it.
-	slices.SortStableFunc(m.volumes, func(a, b isolator.Mount) int { return strings.Compare(a.Destination, b.Destination) })
+	// A volume below another one is mounted after it. So is a driver's volume at the same path, or the task's data wouldn't go there.
+	named := map[bool]int{true: 1}
+	slices.SortStableFunc(m.volumes, func(a, b isolator.Mount) int {
+		return cmp.Or(strings.Compare(a.Destination, b.Destination), named[m.named[a.Source]]-named[m.named[b.Source]])
+	})
 	return nil
 }
