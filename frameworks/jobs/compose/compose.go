@@ -1,10 +1,12 @@
 // Package compose translates a Compose project into jobs. It reads the project's files as Docker does, and talks to no cluster.
 // Of the scheduler, it imports only package job.
+//
+// No key is dropped silently, because the translation takes each value that it uses out of compose-go's model. Whatever is left in the
+// model afterwards gets a warning.
 package compose
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -16,6 +18,8 @@ import (
 type Options struct {
 	// Files are merged in order. A single file with a standard name, such as compose.yaml, is followed by its override file.
 	Files []string
+	// Stdin is the content of the file "-", whose folder is the current one.
+	Stdin []byte
 	// Profiles are the profiles to enable. By default, they come from COMPOSE_PROFILES.
 	Profiles []string
 	// Name is the project's name. By default, it's COMPOSE_PROJECT_NAME, the file's `name`, or the name of its folder.
@@ -24,6 +28,8 @@ type Options struct {
 	EnvFiles []string
 	// Env has the variables for interpolation, as from os.Environ.
 	Env []string
+	// FixedMemory is for teams whose policies allow no memory limit above the request. Each service then gets all that it can use.
+	FixedMemory bool
 }
 
 // Project is a translated Compose project.
@@ -32,8 +38,10 @@ type Project struct {
 	Name string
 	// Dir is the absolute path of the project's folder.
 	Dir string
-	// Jobs has a job NAME/SERVICE for each service. Each comes after those that it depends on. They aren't normalized.
+	// Jobs has a job NAME/SERVICE for each service. Each comes after those that it depends on. They're valid, but not normalized.
 	Jobs []job.Spec
+	// Inactive has the names that the jobs of the other services would have, if their profiles were enabled.
+	Inactive []string
 	// Secrets must be stored before the jobs run.
 	Secrets []Secret
 	// Notes are sorted by file and line.
@@ -80,5 +88,18 @@ func IsFile(path string) bool {
 
 // Load reads a project and translates it. The error lists everything that can't work, each with its line and what to do instead.
 func Load(ctx context.Context, options Options) (*Project, error) {
-	return nil, errors.ErrUnsupported
+	files, err := readSources(options.Files, options.Stdin)
+	if err != nil {
+		return nil, err
+	}
+	r := &report{sources: files}
+	model, err := load(ctx, options, r)
+	if err != nil {
+		return nil, err
+	}
+	project := newTranslator(model, options, r).translate()
+	if project.Notes, err = r.finish(); err != nil {
+		return nil, err
+	}
+	return project, nil
 }

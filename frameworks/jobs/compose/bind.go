@@ -1,0 +1,124 @@
+package compose
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// claimFolders records what the service writes to. A service that only reads such a folder must see the changes, so it can't get a copy.
+func (s *service) claimFolders() {
+	for n, v := range s.config.Volumes {
+		if v.Type == types.VolumeTypeBind && !v.ReadOnly && s.isUsers(v.Source, s.model.written[s.name].Volumes[n].Source) {
+			if info, err := os.Stat(v.Source); err != nil || info.IsDir() {
+				folder := filepath.Clean(v.Source)
+				s.writers[folder] = append(s.writers[folder], s)
+			}
+		}
+	}
+}
+
+// isUsers reports whether a path means something on the user's machine, like ./data, and not on any machine, like /var/log.
+func (t *translator) isUsers(source, written string) bool {
+	return !filepath.IsAbs(written) && !path.IsAbs(written) || within(t.model.WorkingDir, source)
+}
+
+func within(folder, name string) bool {
+	relative, err := filepath.Rel(folder, name)
+	return err == nil && filepath.IsLocal(relative)
+}
+
+// shortName returns a path of the user's in a form that stays the same when the project moves.
+func (t *translator) shortName(source, written string) string {
+	if relative, err := filepath.Rel(t.model.WorkingDir, source); err == nil && within(t.model.WorkingDir, source) {
+		return strings.TrimSuffix("./"+filepath.ToSlash(relative), "/.")
+	}
+	return path.Clean(filepath.ToSlash(written))
+}
+
+func (s *service) bind(v *types.ServiceVolumeConfig, written string, k key) {
+	v.Source = filepath.Clean(v.Source)
+	mustExist := v.Bind != nil && !bool(take(&v.Bind.CreateHostPath)) && s.has(k.with("bind", "create_host_path"))
+	name := s.shortName(v.Source, written)
+	info, err := os.Stat(v.Source)
+	switch {
+	case err == nil && info.Mode().IsRegular() && !within("/proc", v.Source) && !within("/sys", v.Source):
+		s.upload(v.Source, v.Target, true)
+		s.inform(k, "the file %s is copied, read-only; run the project again to send changes", name)
+	case !s.isUsers(v.Source, written):
+		s.hostPath(v, name, k)
+	case err != nil && (mustExist || !errors.Is(err, fs.ErrNotExist)):
+		s.refuse(k, "%v; create it, or correct the path", err)
+	case err == nil && !info.IsDir():
+		s.refuse(k, "%s is neither a file nor a folder, so it can't be sent to the cluster; use a port instead of a socket", name)
+	case err == nil && len(s.writers[v.Source]) == 0:
+		s.upload(v.Source, v.Target, true)
+		s.inform(k, "the folder %s is copied, read-only; run the project again to send changes", name)
+		s.checkOverlap(v.Source, name, k)
+	default:
+		s.folderVolume(v, name, k)
+		s.checkOverlap(v.Source, name, k)
+	}
+}
+
+func (s *service) upload(source, target string, readOnly bool) {
+	if info, err := os.Lstat(source); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+		if resolved, err := filepath.EvalSymlinks(source); err == nil {
+			source = resolved
+		}
+	}
+	s.task.Uploads = append(s.task.Uploads, job.Upload{Source: source, Path: target, ReadOnly: readOnly, All: true})
+}
+
+func (s *service) hostPath(v *types.ServiceVolumeConfig, name string, k key) {
+	switch name {
+	case "/var/run/docker.sock":
+		s.refuse(k, "Mezzo runs containers without Docker, so %s can't show or manage them; remove the line. "+
+			"For a proxy, see docs/front-door.md. If the agents' machines also run Docker, mount /run/docker.sock", name)
+	case "/etc/localtime", "/etc/timezone":
+		s.warn(k, "%s has no effect, because this machine lacks the file; set TZ in environment", name)
+	default:
+		s.task.Volumes = append(s.task.Volumes, job.Volume{Path: v.Target, HostPath: name, ReadOnly: v.ReadOnly})
+		s.inform(k, "%s is a path on the agent's machine, and must exist there; for data that the service must find again, use a named volume", name)
+	}
+}
+
+// folderVolume replaces a folder that is written to, or that Docker would create, by a named volume.
+func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key) {
+	volume := job.Volume{Path: v.Target, Name: s.volumeName(name), TeamPrefix: true, ReadOnly: v.ReadOnly}
+	s.task.Volumes = append(s.task.Volumes, volume)
+	switch entries, err := os.ReadDir(v.Source); {
+	case errors.Is(err, fs.ErrNotExist):
+		s.inform(k, "%s doesn't exist, so it becomes the new volume %s", name, volume.Name)
+	case err != nil:
+		s.refuse(k, "%v; the folder's files go into a volume, so you must be able to read them", err)
+	case len(entries) == 0:
+		s.inform(k, "the empty folder %s becomes the volume %s", name, volume.Name)
+	case v.ReadOnly:
+		s.inform(k, "the folder %s becomes the volume %s, which %q fills", name, volume.Name, s.writers[v.Source][0].name)
+		s.fillers = append(s.fillers, s.writers[v.Source][0])
+	default:
+		s.upload(v.Source, v.Target, false)
+		s.inform(k, "the folder %s becomes the volume %s, which is filled from it once; add :ro to send its files with every run",
+			name, volume.Name)
+	}
+}
+
+// checkOverlap warns if another service writes to a folder above or below this one, which is another volume.
+func (s *service) checkOverlap(source, name string, k key) {
+	for _, folder := range sortedKeys(s.writers) {
+		n := slices.IndexFunc(s.writers[folder], func(writer *service) bool { return writer != s })
+		if n >= 0 && folder != source && (within(folder, source) || within(source, folder)) {
+			s.warn(k, "it won't see what %q writes to %s, which overlaps %s; mount the same folder in both",
+				s.writers[folder][n].name, s.shortName(folder, folder), name)
+		}
+	}
+}

@@ -1,0 +1,206 @@
+package compose
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+func duration(d *types.Duration) job.Duration {
+	if d == nil {
+		return ""
+	}
+	return job.Duration(time.Duration(*d).String())
+}
+
+// dependencies translates depends_on, to which compose-go has added links and volumes_from.
+func (s *service) dependencies() {
+	all := take(&s.config.DependsOn)
+	for _, name := range sortedKeys(all) {
+		d, other := all[name], s.services[name]
+		if other == nil {
+			s.inform(s.key("depends_on", name), "it doesn't wait for %q, which isn't enabled", name)
+			continue
+		}
+		s.waitsFor = append(s.waitsFor, other)
+		switch take(&d.Condition) {
+		case types.ServiceConditionCompletedSuccessfully:
+			other.spec.Type = job.Batch
+			s.inform(other.key(), "it's a batch job, because other services wait until it has completed")
+			fallthrough
+		case types.ServiceConditionHealthy:
+			s.spec.After = append(s.spec.After, other.spec.Name)
+		default:
+			s.spec.AfterStart = append(s.spec.AfterStart, other.spec.Name)
+		}
+		// compose-go sets restart by itself for links.
+		d.Required, d.Restart = false, d.Restart && s.has(s.key("depends_on", name, "restart"))
+		s.warnOfLeftovers(s.key("depends_on", name), d)
+	}
+}
+
+// startAfter makes the service wait for another, unless the other already waits for it.
+func (s *service) startAfter(other *service) {
+	if !slices.Contains(other.appendTo(nil), s) && !slices.Contains(s.waitsFor, other) && other.count() > 0 {
+		s.waitsFor, s.spec.AfterStart = append(s.waitsFor, other), append(s.spec.AfterStart, other.spec.Name)
+	}
+}
+
+func (s *service) replicas() {
+	d := s.config.Deploy
+	s.spec.Meta = orNil(take(&d.Labels))
+	switch mode := take(&d.Mode); {
+	case mode == "global" && s.spec.Type != job.Batch:
+		s.spec.Type = job.System
+		return
+	case mode == "replicated-job":
+		s.spec.Type = job.Batch
+	case mode != "" && mode != "replicated":
+		s.refuse(s.key("deploy", "mode"), "deploy.mode %s can't work here; use replicated, or global for a service that keeps running", mode)
+	}
+	s.spec.Count = cmp.Or(take(&s.config.Scale), take(&d.Replicas))
+}
+
+func (s *service) count() int { return *cmp.Or(s.spec.Count, new(1)) }
+
+// maxRetries is the most that a job can have.
+const maxRetries = 100
+
+// restartPolicy returns the condition and the attempts of `restart`, or else of deploy.restart_policy, and which of them it was.
+func (s *service) restartPolicy() (condition, attempts string, from key) {
+	p := s.config.Deploy.RestartPolicy
+	if p == nil {
+		condition, attempts, _ = strings.Cut(take(&s.config.Restart), ":")
+		return condition, attempts, s.key("restart")
+	}
+	if n := take(&p.MaxAttempts); n != nil {
+		attempts = strconv.FormatUint(*n, 10)
+	}
+	return cmp.Or(take(&p.Condition), "any"), attempts, s.key("deploy", "restart_policy")
+}
+
+func (s *service) restart() {
+	condition, attempts, from := s.restartPolicy()
+	var r job.Restart
+	switch condition {
+	case "":
+		r.When = job.OnFailure
+	case types.RestartPolicyNo, "none", "false":
+		r.When, r.Retries = job.OnFailure, new(0)
+	case types.RestartPolicyOnFailure:
+		r.When, r.Retries = job.OnFailure, s.retries(attempts, from)
+	case types.RestartPolicyAlways, types.RestartPolicyUnlessStopped, "any":
+		if s.spec.Type == job.Batch {
+			s.warn(from, "restart %s has no effect on a batch job, which runs until it has succeeded once", condition)
+		}
+		if attempts != "" {
+			s.warn(from.with("max_attempts"), "max_attempts has no effect unless the condition is on-failure")
+		}
+	default:
+		s.refuse(from, "restart can be no, always, unless-stopped, on-failure or on-failure:N, not %q", condition)
+	}
+	switch s.spec.Type {
+	case job.System:
+		if r.When != "" && condition != "" {
+			s.warn(from, "restart %s has no effect: a global service is always restarted", condition)
+		}
+		r = job.Restart{}
+	case job.Batch:
+		if r.When = ""; condition == types.RestartPolicyOnFailure {
+			r.Retries = cmp.Or(r.Retries, new(maxRetries))
+		}
+	}
+	if p := s.config.Deploy.RestartPolicy; p != nil {
+		r.Delay = duration(take(&p.Delay))
+	}
+	if r != (job.Restart{}) {
+		s.spec.Restart = &r
+	}
+}
+
+// retries returns nil for no limit, which is also what 0 means to Docker.
+func (s *service) retries(attempts string, from key) *int {
+	n, err := strconv.Atoi(cmp.Or(attempts, "0"))
+	switch {
+	case err != nil || n < 0:
+		s.refuse(from, "on-failure takes a number of retries, as in on-failure:3, not %q", attempts)
+	case n > maxRetries:
+		s.inform(from, "it's restarted at most %d times", maxRetries)
+		return new(maxRetries)
+	case n > 0:
+		return &n
+	}
+	return nil
+}
+
+// healthcheck makes a ready check, because Docker doesn't stop a container that is unhealthy.
+func (s *service) healthcheck() {
+	h := s.config.HealthCheck
+	if h == nil {
+		return
+	}
+	if take(&h.Disable) || len(h.Test) > 0 && h.Test[0] == "NONE" {
+		s.config.HealthCheck, s.task.ImageHealthCheck = nil, new(false)
+		return
+	}
+	if len(h.Test) == 0 || s.spec.Type == job.Batch {
+		s.config.HealthCheck = nil
+		s.warn(s.key("healthcheck"), "healthcheck has no effect without a test, or on a batch job")
+		return
+	}
+	test := take(&h.Test)
+	if strings.Join(test[1:], "") == "" {
+		s.refuse(s.key("healthcheck", "test"), `the test needs a command, as in ["CMD", "pg_isready"]`)
+	}
+	const dockersTimeout = "30s"
+	check := &job.Check{Args: test[1:], Interval: duration(take(&h.Interval)), Timeout: cmp.Or(duration(take(&h.Timeout)), dockersTimeout)}
+	if test[0] == "CMD-SHELL" {
+		check.Args, check.Command = nil, strings.Join(test[1:], " ")
+	}
+	s.task.Ready, s.task.ImageHealthCheck = check, new(false)
+	// A slow start only has to fit into an update's deadline.
+	const usualDeadline = 10 * time.Minute
+	if start := duration(take(&h.StartPeriod)).Value(); start > usualDeadline/2 {
+		s.spec.Update = &job.Update{Deadline: job.Duration((start + usualDeadline).String())}
+	}
+}
+
+// update comes after ports and volumes.
+func (s *service) update() {
+	if s.spec.Type == job.Batch {
+		return
+	}
+	c := s.config.Deploy.UpdateConfig
+	if c == nil {
+		// The old instance must give up its published port or its data first.
+		publishes := slices.ContainsFunc(s.task.Ports, func(p job.Port) bool { return p.Prefer != 0 })
+		if !publishes && !s.task.HasVolume(func(v job.Volume) bool { return !v.ReadOnly }) {
+			return
+		}
+		c = &types.UpdateConfig{}
+	}
+	s.spec.Update = cmp.Or(s.spec.Update, &job.Update{})
+	u := s.spec.Update
+	atOnce := int(min(*cmp.Or(take(&c.Parallelism), new(uint64(1))), job.MaxCount))
+	atOnce = cmp.Or(atOnce, job.MaxCount) // 0 means all
+	if c.Order == "start-first" && s.spec.Type != job.System {
+		c.Order, u.MaxSurge = "", &atOnce
+	} else {
+		c.Order, u.MaxSurge, u.MaxUnavailable = strings.TrimPrefix(c.Order, "stop-first"), new(0), atOnce
+	}
+	if wait := max(take(&c.Monitor), take(&c.Delay)); wait > 0 {
+		u.HealthyFor = duration(&wait)
+	}
+	switch take(&c.FailureAction) {
+	case "pause":
+		u.AutoRollback = new(false)
+	case "continue":
+		u.MaxFailures = new(0)
+	}
+}

@@ -1,0 +1,147 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
+)
+
+// model is a project as compose-go has loaded it.
+type model struct {
+	*types.Project
+	// written has the same services, with their paths as they are in the files.
+	written types.Services
+}
+
+// load lets compose-go interpolate, merge and check the files.
+func load(ctx context.Context, options Options, r *report) (*model, error) {
+	defer captureWarnings(r)()
+	details, err := configDetails(options, r)
+	if err != nil {
+		return nil, err
+	}
+	profiles := options.Profiles
+	if len(profiles) == 0 {
+		profiles = strings.Fields(strings.ReplaceAll(details.Environment[consts.ComposeProfiles], ",", " "))
+	}
+	name := cmp.Or(options.Name, details.Environment[consts.ComposeProjectName])
+	named := func(o *loader.Options) {
+		o.Profiles = profiles
+		o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir)), "default"), name != "")
+	}
+	resolved, err := loader.LoadWithContext(ctx, details, named)
+	if err != nil {
+		return nil, r.explain(err)
+	}
+	written, err := loader.LoadWithContext(ctx, details, named, func(o *loader.Options) {
+		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
+	})
+	if err != nil {
+		return nil, r.explain(err)
+	}
+	return &model{Project: resolved, written: written.Services}, nil
+}
+
+func configDetails(options Options, r *report) (details types.ConfigDetails, _ error) {
+	var names []string
+	for _, s := range r.merged {
+		name, err := filepath.Abs(s.name)
+		if err != nil {
+			return details, err
+		}
+		names = append(names, name)
+		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: name, Content: s.content})
+		if s.firstTab != 0 {
+			r.add(Warning, position{file: s.name, line: s.firstTab}, "YAML doesn't allow indenting with tabs; each was read as two spaces")
+		}
+	}
+	o, err := cli.NewProjectOptions(names, cli.WithEnv(options.Env), cli.WithEnvFiles(options.EnvFiles...), cli.WithDotEnv)
+	if err != nil {
+		return details, err
+	}
+	details.WorkingDir, details.Environment = filepath.Dir(names[0]), o.Environment
+	return details, nil
+}
+
+var (
+	keyInError     = regexp.MustCompile(`\b(?:services|volumes|networks|secrets|configs)\.[\w.-]*\w`)
+	serviceInError = regexp.MustCompile(`service "([^"]+)"`)
+	unknownInError = regexp.MustCompile(`additional properties '([^']+)'`)
+)
+
+// explain adds a line and advice to an error of compose-go, which has keys only in its text.
+func (r *report) explain(err error) error {
+	var required *template.MissingRequiredError
+	if errors.As(err, &required) {
+		return r.findVariable(required.Variable).wrap(fmt.Errorf("%w; set it in the environment or in .env", err))
+	}
+	var k key
+	if found := keyInError.FindString(err.Error()); found != "" {
+		k = strings.Split(found, ".")
+	} else if found := serviceInError.FindStringSubmatch(err.Error()); found != nil {
+		k = key{"services", found[1]}
+	}
+	if found := unknownInError.FindStringSubmatch(err.Error()); found != nil {
+		k = k.with(found[1])
+	}
+	if len(k) == 1 && !r.has(key{"services"}) {
+		err = fmt.Errorf(`%w; a Compose file has its services below the key "services"`, err)
+	}
+	// A variable without a value is the usual cause of an empty image, port or path.
+	all := []error{r.find(k).wrap(err)}
+	for _, n := range r.notes {
+		all = append(all, errors.New(n.String()))
+	}
+	return errors.Join(all...)
+}
+
+// logMutex protects logrus's global logger, which is the only place where compose-go reports its warnings.
+var logMutex sync.Mutex
+
+// captureWarnings turns compose-go's warnings into notes, until the result is called.
+func captureWarnings(r *report) (stop func()) {
+	logMutex.Lock()
+	logger := logrus.StandardLogger()
+	output, hooks := logger.Out, logger.ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {warningHook{r}}})
+	logger.SetOutput(io.Discard)
+	return func() {
+		logger.SetOutput(output)
+		logger.ReplaceHooks(hooks)
+		logMutex.Unlock()
+	}
+}
+
+type warningHook struct{ *report }
+
+var unsetVariable = regexp.MustCompile(`^The "([^"]+)" variable is not set`)
+
+// Levels returns the level of warnings.
+func (warningHook) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLevel} }
+
+// Fire adds a note.
+func (h warningHook) Fire(e *logrus.Entry) error {
+	switch found := unsetVariable.FindStringSubmatch(e.Message); {
+	case found != nil:
+		h.add(Warning, h.findVariable(found[1]), "the variable "+found[1]+" isn't set, so it's empty; set it in the environment or in .env")
+	case strings.Contains(e.Message, "`version` is obsolete"): // see checkTopLevel
+	default:
+		h.add(Warning, h.find(slices.DeleteFunc(strings.Split(keyInError.FindString(e.Message), "."), isEmpty)), e.Message)
+	}
+	return nil
+}
+
+func isEmpty(s string) bool { return s == "" }

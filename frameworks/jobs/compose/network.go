@@ -1,0 +1,133 @@
+package compose
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+)
+
+func (s *service) network() {
+	c := &s.config
+	hosts := take(&c.ExtraHosts).AsList(":")
+	slices.Sort(hosts)
+	s.parameter("extra_hosts", "add-host", hosts...)
+	switch mode := take(&c.NetworkMode); mode {
+	case "", "bridge", "default":
+		s.task.Networks = []string{clusternet.Name}
+		s.names()
+		s.ports()
+		return
+	case "host":
+		s.task.Networks = []string{mode}
+		s.inform(s.key("network_mode"), "it uses its agent's network, where the names of services don't resolve, as under Docker")
+	case "none":
+		s.parameter("network_mode", "network", mode)
+	default:
+		s.refuse(s.key("network_mode"), "network_mode can be host, bridge or none, not %q; %s", mode, useSidecar)
+	}
+	if len(take(&c.Ports)) > 0 {
+		s.warn(s.key("ports"), "ports has no effect with this network_mode, as under Docker")
+	}
+}
+
+// names gives the job all the names that the service has in Docker's DNS.
+func (s *service) names() {
+	c := &s.config
+	if label(s.name) != s.name {
+		s.inform(s.key(), "it becomes the job %s; other services still find it as %s", s.spec.Name, s.name)
+	}
+	s.task.Hostname = take(&c.Hostname)
+	s.alias(s.name, take(&c.ContainerName), s.task.Hostname)
+	for _, name := range sortedKeys(c.Networks) {
+		if n := c.Networks[name]; n != nil {
+			s.alias(take(&n.Aliases)...)
+		}
+	}
+	for _, link := range take(&c.Links) {
+		if name, alias, _ := strings.Cut(link, ":"); s.services[name] != nil {
+			s.services[name].alias(alias)
+		}
+	}
+}
+
+func (s *service) alias(names ...string) {
+	for _, name := range names {
+		name = strings.ToLower(name)
+		if name != "" && name != label(s.name) && !slices.Contains(s.spec.Aliases, name) {
+			s.spec.Aliases = append(s.spec.Aliases, name)
+		}
+	}
+}
+
+func (s *service) ports() {
+	for _, p := range take(&s.config.Ports) {
+		k := s.key("ports", strconv.Itoa(int(p.Target)))
+		address, _ := netip.ParseAddr(strings.Trim(p.HostIP, "[]"))
+		if address.IsLoopback() {
+			// Publishing it would open what the file keeps private.
+			s.warn(k, "port %d isn't published, because an agent can't keep it to %s; other services still reach it. "+
+				"To publish it on the agent's addresses, remove %[2]s", p.Target, p.HostIP)
+			continue
+		}
+		if address.IsUnspecified() {
+			p.HostIP = ""
+		}
+		s.publish(&p, k)
+		p.Mode = "" // a port is always published on the instance's agent
+		s.warnOfLeftovers(k, p)
+	}
+}
+
+func (s *service) publish(p *types.ServicePortConfig, k key) {
+	first, _, _ := strings.Cut(take(&p.Published), "-")
+	published, err := strconv.ParseUint(cmp.Or(first, "0"), 10, 16)
+	protocol := cmp.Or(strings.ToLower(take(&p.Protocol)), "tcp")
+	if err != nil || protocol != "tcp" && protocol != "udp" {
+		s.refuse(k, "a published port needs a number up to 65535, and the protocol tcp or udp")
+		return
+	}
+	// With Listen, $PORT has the container's port. Many programs would otherwise listen on the agent's.
+	port := job.Port{Name: label(take(&p.Name)), Prefer: int(published), Listen: int(take(&p.Target))}
+	if protocol == "udp" {
+		port.Protocol = protocol
+	}
+	for n, other := range s.task.Ports {
+		if other.Prefer == port.Prefer && other.Listen == port.Listen {
+			if other.Protocol != port.Protocol {
+				s.task.Ports[n].Protocol = "tcp,udp"
+			}
+			return
+		}
+	}
+	base := cmp.Or(port.Name, strconv.Itoa(port.Listen))
+	port.Name = base
+	for n := 2; s.task.PortIndex(port.Name) >= 0; n++ {
+		port.Name = fmt.Sprintf("%s-%d", base, n)
+	}
+	s.task.Ports = append(s.task.Ports, port)
+}
+
+func (t *translator) checkNetworks() {
+	if len(t.model.Networks) > 1 {
+		t.warn(key{"networks"}, "networks don't keep services apart: all are on the network %q, where a team's jobs can reach each other",
+			clusternet.Name)
+	}
+	for _, name := range sortedKeys(t.model.Networks) {
+		n, k := t.model.Networks[name], key{"networks", name}
+		if !t.has(k.with("name")) {
+			n.Name = "" // compose-go's default
+		}
+		if n.Driver == "bridge" || n.Driver == "overlay" {
+			n.Driver = ""
+		}
+		t.warnOfLeftovers(k, n)
+	}
+}

@@ -1,0 +1,111 @@
+package compose
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+func (s *service) secrets() {
+	for _, reference := range take(&s.config.Secrets) {
+		name := take(&reference.Source)
+		file := below("/run/secrets", cmp.Or(take(&reference.Target), name))
+		s.task.Secrets = append(s.task.Secrets, job.Secret{Name: s.storeSecret(name), File: file, Mode: fileMode(take(&reference.Mode))})
+		s.warnOfLeftovers(s.key("secrets", name), reference)
+	}
+}
+
+// storeSecret adds a secret to the result, unless it's external, and returns its name in the cluster.
+func (t *translator) storeSecret(name string) string {
+	definition, k := types.FileObjectConfig(t.model.Secrets[name]), key{"secrets", name}
+	t.used[k.String()] = true
+	if definition.External {
+		t.inform(k, "it must be one of your team's secrets; store it with `mezzo job secret set %s`", definition.Name)
+		return definition.Name
+	}
+	if slices.ContainsFunc(t.result.Secrets, func(s Secret) bool { return s.Name == definition.Name }) {
+		return definition.Name
+	}
+	switch value, err := t.content(definition); {
+	case err != nil:
+		t.refuse(k, "%v", err)
+	case len(value) == 0 || len(value) > job.MaxSize:
+		t.refuse(k, "it has %d bytes; give it a value of up to %d KiB", len(value), job.MaxSize>>10)
+	default:
+		t.result.Secrets = append(t.result.Secrets, Secret{Name: definition.Name, Value: value})
+	}
+	return definition.Name
+}
+
+func (t *translator) content(definition types.FileObjectConfig) ([]byte, error) {
+	if definition.File != "" {
+		value, err := os.ReadFile(definition.File)
+		if err != nil {
+			return nil, fmt.Errorf("%w; create the file, or correct its path", err)
+		}
+		return value, nil
+	}
+	if name := definition.Environment; name != "" && definition.Content == "" {
+		if _, set := t.model.Environment[name]; !set {
+			return nil, fmt.Errorf("the variable %s isn't set; set it in the environment or in .env", name)
+		}
+	}
+	return []byte(definition.Content), nil
+}
+
+func (s *service) configs() {
+	for _, reference := range take(&s.config.Configs) {
+		name := take(&reference.Source)
+		definition, k := types.FileObjectConfig(s.model.Configs[name]), key{"configs", name}
+		s.used[k.String()] = true
+		target := below("/", cmp.Or(take(&reference.Target), name))
+		// A job has little room for files, but only those in the job can have another mode.
+		const largestInJob = 8 << 10
+		info, err := os.Stat(definition.File)
+		switch {
+		case bool(definition.External):
+			s.refuse(k, "Mezzo has no external configs; give it a file or content, or make it an external secret")
+		case err == nil && (info.IsDir() || info.Size() > largestInJob):
+			s.upload(definition.File, target, true)
+		default:
+			s.configFile(definition, k, job.File{Path: target, Mode: fileMode(take(&reference.Mode))})
+		}
+		s.warnOfLeftovers(s.key("configs", name), reference)
+	}
+}
+
+func (s *service) configFile(definition types.FileObjectConfig, k key, file job.File) {
+	content, err := s.content(definition)
+	switch {
+	case err != nil:
+		s.refuse(k, "%v", err)
+	case utf8.Valid(content):
+		file.Content = string(content)
+	default:
+		file.Base64 = base64.StdEncoding.EncodeToString(content)
+	}
+	s.task.FileBlocks = append(s.task.FileBlocks, file)
+}
+
+func below(folder, target string) string {
+	if path.IsAbs(target) {
+		return target
+	}
+	return path.Join(folder, target)
+}
+
+// fileMode is readable for all by default, as under Docker, because many entrypoints switch to another user.
+func fileMode(mode *types.FileMode) job.Mode {
+	if mode == nil {
+		return job.ReadableMode
+	}
+	return job.Mode(fmt.Sprintf("%04o", int64(*mode)))
+}

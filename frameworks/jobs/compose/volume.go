@@ -1,0 +1,153 @@
+package compose
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+func (s *service) volumes() {
+	c := &s.config
+	s.parameter("tmpfs", "tmpfs", take(&c.Tmpfs)...)
+	for n, v := range take(&c.Volumes) {
+		k := s.key("volumes", v.Target)
+		switch kind := take(&v.Type); {
+		case kind == types.VolumeTypeBind:
+			s.bind(&v, s.model.written[s.name].Volumes[n].Source, k)
+		case kind == types.VolumeTypeTmpfs:
+			s.tmpfs(&v)
+		case kind != types.VolumeTypeVolume:
+			s.refuse(k, "a volume's type can be volume, bind or tmpfs, not %s", kind)
+		case v.Volume != nil && v.Volume.Subpath != "":
+			s.refuse(k, "a subpath of a volume can't be mounted; mount the whole volume, or use one for each folder")
+		case v.Source == "":
+			s.anonymousVolume(&v, k)
+		default:
+			s.namedVolume(&v)
+		}
+		v.Source, v.Target, v.ReadOnly = "", "", false
+		s.warnOfLeftovers(k, v)
+	}
+	for _, from := range take(&c.VolumesFrom) {
+		s.volumesFrom(from)
+	}
+}
+
+func (s *service) tmpfs(v *types.ServiceVolumeConfig) {
+	var options []string
+	t := cmp.Or(v.Tmpfs, &types.ServiceVolumeTmpfs{})
+	if size := take(&t.Size); size > 0 {
+		options = append(options, fmt.Sprintf("size=%d", size))
+	}
+	if mode := take(&t.Mode); mode != 0 {
+		options = append(options, fmt.Sprintf("mode=%04o", mode))
+	}
+	if v.ReadOnly {
+		options = append(options, "ro")
+	}
+	s.parameter("volumes", "tmpfs", strings.TrimSuffix(v.Target+":"+strings.Join(options, ","), ":"))
+}
+
+func (s *service) namedVolume(v *types.ServiceVolumeConfig) {
+	definition, k := s.model.Volumes[v.Source], key{"volumes", v.Source}
+	s.used[k.String()] = true
+	volume := job.Volume{Path: v.Target, Name: definition.Name, TeamPrefix: true, ReadOnly: v.ReadOnly, Options: orNil(definition.DriverOpts)}
+	if definition.Driver != job.LocalDriver {
+		volume.Driver = definition.Driver
+	}
+	// Docker's local driver passes such options to mount(8). Without them, the service would get an empty volume instead of its data.
+	if volume.Local() && volume.Options["device"] != "" {
+		s.refuse(k.with("driver_opts"), "the driver local can't mount %s; mount it on the agents and use its absolute path, "+
+			"or name the driver of your network storage", volume.Options["device"])
+	}
+	if bool(definition.External) && volume.Local() {
+		s.inform(k, "it's the cluster's volume %s, which starts empty if it doesn't exist; Docker's data isn't copied", volume.Name)
+	}
+	s.task.Volumes = append(s.task.Volumes, volume)
+}
+
+func (s *service) anonymousVolume(v *types.ServiceVolumeConfig, k key) {
+	name := s.volumeName(s.name + v.Target)
+	s.task.Volumes = append(s.task.Volumes, job.Volume{Path: v.Target, Name: name, TeamPrefix: true, ReadOnly: v.ReadOnly})
+	if s.count() > 1 {
+		s.warn(k, "all replicas share the volume %s for %s; remove the line to give each its own files", name, v.Target)
+	} else {
+		s.inform(k, "%s is kept in the volume %s", v.Target, name)
+	}
+}
+
+// volumeName names a volume for a path. The hash keeps ./a/b, ./a-b and a volume named a-b apart.
+func (t *translator) volumeName(path string) string {
+	hash := sha256.Sum256([]byte(path))
+	return fmt.Sprintf("%s_%s-%x", t.model.Name, cmp.Or(label(path), "project"), hash[:3])
+}
+
+// volumesFrom copies the mounts of a service, which has been translated because this one depends on it.
+func (s *service) volumesFrom(from string) {
+	name, mode, _ := strings.Cut(from, ":")
+	other := s.services[name]
+	if other == nil {
+		s.refuse(s.key("volumes_from", from), "volumes_from can only name a service of the project; give both a named volume instead")
+		return
+	}
+	own := job.Task{Volumes: slices.Clone(s.task.Volumes), Uploads: slices.Clone(s.task.Uploads)}
+	for _, v := range other.task.Volumes {
+		if v.ReadOnly = v.ReadOnly || mode == "ro"; !mounts(&own, v.Path) {
+			s.task.Volumes = append(s.task.Volumes, v)
+		}
+	}
+	for _, u := range other.task.Uploads {
+		if (u.ReadOnly || mode != "ro") && !mounts(&own, u.Path) {
+			s.task.Uploads = append(s.task.Uploads, u)
+		}
+	}
+}
+
+func mounts(t *job.Task, path string) bool {
+	return t.HasVolume(func(v job.Volume) bool { return v.Path == path }) ||
+		slices.ContainsFunc(t.Uploads, func(u job.Upload) bool { return u.Path == path })
+}
+
+// shareVolumes lets several instances write to a volume, as Docker does. The scheduler puts jobs with the same local volume on one agent.
+func (t *translator) shareVolumes() {
+	users, writers := map[string][]string{}, map[string]int{}
+	for _, s := range t.inOrder() {
+		for _, v := range s.task.Volumes {
+			if !slices.Contains(users[v.Name], s.name) {
+				users[v.Name] = append(users[v.Name], s.name)
+			}
+			if v.Written() {
+				writers[v.Name] += max(s.count(), 1)
+			}
+		}
+	}
+	for _, s := range t.inOrder() {
+		for n, v := range s.task.Volumes {
+			s.task.Volumes[n].Shared = v.Written() && (writers[v.Name] > 1 || s.spec.Type == job.System && !v.Local())
+			if v.Local() {
+				s.stayWith(v, users[v.Name])
+			}
+		}
+	}
+}
+
+func (s *service) stayWith(v job.Volume, users []string) {
+	k := s.key("volumes", v.Path)
+	if s.spec.Type == job.System {
+		s.inform(k, "each agent has its own volume %s", v.Name)
+		return
+	}
+	if s.count() > 1 {
+		s.constrain(job.Constraint{Attribute: "hostname", Same: true})
+		s.inform(k, "its replicas run on one agent, because they share the volume %s", v.Name)
+	}
+	if len(users) > 1 && users[0] == s.name {
+		s.inform(k, "it runs on one agent with %s, because they share the volume %s", strings.Join(users[1:], " and "), v.Name)
+	}
+}
