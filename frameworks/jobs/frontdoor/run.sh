@@ -14,7 +14,7 @@ trap '[ $state = stopping ] || state=changed' HUP
 trap 'state=stopping' TERM INT USR1
 
 if ! command -v "$haproxy" >/dev/null; then
-	echo "$haproxy not found: install the package haproxy on this machine, or give the front door an image" >&2
+	echo "$haproxy not found, or the task's user may not read its folder: install the package haproxy on this machine, or give the front door an image" >&2
 	exit 127
 fi
 # Private keys must not reach a disk.

@@ -69,11 +69,19 @@ func (a *app) follow(ctx context.Context, versions map[string]int, strict bool) 
 				said[name], saidAt[name] = line, time.Now()
 			}
 			if done {
+				a.reportRoutes(s)
 				delete(versions, name)
 			}
 		}
 	}
 	return nil
+}
+
+// reportRoutes says where a job that has been deployed can be reached, or why it can't.
+func (a *app) reportRoutes(s api.Status) {
+	if a.output != "json" && !s.Stopped {
+		printRoutes(s)
+	}
 }
 
 // progress reads a job's status into s, and says how far a version has come.

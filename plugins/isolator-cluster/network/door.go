@@ -1,0 +1,29 @@
+//go:build linux
+
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/sdk"
+)
+
+// checkDoorPorts returns an error if a program on the machine listens on a front door's port. The firewall would take its clients away.
+// Another front door is no obstacle, because it has no socket on the machine.
+func checkDoorPorts(ctx context.Context, ports []clusternet.Forward) error {
+	for _, p := range ports {
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp4", fmt.Sprint(":", p.MachinePort))
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return sdk.Errorf(sdk.FailedPrecondition, "another program on this machine listens on port %d: "+
+				"stop that program, or give the front door other ports or machines", p.MachinePort)
+		} else if err == nil {
+			_ = l.Close() // it has served nobody
+		}
+	}
+	return nil
+}
