@@ -36,7 +36,10 @@ func newTemplateSite(t *testing.T, runtimes ...string) templateSite {
 	dir := t.TempDir()
 	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [{"principal": "operator", "secret": "other"}, {"principal": "web", "secret": "secret"}]}`)
 	c := newCluster(t, cluster.Site{
-		Agents: 2, AgentAuthorizer: true, Operator: cluster.Login{Principal: "operator", Secret: "other"}, Isolators: func(c *cluster.Cluster) string { return otherRuntimes(t, c, runtimes) },
+		Agents: 2, AgentAuthorizer: true, Operator: cluster.Login{Principal: "operator", Secret: "other"},
+		Isolators: func(c *cluster.Cluster) string {
+			return c.Plugin("volume", "local", "") + otherRuntimes(t, c, runtimes)
+		},
 		Master: fmt.Sprintf(`authentication "basic" { credentials_file = %q }`, credentials),
 	})
 	cluster.Write(t, c.Site.Policies, "site.rego", `package mezzo.authz
