@@ -4,7 +4,8 @@
 // The table outlives the plugin. rules.go has the rules, and contents.go the elements.
 //
 // A forwarded port must not let tasks around the isolation, but its machine can't tell who has made a connection on another machine. So
-// every agent moves its tasks' connections to other agents into a range of source ports, and doesn't forward connections from that range.
+// every agent gives its tasks' packets to other agents an unusual time to live, and doesn't forward connections that arrive with it.
+// Routers only count that field down, whereas some clear DSCP, and a range of source ports would limit the number of connections.
 //
 // It may import the SDK, internal/container/clusternet and plugins/internal.
 package filter

@@ -38,14 +38,16 @@ func tracked(key expr.CtKey) field {
 	return field{4, func(r uint32) clause { return clause{&expr.Ct{Key: key, Register: r}} }}
 }
 
-const sourceOffset, checksumOffset = 12, 10 // in the header of IPv4
+const ttlOffset, checksumOffset, sourceOffset = 8, 10, 12 // in the header of IPv4
 
 var (
 	inDevice        = meta(expr.MetaKeyIIFNAME, unix.IFNAMSIZ)
 	outDevice       = meta(expr.MetaKeyOIFNAME, unix.IFNAMSIZ)
+	nextHop         = field{4, func(r uint32) clause { return clause{&expr.Rt{Key: expr.RtNexthop4, Register: r}} }}
 	protocol        = meta(expr.MetaKeyL4PROTO, 1)
 	packetMark      = meta(expr.MetaKeyMARK, 4)
 	trafficClass    = meta(expr.MetaKeyCGROUP, 4)
+	timeToLive      = header(expr.PayloadBaseNetworkHeader, ttlOffset, 1)
 	source          = header(expr.PayloadBaseNetworkHeader, sourceOffset, 4)
 	destination     = header(expr.PayloadBaseNetworkHeader, 16, 4)
 	sourcePort      = header(expr.PayloadBaseTransportHeader, 0, 2)
@@ -56,7 +58,6 @@ var (
 	quotedDestination = header(expr.PayloadBaseTransportHeader, 8+16, 4)
 	flowState         = tracked(expr.CtKeySTATE)
 	flowStatus        = tracked(expr.CtKeySTATUS)
-	flowMark          = tracked(expr.CtKeyMARK)
 )
 
 func (f field) compare(op expr.CmpOp, value []byte) clause {
@@ -129,7 +130,6 @@ const (
 var (
 	isTCP        = protocol.is(unix.IPPROTO_TCP)
 	isUDP        = protocol.is(unix.IPPROTO_UDP)
-	isNew        = flowState.hasAny(number(expr.CtStateBitNEW))
 	isKnown      = flowState.hasAny(number(expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED))
 	isInvalid    = flowState.hasAny(number(expr.CtStateBitINVALID))
 	isRedirected = flowStatus.hasAny(number(statusRedirected))
@@ -137,16 +137,11 @@ var (
 		&expr.Fib{Register: 1, FlagDADDR: true, ResultADDRTYPE: true},
 		&expr.Cmp{Register: 1, Data: number(unix.RTN_LOCAL)},
 	}
-	isFromMachine = clause{
-		&expr.Fib{Register: 1, FlagSADDR: true, ResultADDRTYPE: true},
-		&expr.Cmp{Register: 1, Data: number(unix.RTN_LOCAL)},
-	}
 
 	accept             = clause{&expr.Verdict{Kind: expr.VerdictAccept}}
 	drop               = clause{&expr.Verdict{Kind: expr.VerdictDrop}}
 	resetTCP           = clause{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
 	rejectPort         = clause{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: portUnreachable}}
-	masquerade         = clause{&expr.Masq{}}
 	masqueradeRandomly = clause{&expr.Masq{FullyRandom: true}}
 	setPacketMark      = clause{&expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: 1}}
 	setSource          = clause{&expr.Payload{
@@ -164,10 +159,14 @@ var (
 
 func goTo(chain string) clause { return clause{&expr.Verdict{Kind: expr.VerdictGoto, Chain: chain}} }
 
-func addFlowMark(bit uint32) clause {
-	return append(flowMark.load(1),
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 4, Mask: number(^bit), Xor: number(bit)},
-		&expr.Ct{Key: expr.CtKeyMARK, SourceRegister: true, Register: 1})
+// setTTL also rewrites the next byte, because the checksum is updated in steps of two bytes.
+func setTTL(ttl byte) clause {
+	return append(header(expr.PayloadBaseNetworkHeader, ttlOffset, 2).load(1),
+		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 2, Mask: []byte{0, 0xff}, Xor: []byte{ttl, 0}},
+		&expr.Payload{
+			OperationType: expr.PayloadWrite, SourceRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: ttlOffset, Len: 2,
+			CsumType: expr.CsumTypeInet, CsumOffset: checksumOffset,
+		})
 }
 
 func inCgroup(c cgroup) clause {
@@ -180,11 +179,14 @@ func inCgroup(c cgroup) clause {
 type portRange struct{ first, last uint16 }
 
 func (f field) among(ports portRange) clause {
-	return append(f.load(1), &expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: portBytes(ports.first), ToData: portBytes(ports.last)})
+	return f.between(portBytes(ports.first), portBytes(ports.last))
 }
 
-// translateSource gives a flow the address and one of the ports.
-// Masquerading can't do that: the library omits the flag without which the kernel ignores its ports.
+func (f field) between(first, last []byte) clause {
+	return append(f.load(1), &expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: first, ToData: last})
+}
+
+// translateSource gives a flow the address and one of the ports. It keeps the flow's own port if that is among them and free.
 func translateSource(address netip.Addr, ports portRange) clause {
 	return rule(constant(1, address.AsSlice()), constant(2, portBytes(ports.first)), constant(3, portBytes(ports.last)),
 		clause{&expr.NAT{Type: expr.NATTypeSourceNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1, RegProtoMin: 2, RegProtoMax: 3}})

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"strings"
 
 	"github.com/vishvananda/netlink"
 )
@@ -22,38 +21,20 @@ func (f *Filter) newLayout(l *leases) (layout, error) {
 	}
 	for _, a := range addresses {
 		address, _ := netip.AddrFromSlice(a.IP.To4())
-		ours := strings.HasPrefix(a.Label, VethPrefix) || strings.HasPrefix(a.Label, TunnelPrefix)
-		if made.addresses.Contains(address) && !ours { // the rules would cut the machine off
+		if made.addresses.Contains(address) && !isOurs(a) { // the rules would cut the machine off
 			return layout{}, fmt.Errorf("the network's range %s contains the address %s of %s: choose another range", made.addresses, address, a.Label)
 		}
 	}
-	made.agent = sourceFor(l.view.Own.Endpoint.Addr().Unmap())
+	made.exits = exitsAmong(addresses)
 	if made.tasks, err = findCgroup(f.config.TaskCgroup); err != nil {
 		f.config.Log.Warn("tasks on the agent's network can reach forwarded ports, unless isolator-cgroups has the controller net_cls", "error", err)
 	}
 	return made, nil
 }
 
-// sourceFor returns an endpoint's address if the machine has it, and otherwise the address that a NAT turns into it.
-func sourceFor(endpoint netip.Addr) netip.Addr {
-	if !endpoint.Is4() || endpoint.IsLoopback() {
-		return netip.Addr{}
-	}
-	if machineAddresses()[endpoint] {
-		return endpoint
-	}
-	routes, err := netlink.RouteGet(endpoint.AsSlice())
-	if err != nil || len(routes) == 0 {
-		return netip.Addr{}
-	}
-	address, _ := netip.AddrFromSlice(routes[0].Src.To4())
-	return address
-}
-
 // sameLayout reports whether two leases lead to the same rules.
 func (l *leases) sameLayout(other *leases) bool {
-	return l.view.Network.Range == other.view.Network.Range && l.blockBits == other.blockBits &&
-		l.view.Own.Endpoint.Addr() == other.view.Own.Endpoint.Addr()
+	return l.view.Network.Range == other.view.Network.Range && l.blockBits == other.blockBits
 }
 
 func enableForwarding() error { return enable("/proc/sys/net/ipv4/ip_forward") }

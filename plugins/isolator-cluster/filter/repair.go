@@ -112,8 +112,8 @@ func (f *Filter) repair(damaged bool) (bool, error) {
 		f.config.Log.Warn("another program changed the nftables table; restoring it", "table", f.table.ipv4.Name)
 		f.written = nil
 	}
-	if f.written != nil && f.written.layout.agent != sourceFor(f.written.leases.view.Own.Endpoint.Addr().Unmap()) {
-		f.written = nil // the machine's addresses or routes have changed
+	if f.written != nil && f.written.layout.exitsChanged() {
+		f.written = nil
 	}
 	if f.written != nil {
 		return true, enableForwarding()

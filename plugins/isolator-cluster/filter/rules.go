@@ -4,7 +4,6 @@ package filter
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -12,10 +11,11 @@ import (
 )
 
 var (
-	// taskPorts are the source ports of tasks' connections to other agents. They are above those that Linux chooses by default.
-	taskPorts = portRange{61000, 65535}
-	// ordinaryPorts are those that Linux chooses by default, so agents don't offer them.
+	// ordinaryPorts are those that Linux chooses by default, so agents don't offer them. If a container could choose an offered port, it
+	// would get the packets that a client sends to that port's owner.
 	ordinaryPorts = portRange{32768, 60999}
+	// privilegedPorts are those that NFS servers trust.
+	privilegedPorts = portRange{0, 1023}
 
 	loopback = netip.MustParsePrefix("127.0.0.0/8")
 	// standIn is the source that a container sees when the real one would mean the container itself.
@@ -23,8 +23,9 @@ var (
 )
 
 const (
-	// taskMark is the bit of a flow's mark that says that a task has started it.
-	taskMark = 0x1000
+	// taskTTL is the time to live of tasks' packets to other agents. They arrive with more than usualTTL. Other packets start with that
+	// or less, or with 255, and no path is long enough to bring 255 down to taskTTL.
+	taskTTL, usualTTL = 160, 128
 	// bridgePrefix starts the names of the bridges whose containers count as tasks, too.
 	bridgePrefix = "mezzo"
 	loopbackName = "lo\x00"
@@ -41,9 +42,8 @@ type layout struct {
 	veths     string // the prefix of this agent's
 	addresses netip.Prefix
 	blockBits int
-	// agent is the machine's address that other agents see as this one's. It's invalid if they know none of IPv4.
-	agent netip.Addr
-	tasks cgroup
+	exits     []exit
+	tasks     cgroup
 }
 
 func (l layout) chains() []chain {
@@ -89,7 +89,7 @@ func (l layout) redirectArriving() []clause {
 		rule(isForMachine, valueIn(openPortMap, protocol, destinationPort), redirect),
 		rule(inDevice.startsWith(VethPrefix), accept),
 		rule(inDevice.startsWith(bridgePrefix), accept),
-		rule(in(agentSet, source), sourcePort.among(taskPorts), accept),
+		rule(timeToLive.between([]byte{usualTTL + 1}, []byte{taskTTL}), accept),
 		rule(isForMachine, valueIn(portMap, protocol, destinationPort), redirect),
 	}
 }
@@ -115,10 +115,11 @@ func (l layout) forward() []clause {
 	return []clause{
 		rule(isSYN, source.within(l.addresses), clampMSS),
 		rule(isSYN, destination.within(l.addresses), clampMSS),
+		rule(inDevice.startsWith(l.veths), in(agentSet, destination), setTTL(taskTTL)),
+		rule(inDevice.startsWith(bridgePrefix), in(agentSet, destination), setTTL(taskTTL)),
 		rule(isKnown, accept),
 		rule(outDevice.startsWith(l.veths), goTo("admit")),
 		rule(inDevice.startsWith(TunnelPrefix), outDevice.doesNotStartWith(VethPrefix), goTo("refuse")),
-		rule(inDevice.startsWith(bridgePrefix), in(agentSet, destination), addFlowMark(taskMark)),
 	}
 }
 
@@ -138,43 +139,23 @@ func (l layout) admit() []clause {
 	}
 }
 
-// output keeps the machine's own processes out of the range.
+// output keeps the machine's own processes out of the range, and marks the packets of tasks on its network.
 func (l layout) output() []clause {
 	return []clause{
+		rule(in(agentSet, destination), l.isTask(), setTTL(taskTTL)), // also in known flows, which the other agent may have forgotten
 		rule(isKnown, accept),
 		rule(isRedirected, accept),
 		rule(in(doorPortSet, destination, protocol, destinationPort), accept), // for awaitDoor; these are open to all anyway
 		rule(destination.within(l.addresses), goTo("refuse")),
-		rule(isNew, in(agentSet, destination), l.isTask(), addFlowMark(taskMark)),
 	}
 }
 
 func (l layout) translate() []clause {
-	leaving := rule(source.within(l.addresses), destination.outside(l.addresses))
-	return slices.Concat([]clause{
+	return append([]clause{
 		rule(outDevice.startsWith(loopbackName), accept),
 		rule(outDevice.startsWith(l.veths), source.within(loopback), replaceSource(standIn)),
 		rule(in(vethSet, outDevice, source), replaceSource(standIn)), // a container that calls its own forwarded port
-	}, l.translateToAgents(leaving), []clause{
-		rule(leaving, sourcePort.among(ordinaryPorts), masquerade),
-		// If a container could choose an offered port, it would get the packets that a client sends to that port's owner.
-		rule(leaving, masqueradeRandomly),
-	})
-}
-
-// translateToAgents tells other agents by the source port whether a flow is a task's.
-func (l layout) translateToAgents(leaving clause) []clause {
-	if !l.agent.IsValid() {
-		return nil
-	}
-	var rules []clause
-	for _, isTask := range []clause{leaving, flowMark.hasAny(number(taskMark))} {
-		for _, hasPorts := range []clause{isTCP, isUDP} {
-			rules = append(rules, rule(isTask, hasPorts, in(agentSet, destination), translateSource(l.agent, taskPorts)))
-		}
-	}
-	// With a wider ip_local_port_range, people would sometimes be taken for tasks.
-	return append(rules, rule(isTCP, sourcePort.among(taskPorts), in(agentSet, destination), isFromMachine, translateSource(l.agent, ordinaryPorts)))
+	}, l.translateLeaving(rule(source.within(l.addresses), destination.outside(l.addresses)))...)
 }
 
 // leave keeps the range off the wire, even if its route is gone.

@@ -1,0 +1,63 @@
+//go:build linux
+
+package filter
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// Masquerading keeps a source port below 1024 privileged, and may choose an offered port. It could be given a range of ports, but the
+// library omits the flag without which the kernel ignores that. So these rules choose the address the way that masquerading does.
+
+// exit is an address of the machine that containers' flows to the outside can get.
+type exit struct {
+	device  string
+	address netip.Prefix
+}
+
+// exitsAmong returns the exits in the kernel's order.
+func exitsAmong(addresses []netlink.Addr) (exits []exit) {
+	for _, a := range addresses {
+		if a.Scope != unix.RT_SCOPE_UNIVERSE || a.Flags&unix.IFA_F_SECONDARY != 0 || isOurs(a) {
+			continue
+		}
+		address, _ := netip.AddrFromSlice(a.IP.To4())
+		bits, _ := a.Mask.Size()
+		device, _, _ := strings.Cut(a.Label, ":") // an alias has a label such as eth0:1
+		exits = append(exits, exit{device, netip.PrefixFrom(address, bits)})
+	}
+	return exits
+}
+
+func isOurs(a netlink.Addr) bool {
+	return strings.HasPrefix(a.Label, VethPrefix) || strings.HasPrefix(a.Label, TunnelPrefix)
+}
+
+// exitsChanged reports whether the machine's addresses are no longer those of the layout.
+func (l layout) exitsChanged() bool {
+	addresses, err := netlink.AddrList(nil, netlink.FAMILY_V4)
+	return err == nil && !slices.Equal(l.exits, exitsAmong(addresses))
+}
+
+// translateLeaving gives a flow an ordinary port, and the address of its interface that is in the next hop's subnet, or else the first one.
+func (l layout) translateLeaving(leaving clause) []clause {
+	var exact, first, other []clause
+	for _, hasPorts := range []clause{isTCP, isUDP} {
+		for n, e := range l.exits {
+			matches, translate := rule(leaving, hasPorts, outDevice.startsWith(deviceKey(e.device))), translateSource(e.address.Addr(), ordinaryPorts)
+			if slices.ContainsFunc(l.exits[:n], func(earlier exit) bool { return earlier.device == e.device }) {
+				exact = append(exact, rule(matches, nextHop.within(e.address.Masked()), translate))
+			} else {
+				first = append(first, rule(matches, translate))
+			}
+		}
+		// These are for an interface that has no address, or only since the last check.
+		other = append(other, rule(leaving, hasPorts, sourcePort.among(privilegedPorts), drop))
+	}
+	return slices.Concat(exact, first, other, []clause{rule(leaving, masqueradeRandomly)})
+}

@@ -1,0 +1,83 @@
+//go:build linux
+
+package filter
+
+import (
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A load balancer or a load test on the agent's network makes many short connections to one port of another agent.
+func TestTasksMakeManyConnections(t *testing.T) {
+	a, b, _ := newMachines(t)
+	b.serve("machine", 90)
+	connect := func(s space, network string) {
+		t.Helper()
+		must(t, s.do(func() error {
+			for n := range 6000 {
+				conn, err := net.DialTimeout(network, "192.0.2.2:90", 5*time.Second)
+				got := ask(conn, err, 5*time.Second)
+				if err == nil {
+					_ = conn.Close()
+				}
+				if !strings.HasPrefix(got, "machine") {
+					t.Errorf("%s connection %d: %s", network, n, got)
+					break
+				}
+			}
+			return nil
+		}))
+	}
+	asTask(t, func() {
+		connect(a.space, "tcp")
+		connect(a.space, "udp")
+	})
+}
+
+// Gossip protocols know their peers by the source port.
+func TestTasksKeepTheirSourcePort(t *testing.T) {
+	a, b, _ := newMachines(t)
+	b.serve("machine", 90)
+	asTask(t, func() { a.expectWith(from("192.0.2.1:31500"), "udp", "192.0.2.2:90", "machine 192.0.2.1:31500") })
+}
+
+func TestTasksAreKnownAtAnyAddress(t *testing.T) {
+	a, b, outside := newMachines(t)
+	b.start("db", "10.112.2.1", nil, both(31000, 80)...)
+	a.ip("addr add 192.0.2.11/24 dev eth0")
+	asTask(t, func() { a.expectWith(from("192.0.2.11:0"), "udp", "192.0.2.2:31000", refused) })
+	for _, usual := range []string{"128", "255"} {
+		outside.run("", "sysctl", "-qw", "net.ipv4.ip_default_ttl="+usual)
+		outside.expectBoth("192.0.2.2:31000", "db")
+	}
+}
+
+// An NFS server trusts the ports below 1024, and offered ports belong to other tasks.
+func TestContainersLeaveFromOrdinaryPorts(t *testing.T) {
+	a, _, outside := newMachines(t)
+	outside.serve("outside", 80)
+	outside.ip("addr add 198.51.100.100/24 dev lan")
+	web, twin := a.start("web", "10.112.1.1", nil), a.start("twin", "10.112.1.2", nil)
+	expect := func(c container, port int, server, machine string) {
+		t.Helper()
+		d := net.Dialer{LocalAddr: &net.TCPAddr{Port: port}}
+		_, seen, _ := strings.Cut(c.expectWith(d, "tcp", server+":80", "outside "+machine+":"), " ")
+		if got, _ := netip.ParseAddrPort(seen); got.Port() < 32768 || got.Port() > 60999 {
+			t.Errorf("a connection from port %d arrives from %s", port, seen)
+		}
+	}
+	expect(web, 700, "192.0.2.100", "192.0.2.1")
+	for n := range 20 {
+		expect(web, 31000+n, "192.0.2.100", "192.0.2.1")
+		expect(web, 40000+n, "192.0.2.100", "192.0.2.1")
+		expect(twin, 40000+n, "192.0.2.100", "192.0.2.1") // the port is taken
+	}
+	a.ip("addr add 198.51.100.1/24 dev eth0")
+	eventually(t, "the second subnet gets its own address", func() bool {
+		return strings.HasPrefix(web.expect("tcp", "198.51.100.100:80", "outside"), "outside 198.51.100.1:")
+	})
+	expect(web, 701, "198.51.100.100", "198.51.100.1")
+}
