@@ -168,6 +168,9 @@ func split(u document.Update) (pieces []*linkv1.ToAgent) {
 // assemble undoes split for one piece.
 func assemble(u *document.Update, piece *linkv1.DocumentUpdate) {
 	u.Complete = piece.GetComplete()
+	if more := len(piece.GetParts()); len(u.Put)+more > cap(u.Put) {
+		u.Put = slices.Grow(u.Put, len(u.Put)+more) // append would grow it in many small steps
+	}
 	for _, part := range piece.GetParts() {
 		switch key := (document.Key{Owner: part.GetOwner(), Name: part.GetName()}); {
 		case part.GetDeleted():

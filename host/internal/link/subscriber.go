@@ -39,37 +39,24 @@ type Subscriber struct {
 	// arriving has the pieces of an update until its last one.
 	arriving document.Update
 	// unsaved is the sum of the updates that run hasn't applied.
-	unsaved backlog
+	unsaved document.Update
 }
 
-// backlog is several updates in one. A document that was removed has the version 0.
-type backlog struct {
-	complete  bool
-	documents map[document.Key]document.Document
-}
-
-func (b *backlog) add(u document.Update) {
-	if u.Complete || b.documents == nil {
-		*b = backlog{complete: u.Complete, documents: map[document.Key]document.Document{}}
+// merge returns one update that has the effect of two. It takes over their slices, and usually copies nothing, because the older is empty.
+func merge(older, newer document.Update) document.Update {
+	if older.Empty() || newer.Complete {
+		return newer
 	}
-	for _, d := range u.Put {
-		b.documents[d.Key] = d
+	replaced := make(map[document.Key]bool, len(newer.Put)+len(newer.Removed))
+	for _, d := range newer.Put {
+		replaced[d.Key] = true
 	}
-	for _, key := range u.Removed {
-		b.documents[key] = document.Document{Key: key}
+	for _, key := range newer.Removed {
+		replaced[key] = true
 	}
-}
-
-func (b *backlog) update() document.Update {
-	u := document.Update{Complete: b.complete}
-	for _, d := range b.documents {
-		if d.Version == 0 {
-			u.Removed = append(u.Removed, d.Key)
-		} else {
-			u.Put = append(u.Put, d)
-		}
-	}
-	return u
+	older.Put = append(slices.DeleteFunc(older.Put, func(d document.Document) bool { return replaced[d.Key] }), newer.Put...)
+	older.Removed = append(slices.DeleteFunc(older.Removed, func(key document.Key) bool { return replaced[key] }), newer.Removed...)
+	return older
 }
 
 // Subscribe makes the client fill a copy of the documents. If documents is nil, the Subscriber only reports revisions. Call Subscribe, and
@@ -154,7 +141,7 @@ func (s *Subscriber) collect(piece *linkv1.DocumentUpdate) {
 		return
 	}
 	if assemble(&s.arriving, piece); piece.GetLast() {
-		s.unsaved.add(s.arriving)
+		s.unsaved = merge(s.unsaved, s.arriving)
 		s.arriving = document.Update{}
 		s.wake()
 	}
@@ -171,9 +158,9 @@ func (s *Subscriber) run(ctx context.Context) {
 		s.mu.Lock()
 		unsaved, conn, request := s.unsaved, s.conn, &linkv1.ReadDocuments{Number: s.wanted, Owners: s.owners}
 		subscribe := conn != nil && s.sent != s.wanted
-		s.unsaved, s.sent = backlog{}, s.wanted
+		s.unsaved, s.sent = document.Update{}, s.wanted
 		s.mu.Unlock()
-		if err := s.documents.Apply(unsaved.update()); err != nil {
+		if err := s.documents.Apply(unsaved); err != nil {
 			s.log.Error("shared documents are in use, but not on disk", "error", err)
 		}
 		if subscribe {

@@ -23,8 +23,8 @@ func (f folder) path(key document.Key) string {
 	return filepath.Join(string(f), fmt.Sprintf("%x.json", sum[:16]))
 }
 
-func (f folder) read() (map[document.Key]document.Document, error) {
-	documents := map[document.Key]document.Document{}
+func (f folder) read() (map[document.Key]*document.Document, error) {
+	documents := map[document.Key]*document.Document{}
 	files, err := os.ReadDir(string(f))
 	if f == "" || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return documents, nil
@@ -45,7 +45,7 @@ func (f folder) read() (map[document.Key]document.Document, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the copy of a shared document: %w; delete %s, and the masters send the document again", err, path)
 		}
-		documents[d.Key] = d
+		documents[d.Key] = &d
 	}
 	return documents, nil
 }

@@ -38,8 +38,9 @@ type Replica struct {
 	storing sync.Mutex
 	folder  folder
 
-	mu        sync.RWMutex
-	documents map[document.Key]document.Document
+	mu sync.RWMutex
+	// documents has pointers, because growing a map of large values costs more than all else in an update.
+	documents map[document.Key]*document.Document
 	// recent has the keys of the latest changes. The last of them is the change that mark stands for.
 	recent  []document.Key
 	mark    Mark
@@ -60,7 +61,10 @@ func Open(dir string) (*Replica, error) {
 func (r *Replica) Get(key document.Key) document.Document {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.documents[key]
+	if d := r.documents[key]; d != nil {
+		return *d
+	}
+	return document.Document{}
 }
 
 // All returns all documents, sorted by key.
@@ -85,15 +89,23 @@ func (r *Replica) Since(mark Mark, match func(document.Key) bool) (_ document.Up
 			matching = append(matching, key)
 		}
 	}
-	slices.SortFunc(matching, func(a, b document.Key) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortFunc(matching, compareKeys)
 	for _, key := range slices.Compact(matching) {
 		if d, found := r.documents[key]; found {
-			u.Put = append(u.Put, d)
+			u.Put = append(u.Put, *d)
 		} else {
 			u.Removed = append(u.Removed, key)
 		}
 	}
 	return u, r.mark, r.changed
+}
+
+// compareKeys sorts by OWNER/NAME, and seldom has to build those strings.
+func compareKeys(a, b document.Key) int {
+	if a.Owner == b.Owner {
+		return strings.Compare(a.Name, b.Name)
+	}
+	return strings.Compare(a.String(), b.String())
 }
 
 // Watch calls each with all documents that match, and then with their changes, until ctx ends or each fails. A slow reader skips
@@ -133,15 +145,22 @@ func (r *Replica) Apply(u document.Update) error {
 func (r *Replica) difference(u document.Update) (changes document.Update) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	kept := map[document.Key]bool{}
-	for _, d := range u.Put {
-		kept[d.Key] = true
-		if old := r.documents[d.Key]; old.Version != d.Version || old.Audience != d.Audience || !bytes.Equal(old.Data, d.Data) {
-			changes.Put = append(changes.Put, d)
-		}
+	same := func(d document.Document) bool {
+		old := r.documents[d.Key]
+		return old != nil && old.Version == d.Version && old.Audience == d.Audience && bytes.Equal(old.Data, d.Data)
+	}
+	if changes.Put = u.Put; slices.ContainsFunc(u.Put, same) {
+		changes.Put = slices.DeleteFunc(slices.Clone(u.Put), same)
 	}
 	if u.Complete {
 		u.Removed = slices.Collect(maps.Keys(r.documents))
+	}
+	if len(u.Removed) == 0 {
+		return changes
+	}
+	kept := map[document.Key]bool{}
+	for _, d := range u.Put {
+		kept[d.Key] = true
 	}
 	for _, key := range u.Removed {
 		if _, found := r.documents[key]; found && !kept[key] {
@@ -157,8 +176,9 @@ func (r *Replica) publish(u document.Update) {
 	if len(r.recent) > 2*remembered {
 		r.recent = slices.Clone(r.recent[len(r.recent)-remembered:])
 	}
+	r.recent = slices.Grow(r.recent, len(u.Put)+len(u.Removed))
 	for _, d := range u.Put {
-		r.documents[d.Key] = d
+		r.documents[d.Key] = &d
 		r.recent = append(r.recent, d.Key)
 	}
 	for _, key := range u.Removed {
