@@ -11,11 +11,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 // leaseRequest is the entry of an agent that needs one block.
@@ -32,10 +35,17 @@ func newLeases(r *report, bin *string) *cobra.Command {
 		if err := m.crowd.AwaitDocument(ctx, network, []byte(`{"range":"10.64.0.0/12"}`)); err != nil {
 			return nil, err
 		}
+		shop, err := m.startShop(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := shop.launch(ctx, m.agents); err != nil {
+			return nil, err
+		}
 		cpu := m.countCPU()
 		all, err := timeLeases(ctx, m.crowd.Copies(), 0)
 		mastersCPU, agentsCPU := cpu()
-		if err := cmp.Or(err, m.startAgents(ctx, &m.crowd, m.agents, m.agents+1)); err != nil {
+		if err := cmp.Or(err, m.startAgents(ctx, &m.crowd, m.agents, m.agents+1), shop.launch(ctx, 1)); err != nil {
 			return nil, err
 		}
 		one, err := timeLeases(ctx, m.crowd.Copies(), m.agents)
@@ -49,6 +59,62 @@ func newLeases(r *report, bin *string) *cobra.Command {
 	countFlag(cmd, &m.agents, "agents", 1000, "number of simulated agents")
 	cmd.Flags().BoolVar(&m.secured, "tls", false, "use mutual TLS")
 	return cmd
+}
+
+// shop is a framework with one task on each agent's network, because agents get blocks only for their tasks.
+type shop struct {
+	offers  chan heldOffer
+	running chan struct{}
+	served  map[string]bool // by agent ID
+}
+
+func (m *masters) startShop(ctx context.Context) (*shop, error) {
+	info := &mesos.FrameworkInfo{User: proto.String("root"), Name: proto.String("shop"), Principal: proto.String("shop")}
+	s, err := subscribeWith(ctx, m.all[0].master, "", &scheduler.Call_Subscribe{FrameworkInfo: info})
+	if err != nil {
+		return nil, err
+	}
+	f := &shop{offers: make(chan heldOffer, mostOffers), running: make(chan struct{}, m.agents+1), served: map[string]bool{}}
+	go func() { m.fail(s.serve(ctx, f.offers, f.updated)) }()
+	return f, nil
+}
+
+func (f *shop) updated(ctx context.Context, s *testScheduler, status *mesos.TaskStatus, _ time.Time) error {
+	if status.GetState() > mesos.TaskState_TASK_RUNNING && status.GetState() != mesos.TaskState_TASK_STAGING {
+		return fmt.Errorf("a task is %s: %s", status.GetState(), status.GetMessage())
+	}
+	err := s.acknowledge(ctx, status)
+	if status.GetState() == mesos.TaskState_TASK_RUNNING {
+		select {
+		case f.running <- struct{}{}:
+		default: // updates may be repeated
+		}
+	}
+	return err
+}
+
+// launch gives n more agents a task, and waits until these run. It keeps the other offers, so that the allocator rests.
+func (f *shop) launch(ctx context.Context, n int) error {
+	for launched, running := 0, 0; launched < n || running < n; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-f.running:
+			running++
+		case o := <-f.offers:
+			agent := o.GetAgentId().GetValue()
+			if f.served[agent] {
+				continue
+			}
+			f.served[agent], launched = true, launched+1
+			t := sleeper(fmt.Sprint("connected-", len(f.served)), o.Offer)
+			t.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{{Name: proto.String(clusternet.Name)}}}
+			if err := o.by.launch(ctx, o.Offer, []*mesos.TaskInfo{t}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // timeLeases lets the agents from the index first on ask for a block at once. It returns how long it takes until every agent has all leases.

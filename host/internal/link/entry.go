@@ -23,8 +23,14 @@ const (
 	writeInterval = 200 * time.Millisecond
 )
 
+// EntryHandler is a Handler that adds what the master knows to what an agent says.
+type EntryHandler interface {
+	// Witness returns the changes to make together with an agent's change of its entry. Calls are concurrent.
+	Witness(agent string, entry document.Change) []document.Change
+}
+
 // write makes an agent's changes in the background, and answers. It returns false if the previous write hasn't been answered.
-func (c *conn) write(s *Server, w *linkv1.WriteDocuments) bool {
+func (c *conn) write(s *Server, h Handler, w *linkv1.WriteDocuments) bool {
 	if c.writing.Swap(true) {
 		return false
 	}
@@ -46,7 +52,7 @@ func (c *conn) write(s *Server, w *linkv1.WriteDocuments) bool {
 	if err := checkEntries(c.feed.accepted(), changes); err != nil {
 		answer(0, err)
 	} else {
-		go func() { answer(c.commit(changes)) }()
+		go func() { answer(c.commit(h, changes)) }()
 	}
 	return true
 }
@@ -71,13 +77,18 @@ func checkEntries(agent string, changes []document.Change) error {
 }
 
 // commit writes changes that have passed checkEntries.
-func (c *conn) commit(changes []document.Change) (uint64, error) {
+func (c *conn) commit(h Handler, changes []document.Change) (uint64, error) {
 	if backoff.Sleep(c.ctx, time.Until(c.written.Add(writeInterval))) != nil || c.feed.accepted() == "" {
 		return 0, replica.ErrNoLeader
 	}
 	c.written = time.Now()
 	if err := checkCount(c.documents.source, changes); err != nil {
 		return 0, err
+	}
+	if witness, ok := h.(EntryHandler); ok {
+		for _, entry := range slices.Clone(changes) {
+			changes = append(changes, witness.Witness(strings.TrimPrefix(entry.Name, document.AgentEntry("")), entry)...)
+		}
 	}
 	return c.documents.source.Write(c.ctx, changes...)
 }

@@ -97,7 +97,7 @@ func (c *conn) pop() (*linkv1.ToAgent, error) {
 }
 
 // receiveShared handles a message about documents or revisions. It returns false if the agent has broken the protocol.
-func (c *conn) receiveShared(s *Server, msg *linkv1.ToMaster) bool {
+func (c *conn) receiveShared(s *Server, h Handler, msg *linkv1.ToMaster) bool {
 	if c.documents == nil {
 		return false
 	}
@@ -108,7 +108,7 @@ func (c *conn) receiveShared(s *Server, msg *linkv1.ToMaster) bool {
 		}
 		c.feed.subscribe(c.documents, body.ReadDocuments)
 	case *linkv1.ToMaster_WriteDocuments:
-		return c.write(s, body.WriteDocuments)
+		return c.write(s, h, body.WriteDocuments)
 	case *linkv1.ToMaster_Revisions:
 		if proto.Size(body.Revisions) > maxRevisions {
 			return false

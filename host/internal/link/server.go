@@ -358,7 +358,7 @@ func (c *conn) receive(s *Server, h Handler, r *receiver) bool {
 	}
 	switch msg.Body.(type) {
 	case *linkv1.ToMaster_ReadDocuments, *linkv1.ToMaster_WriteDocuments, *linkv1.ToMaster_Revisions:
-		return c.receiveShared(s, msg)
+		return c.receiveShared(s, h, msg)
 	case *linkv1.ToMaster_TokenRequest:
 		return length <= maxTokenRequest && c.answerToken(s, h, msg.GetTokenRequest())
 	}

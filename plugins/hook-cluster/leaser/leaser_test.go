@@ -102,7 +102,9 @@ func request(n int, wants ...lease.Want) lease.Request {
 
 func want(g lease.Group, addresses int) lease.Want { return lease.Want{Group: g, Addresses: addresses} }
 
+// put writes the entry of an agent that has tasks of shop and billing.
 func (m *masters) put(agent string, r lease.Request) {
+	m.Put(key(lease.LaunchedName(agent)), []byte(`{"containers":["billing","shop"]}`))
 	data, _ := json.Marshal(r)
 	m.Put(key(document.AgentEntry(agent)), data)
 }
@@ -234,6 +236,27 @@ func TestBadAgent(t *testing.T) {
 			t.Errorf("got %+v, want the limit", l)
 		}
 		m.expectIn(clusternet.ReportName, "on m3: a [2Jb")
+	})
+}
+
+func TestFirstBlockNeedsATask(t *testing.T) {
+	withMasters(t, config("10.64.0.0/12"), func(t *testing.T, m *masters) {
+		bank, door := lease.Group{Principal: "bank"}, lease.Group{Principal: "shop", Kind: lease.FrontDoor}
+		l := m.ask("a", request(1, want(bank, 1), want(door, 1), want(shop, 1)))
+		if !reflect.DeepEqual(l.Unproven, []lease.Group{bank, door}) {
+			t.Errorf("got %+v, want two groups without proof", l)
+		}
+		m.expect("a", "shop=10.64.0.0/26")
+
+		m.Put(key(lease.LaunchedName("a")), []byte(`{"front_doors":["shop"]}`))
+		m.elect(config("10.64.0.0/12"))
+		m.expect("a", "shop=10.64.0.0/26", "shop=10.64.0.64/26")
+
+		m.Delete(key(document.AgentEntry("a")))
+		m.settle()
+		if d := m.Get(key(lease.LaunchedName("a"))); d.Version != 0 {
+			t.Errorf("the launches outlive the entry: %s", d.Data)
+		}
 	})
 }
 

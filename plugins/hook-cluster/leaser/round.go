@@ -54,6 +54,7 @@ func newRound(s settings, owner string, documents document.Set) *round {
 func (r *round) plan() []document.Change {
 	r.readEntries()
 	r.readLeases()
+	r.forgetLaunches()
 	network := r.chooseNetwork()
 	r.put(lease.NetworkName, document.Cluster, network)
 	r.fillPool(network)
@@ -102,6 +103,15 @@ func (r *round) readLeases() {
 	}
 }
 
+// forgetLaunches deletes what the leader has written about agents that no longer have an entry.
+func (r *round) forgetLaunches() {
+	for key, d := range r.documents {
+		if id, ok := strings.CutPrefix(key.Name, lease.LaunchedName("")); ok && r.get(document.AgentEntry(id)).Version == 0 {
+			r.changes = append(r.changes, document.Change{Key: key, Replaces: d.Version, Delete: true})
+		}
+	}
+}
+
 // chooseNetwork returns the configured range, or the previous one if agents have blocks outside the configured one.
 func (r *round) chooseNetwork() lease.Network {
 	wanted := lease.Network{Range: r.settings.addresses}
@@ -137,7 +147,7 @@ func (r *round) fillPool(network lease.Network) {
 // answer updates an agent's lease. Whatever the agent asks for, it keeps its blocks.
 func (r *round) answer(e entry) {
 	l := r.leases[e.agentID]
-	l.Refusal, l.Refused = "", nil
+	l.Refusal, l.Refused, l.Unproven = "", nil, nil
 	switch owner, taken := r.keys[e.PublicKey]; {
 	case e.invalid != nil:
 		l.Refusal = "the agent's request is invalid: " + printable(e.invalid.Error())
@@ -150,11 +160,21 @@ func (r *round) answer(e entry) {
 		l.Hostname, l.PublicKey, l.Endpoint = e.Hostname, e.PublicKey, e.Endpoint
 		r.keys[e.PublicKey] = e.agentID
 		for _, w := range e.Wants {
-			r.grant(&l, w)
+			if _, has := l.BlocksOf(w.Group); has > 0 || r.launched(e.agentID).Has(w.Group) {
+				r.grant(&l, w)
+			} else {
+				l.Unproven = append(l.Unproven, w.Group)
+			}
 		}
 	}
 	r.leases[e.agentID] = l
 	r.put(lease.Name(e.agentID), document.Cluster, l)
+}
+
+// launched returns whose tasks an agent has. Without such a task, its first block would let a compromised agent into any team.
+func (r *round) launched(agentID string) (l lease.Launched) {
+	_ = json.Unmarshal(r.get(lease.LaunchedName(agentID)).Data, &l) // without the document, it has none
+	return l
 }
 
 // grant adds blocks to a lease until a group has the addresses that the agent wants.

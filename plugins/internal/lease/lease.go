@@ -57,6 +57,8 @@ type Lease struct {
 	Refusal string `json:"refusal,omitempty"`
 	// Refused has the groups that have got fewer addresses than the agent has asked for.
 	Refused []Group `json:"refused,omitempty"`
+	// Unproven has the groups that have got no block, because the leader knew of no task of theirs on the agent.
+	Unproven []Group `json:"unproven,omitempty"`
 }
 
 // BlocksOf returns a group's blocks, oldest first, and how many addresses they have. Containers can use all of them.

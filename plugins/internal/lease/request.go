@@ -16,6 +16,8 @@ type Request struct {
 	MTU int `json:"mtu,omitempty"`
 	// Wants need not repeat what the agent has got, because the masters never take a block back.
 	Wants []Want `json:"wants,omitempty"`
+	// Attempt changes when the agent asks again for the same, because the leader looks at its tasks only when the entry is written.
+	Attempt int `json:"attempt,omitempty"`
 	// Problems and Warnings are for the operator. The masters collect those of all agents.
 	Problems []string `json:"problems,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`

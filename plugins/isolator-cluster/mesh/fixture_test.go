@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -131,6 +132,8 @@ type agent struct {
 	n                      int
 	id, instance, dir, net string
 	config                 Config
+	// unreconciled is for how many more writes the leader knows none of the agent's tasks.
+	unreconciled atomic.Int32
 }
 
 // machine returns an agent on a new machine. It isn't running yet.
@@ -178,7 +181,14 @@ func (a *agent) Write(ctx context.Context, changes ...document.Change) (uint64, 
 	if err := (document.Rights{Entry: document.AgentEntry(a.id)}).Check("cluster", changes...); err != nil {
 		return 0, err
 	}
-	return a.store.Write(ctx, changes...)
+	// Like the leader, it adds whose tasks the agent has.
+	launched := document.Key{Owner: "cluster", Name: lease.LaunchedName(a.id)}
+	data := `{"containers":["shop","local","later",""]}`
+	if a.unreconciled.Add(-1) >= 0 {
+		data = "{}"
+	}
+	witness := document.Change{Key: launched, Replaces: a.store.Get(launched).Version, Audience: document.Masters, Data: []byte(data)}
+	return a.store.Write(ctx, append(changes, witness)...)
 }
 
 // start starts a new process of the plugin, on an agent that has registered.

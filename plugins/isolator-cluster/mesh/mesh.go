@@ -61,6 +61,7 @@ type Mesh struct {
 	self     lease.Request // without wants and findings
 	selfID   string        // the agent ID that the key belongs to
 	wants    map[lease.Group]*want
+	retried  time.Time          // when askAgain last changed the request
 	findings map[string]finding // by topic
 }
 

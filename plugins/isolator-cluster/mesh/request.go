@@ -22,6 +22,8 @@ import (
 const (
 	// answerTimeout is how long a launch or a write waits for the masters.
 	answerTimeout = 20 * time.Second
+	// retryInterval is how often the agent asks again while the leader knows of no task of a group, as happens just after a failover.
+	retryInterval = time.Second
 	// maxRequest is the masters' limit for an agent's entry, in bytes.
 	maxRequest = 8 << 10
 )
@@ -42,6 +44,8 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	defer m.ask(g, needed+needed/4)()
+	retry := time.NewTicker(retryInterval)
+	defer retry.Stop()
 	for {
 		m.mu.Lock()
 		view, obstacle, advanced := m.view, m.obstacle, m.advanced
@@ -56,13 +60,30 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 		}
 		select {
 		case <-advanced:
+		case <-retry.C:
+			m.askAgain(g)
 		case <-ctx.Done():
-			return nil, unanswered(view)
+			return nil, unanswered(view, g)
 		}
 	}
 }
 
-func unanswered(v lease.View) error {
+// askAgain makes the leader look at the agent's tasks again, if it has found none of a group.
+func (m *Mesh) askAgain(g lease.Group) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if slices.Contains(m.view.Own.Unproven, g) && time.Since(m.retried) > retryInterval/2 { // many launches can be waiting
+		m.retried = time.Now()
+		m.self.Attempt++
+		m.publish.send()
+	}
+}
+
+func unanswered(v lease.View, g lease.Group) error {
+	if slices.Contains(v.Own.Unproven, g) {
+		return sdk.Errorf(sdk.FailedPrecondition, "the masters give an agent addresses for %q only after they have launched such a task there: "+
+			"launch the container through a framework", g.Principal)
+	}
 	if !v.Network.Range.IsValid() {
 		return sdk.Errorf(sdk.Unavailable, `the masters haven't set up the network cluster: they need the block plugin "hook" "cluster"`)
 	}
