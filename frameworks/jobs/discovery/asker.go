@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -33,6 +34,8 @@ type asker struct {
 	view View
 	// job is empty unless the asker is a task. machine is the address of its agent, if that is known.
 	job, machine string
+	// task is the ID that it has sent.
+	task string
 	// relative is set if it has left out the team's domain.
 	relative bool
 }
@@ -41,6 +44,7 @@ type asker struct {
 func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	_, a.relative = taskdns.Relative.In(query)
 	id, _ := taskdns.Asker.In(query)
+	a.task = id
 	state, _ := d.Store.State(d.Team)
 	if i := state.InstanceOfTask(id); i != nil {
 		a.job, a.machine, a.view = i.Job, i.Address, ViewOf(state.Job(i.Job).TaskOf(i))
@@ -58,20 +62,41 @@ func (a asker) isRemote(e Endpoint) bool {
 // marathonDomain is where Mesos-DNS has the names of Marathon's apps.
 const marathonDomain = ".marathon.mesos"
 
-// find returns the job that the asker means by a name, or nil. On the network cluster, a relative name means a job in the asker's own group
-// first: for shop/web, db is shop/db.
+// findInGroup returns the jobs that a relative name means in the asker's own group, or else in the nearest group around that: for shop/web,
+// db is shop/db, and the jobs in shop with the alias db. That holds only on the network cluster.
+func (a asker) findInGroup(state *job.State, dnsName string) []*job.Job {
+	if !a.relative || a.view != Inside {
+		return nil
+	}
+	for group := path.Dir(a.job); group != "."; group = path.Dir(group) {
+		jobs := state.JobsWithAlias(group, dnsName)
+		if j := state.JobInDNS(dnsName + "." + job.DNSName(group)); j != nil && !slices.Contains(jobs, j) {
+			jobs = append(jobs, j)
+		}
+		if len(jobs) > 0 {
+			return jobs
+		}
+	}
+	return nil
+}
+
+// find returns the job that the asker means by a name outside its group, or nil.
 func (a asker) find(state *job.State, dnsName string) *job.Job {
 	if app, found := strings.CutSuffix(dnsName, marathonDomain); found && a.relative {
 		return findApp(state, app)
 	}
-	if a.relative && a.view == Inside {
-		for group := path.Dir(a.job); group != "."; group = path.Dir(group) {
-			if j := state.JobInDNS(dnsName + "." + job.DNSName(group)); j != nil {
-				return j
-			}
-		}
-	}
 	return state.JobInDNS(dnsName)
+}
+
+// findAll returns the job of find, and the jobs without a group that have the name as an alias.
+func (a asker) findAll(state *job.State, dnsName string) (jobs []*job.Job) {
+	if a.relative && a.view == Inside {
+		jobs = state.JobsWithAlias(".", dnsName)
+	}
+	if j := a.find(state, dnsName); j != nil && !slices.Contains(jobs, j) {
+		jobs = append(jobs, j)
+	}
+	return jobs
 }
 
 // findApp returns the job that Mesos-DNS gives a name, or nil. The app /shop/db is db.shop or db-shop.

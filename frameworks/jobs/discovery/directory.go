@@ -116,13 +116,24 @@ func (d *Directory) sample(dnsName string, from asker) ([]Endpoint, error) {
 		return nil, errStarting
 	}
 	state, _ := d.Store.State(d.Team)
-	j := from.find(state, dnsName)
-	if j == nil {
+	if len(from.findInGroup(state, dnsName)) > 0 {
+		return d.peers(dnsName, from), nil
+	}
+	jobs := from.findAll(state, dnsName)
+	if len(jobs) == 0 {
 		return d.instance(dnsName, from.view, startWait)
 	}
-	chosen := listed(state.InstancesFrom(j.Name, rand.N(1<<30)), maxRecords)
-	rand.Shuffle(len(chosen), func(a, b int) { chosen[a], chosen[b] = chosen[b], chosen[a] }) // many clients use only the first
-	return endpointsOf(j, chosen, from.view), nil
+	var all []Endpoint
+	for _, j := range jobs {
+		all = append(all, endpointsOf(j, listed(state.InstancesFrom(j.Name, rand.N(1<<30)), maxRecords-len(all)), from.view)...)
+	}
+	return shuffled(all), nil
+}
+
+// shuffled puts endpoints in random order, because many clients use only the first.
+func shuffled(all []Endpoint) []Endpoint {
+	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] })
+	return all
 }
 
 // listed returns the instances that should get requests. most limits how many.

@@ -1,9 +1,12 @@
 package job
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // aliasName is more lenient than a job's name, because applications have host names with underscores in their settings.
@@ -19,4 +22,47 @@ func (s *Spec) normalizeAliases(p *problems) {
 	}
 	slices.Sort(s.Aliases)
 	s.Aliases = slices.Compact(s.Aliases)
+}
+
+// JobsWithAlias returns the jobs that are directly in a group and have an alias. The group of the jobs without a slash is ".".
+func (s *State) JobsWithAlias(group, alias string) (jobs []*Job) {
+	s.aliases.Root().WalkPrefix(aliasKey(group, alias, ""), func(_ []byte, name string) bool {
+		jobs = append(jobs, s.Job(name))
+		return false
+	})
+	return jobs
+}
+
+func aliasKey(group, alias, job string) []byte { return []byte(group + " " + alias + " " + job) }
+
+// indexAliases returns the index of aliases after a change.
+func (s *State) indexAliases(c Change) *iradix.Tree[string] {
+	index := s.aliases
+	forget := func(name string) {
+		for _, alias := range aliasesOf(s.Job(name)) {
+			index, _, _ = index.Delete(aliasKey(path.Dir(name), alias, name))
+		}
+	}
+	for _, j := range c.Jobs {
+		if j.Versions == nil { // it keeps those that it has
+			continue
+		}
+		forget(j.Name)
+		for _, alias := range aliasesOf(j) {
+			if !slices.Contains(c.Removed, j.Name) {
+				index, _, _ = index.Insert(aliasKey(path.Dir(j.Name), alias, j.Name), j.Name)
+			}
+		}
+	}
+	for _, name := range c.Removed {
+		forget(name)
+	}
+	return index
+}
+
+func aliasesOf(j *Job) []string {
+	if j == nil || len(j.Versions) == 0 {
+		return nil
+	}
+	return j.Spec().Aliases
 }

@@ -30,6 +30,8 @@ type State struct {
 	instances *iradix.Tree[[]*Instance]
 	// names has the names of the jobs, by their dnsKey.
 	names *iradix.Tree[string]
+	// aliases has the names of the jobs, by each of their aliasKeys.
+	aliases *iradix.Tree[string]
 }
 
 // Choice is a role and a user. Either can be empty.
@@ -85,7 +87,7 @@ func (c Change) IsEmpty() bool {
 
 // NewState returns a state without jobs.
 func NewState() *State {
-	return &State{jobs: iradix.New[*Job](), instances: iradix.New[[]*Instance](), names: iradix.New[string]()}
+	return &State{jobs: iradix.New[*Job](), instances: iradix.New[[]*Instance](), names: iradix.New[string](), aliases: iradix.New[string]()}
 }
 
 // HasData reports whether there are any jobs or secrets.
@@ -177,7 +179,7 @@ func (s *State) Apply(c Change) *State {
 	}
 	next := &State{
 		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), Merge(s.Clones, c.Clones), s.Choice, s.Owner,
-		jobs.Commit(), instances.Commit(), names.Commit(),
+		jobs.Commit(), instances.Commit(), names.Commit(), s.indexAliases(c),
 	}
 	if c.Choice != nil {
 		next.Choice = *c.Choice

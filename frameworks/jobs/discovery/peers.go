@@ -1,0 +1,68 @@
+package discovery
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// peerWait is how long a query waits for the address of a peer that is starting. A task's resolver gives up on a short name after 1 s.
+const peerWait = 800 * time.Millisecond
+
+// peers returns the endpoints for a name in the asker's own group. The jobs of a group are parts of one application, which often need
+// each other's addresses to become ready. So if none of a job's instances is ready, the others count, as they do under Docker.
+func (d *Directory) peers(dnsName string, from asker) []Endpoint {
+	wait := peerWait
+	if d.waiting.Add(1) > maxWaiting {
+		wait = 0
+	}
+	defer d.waiting.Add(-1)
+	for timeout := time.After(wait); ; {
+		state, changed := d.Store.State(d.Team)
+		endpoints, early := from.peersIn(state, dnsName)
+		if !early {
+			return endpoints
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return endpoints
+		}
+	}
+}
+
+// peersIn is like Directory.peers. early is set if an address that the asker needs is about to be known.
+func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, early bool) {
+	var own []Endpoint
+	for _, j := range a.findInGroup(state, dnsName) {
+		instances := state.InstancesFrom(j.Name, rand.N(1<<30))
+		chosen := listed(instances, maxRecords-len(endpoints))
+		if len(chosen) == 0 {
+			for i := range instances {
+				if len(endpoints)+len(chosen) < maxRecords && job.Live(i) && i.Phase != job.Unreachable && !i.Standby {
+					chosen = append(chosen, i)
+				}
+			}
+		}
+		known, unknown := job.Split(chosen, func(i *job.Instance) bool { return hasAddress(j, i) })
+		endpoints, early = append(endpoints, endpointsOf(j, known, a.view)...), early || len(unknown) > 0
+		if self := state.InstanceOfTask(a.task); self != nil && self.Job == j.Name {
+			if !hasAddress(j, self) {
+				return endpoints, true
+			}
+			own = endpointsOf(j, []*job.Instance{self}, a.view)
+		}
+	}
+	endpoints = shuffled(endpoints)
+	if len(own) > 0 {
+		// A server that listens on its own name takes the first address, which mustn't be that of the instance that it replaces.
+		endpoints = append(own, slices.DeleteFunc(endpoints, func(e Endpoint) bool { return e.Instance == own[0].Instance })...)
+	}
+	return endpoints, early && len(endpoints) == 0
+}
+
+func hasAddress(j *job.Job, i *job.Instance) bool {
+	return isAddress(i.IP) || i.Phase == job.Running && len(j.TaskOf(i).Networks) == 0
+}
