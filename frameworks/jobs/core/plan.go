@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -54,6 +57,7 @@ func (c *Core) plan(v *job.Version, sites []*placement.Site) job.Plan {
 	if s.Type == job.Batch {
 		wanted = s.AtOnce()
 	}
+	plan.Notes = append(plan.Notes, notesOnPorts(&s.Task, sites)...)
 	var kept, old []*job.Instance
 	if e != nil {
 		plan.Version, plan.Changes = e.Current().Number, job.Diff(e.Current(), v)
@@ -128,6 +132,21 @@ func notesOn(v *job.Version) (notes []string) {
 		notes = append(notes, "the job is from an earlier release, so its instances may write to one volume together; if they should, set shared = true in the volume")
 	}
 	return notes
+}
+
+// notesOnPorts names the preferred ports that no agent has.
+func notesOnPorts(t *job.Task, sites []*placement.Site) []string {
+	var missing []string
+	for n, p := range t.Ports {
+		need := &fleet.Need{Ports: t.Ports[n : n+1]}
+		if p.Prefer != 0 && !slices.ContainsFunc(sites, func(at *placement.Site) bool { return at.Agent.Total.Misses(need) == 0 }) {
+			missing = append(missing, strconv.Itoa(p.Prefer))
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("no agent offers port %.200s, so it gets another number, which `mezzo job run` prints", strings.Join(missing, " or "))}
 }
 
 // noteOnClash says if old instances have to end before new ones start.

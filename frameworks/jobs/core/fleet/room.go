@@ -117,11 +117,24 @@ func (r *Room) Lacks(n *Need) string {
 		}
 	}
 	for _, p := range n.Ports {
-		if p.Static != 0 && (slices.Contains(r.Taken, p.Static) || !r.Ports.has(p.Static)) {
+		if p.Static != 0 && !r.hasFree(p.Static) {
 			return "port " + strconv.Itoa(p.Static)
 		}
 	}
 	return ""
+}
+
+// hasFree reports whether a task can get a port.
+func (r *Room) hasFree(port int) bool { return r.Ports.has(port) && !slices.Contains(r.Taken, port) }
+
+// Misses counts the ports of a task that wouldn't get the number that they prefer.
+func (r *Room) Misses(n *Need) (count int) {
+	for _, p := range n.Ports {
+		if p.Prefer != 0 && !r.hasFree(p.Prefer) {
+			count++
+		}
+	}
+	return count
 }
 
 // Take removes what a task needs, and returns its ports. They depend on the ID, so that a port that has just become free,
@@ -131,22 +144,38 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 		r.Amounts[i] -= amount
 	}
 	for _, p := range n.Ports {
+		ports = append(ports, job.BoundPort{Name: p.Name, Number: p.Static, Protocol: p.Protocol})
 		if p.Static != 0 {
 			r.Taken = append(r.Taken, p.Static)
 		}
 	}
-	at := uint64(crc32.ChecksumIEEE([]byte(id)))
-	for _, p := range n.Ports {
-		if p.Static == 0 {
-			for slices.Contains(r.Taken, r.Ports.at(at)) {
-				at++
-			}
-			p.Static = r.Ports.at(at)
-			r.Taken = append(r.Taken, p.Static)
+	for i, p := range n.Ports {
+		if p.Prefer != 0 && r.hasFree(p.Prefer) {
+			ports[i].Number, r.Taken = p.Prefer, append(r.Taken, p.Prefer)
 		}
-		ports = append(ports, job.BoundPort{Name: p.Name, Number: p.Static, Protocol: p.Protocol})
+	}
+	// People have noted the number that stands in for a preferred one, so it depends only on the job.
+	ofInstance, ofJob := uint64(crc32.ChecksumIEEE([]byte(id))), uint64(crc32.ChecksumIEEE([]byte(job.NameOfInstance(id))))
+	for i, p := range n.Ports {
+		switch {
+		case ports[i].Number != 0:
+		case p.Prefer != 0:
+			ports[i].Number = r.takePort(&ofJob)
+		default:
+			ports[i].Number = r.takePort(&ofInstance)
+		}
 	}
 	return ports
+}
+
+// takePort takes the first free port from a position on, and moves the position there.
+func (r *Room) takePort(position *uint64) int {
+	for slices.Contains(r.Taken, r.Ports.at(*position)) {
+		*position++
+	}
+	port := r.Ports.at(*position)
+	r.Taken = append(r.Taken, port)
+	return port
 }
 
 // PutBack adds what an instance has taken.

@@ -34,7 +34,13 @@ func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	if a.Suspicion != b.Suspicion {
 		return a.Suspicion < b.Suspicion
 	}
-	return costA < costB || costA == costB && !p.gang && a.Room.Amounts[0] > b.Room.Amounts[0]
+	if costA != costB || p.gang {
+		return costA < costB
+	}
+	if a.misses != b.misses {
+		return a.misses < b.misses
+	}
+	return a.Room.Amounts[0] > b.Room.Amounts[0]
 }
 
 // objector returns a tally that doesn't admit another instance at a candidate, or nil.
@@ -47,7 +53,8 @@ func (p *Placer) objector(at *Candidate) *tally {
 	return nil
 }
 
-// best returns where the next instance should go, or nil. Among equals, that is the one with the most CPUs left.
+// best returns where the next instance should go, or nil. Among equals, that is the one with the preferred ports, and then the one
+// with the most CPUs left.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
 // bestOf is like best. If the job has claims, it takes only candidates that are allowed.

@@ -64,6 +64,8 @@ type Candidate struct {
 	// chosen is set once it has got an instance.
 	full, chosen bool
 	affinity     int
+	// misses counts the preferred ports that it lacks.
+	misses int
 	// Suspicion is the agent's rank in demand.suspects, or 0.
 	Suspicion int
 	// earlier is how many launches the site had at first.
@@ -163,6 +165,7 @@ func (p *Placer) measure(at *Candidate) {
 	if p.gang { // a trial adds no launches, and must have the same result
 		crowded = at.earlier+*at.own >= p.perOffer()
 	}
+	at.misses = at.Room.Misses(p.need)
 	at.full = crowded || at.Room.Lacks(p.need) != "" || !p.allowance.Admits(at.Agent.ID, p.need)
 }
 
