@@ -84,17 +84,24 @@ func (a *app) newScale() *cobra.Command {
 }
 
 func (a *app) newRestart() *cobra.Command {
-	return a.waiting(command("restart JOB", "Replace a service's instances, or run a batch job now", "mezzo job restart web",
+	return a.waiting(command("restart JOB", "Replace a service's instances, or run a batch job now", "mezzo job restart web\nmezzo job restart shop/    # the services of a group",
 		func(ctx context.Context, args []string) error {
-			return a.resubmit(ctx, args[0], func(s *job.Submission) { s.Restart = true })
+			if isGroup(args[0]) {
+				return a.restartGroup(ctx, args[0])
+			}
+			return a.suggestGroup(ctx, args[0], a.resubmit(ctx, args[0], func(s *job.Submission) { s.Restart = true }))
 		}))
 }
 
 func (a *app) newStop() *cobra.Command {
 	var purge bool
-	c := command("stop JOB...", "Stop jobs", "mezzo job stop web\nmezzo job stop --purge web",
+	c := command("stop JOB...", "Stop jobs", "mezzo job stop web\nmezzo job stop --purge web\nmezzo job stop shop/    # all jobs of a group",
 		func(ctx context.Context, args []string) error {
-			return a.submit(ctx, job.Submission{Stop: args, Purge: purge})
+			names, err := a.expandGroups(ctx, args)
+			if err != nil {
+				return err
+			}
+			return a.suggestGroup(ctx, args[0], a.submit(ctx, job.Submission{Stop: names, Purge: purge}))
 		})
 	c.Flags().BoolVar(&purge, "purge", false, "also forget the jobs and their history, and end and forget their dispatches")
 	return a.waiting(c)

@@ -24,6 +24,11 @@ func printable(text string) string {
 
 func say(format string, args ...any) { fmt.Println(printable(fmt.Sprintf(format, args...))) }
 
+// warn is like say, but leaves stdout to a command's result.
+func warn(format string, args ...any) {
+	fmt.Fprintln(os.Stderr, printable(fmt.Sprintf(format, args...)))
+}
+
 // show prints a value as JSON, or calls a function that prints it for people.
 func (a *app) show(value any, plain func()) error {
 	if a.output != "json" {

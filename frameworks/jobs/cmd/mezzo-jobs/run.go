@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
@@ -30,55 +28,107 @@ func (s *settings) addFileFlags(c *cobra.Command) *cobra.Command {
 	return s.addFlag(c)
 }
 
-func (s *settings) read(path string) ([]job.Spec, error) {
-	open := jobfile.Open
-	if path == "-" {
-		open = func(string) (*jobfile.File, error) { return jobfile.Read("stdin", os.Stdin) }
-	}
-	f, err := open(path)
+// deployment has the flags that run and plan share.
+type deployment struct {
+	source
+
+	removeOrphans bool
+}
+
+func (a *app) newDeployment() *deployment {
+	return &deployment{source: source{deniesLimits: a.deniesLimits}}
+}
+
+func (d *deployment) addFlags(c *cobra.Command) *cobra.Command {
+	c.Flags().BoolVar(&d.removeOrphans, "remove-orphans", false, "stop the jobs in the file's group that the file doesn't have")
+	return d.source.addFlags(c)
+}
+
+// prepare reads some files, and returns the request that makes the cluster match them.
+func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*loaded, job.Submission, error) {
+	l, err := d.load(ctx, paths)
 	if err != nil {
-		return nil, err
+		return nil, job.Submission{}, err
 	}
-	return f.JobsWith(s.Inputs)
+	s := l.submission()
+	switch {
+	case d.removeOrphans:
+		s.Stop, err = a.orphans(ctx, l)
+	case l.Project != nil:
+		a.reportOrphans(ctx, l)
+	}
+	return l, s, err
+}
+
+// deniesLimits reports whether the policies would deny some jobs for a memory limit above their request.
+func (a *app) deniesLimits(ctx context.Context, l *loaded) bool {
+	s := l.submission()
+	s.Jobs = slices.Clone(s.Jobs)
+	for n := range s.Jobs {
+		s.Jobs[n].Task.Uploads = nil // they haven't been packed yet
+	}
+	var plans []job.Plan
+	if a.client.Post(ctx, "/v1/plan", s, &plans) != nil { // the real request reports the same
+		return false
+	}
+	aboutLimit := func(reason string) bool { return strings.Contains(reason, "limit for mem") }
+	return slices.ContainsFunc(plans, func(p job.Plan) bool { return slices.ContainsFunc(p.Denied, aboutLimit) })
 }
 
 func (a *app) newRun() *cobra.Command {
-	values := settings{}
-	c := command("run FILE", "Start or update the jobs in a file", "mezzo job run web.hcl\nmezzo job run web.hcl --set count=5 --detach",
+	d := a.newDeployment()
+	c := command("run FILE...", "Start or update the jobs in a file",
+		"mezzo job run web.hcl\nmezzo job run web.hcl --set count=5 --detach\nmezzo job run compose.yaml compose.prod.yaml --project-name shop",
 		func(ctx context.Context, args []string) error {
-			jobs, err := values.read(args[0])
+			l, s, err := a.prepare(ctx, d, args)
 			if err != nil {
 				return err
 			}
-			return a.submit(ctx, job.Submission{Jobs: jobs})
+			if err := a.submit(ctx, s); err != nil {
+				return err
+			}
+			a.printPorts(ctx, l.Jobs)
+			if l.Project != nil && a.output != "json" {
+				say("To list the project's jobs: mezzo job status %s/\nTo stop them: mezzo job stop %[1]s/", l.Project.Name)
+			}
+			return nil
 		})
-	c.Long = c.Short + ". Waits until services are deployed and batch jobs have ended,\nand exits with 1 if one fails. Jobs that haven't changed stay as they are. The file - is stdin."
-	return a.waiting(values.addFileFlags(c))
+	c.Long = c.Short + ". Waits until services are deployed and batch jobs have ended,\nand exits with 1 if one fails. Jobs that haven't changed stay as they are.\n\n" + sourceHelp
+	return a.waiting(d.addFlags(c))
 }
 
 func (a *app) newPlan() *cobra.Command {
-	values := settings{}
-	c := command("plan FILE", "Show what run would change, and what wouldn't fit or be allowed", "mezzo job plan web.hcl --set count=500",
+	d := a.newDeployment()
+	c := command("plan FILE...", "Show what run would change, and what wouldn't fit or be allowed", "mezzo job plan web.hcl --set count=500\nmezzo job plan compose.yaml",
 		func(ctx context.Context, args []string) error {
-			jobs, err := values.read(args[0])
+			_, s, err := a.prepare(ctx, d, args)
 			if err != nil {
 				return err
 			}
-			var plans []job.Plan
-			if err := a.client.Post(ctx, "/v1/plan", job.Submission{Jobs: jobs}, &plans); err != nil {
-				return err
-			}
-			err = a.show(plans, func() { printPlans(plans) })
-			if slices.ContainsFunc(plans, func(p job.Plan) bool { return len(p.Denied) > 0 }) {
-				return errors.New("the policies don't allow everything")
-			}
-			if slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Problem != "" }) {
-				return errors.New("not everything fits; if you run it, the rest waits for room")
-			}
-			return err
+			return a.plan(ctx, s)
 		})
-	c.Long = c.Short + ". Changes nothing. Exits with 1\nif something wouldn't fit, or if the policies would deny a job or its tasks. It doesn't consider quotas."
-	return values.addFileFlags(c)
+	c.Long = c.Short + ". Changes nothing. Exits with 1\nif something wouldn't fit, or if the policies would deny a job or its tasks. It doesn't consider quotas.\n\n" + sourceHelp
+	return d.addFlags(c)
+}
+
+func (a *app) plan(ctx context.Context, s job.Submission) error {
+	var plans []job.Plan
+	if err := a.client.Post(ctx, "/v1/plan", s, &plans); err != nil {
+		return err
+	}
+	err := a.show(plans, func() {
+		printPlans(plans)
+		for _, name := range s.Stop {
+			say("%s: stops, because the file doesn't have it", name)
+		}
+	})
+	if slices.ContainsFunc(plans, func(p job.Plan) bool { return len(p.Denied) > 0 }) {
+		return errors.New("the policies don't allow everything")
+	}
+	if slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Problem != "" }) {
+		return errors.New("not everything fits; if you run it, the rest waits for room")
+	}
+	return err
 }
 
 func printPlans(plans []job.Plan) {

@@ -17,12 +17,16 @@ import (
 )
 
 func (a *app) newStatus() *cobra.Command {
-	c := command("status [JOB]", "List the jobs, or the instances of one", "mezzo job status\nmezzo job status web -o wide    # with instances that have ended",
+	c := command("status [JOB]", "List the jobs, or the instances of one",
+		"mezzo job status\nmezzo job status shop/          # the jobs of a group, with their ports\nmezzo job status web -o wide    # with instances that have ended",
 		func(ctx context.Context, args []string) error {
 			if len(args) == 0 {
 				return a.list(ctx)
 			}
-			return fetch(ctx, a, "/v1/jobs/"+url.PathEscape(args[0]), a.printStatus)
+			if isGroup(args[0]) {
+				return a.listGroup(ctx, args[0])
+			}
+			return a.suggestGroup(ctx, args[0], fetch(ctx, a, "/v1/jobs/"+url.PathEscape(args[0]), a.printStatus))
 		})
 	c.Aliases = []string{"list"}
 	return c

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// isGroup reports whether an argument means the jobs below a path, as shop/ does. No job's name ends with a slash, so a slip can't stop
+// a whole group.
+func isGroup(name string) bool { return strings.HasSuffix(name, "/") }
+
+// jobsBelow returns the jobs of a group, such as shop/, and of the groups in it.
+func (a *app) jobsBelow(ctx context.Context, group string) (all []api.Status, err error) {
+	err = a.client.Get(ctx, "/v1/jobs", &all)
+	return slices.DeleteFunc(all, func(s api.Status) bool { return !strings.HasPrefix(s.Name, group) }), err
+}
+
+// jobsOf is like jobsBelow, but an empty group is an error.
+func (a *app) jobsOf(ctx context.Context, group string) ([]api.Status, error) {
+	all, err := a.jobsBelow(ctx, group)
+	if err == nil && len(all) == 0 {
+		err = fmt.Errorf("group %q: %w; `mezzo job status` lists all jobs", group, job.ErrNotFound)
+	}
+	return all, err
+}
+
+// expandGroups replaces the groups among some names by their jobs.
+func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error) {
+	jobs := slices.DeleteFunc(slices.Clone(names), isGroup)
+	for _, name := range names {
+		if !isGroup(name) {
+			continue
+		}
+		members, err := a.jobsOf(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range members {
+			if !slices.Contains(jobs, s.Name) {
+				jobs = append(jobs, s.Name)
+			}
+		}
+	}
+	return jobs, nil
+}
+
+// suggestGroup adds a hint to the error about a missing job, if there is a group with that name.
+func (a *app) suggestGroup(ctx context.Context, name string, err error) error {
+	if !leader.IsStatus(err, http.StatusNotFound) || isGroup(name) {
+		return err
+	}
+	if members, failed := a.jobsBelow(ctx, name+"/"); failed != nil || len(members) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; for all jobs of the group, write %s/", err, name)
+}
+
+func (a *app) statusOf(ctx context.Context, name string) (s api.Status, err error) {
+	err = a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name), &s)
+	return s, err
+}
+
+// listGroup shows the jobs of a group with their ports.
+func (a *app) listGroup(ctx context.Context, group string) error {
+	members, err := a.jobsOf(ctx, group)
+	if err != nil {
+		return err
+	}
+	for n, s := range members {
+		whole, err := a.statusOf(ctx, s.Name)
+		if err == nil {
+			members[n] = whole
+		} else if !leader.IsStatus(err, http.StatusNotFound) { // it has just been purged
+			return err
+		}
+	}
+	return a.show(members, func() {
+		table("JOB TYPE STATUS PORTS", members, func(s api.Status) []any { return []any{s.Name, s.Type, summary(s), portsOf(s)} })
+	})
+}
+
+// portsOf describes the ports of a job's first instance that gets requests.
+func portsOf(s api.Status) string {
+	at := slices.IndexFunc(s.Instances, (*job.Instance).Serving)
+	if at < 0 {
+		return ""
+	}
+	var ports []string
+	for _, p := range s.Instances[at].Ports {
+		ports = append(ports, p.Name+"="+addressOf(s.Instances[at], p))
+	}
+	return strings.Join(ports, " ")
+}
+
+func addressOf(i *job.Instance, p job.BoundPort) string {
+	return net.JoinHostPort(i.Address, strconv.Itoa(p.Number))
+}
+
+// restartGroup replaces the instances of a group's services. It leaves out batch jobs, which would do their work again, and stopped jobs.
+func (a *app) restartGroup(ctx context.Context, group string) error {
+	members, err := a.jobsOf(ctx, group)
+	if err != nil {
+		return err
+	}
+	s := job.Submission{Restart: true, Expect: map[string]int{}}
+	for _, member := range members {
+		if member.Stopped || member.Type == job.Batch {
+			continue
+		}
+		all, err := a.history(ctx, member.Name)
+		if err != nil {
+			return err
+		}
+		current := all[len(all)-1]
+		s.Jobs, s.Expect[member.Name] = append(s.Jobs, current.Spec), current.Number
+	}
+	if len(s.Jobs) == 0 {
+		return fmt.Errorf("the group %s has no services that are running; to start them, run their file", group)
+	}
+	return a.submit(ctx, s)
+}
+
+// group returns the group that has all the jobs, without its slash, or "".
+func (l *loaded) group() string {
+	group := path.Dir(l.Jobs[0].Name)
+	if group == "." || slices.ContainsFunc(l.Jobs, func(s job.Spec) bool { return path.Dir(s.Name) != group }) {
+		return ""
+	}
+	return group
+}
+
+// has reports whether the files have a job, even if a profile leaves it out.
+func (l *loaded) has(name string) bool {
+	return slices.ContainsFunc(l.Jobs, func(s job.Spec) bool { return s.Name == name }) || l.Project != nil && slices.Contains(l.Project.Inactive, name)
+}
+
+// orphans returns the jobs in the files' group that the files don't have, and that haven't been stopped.
+func (a *app) orphans(ctx context.Context, l *loaded) (names []string, _ error) {
+	group := l.group()
+	if group == "" {
+		return nil, errors.New(`--remove-orphans needs a file whose jobs are all in one group, such as "shop/web" and "shop/db"`)
+	}
+	members, err := a.jobsBelow(ctx, group+"/")
+	for _, s := range members {
+		if path.Dir(s.Name) == group && !s.Stopped && s.DispatchOf == "" && !l.has(s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names, err
+}
+
+// reportOrphans warns of the services that have left a Compose project.
+func (a *app) reportOrphans(ctx context.Context, l *loaded) {
+	names, _ := a.orphans(ctx, l) // whoever may not list jobs can still run them
+	if len(names) > 0 {
+		warn("warning: the project has no service for these jobs of its group: %s; to stop them, pass --remove-orphans", strings.Join(names, ", "))
+	}
+}

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// maxListedInstances is for how many instances of a job printPorts prints addresses.
+const maxListedInstances = 5
+
+// printPorts says where the ports are that prefer a number, because they may have got another one.
+func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
+	if a.detach || a.output == "json" {
+		return
+	}
+	for _, spec := range jobs {
+		if !slices.ContainsFunc(spec.Task.Ports, func(p job.Port) bool { return p.Prefer != 0 }) {
+			continue
+		}
+		s, err := a.statusOf(ctx, spec.Name)
+		if err != nil { // the job runs all the same
+			warn("%s: find its ports: %v", spec.Name, err)
+			continue
+		}
+		serving, _ := job.Split(s.Instances, (*job.Instance).Serving)
+		for _, i := range serving[:min(len(serving), maxListedInstances)] {
+			printPortsOf(i, &spec.Task)
+		}
+		if len(serving) > maxListedInstances {
+			say("%s: for the other instances, run: mezzo job status %[1]s", spec.Name)
+		}
+	}
+}
+
+func printPortsOf(i *job.Instance, t *job.Task) {
+	for _, bound := range i.Ports {
+		switch n := t.PortIndex(bound.Name); {
+		case n < 0 || t.Ports[n].Prefer == 0:
+		case t.Ports[n].Prefer == bound.Number:
+			say("%s: port %d is at %s", i.Job, bound.Number, addressOf(i, bound))
+		default:
+			say("%s: port %d is at %s, because its agent has no free port %[2]d to offer", i.Job, t.Ports[n].Prefer, addressOf(i, bound))
+		}
+	}
+}
