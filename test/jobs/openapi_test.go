@@ -109,7 +109,7 @@ func (c describedClient) call(id, name, query, body string) {
 				continue
 			}
 			c.called[id] = true
-			target := strings.ReplaceAll(path, "{name}", name) + query
+			target := strings.NewReplacer("{name}", name, "{digest}", name).Replace(path) + query
 			answer := cluster.Ask(c.t, strings.ToUpper(method), c.address, target, "application/json", []byte(body))
 			if answer.Status != http.StatusOK {
 				c.t.Fatalf("%s: status %d: %s", id, answer.Status, answer.Body)
@@ -166,7 +166,9 @@ func TestOpenAPI(t *testing.T) {
 	deployment(job.Succeeded)
 	c.call("rollBackJob", "shop/web", "?version=1&expect=2&old_secrets=true", "")
 	c.call("getHistory", "shop/web", "", "")
-	for _, id := range []string{"listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {
+	c.call("offerUpload", sampleDigest, "", sampleOffer)
+	c.called["sendUpload"] = true // its request isn't JSON, and it answers like offerUpload
+	for _, id := range []string{"getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {
 		c.call(id, "", "", "")
 	}
 	c.called["abandonHost"] = true // it needs a volume or a lost machine, and answers like promoteJob

@@ -3,6 +3,8 @@
 package jobs
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -15,12 +17,13 @@ import (
 
 // unguardedRoutes says why some routes ask no policy.
 var unguardedRoutes = map[string]string{
-	"GET /health":     "load balancers check it without credentials, and it says only whether the scheduler works",
-	"GET /{$}":        "the page has no data",
-	"GET /ui/static/": "the page's files have no data",
-	"/auth/session":   "the master signs people in",
-	"GET /auth/oidc/": "the master signs people in",
-	"/":               "it only passes requests on to a team's routes, which are all checked",
+	"GET /health":              "load balancers check it without credentials, and it says only whether the scheduler works",
+	"GET /{$}":                 "the page has no data",
+	"GET /ui/static/":          "the page's files have no data",
+	"/auth/session":            "the master signs people in",
+	"GET /auth/oidc/":          "the master signs people in",
+	"/uploads/{team}/{digest}": "agents and schedulers have a token for one upload, and no login",
+	"/":                        "it only passes requests on to a team's routes, which are all checked",
 }
 
 // sample is a request that would succeed. Every name in the team shop has "private" in it.
@@ -45,6 +48,7 @@ var samples = []sample{
 	{"GET /v1/jobs/private/job", ""},
 	{"GET /v1/history/private/job", ""},
 	{"GET /v1/secrets", ""},
+	{"GET /v1/uploads", ""},
 	{"GET /v1/endpoints/private/app?wait=1ms", ""},
 	{"POST /v1/jobs", named(privateJob, "new")},
 	{"POST /v1/plan", `{"stop": ["private/job"]}`},
@@ -52,6 +56,8 @@ var samples = []sample{
 	{"POST /v1/promote/private/app", ""},
 	{"POST /v1/abandon/private/app?host=agent0", ""},
 	{"POST /v1/dispatch/private/job", ""},
+	{"POST /v1/uploads/" + sampleDigest, sampleOffer},
+	{"PUT /v1/uploads/" + sampleDigest, sampleOffer + "\n" + sampleArchive},
 
 	{"GET /ping", ""},
 	{"HEAD /ping", ""},
@@ -181,3 +187,11 @@ func TestEveryRouteAsksThePolicies(t *testing.T) {
 func (s governedSite) launched(name string) api.Status {
 	return s.userOf("alice").await(name, "an instance", func(s api.Status) bool { return len(s.Instances) > 0 })
 }
+
+// sampleArchive only begins like one.
+const sampleArchive = "\x1f\x8b"
+
+var (
+	sampleDigest = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(sampleArchive)))
+	sampleOffer  = `{"size": 2, "job": {"name": "private/new", "task": {"command": "true", "upload": [{"source": ".", "digest": "` + sampleDigest + `"}]}}}`
+)

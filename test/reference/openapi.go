@@ -64,6 +64,9 @@ func (r route) operation(s *schemas) object {
 	if r.request != "" {
 		operation["requestBody"] = object{"required": true, "content": content(r.request)}
 	}
+	if r.stream != "" {
+		operation["requestBody"] = object{"required": true, "description": r.stream, "content": object{"application/octet-stream": object{}}}
+	}
 	if parameters := r.parameters(s); len(parameters) > 0 {
 		operation["parameters"] = parameters
 	}
@@ -79,6 +82,9 @@ func (r route) parameters(s *schemas) (all []object) {
 	}
 	if strings.Contains(r.pattern, "{name...}") {
 		add("path", parameter{name: "name", goType: "string", doc: "The job's name, such as web or shop/db.", required: true})
+	}
+	if strings.Contains(r.pattern, "{digest}") {
+		add("path", parameter{name: "digest", goType: "string", doc: "The text sha256: and the archive's SHA-256 hash, in hex.", required: true})
 	}
 	for _, p := range r.query {
 		add("query", p)

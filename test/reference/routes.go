@@ -17,6 +17,8 @@ type route struct {
 	audience             audience
 	query                []parameter
 	request, response    string
+	// stream describes a request that isn't JSON.
+	stream string
 }
 
 // audience says who may send a request.
@@ -85,6 +87,15 @@ var jobRoutes = []route{
 			{name: "tag", goType: "string", doc: "The tag of an earlier answer. The request waits until the list differs from that answer."},
 			{name: "wait", goType: "job.Duration", doc: "How long to wait for a change. The default is also the longest: 30s."},
 		},
+	},
+	{pattern: "GET /v1/uploads", id: "getUploadLimits", summary: "Get the room for the team's uploads", response: "job.UploadLimits"},
+	{
+		pattern: "POST /v1/uploads/{digest}", id: "offerUpload", summary: "Find out whether an upload must be sent, and whether it would be accepted",
+		request: "job.UploadOffer", response: "job.UploadReceipt",
+	},
+	{
+		pattern: "PUT /v1/uploads/{digest}", id: "sendUpload", summary: "Store an upload on a majority of the schedulers", response: "job.UploadReceipt",
+		stream: "The request of offerUpload in one line, followed by a tar archive that is compressed with gzip.",
 	},
 	{pattern: "GET /v1/secrets", id: "listSecrets", summary: "List the names of the team's secrets", response: "[]string"},
 	{pattern: "GET /v1/teams", id: "listTeams", summary: "List the teams that you may use", audience: signedIn, response: "api.viewer"},

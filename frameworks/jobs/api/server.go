@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
@@ -38,6 +39,8 @@ const (
 // Server has the settings of the API.
 type Server struct {
 	Store *store.Store
+	// Uploads is the same as that of the teams.
+	Uploads *upload.Group
 	// AwaitsTeams reports whether the shared teams have yet to arrive. It's nil if the scheduler has only team blocks.
 	AwaitsTeams func() bool
 	// Metrics has those that concern all teams, which only admins and monitors get. It can be nil.
@@ -99,6 +102,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"GET /v1/backup":             s.forAdmins(access.Backup, s.onLeader(s.backup)),
 		"GET " + audit.SchedulerPath: s.forAdmins(access.Audit, s.searchAudit),
 		"GET /v1/teams":              handler(s.listTeams),
+		upload.Pattern:               handler(s.serveUpload),
 		signin.SessionPath:           s.forStrangers(s.signIn.Serve),
 		"/":                          handler(s.serveTeam),
 	}
@@ -184,12 +188,15 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 		return s.Roster().checkStanding(access.Caller{Identity: now}, t, standing)
 	})
 	defer cancel()
+	if isUpload(r) {
+		r.Body = steadyBody{r.Body, ctx, http.NewResponseController(w)}
+	}
 	return s.admitted(payer(who, standing, t), s.onLeader(t.serve))(w, r.WithContext(ctx))
 }
 
 // serve passes an admitted request to the team's routes.
 func (t *Team) serve(w http.ResponseWriter, r *http.Request) error {
-	if isStream(r) || isWatch(r) {
+	if isStream(r) || isWatch(r) || isUpload(r) {
 		t.Routes.ServeHTTP(w, r)
 		return nil
 	}

@@ -40,6 +40,10 @@ type Config struct {
 	EncryptionKeyFile string `hcl:"encryption_key_file,optional"`
 	// AuditSizeMiB is how many MiB the audit records in data_dir may take, at least 16. By default, it's 256. See docs/audit.md.
 	AuditSizeMiB int64 `hcl:"audit_size_mib,optional"`
+	// MaxUploadMiB is how many MiB one upload may have when it's compressed. By default, it's 100. See docs/uploads.md.
+	MaxUploadMiB int64 `hcl:"max_upload_mib,optional"`
+	// TeamUploadsMiB is how many MiB the uploads of each team may take in data_dir. By default, it's 2048, or max_upload_mib if that is more.
+	TeamUploadsMiB int64 `hcl:"team_uploads_mib,optional"`
 	// Masters are the addresses of the masters' HTTP APIs, or one zk:// URL.
 	Masters []string `hcl:"masters,optional"`
 	// CAFile is the CA certificate of the masters and of the other schedulers. It turns on TLS to the masters.
@@ -175,7 +179,7 @@ func (c *Config) Normalize() error {
 	case len(c.Teams) == 0 && c.ClusterKeyFile == "":
 		return errors.New(`there is no team; set cluster_key_file, or add: team "default" {}`)
 	}
-	return cmp.Or(c.checkRaft(), c.checkAudit(), c.normalizeTeams())
+	return cmp.Or(c.checkRaft(), c.checkAudit(), c.checkUploads(), c.normalizeTeams())
 }
 
 // followsList reports whether the Raft group follows the shared list of schedulers.

@@ -76,6 +76,7 @@ func (c *Config) serve(ctx context.Context, options store.Options, shared *docum
 		log.Info("job scheduler started", "api", options.API, "dns", c.DNSListen)
 		group.Go(func() error { return s.Lead(running, t.lead) })
 		group.Go(func() error { return c.followDocuments(running, t) })
+		group.Go(func() error { return t.server.Uploads.Run(running) })
 	}
 	if err := group.Wait(); ctx.Err() == nil {
 		return err
@@ -133,6 +134,7 @@ func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) 
 	}}
 	server.Metrics = metrics.NewRegistry()
 	server.Audit = c.openAudit(log)
+	server.Uploads = c.openUploads(s, trust, log)
 	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
 	if server.Masters, err = leader.New(login); err != nil {
 		return nil, err

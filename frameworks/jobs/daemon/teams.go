@@ -193,7 +193,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 	}
 	s := &scheduler.Team{
 		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters,
-		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name), Doors: t.doors,
+		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name), Doors: t.doors, Uploads: t.server.Uploads,
 		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: ram.Usable() / quotaShare, DefaultNetwork: t.config.DefaultNetwork, PrincipalOf: t.principalOf,
 	}
 	if w.id != "" {

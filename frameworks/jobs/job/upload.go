@@ -1,6 +1,8 @@
 package job
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -48,4 +50,65 @@ func (t *Task) checkUploads(p *problems) {
 		p.require(!paths[clean], "two uploads have the path %.60q", clean)
 		paths[clean] = true
 	}
+}
+
+// Folder returns where the upload is unpacked, relative to the sandbox. It's empty for the sandbox itself.
+func (u Upload) Folder() string {
+	if u.Path == "" {
+		return ""
+	}
+	return fmt.Sprintf(".uploads/%.6x", sha256.Sum256([]byte(path.Clean(u.Path))))
+}
+
+// AllUploads returns the uploads of the task and its containers.
+func (t *Task) AllUploads() (all []*Upload) {
+	for n := range t.Uploads {
+		all = append(all, &t.Uploads[n])
+	}
+	for n := range t.Containers {
+		all = append(all, t.Containers[n].Task.AllUploads()...)
+	}
+	return all
+}
+
+// UploadKeyNote is the note that has the team's UploadKey.
+const UploadKeyNote = "upload-key"
+
+// UploadKey returns the key that signs the tokens for the team's uploads, or "". It never leaves the schedulers.
+func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
+
+// UsedUploads returns the digests that the stored versions of the team's jobs have.
+func (s *State) UsedUploads() map[string]bool {
+	used := map[string]bool{}
+	for _, j := range s.Jobs() {
+		for _, v := range j.Versions {
+			for _, u := range v.Spec.Task.AllUploads() {
+				used[u.Digest] = true
+			}
+		}
+	}
+	return used
+}
+
+// UploadOffer announces an upload before it's sent.
+type UploadOffer struct {
+	// Job is a job that has the upload. The policies are asked about it.
+	Job Spec `json:"job"`
+	// Size is the size of the archive, in bytes.
+	Size int64 `json:"size"`
+}
+
+// UploadReceipt is the answer to an offer or an upload.
+type UploadReceipt struct {
+	// Stored is set if a majority of the schedulers has the upload. Otherwise, it must be sent.
+	Stored bool `json:"stored"`
+}
+
+// UploadLimits has the room for a team's uploads, in bytes.
+type UploadLimits struct {
+	// MaxSize is the limit for one upload, and Quota that for all of them.
+	MaxSize int64 `json:"max_size"`
+	Quota   int64 `json:"quota"`
+	// Used is how much of the quota is taken.
+	Used int64 `json:"used"`
 }

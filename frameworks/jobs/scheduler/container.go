@@ -112,7 +112,8 @@ func (t task) networks() (all []*mesos.NetworkInfo) {
 	return all
 }
 
-func (t task) volumes() (all []*mesos.Volume) {
+func (t task) volumes() []*mesos.Volume {
+	all := t.uploadVolumes() // first, because an empty volume is filled with what it covers
 	for _, v := range t.Volumes {
 		all = append(all, volume(v))
 	}

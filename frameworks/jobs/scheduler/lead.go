@@ -54,6 +54,7 @@ func (t *Team) runSession(ctx context.Context, commit store.Commit) error {
 		return err
 	}
 	t.makeDNSKey(commit)
+	t.makeUploadKey(commit)
 	return newSession(t, commit).run(ctx)
 }
 

@@ -246,7 +246,7 @@ func (s *session) answer(answers []placement.Answer) {
 				ops = append(ops, s.team.launchGroup(l, used))
 			} else {
 				task := s.team.withExposures(l, describe(s.team.withRank(l), used, s.team.User, s.team.DefaultUser()))
-				tasks = append(tasks, s.team.withNames(l, s.team.withClaims(l, task)))
+				tasks = append(tasks, s.team.withNames(l, s.team.withClaims(l, s.team.withUploads(l, task))))
 			}
 			s.backlog.add(l)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -60,6 +61,8 @@ type Team struct {
 	WebUI string
 	// Doors is the same for all teams. It can be nil if no job has routes, and none is a front door.
 	Doors *Doors
+	// Uploads is the same for all teams. It can be nil if no job has an upload.
+	Uploads *upload.Group
 	// Quota is that of core.Core.
 	Quota int64
 
@@ -167,6 +170,9 @@ func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Rece
 		return job.Receipt{}, err
 	}
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
+		return job.Receipt{}, err
+	}
+	if err := t.checkUploads(ctx, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
 	routes := &claim{t}

@@ -56,6 +56,7 @@ func endWithAgent() {
 }
 
 func run(job *fetcher.Job) error {
+	job.Config.Uploads = uploadTransport(job.Config.CAFile)
 	if err := confine(job); err != nil {
 		return fmt.Errorf("confine mezzo-fetch: %w", err)
 	}

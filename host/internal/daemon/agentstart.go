@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"fmt"
@@ -120,6 +121,7 @@ func (a *agentDaemon) newContainerizer() (containerizer.Containerizer, error) {
 		FetchPath: config.Program(filepath.Dir(self), "mezzo-fetch"), Fetches: &a.fetches, Fetcher: fetcher.Config{
 			StallTimeout: a.conf.FetcherStallTimeout, MaxBytes: a.conf.FetcherMaxSize, MaxFiles: a.conf.FetcherMaxFiles,
 			FrameworksHome: a.conf.FrameworksHome, Programs: a.conf.FetcherPrograms, SpareMemory: memory.Limit(a.conf.FetcherSpareMemory),
+			CAFile: cmp.Or(a.conf.TLS, &config.TLS{}).CAFile,
 		},
 		FetchTimeout: a.conf.FetcherTimeout,
 		Rotation:     isolator.Rotation{Size: uint64(a.conf.MaxOutputSize), Files: uint32(a.conf.MaxOutputFiles)}, //nolint:gosec // they're checked

@@ -42,6 +42,9 @@ type Config struct {
 	Programs map[string]string
 	// Transport sends HTTP requests; the default is a new one that takes the proxy from the environment.
 	Transport http.RoundTripper `json:"-"`
+	// Uploads fetches jobs' uploads. mezzo-fetch sets it, and has it trust the cluster's CA, which is in CAFile.
+	Uploads http.RoundTripper `json:"-"`
+	CAFile  string
 }
 
 // Request says what to fetch and where to put it.
@@ -69,13 +72,17 @@ func New(config Config) *Fetcher {
 		config.MaxFiles = 1_000_000
 	}
 	if config.Transport == nil {
-		config.Transport = &http.Transport{
+		transport := &http.Transport{
 			Proxy:                 http.ProxyFromEnvironment,
 			TLSHandshakeTimeout:   config.StallTimeout,
 			ResponseHeaderTimeout: config.StallTimeout,
 			MaxIdleConns:          16,
 			IdleConnTimeout:       30 * time.Second,
 		}
+		if config.Uploads != nil {
+			transport.RegisterProtocol(uploadScheme, config.Uploads)
+		}
+		config.Transport = transport
 	}
 	return &Fetcher{config: config, client: &http.Client{Transport: config.Transport}}
 }
@@ -102,7 +109,7 @@ func (f *Fetcher) validate(u URI) error {
 	if err != nil {
 		return uriError(u, err)
 	}
-	if _, ok := f.config.Programs[parsed.Scheme]; !ok && !slices.Contains(builtIn, parsed.Scheme) {
+	if _, ok := f.config.Programs[parsed.Scheme]; !ok && !slices.Contains(builtIn, parsed.Scheme) && !IsUpload(u.Value) {
 		known := slices.Concat(builtIn, slices.Sorted(maps.Keys(f.config.Programs)))
 		return uriError(u, fmt.Errorf("the scheme %q is not one of %s; operators can add others with fetcher_programs", parsed.Scheme, strings.Join(known, ", ")))
 	}
@@ -148,6 +155,9 @@ func (f *Fetcher) fetch(ctx context.Context, r Request, box *sandbox, u URI) err
 		return err
 	}
 	defer source.Close() //nolint:errcheck // only read from
+	if u.Extract && IsUpload(u.Value) {
+		return unpackUpload(box, u.OutputFile, source)
+	}
 	mode := os.FileMode(0o644)
 	if u.Executable {
 		mode = 0o755
@@ -185,7 +195,7 @@ func (f *Fetcher) open(ctx context.Context, from URI, room *room, log io.Writer)
 		return nil, err
 	}
 	switch u.Scheme {
-	case "http", "https":
+	case "http", "https", uploadScheme:
 		return f.openHTTP(ctx, u, room)
 	case "ftp", "ftps":
 		return f.openFTP(u)

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -38,6 +40,10 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	}
 	if c.spec.Command, err = imageCommand(c.spec.Command, found, want.LikeDocker); err != nil && !c.spec.Idle {
 		return err
+	}
+	inSandbox := func(u containerizer.URI) bool { return fetcher.IsUpload(u.Value) && u.OutputFile == "" }
+	if want.WorkingDir == "" && slices.ContainsFunc(c.spec.URIs, inSandbox) { // the task starts where its upload is
+		found.WorkingDir = ""
 	}
 	if startsInRoot(&c.spec, found) {
 		found.WorkingDir = "/"

@@ -1,0 +1,100 @@
+package api
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+)
+
+const (
+	uploadsPath = "/v1/uploads/"
+	// uploadStall is how long an upload may go without progress. It can take any time as a whole.
+	uploadStall = time.Minute
+	// maxOffer has room for the largest job.
+	maxOffer = 256 << 10
+	// copyMemory is about what it takes to decrypt an upload and pass it on.
+	copyMemory = 128 << 10
+)
+
+// isUpload reports whether a request has an upload, which is never read into memory.
+func isUpload(r *http.Request) bool {
+	return r.Method == http.MethodPut && strings.HasPrefix(r.URL.Path, uploadsPath)
+}
+
+// steadyBody replaces the limit on the time for a whole body with one for each read. It ends with its request, as when the sender's
+// rights are taken away.
+type steadyBody struct {
+	io.ReadCloser
+
+	ctx     context.Context //nolint:containedctx // the request's
+	control *http.ResponseController
+}
+
+// Read implements io.Reader.
+func (b steadyBody) Read(p []byte) (int, error) {
+	if b.ctx.Err() != nil {
+		return 0, context.Cause(b.ctx)
+	}
+	_ = b.control.SetReadDeadline(time.Now().Add(uploadStall))
+	n, err := b.ReadCloser.Read(p)
+	if errors.Is(err, io.EOF) {
+		_ = b.control.SetReadDeadline(time.Time{})
+	}
+	return n, err
+}
+
+func uploadLimits(t *access.Team, r *http.Request) (any, error) { return t.UploadLimits(r.Context()) }
+
+func offerUpload(t *access.Team, r *http.Request) (any, error) {
+	var offer job.UploadOffer
+	if err := strictDecoder(r.Body).Decode(&offer); err != nil {
+		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
+	}
+	admit.From(r.Context()).Pause() // other changes must not wait behind the copying
+	return t.Upload(r.Context(), r.PathValue("digest"), offer, nil)
+}
+
+// receiveUpload reads an offer in one line of JSON, and the archive after it.
+func receiveUpload(w http.ResponseWriter, r *http.Request) error {
+	body := bufio.NewReaderSize(r.Body, maxOffer)
+	line, err := body.ReadSlice('\n')
+	var offer job.UploadOffer
+	if err == nil {
+		first := r.WithContext(r.Context())
+		first.Body = io.NopCloser(bytes.NewReader(line))
+		if _, err := rest.ReadBody(w, first); err != nil { // it checks the shape, and charges for decoding
+			return err
+		}
+		rest.OnOwnStack(func() { err = strictDecoder(bytes.NewReader(line)).Decode(&offer) })
+	}
+	if err != nil {
+		return fmt.Errorf("%w: an upload begins with its offer, in one line of JSON: %w", job.ErrInvalid, err)
+	}
+	receipt, err := access.From(r.Context()).Upload(r.Context(), r.PathValue("digest"), offer, body)
+	return rest.Reply(w, receipt, err)
+}
+
+// serveUpload answers agents and other schedulers. They have a token for one upload instead of a login.
+func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request) error {
+	if err := s.Uploads.Authenticate(r); err != nil {
+		return err
+	}
+	ticket, err := s.Gate.Admit(r.Context(), admit.Streams, "(uploads) "+r.PathValue("team"), copyMemory)
+	if err != nil {
+		return err
+	}
+	ticket.Pause()
+	return server.Pieces{Stall: writeTime}.Run(w, r, ticket, s.Uploads.Serve)
+}

@@ -1,0 +1,85 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// maxSends is how often an upload is sent if it keeps breaking off.
+const maxSends = 3
+
+// UploadLimits returns the room for the team's uploads.
+func (c *Client) UploadLimits(ctx context.Context) (limits job.UploadLimits, _ error) {
+	err := c.Get(ctx, "/v1/uploads", &limits)
+	if status, ok := errors.AsType[*leader.StatusError](err); ok && status.Status == http.StatusNotFound {
+		return limits, errors.New("the scheduler doesn't take uploads; upgrade it")
+	}
+	return limits, err
+}
+
+// Upload sends an archive unless the scheduler has it, and reports whether it did. It returns once a majority of the schedulers has it.
+// progress gets the number of bytes that have been sent, on another goroutine.
+func (c *Client) Upload(ctx context.Context, digest string, offer job.UploadOffer, archive io.ReaderAt, progress func(int64)) (sent bool, _ error) {
+	for attempt := 1; ; attempt++ {
+		var receipt job.UploadReceipt
+		// The offer also finds a scheduler that works.
+		if err := c.Post(ctx, uploadsPath+digest, offer, &receipt); err != nil || receipt.Stored {
+			return attempt > 1, err
+		}
+		err := c.sendUpload(ctx, digest, offer, archive, progress)
+		if status, answered := errors.AsType[*leader.StatusError](err); answered && (status.Status != http.StatusServiceUnavailable || attempt == maxSends) {
+			return false, plainError{status}
+		}
+		if err == nil || attempt == maxSends || ctx.Err() != nil {
+			return err == nil, err
+		}
+	}
+}
+
+func (c *Client) sendUpload(ctx context.Context, digest string, offer job.UploadOffer, archive io.ReaderAt, progress func(int64)) error {
+	schedulers, err := c.schedulers(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watch := time.AfterFunc(uploadStall, func() { cancel(fmt.Errorf("no progress for %v", uploadStall)) })
+	defer watch.Stop()
+	line, _ := json.Marshal(offer) // it has just been sent
+	body := io.MultiReader(bytes.NewReader(append(line, '\n')), &countingReader{from: io.NewSectionReader(archive, 0, offer.Size), report: func(n int64) {
+		watch.Reset(uploadStall)
+		progress(n)
+	}})
+	u := schedulers[int(c.turn.Load())%len(schedulers)]
+	answer, err := c.login.Send(ctx, u, leader.Request{ //nolint:bodyclose // Read closes it
+		Method: http.MethodPut, Path: uploadsPath + digest, Header: http.Header{teamHeader: {c.team}, "Content-Type": {"application/octet-stream"}}, Stream: body,
+	})
+	if err != nil {
+		return fmt.Errorf("the connection to %s broke off (%w); run the command again", u.Host, err)
+	}
+	_, err = leader.Read(answer)
+	return err
+}
+
+type countingReader struct {
+	from   io.Reader
+	count  int64
+	report func(int64)
+}
+
+// Read implements io.Reader.
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.from.Read(p)
+	c.count += int64(n)
+	c.report(c.count)
+	return n, err
+}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/moby/term"
+)
+
+// redrawInterval is also how long a step may take without a bar.
+const redrawInterval = 100 * time.Millisecond
+
+// progressBar shows how far a step has come, in one line of a terminal. It's safe for concurrent use.
+type progressBar struct {
+	label string
+
+	mu sync.Mutex
+	// to is nil if there is no terminal, or the step is over.
+	to    io.Writer
+	drawn time.Time
+	width int
+}
+
+func newProgressBar(label string) *progressBar {
+	b := &progressBar{label: printable(label), drawn: time.Now()}
+	if term.IsTerminal(os.Stderr.Fd()) && os.Getenv("TERM") != "dumb" {
+		b.to = os.Stderr
+	}
+	return b
+}
+
+func (b *progressBar) show(done, total int64) {
+	const cells = 20
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.to == nil || total <= 0 || time.Since(b.drawn) < redrawInterval {
+		return
+	}
+	done = min(done, total)
+	line := fmt.Sprintf("%.30s [%-*s] %3d%% of %s", b.label, cells, strings.Repeat("=", int(cells*done/total)), 100*done/total, formatSize(total))
+	fmt.Fprint(b.to, "\r"+line)
+	b.drawn, b.width = time.Now(), len(line)
+}
+
+// clear removes the bar for good.
+func (b *progressBar) clear() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.to != nil && b.width > 0 {
+		fmt.Fprint(b.to, "\r"+strings.Repeat(" ", b.width)+"\r")
+	}
+	b.to = nil
+}

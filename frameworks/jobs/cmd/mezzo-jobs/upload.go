@@ -1,0 +1,155 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload/pack"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// uploader packs the uploads of some jobs, and fills in their digests.
+type uploader struct {
+	client *api.Client
+	// dir is what the sources are relative to.
+	dir string
+	// deliver is called for each archive, unless it's nil.
+	deliver func(context.Context, *job.Spec, *job.Upload, pack.Archive, *os.File) error
+
+	// limits is nil until the scheduler has been asked.
+	limits *job.UploadLimits
+	packed map[packing]pack.Archive
+}
+
+// packing has all that an archive depends on.
+type packing struct {
+	source string
+	all    bool
+}
+
+// sendUploads packs the uploads of some jobs, and sends those that the scheduler lacks.
+func (a *app) sendUploads(ctx context.Context, dir string, jobs []job.Spec) error {
+	u := &uploader{client: a.client, dir: dir}
+	u.deliver = u.send
+	return u.prepare(ctx, jobs)
+}
+
+// digestUploads only computes the digests of some jobs' uploads.
+func (a *app) digestUploads(ctx context.Context, dir string, jobs []job.Spec) error {
+	return (&uploader{client: a.client, dir: dir}).prepare(ctx, jobs)
+}
+
+func (u *uploader) prepare(ctx context.Context, jobs []job.Spec) error {
+	u.packed = map[packing]pack.Archive{}
+	for n := range jobs {
+		for _, up := range jobs[n].Task.AllUploads() {
+			if up.Digest != "" {
+				continue
+			}
+			if err := u.prepareOne(ctx, &jobs[n], up); err != nil {
+				return fmt.Errorf("job %s: upload %q: %w", jobs[n].Name, up.Source, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (u *uploader) prepareOne(ctx context.Context, spec *job.Spec, up *job.Upload) error {
+	key := packing{filepath.FromSlash(up.Source), up.All}
+	if !filepath.IsAbs(key.source) {
+		key.source = filepath.Join(u.dir, key.source)
+	}
+	if archive, found := u.packed[key]; found {
+		up.Digest, up.File = archive.Digest, archive.File
+		return nil
+	}
+	if u.deliver == nil {
+		return u.pack(ctx, io.Discard, key, up)
+	}
+	file, err := os.CreateTemp("", "mezzo-upload-")
+	if err != nil {
+		return err
+	}
+	if os.Remove(file.Name()) != nil { // so that nothing is left if the command is killed, but Windows doesn't allow it yet
+		defer os.Remove(file.Name())
+	}
+	defer file.Close()
+	if err := u.pack(ctx, file, key, up); err != nil {
+		return err
+	}
+	return u.deliver(ctx, spec, up, u.packed[key], file)
+}
+
+func (u *uploader) pack(ctx context.Context, w io.Writer, key packing, up *job.Upload) error {
+	maxSize, err := u.maxSize(ctx)
+	if err != nil {
+		return err
+	}
+	bar := newProgressBar("packing " + up.Source)
+	archive, err := pack.Write(ctx, w, pack.Options{Source: key.source, All: key.all, MaxSize: maxSize, Progress: bar.show})
+	if bar.clear(); errors.Is(err, pack.ErrTooLarge) {
+		return tooLarge(maxSize, archive.Largest, key.all)
+	} else if err != nil {
+		return err
+	}
+	for _, warning := range archive.Warnings {
+		fmt.Fprintln(os.Stderr, printable(fmt.Sprintf("warning: upload %q: %s", up.Source, warning)))
+	}
+	up.Digest, up.File, u.packed[key] = archive.Digest, archive.File, archive
+	return nil
+}
+
+// maxSize returns the scheduler's limit, so that a folder with a data set isn't packed to its end. It's 0 if the user may not see it.
+func (u *uploader) maxSize(ctx context.Context) (int64, error) {
+	if u.limits == nil {
+		limits, err := u.client.UploadLimits(ctx)
+		if status, ok := errors.AsType[*leader.StatusError](err); err != nil && (!ok || status.Status != http.StatusForbidden) {
+			return 0, err
+		}
+		u.limits = &limits
+	}
+	return u.limits.MaxSize, nil
+}
+
+func tooLarge(limit int64, largest []pack.Part, all bool) error {
+	var parts []string
+	for _, p := range largest {
+		parts = append(parts, fmt.Sprintf("%s (%s)", p.Name, formatSize(p.Size)))
+	}
+	files := ".gitignore or .mezzoignore"
+	if all {
+		files = ".mezzoignore"
+	}
+	return fmt.Errorf("it has more than the limit of %s when it's compressed. Its largest parts are %s. List what the job doesn't need in %s, "+
+		"put data into a volume, or ask an operator to raise the scheduler's max_upload_mib", upload.MiB(limit), strings.Join(parts, ", "), files)
+}
+
+func (u *uploader) send(ctx context.Context, spec *job.Spec, up *job.Upload, archive pack.Archive, file *os.File) error {
+	bar := newProgressBar("uploading " + up.Source)
+	offer := job.UploadOffer{Job: *spec, Size: archive.Size}
+	sent, err := u.client.Upload(ctx, archive.Digest, offer, file, func(done int64) { bar.show(done, archive.Size) })
+	if bar.clear(); sent {
+		files := fmt.Sprintf("%d files", archive.Files)
+		if archive.Files == 1 {
+			files = "1 file"
+		}
+		fmt.Fprintln(os.Stderr, printable(fmt.Sprintf("uploaded %q: %s, %s", up.Source, files, formatSize(archive.Size))))
+	}
+	return err
+}
+
+func formatSize(size int64) string {
+	if size < 1<<20 {
+		return fmt.Sprintf("%d KiB", (size+1023)>>10)
+	}
+	return upload.MiB(size)
+}

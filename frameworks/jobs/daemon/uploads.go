@@ -1,0 +1,50 @@
+package daemon
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
+)
+
+const (
+	defaultMaxUploadMiB   = 100
+	defaultTeamUploadsMiB = 2048
+)
+
+// uploadLimits returns the limits for one upload and for a team, in MiB.
+func (c *Config) uploadLimits() (one, team int64) {
+	one = cmp.Or(c.MaxUploadMiB, defaultMaxUploadMiB)
+	return one, cmp.Or(c.TeamUploadsMiB, max(defaultTeamUploadsMiB, one))
+}
+
+func (c *Config) checkUploads() error {
+	if one, team := c.uploadLimits(); min(one, team) < 1 || max(one, team) > 1<<30 {
+		return errors.New("max_upload_mib and team_uploads_mib must be positive numbers of MiB")
+	}
+	return nil
+}
+
+// openUploads returns the uploads in data_dir. One that can't be read concerns only its jobs, so the scheduler starts anyway.
+func (c *Config) openUploads(s *store.Store, trust *tls.Config, log *slog.Logger) *upload.Group {
+	one, team := c.uploadLimits()
+	folder := &upload.Folder{
+		Dir: filepath.Join(c.DataDir, "uploads"), Keys: s.Keys(), MaxSize: one << 20, Quota: team << 20,
+		Used: func(team string) map[string]bool {
+			state, _ := s.State(team)
+			return state.UsedUploads()
+		},
+	}
+	if err := folder.Recover(); err != nil {
+		log.Warn("cannot check all uploads", "error", err)
+	}
+	return &upload.Group{Folder: folder, Store: s, Log: log, Transport: &http.Transport{
+		TLSClientConfig: trust, DialContext: dial, TLSHandshakeTimeout: 3 * time.Second, IdleConnTimeout: 20 * time.Second,
+	}}
+}

@@ -1,0 +1,101 @@
+package scheduler
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"path"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// makeUploadKey stores the key for the tokens of the team's uploads, if there is none yet.
+func (t *Team) makeUploadKey(commit store.Commit) {
+	if t.Uploads != nil && t.State().UploadKey() == "" {
+		_ = commit(t.Name, job.Change{Notes: map[string]string{job.UploadKeyNote: rand.Text()}}) // if this fails, so does the session
+	}
+}
+
+// checkUploads makes sure that a majority of the schedulers has the uploads of some jobs. Those of stored versions have passed this before.
+func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
+	var checked map[string]bool
+	for n := range jobs {
+		for _, u := range jobs[n].Task.AllUploads() {
+			if checked == nil {
+				checked = t.State().UsedUploads()
+			}
+			if checked[u.Digest] {
+				continue
+			}
+			err := uploaduri.ErrMissing
+			if u.Digest != "" && t.Uploads != nil {
+				admit.From(ctx).Pause() // other changes must not wait behind the copying
+				err = t.Uploads.Spread(ctx, t.Name, u.Digest)
+			}
+			if errors.Is(err, uploaduri.ErrMissing) {
+				return fmt.Errorf("%w %.130q: the scheduler doesn't have upload %.200q; leave out its digest, and send it with `mezzo job run FILE`",
+					job.ErrInvalid, jobs[n].Name, u.Source)
+			} else if err != nil {
+				return err
+			}
+			checked[u.Digest] = true
+		}
+	}
+	return nil
+}
+
+// withUploads makes the agent fetch the uploads of a launch, before the task's other URIs.
+func (t *Team) withUploads(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+	var uris []*mesos.CommandInfo_URI
+	for _, u := range l.Version.Spec.Task.Uploads {
+		if t.Uploads != nil {
+			uri := t.Uploads.URI(t.Name, u.Digest, t.ownURLs(l.Instance.Address))
+			uris = append(uris, &mesos.CommandInfo_URI{Value: &uri, OutputFile: optional(u.Folder()), Extract: new(true), Cache: new(true)})
+		}
+	}
+	info.Command.Uris = append(uris, info.GetCommand().GetUris()...)
+	return info
+}
+
+// ownURLs returns where an agent may reach this scheduler's API. One that listens on all addresses and advertises none has to guess.
+func (t *Team) ownURLs(agent string) (all []string) {
+	api, err := url.Parse(t.Store.API())
+	if err != nil || api.Hostname() != "" && !net.ParseIP(api.Hostname()).IsUnspecified() {
+		return []string{t.Store.API()}
+	}
+	at := func(host string) string { return api.Scheme + "://" + net.JoinHostPort(host, api.Port()) }
+	if name, err := os.Hostname(); err == nil {
+		all = append(all, at(name))
+	}
+	if t.Names.Servers == nil || agent == "" {
+		return all
+	}
+	if servers := t.Names.Servers(agent); len(servers) > 0 {
+		all = append(all, at(servers[0].Addr().String()))
+	}
+	return all
+}
+
+// uploadVolumes mounts the uploads that have a path, from where the agent has unpacked them.
+func (t task) uploadVolumes() (all []*mesos.Volume) {
+	for _, u := range t.Uploads {
+		if u.Path == "" {
+			continue
+		}
+		v := volume(job.Volume{Path: u.Path, ReadOnly: u.ReadOnly})
+		v.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
+			Type: mesos.Volume_Source_SandboxPath_SELF.Enum(), Path: new(path.Join(u.Folder(), u.File)),
+		}}
+		all = append(all, v)
+	}
+	return all
+}

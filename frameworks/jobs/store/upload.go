@@ -1,0 +1,53 @@
+package store
+
+import (
+	"bytes"
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file has what uploads need, which are stored outside the log.
+
+// Majority returns how many schedulers are a majority of those that vote.
+func (s *Store) Majority() int {
+	voters := 0
+	for _, m := range s.servers() {
+		if m.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	return voters/2 + 1
+}
+
+// API returns the URL of this scheduler's API.
+func (s *Store) API() string { return s.options.API }
+
+// Encrypt copies r to w, encrypted if there is a key. It returns the size of the content.
+func (k Keys) Encrypt(w io.Writer, r io.Reader) (int64, error) {
+	if len(k) == 0 {
+		return io.Copy(w, r)
+	}
+	message, err := k.encrypter(w)
+	if err != nil {
+		return 0, err
+	}
+	size, err := io.Copy(message, r)
+	if err != nil {
+		return size, err
+	}
+	return size, message.flush()
+}
+
+// Decrypt returns the content of size bytes that Encrypt has written, and the content's size.
+func (k Keys) Decrypt(r io.Reader, size int64) (io.Reader, int64, error) { return k.decrypter(r, size) }
+
+// IsOutdated reports whether something that Encrypt has written should be written again, because there is another first key now.
+func (k Keys) IsOutdated(r io.Reader) bool {
+	start := make([]byte, len(magic)+idSize)
+	_, _ = io.ReadFull(r, start) // what is shorter isn't encrypted
+	return len(k) > 0 && !bytes.Equal(start, []byte(magic+k[0].id))
+}
+
+// Keys returns those that the store is encrypted with.
+func (s *Store) Keys() Keys { return s.options.Keys }

@@ -1,0 +1,293 @@
+// Package upload keeps the folders that users send with their jobs. Each is an archive that is named by its digest, in a folder of its team.
+// Uploads are too large for the Raft log, so the leader has a majority of the schedulers copy one before it accepts a job that uses it.
+// Nothing repairs lost copies. A scheduler that lacks an upload gets it from the others when somebody asks for it.
+//
+// Of the scheduler, the package imports only job and store.
+package upload
+
+import (
+	"bufio"
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+)
+
+const (
+	// grace is how long an upload that no job uses is kept after it was last sent or offered. It's shortGrace if the team needs the room.
+	grace      = time.Hour
+	shortGrace = time.Minute
+	// minCharge is the least that an upload counts toward the quota, which so limits the number of files, too.
+	minCharge = 64 << 10
+	// partial begins the names of files that aren't complete yet.
+	partial   = "partial-"
+	gzipMagic = "\x1f\x8b"
+)
+
+// Folder has one scheduler's copies. Set its fields, and call Recover. It's then safe for concurrent use.
+type Folder struct {
+	Dir  string
+	Keys store.Keys
+	// MaxSize limits one upload, and Quota those of a team together.
+	MaxSize, Quota int64
+	// Used returns the digests that a team's stored jobs have.
+	Used func(team string) map[string]bool
+
+	accounts sync.Map // *account, by the team's name
+}
+
+// account is locked while a team's files are counted, deleted, or saved from that.
+type account struct {
+	sync.Mutex
+
+	// arriving is the room that unfinished uploads have reserved.
+	arriving int64
+}
+
+func (f *Folder) lock(team string) *account {
+	found, _ := f.accounts.LoadOrStore(team, &account{})
+	a := found.(*account) //nolint:forcetypeassert // the map has nothing else
+	a.Lock()
+	return a
+}
+
+func (f *Folder) dir(team string) string { return filepath.Join(f.Dir, url.PathEscape(team)) }
+
+// path needs a valid digest. Windows allows no colon in a file's name.
+func (f *Folder) path(team, digest string) string {
+	return filepath.Join(f.dir(team), strings.Replace(digest, ":", "-", 1))
+}
+
+func digestOf(file string) string { return strings.Replace(file, "-", ":", 1) }
+
+// teams returns those that have ever had an upload.
+func (f *Folder) teams() (names []string) {
+	entries, _ := os.ReadDir(f.Dir) // it's made with the first upload
+	for _, e := range entries {
+		if name, err := url.PathUnescape(e.Name()); err == nil && e.IsDir() {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Recover deletes what a crash has left, and encrypts the uploads with the current key. It goes on after an error.
+func (f *Folder) Recover() (errs error) {
+	for _, team := range f.teams() {
+		entries, err := os.ReadDir(f.dir(team))
+		errs = errors.Join(errs, err)
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), partial) {
+				errs = errors.Join(errs, os.Remove(filepath.Join(f.dir(team), e.Name())))
+			} else if err := f.reencrypt(team, digestOf(e.Name())); err != nil {
+				errs = errors.Join(errs, fmt.Errorf("encrypt upload %s of team %s: %w", e.Name(), team, err))
+			}
+		}
+	}
+	return errs
+}
+
+func (f *Folder) reencrypt(team, digest string) error {
+	file, err := os.Open(f.path(team, digest))
+	if err != nil {
+		return err
+	}
+	outdated := f.Keys.IsOutdated(file)
+	if err := file.Close(); err != nil || !outdated {
+		return err
+	}
+	content, size, err := f.Open(team, digest)
+	if err != nil {
+		return err
+	}
+	temp, err := f.writeTemp(team, digest, size, content)
+	_ = content.Close() // only read from, but Windows can't replace an open file
+	if err != nil {
+		return err
+	}
+	return f.install(temp, team, digest)
+}
+
+// Open returns an upload and its size. The error is fs.ErrNotExist if this scheduler doesn't have it.
+func (f *Folder) Open(team, digest string) (io.ReadCloser, int64, error) {
+	file, err := os.Open(f.path(team, digest))
+	if err != nil {
+		return nil, 0, err
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return nil, 0, errors.Join(err, file.Close())
+	}
+	content, size, err := f.Keys.Decrypt(file, info.Size())
+	if err != nil {
+		return nil, 0, errors.Join(err, file.Close())
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{content, file}, size, nil
+}
+
+// Keep reports whether this scheduler has an upload. If so, its grace period starts again.
+func (f *Folder) Keep(team, digest string) bool {
+	defer f.lock(team).Unlock()
+	return os.Chtimes(f.path(team, digest), time.Time{}, time.Now()) == nil
+}
+
+// Put stores an upload if it has the digest and the size, and syncs it. After an error, nothing is left.
+func (f *Folder) Put(team, digest string, size int64, content io.Reader) error {
+	release, err := f.reserve(team, digest, size)
+	if err != nil {
+		return err
+	}
+	defer release()
+	temp, err := f.writeTemp(team, digest, size, content)
+	if err != nil {
+		return err
+	}
+	return f.install(temp, team, digest)
+}
+
+func (f *Folder) writeTemp(team, digest string, size int64, content io.Reader) (name string, err error) {
+	if err := os.MkdirAll(f.dir(team), 0o700); err != nil {
+		return "", err
+	}
+	file, err := os.CreateTemp(f.dir(team), partial)
+	if err != nil {
+		return "", err
+	}
+	if err = f.write(file, digest, size, content); err == nil {
+		err = file.Sync()
+	}
+	if err = cmp.Or(err, file.Close()); err != nil {
+		return "", errors.Join(err, os.Remove(file.Name()))
+	}
+	return file.Name(), nil
+}
+
+func (f *Folder) write(w io.Writer, digest string, size int64, content io.Reader) error {
+	hash := sha256.New()
+	r := bufio.NewReader(io.TeeReader(io.LimitReader(content, size+1), hash))
+	if start, err := r.Peek(len(gzipMagic)); err == nil && string(start) != gzipMagic {
+		return fmt.Errorf("%w: an upload must be a tar archive, compressed with gzip", job.ErrInvalid)
+	}
+	got, err := f.Keys.Encrypt(w, r)
+	switch {
+	case err != nil:
+		return fmt.Errorf("store the upload after %d of %d bytes: %w", got, size, err)
+	case got != size:
+		return fmt.Errorf("%w: the upload doesn't have the %d bytes that were announced; send it again", job.ErrInvalid, size)
+	case fmt.Sprintf("sha256:%x", hash.Sum(nil)) != digest:
+		return fmt.Errorf("%w: the upload doesn't match its digest; send it again", job.ErrInvalid)
+	}
+	return nil
+}
+
+func (f *Folder) install(temp, team, digest string) error {
+	if err := os.Rename(temp, f.path(team, digest)); err != nil {
+		return errors.Join(err, os.Remove(temp))
+	}
+	return errors.Join(durable.SyncDir(f.dir(team)), durable.SyncDir(f.Dir), durable.SyncDir(filepath.Dir(f.Dir))) // the folders may be new
+}
+
+// Check returns an error if a team can't add an upload of some size.
+func (f *Folder) Check(team, digest string, size int64) error {
+	if size > f.MaxSize {
+		return rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the upload has %s, and the limit is %s; leave files out with "+
+			".gitignore, or ask an operator to raise the scheduler's max_upload_mib", MiB(size), MiB(f.MaxSize)))
+	}
+	release, err := f.reserve(team, digest, size)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+// reserve takes room for an upload. One that a stored job uses always gets it: the team has paid for it on other schedulers.
+func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
+	a, charge, used := f.lock(team), max(size, minCharge), f.Used(team)
+	defer a.Unlock()
+	taken := f.deleteUnused(team, used, time.Time{})
+	if taken+a.arriving+charge > f.Quota {
+		taken = f.deleteUnused(team, used, time.Now().Add(-shortGrace))
+	}
+	if taken+a.arriving+charge > f.Quota && (!used[digest] || a.arriving > f.Quota) {
+		return nil, rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the uploads of team %s take %s of %s, so %s more don't fit; "+
+			"remove old jobs with `mezzo job stop --purge` and wait a minute, or ask an operator to raise the scheduler's team_uploads_mib",
+			team, MiB(taken+a.arriving), MiB(f.Quota), MiB(size)))
+	}
+	a.arriving += charge
+	return func() {
+		defer f.lock(team).Unlock()
+		a.arriving -= charge
+	}, nil
+}
+
+// Limits returns the room for a team's uploads.
+func (f *Folder) Limits(team string) job.UploadLimits {
+	defer f.lock(team).Unlock()
+	return job.UploadLimits{MaxSize: f.MaxSize, Quota: f.Quota, Used: f.deleteUnused(team, nil, time.Time{})}
+}
+
+// Sweep deletes the uploads that no stored version uses, once their grace period is over.
+func (f *Folder) Sweep(now time.Time) {
+	for _, team := range f.teams() {
+		a := f.lock(team)
+		f.deleteUnused(team, f.Used(team), now.Add(-grace))
+		a.Unlock()
+	}
+}
+
+// deleteUnused deletes a team's unused uploads that were last offered before some time. It returns how much room the others take.
+func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Time) (taken int64) {
+	entries, _ := os.ReadDir(f.dir(team)) // it's made with the first upload
+	for _, e := range entries {
+		info, err := e.Info()
+		if err != nil || strings.HasPrefix(e.Name(), partial) {
+			continue
+		}
+		if used[digestOf(e.Name())] || !info.ModTime().Before(before) || os.Remove(filepath.Join(f.dir(team), e.Name())) != nil {
+			taken += max(info.Size(), minCharge)
+		}
+	}
+	return taken
+}
+
+// verify deletes this scheduler's copy of an upload if it's damaged.
+func (f *Folder) verify(team, digest string) error {
+	content, _, err := f.Open(team, digest)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	hash := sha256.New()
+	if err == nil {
+		_, err = io.Copy(hash, content)
+		_ = content.Close() // only read from
+	}
+	if _, system := errors.AsType[*fs.PathError](err); system { // such as too many open files, which says nothing about the content
+		return err
+	}
+	if fmt.Sprintf("sha256:%x", hash.Sum(nil)) == digest {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("upload %s of team %s is damaged; deleting this scheduler's copy", digest, team), os.Remove(f.path(team, digest)))
+}
+
+// MiB formats a size.
+func MiB(size int64) string {
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(size)/(1<<20)), ".0") + " MiB"
+}

@@ -1,0 +1,225 @@
+package upload
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
+	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// The holders of tokens. An agent's token only reads its upload. A scheduler's also makes another scheduler copy it.
+const (
+	agent     = "agent"
+	scheduler = "scheduler"
+)
+
+const (
+	// copyTime is how long it may take to copy an upload from one scheduler to another.
+	copyTime = 10 * time.Minute
+	// surveyInterval is how often a scheduler asks the others for the URLs of their APIs, and sweepInterval how often it deletes uploads.
+	surveyInterval = 3 * time.Second
+	sweepInterval  = time.Minute
+)
+
+// Group has the uploads of all schedulers, as one of them sees it. Set its fields before the first call. It's then safe for concurrent use.
+type Group struct {
+	*Folder
+
+	Store *store.Store
+	// Transport connects to the other schedulers. It must not limit the time until an answer.
+	Transport http.RoundTripper
+	Log       *slog.Logger
+
+	// peers has the URLs of the other schedulers that vote, by their Raft addresses. One that is down keeps its last URL.
+	peers   atomic.Pointer[map[string]string]
+	copying singleflight.Group
+	// verified has the paths of the copies that have been read and found whole since the last sweep.
+	verified sync.Map
+}
+
+// Run follows the other schedulers' addresses, and deletes unused uploads, until ctx ends.
+func (g *Group) Run(ctx context.Context) error {
+	var swept time.Time
+	for {
+		g.survey(ctx)
+		// A scheduler that is cut off doesn't know which uploads are used.
+		if leader, _ := g.Store.Leader(); leader != "" && g.Store.CaughtUp() && time.Since(swept) >= sweepInterval {
+			swept = time.Now()
+			g.Sweep(swept)
+			g.verified.Clear()
+		}
+		if err := backoff.Sleep(ctx, surveyInterval); err != nil {
+			return err
+		}
+	}
+}
+
+func (g *Group) survey(ctx context.Context) {
+	known, peers := g.knownPeers(), map[string]string{}
+	for _, m := range g.Store.Members(ctx) {
+		switch {
+		case m.Role == group.Unavailable && known[m.Address] != "":
+			peers[m.Address] = known[m.Address]
+		case (m.Role == group.Leader || m.Role == group.Follower) && m.API != "" && m.API != g.Store.API():
+			peers[m.Address] = m.API
+		}
+	}
+	g.peers.Store(&peers)
+}
+
+func (g *Group) knownPeers() map[string]string {
+	if peers := g.peers.Load(); peers != nil {
+		return *peers
+	}
+	return nil
+}
+
+func (g *Group) others() []string { return slices.Compact(slices.Sorted(maps.Values(g.knownPeers()))) }
+
+// link returns a link without schedulers. Its token is empty until the team has a key.
+func (g *Group) link(holder, team, digest string) uploaduri.Link {
+	l := uploaduri.Link{Team: team, Digest: digest, Holder: holder}
+	if state, _ := g.Store.State(team); state.UploadKey() != "" {
+		mac := hmac.New(sha256.New, []byte(state.UploadKey()))
+		mac.Write([]byte(holder + " " + digest))
+		l.Token = hex.EncodeToString(mac.Sum(nil))
+	}
+	return l
+}
+
+// URI returns what an agent fetches. own has the URLs at which the agent reaches this scheduler. Agents cache a download by its URI,
+// so that stays the same for as long as the schedulers do, whichever of them leads.
+func (g *Group) URI(team, digest string, own []string) string {
+	l := g.link(agent, team, digest)
+	l.Schedulers = slices.Sorted(slices.Values(slices.Concat(own, g.others())))
+	return l.String()
+}
+
+// Spread returns once a majority of the schedulers has an upload. The rest may still be copying it.
+func (g *Group) Spread(ctx context.Context, team, digest string) error {
+	if err := g.obtain(ctx, team, digest); err != nil {
+		return err
+	}
+	if len(g.others())+1 < 2*g.Store.Majority()-1 { // one may have joined a moment ago
+		g.survey(ctx)
+	}
+	others, needed := g.others(), g.Store.Majority()
+	results := make(chan error, len(others))
+	for _, peer := range others {
+		go func() { results <- g.askToCopy(context.WithoutCancel(ctx), peer, team, digest) }()
+	}
+	var failures []string
+	for copies := 1; copies < needed; {
+		if copies-1+len(failures) == len(others) {
+			return fmt.Errorf("%w: %d schedulers must have the upload, but only %d could store it (%s); see `mezzo job scheduler members`",
+				job.ErrUnavailable, needed, copies, strings.Join(failures, "; "))
+		}
+		select {
+		case err := <-results:
+			if err != nil {
+				failures = append(failures, err.Error())
+			} else {
+				copies++
+			}
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+func (g *Group) askToCopy(ctx context.Context, peer, team, digest string) error {
+	ctx, cancel := context.WithTimeout(ctx, copyTime)
+	defer cancel()
+	r, err := g.link(scheduler, team, digest).Request(ctx, http.MethodPost, peer)
+	if err != nil {
+		return err
+	}
+	answer, err := g.Transport.RoundTrip(r)
+	if err == nil {
+		err = uploaduri.Refusal(answer)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", peer, err)
+	}
+	return answer.Body.Close()
+}
+
+// Has reports whether this scheduler has a whole copy of an upload. If so, its grace period starts again.
+func (g *Group) Has(team, digest string) bool {
+	path := g.path(team, digest)
+	if _, known := g.verified.Load(path); !known {
+		_, err, _ := g.copying.Do("verify "+path, func() (any, error) { return nil, g.verify(team, digest) })
+		if err != nil {
+			g.Log.Warn("cannot use an upload", "error", err)
+			return false
+		}
+	}
+	if !g.Keep(team, digest) {
+		return false
+	}
+	g.verified.Store(path, true)
+	return true
+}
+
+// obtain copies an upload from another scheduler, unless this one has it. The copying goes on if ctx ends, so a retry can join it.
+// The error is uploaduri.ErrMissing if all have answered that they don't have it.
+func (g *Group) obtain(ctx context.Context, team, digest string) error {
+	if g.Has(team, digest) {
+		return nil
+	}
+	result := g.copying.DoChan(g.path(team, digest), func() (any, error) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), copyTime)
+		defer cancel()
+		return nil, g.copyFromOthers(ctx, team, digest)
+	})
+	select {
+	case r := <-result:
+		return r.Err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (g *Group) copyFromOthers(ctx context.Context, team, digest string) error {
+	sources := g.others()
+	if leader, self := g.Store.Leader(); leader != "" && !self { // it has the new ones
+		sources = slices.Insert(slices.DeleteFunc(sources, func(peer string) bool { return peer == leader }), 0, leader)
+	}
+	var failures []string
+	for _, peer := range sources {
+		content, size, err := g.link(scheduler, team, digest).Open(ctx, g.Transport, peer)
+		if err == nil {
+			err = g.Put(team, digest, size, content)
+			_ = content.Close() // only read from
+		}
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, uploaduri.ErrMissing) {
+			failures = append(failures, fmt.Sprintf("%s: %v", peer, err))
+		}
+	}
+	if len(failures) == 0 {
+		return uploaduri.ErrMissing
+	}
+	return fmt.Errorf("%w: copy the upload from another scheduler: %s", job.ErrUnavailable, strings.Join(failures, "; "))
+}

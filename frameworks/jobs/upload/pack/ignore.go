@@ -1,0 +1,84 @@
+package pack
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/git-pkgs/gitignore"
+)
+
+// ownIgnoreFile is like .gitignore, for files that belong in the repository but not in an upload, or the other way around.
+const ownIgnoreFile = ".mezzoignore"
+
+// ignorer says which files stay out of an archive.
+type ignorer struct {
+	all      bool
+	patterns *gitignore.Matcher
+	// prefix is the source's path in its repository, if the files above it apply.
+	prefix string
+}
+
+// newIgnorer reads the files between the top of a repository and a folder in it, as Git does. If they ignore the folder itself, as with
+// the output of a build, the user wants it anyway. Then they don't apply.
+func newIgnorer(root string, all bool) (*ignorer, error) {
+	alone := &ignorer{all: all, patterns: gitignore.New("")}
+	top := repositoryOf(root)
+	if top == "" || top == root {
+		return alone, nil
+	}
+	below, err := filepath.Rel(top, root)
+	if err != nil {
+		return nil, err
+	}
+	i, folder := &ignorer{all: all, patterns: gitignore.New("")}, ""
+	for name := range strings.SplitSeq(filepath.ToSlash(below), "/") {
+		if err := i.enter(filepath.Join(top, filepath.FromSlash(folder)), folder); err != nil {
+			return nil, err
+		}
+		folder = path.Join(folder, name)
+	}
+	if i.patterns.MatchPath(folder, true) {
+		return alone, nil
+	}
+	i.prefix = folder
+	return i, nil
+}
+
+// repositoryOf returns the top of the Git repository that a folder is in, or "".
+func repositoryOf(folder string) string {
+	for ; ; folder = filepath.Dir(folder) {
+		if _, err := os.Lstat(filepath.Join(folder, ".git")); err == nil {
+			return folder
+		}
+		if folder == filepath.Dir(folder) {
+			return ""
+		}
+	}
+}
+
+// enter reads the patterns in a folder. local is its path on this machine, and name that in the archive.
+func (i *ignorer) enter(local, name string) error {
+	files := []string{".gitignore", ownIgnoreFile}
+	if i.all {
+		files = files[1:]
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(local, file))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // going on could send secrets
+			return fmt.Errorf("find out which files to leave out: %w", err)
+		}
+		text = bytes.ReplaceAll(bytes.TrimPrefix(text, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
+		i.patterns.AddPatterns(text, path.Join(i.prefix, name))
+	}
+	return nil
+}
+
+func (i *ignorer) has(name string, isFolder bool) bool {
+	return !i.all && path.Base(name) == ".git" || i.patterns.MatchPath(path.Join(i.prefix, name), isFolder)
+}

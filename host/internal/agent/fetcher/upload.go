@@ -1,0 +1,49 @@
+package fetcher
+
+import (
+	"archive/tar"
+	"cmp"
+	"compress/gzip"
+	"errors"
+	"io"
+	"strings"
+	"time"
+)
+
+// uploadScheme is that of package uploaduri, which only mezzo-fetch imports.
+const uploadScheme = "mezzo-upload"
+
+// IsUpload reports whether a URI is a job's upload. Its OutputFile is the folder that it's unpacked into.
+func IsUpload(uri string) bool { return strings.HasPrefix(uri, uploadScheme+":") }
+
+// unpackUpload unpacks an upload into a folder of the sandbox, without storing the archive.
+func unpackUpload(box *sandbox, folder string, source io.Reader) error {
+	folder = cmp.Or(folder, ".")
+	if err := box.folder(folder); err != nil {
+		return err
+	}
+	root, err := box.root.OpenRoot(folder)
+	if err != nil {
+		return err
+	}
+	defer root.Close() //nolint:errcheck // nothing is written through it
+	content, err := gzip.NewReader(source)
+	if err != nil {
+		return err
+	}
+	u, whole := &unpacker{box: &sandbox{root: root, room: box.room}}, newRoom(box.room.config)
+	defer func() { box.room = u.box.room }()
+	for r := tar.NewReader(whole.bound(content)); ; {
+		header, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			_, err = io.Copy(io.Discard, source) // the digest is checked at the end
+			return errors.Join(err, u.finish())
+		} else if err != nil {
+			return err
+		}
+		header.ModTime = time.Time{} // uploads have no times, and many programs can't deal with files from 1970
+		if err := u.tarEntry(r, header); err != nil {
+			return err
+		}
+	}
+}
