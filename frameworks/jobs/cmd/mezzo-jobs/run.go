@@ -84,6 +84,9 @@ func (a *app) newRun() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := a.sendUploads(ctx, l.Dir, s.Jobs); err != nil {
+				return err
+			}
 			if err := a.submit(ctx, s); err != nil {
 				return err
 			}
@@ -101,8 +104,11 @@ func (a *app) newPlan() *cobra.Command {
 	d := a.newDeployment()
 	c := command("plan FILE...", "Show what run would change, and what wouldn't fit or be allowed", "mezzo job plan web.hcl --set count=500\nmezzo job plan compose.yaml",
 		func(ctx context.Context, args []string) error {
-			_, s, err := a.prepare(ctx, d, args)
+			l, s, err := a.prepare(ctx, d, args)
 			if err != nil {
+				return err
+			}
+			if err := a.digestUploads(ctx, l.Dir, s.Jobs); err != nil {
 				return err
 			}
 			return a.plan(ctx, s)
