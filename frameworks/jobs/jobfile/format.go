@@ -30,12 +30,12 @@ func Format(jobs []job.Spec) ([]byte, error) {
 // FormatJob returns the block of a valid job, without the settings that have their defaults. Some jobs from the APIs have settings that
 // no file can give. differences has a line for each of those, and a comment above the block repeats them.
 func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
-	s.DispatchOf, s.ReserveIn = "", "" // the scheduler has added them
+	undoScheduler(&s)
 	if err := s.Normalize(); err != nil {
 		return nil, nil, err
 	}
 	file := hclwrite.NewEmptyFile()
-	appendBlock(file.Body(), "job", reflect.ValueOf(withHostNetwork(withoutDefaults(&s))).Elem())
+	appendBlock(file.Body(), "job", reflect.ValueOf(withoutDefaults(&s)).Elem())
 	differences = differencesFrom(&s, file.Bytes())
 	var comment []byte
 	if len(differences) > 0 {
@@ -47,12 +47,12 @@ func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
 	return append(comment, file.Bytes()...), differences, nil
 }
 
-// withHostNetwork gives back the network "host", which Normalize has turned into a field that files don't have.
-func withHostNetwork(s *job.Spec) *job.Spec {
+// undoScheduler takes back what the scheduler has added to a stored job.
+func undoScheduler(s *job.Spec) {
 	if s.HostNetwork {
 		s.Task.Networks = []string{"host"}
 	}
-	return s
+	s.DispatchOf, s.ReserveIn, s.HostNetwork, s.Task.ClusterNetwork = "", "", false, false
 }
 
 // differencesFrom reads a job's block, and says where the result isn't that job.
