@@ -278,6 +278,7 @@ func TestRefusals(t *testing.T) {
 		web("working_dir: app"):              "working_dir must be an absolute path",
 		web("") + "  WEB: {image: a}":        "rename one of them",
 
+		web("volumes:\n- ./d:/a\n- ./d:/b"):                      `:6: service "web": the volume shop_d-`,
 		web("volumes: [/var/run/docker.sock:/s]"):                "without Docker",
 		web("secrets: [a]") + "secrets:\n  a: {file: gone}":      `:6: secret "a": open `,
 		web("secrets: [a]") + "secrets: {a: {environment: NOT}}": "the variable NOT isn't set",

@@ -37,6 +37,19 @@ func (s *service) volumes() {
 	for _, from := range take(&c.VolumesFrom) {
 		s.volumesFrom(from)
 	}
+	s.refuseRepeatedVolumes()
+}
+
+// refuseRepeatedVolumes says now what the agent would say at the launch.
+func (s *service) refuseRepeatedVolumes() {
+	paths := map[string]string{}
+	for _, v := range s.task.Volumes {
+		if first, found := paths[v.Name]; found && v.Name != "" {
+			s.refuse(s.key("volumes", v.Path), "the volume %s can't be mounted at both %s and %s; mount it once, or use a volume for each path",
+				v.Name, first, v.Path)
+		}
+		paths[v.Name] = v.Path
+	}
 }
 
 func (s *service) tmpfs(v *types.ServiceVolumeConfig) {
