@@ -42,7 +42,7 @@ type Config struct {
 	AuditSizeMiB int64 `hcl:"audit_size_mib,optional"`
 	// MaxUploadMiB is how many MiB one upload may have when it's compressed. By default, it's 100. See docs/uploads.md.
 	MaxUploadMiB int64 `hcl:"max_upload_mib,optional"`
-	// TeamUploadsMiB is how many MiB the uploads of each team may take in data_dir. By default, it's 2048, or max_upload_mib if that is more.
+	// TeamUploadsMiB is how many MiB the uploads of each team may take in data_dir. By default, it's 40 times max_upload_mib.
 	TeamUploadsMiB int64 `hcl:"team_uploads_mib,optional"`
 	// Masters are the addresses of the masters' HTTP APIs, or one zk:// URL.
 	Masters []string `hcl:"masters,optional"`

@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	defaultMaxUploadMiB   = 100
-	defaultTeamUploadsMiB = 2048
+	defaultMaxUploadMiB = 100
+	// defaultUploadsPerTeam is more than a job has versions, so that no single job runs out of room.
+	defaultUploadsPerTeam = 40
 )
 
 // uploadLimits returns the limits for one upload and for a team, in MiB.
 func (c *Config) uploadLimits() (one, team int64) {
 	one = cmp.Or(c.MaxUploadMiB, defaultMaxUploadMiB)
-	return one, cmp.Or(c.TeamUploadsMiB, max(defaultTeamUploadsMiB, one))
+	return one, cmp.Or(c.TeamUploadsMiB, defaultUploadsPerTeam*one)
 }
 
 func (c *Config) checkUploads() error {
