@@ -77,6 +77,18 @@ func TestComposeProjectIsAGroup(t *testing.T) {
 	})
 }
 
+// The shipped policies allow a team no memory limit above its request, which a service without mem_limit would have.
+func TestComposeProjectFitsThePolicies(t *testing.T) {
+	t.Parallel()
+	s := startGovernedSite(t)
+	file := cluster.Write(t, t.TempDir(), "compose.yaml", "name: app\nservices:\n  web: {image: 127.0.0.1:1/web}\n")
+	says(t, s.as("alice", "job", "convert", file), 0, "limits")
+	planned := s.as("alice", "job", "plan", file)
+	if !strings.Contains(planned.Stderr, "all of it reserved") || !strings.Contains(planned.Stdout, "new job") || strings.Contains(planned.Stdout, "denied") {
+		t.Errorf("got %s", planned)
+	}
+}
+
 func TestConvertTakesTheOptionsOfCompose(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -2,7 +2,6 @@ package discovery
 
 import (
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -63,16 +62,13 @@ func (a asker) isRemote(e Endpoint) bool {
 const marathonDomain = ".marathon.mesos"
 
 // findInGroup returns the jobs that a relative name means in the asker's own group, or else in the nearest group around that: for shop/web,
-// db is shop/db, and the jobs in shop with the alias db. That holds only on the network cluster.
+// db is shop/db, or else the jobs in shop with the alias db. That holds only on the network cluster.
 func (a asker) findInGroup(state *job.State, dnsName string) []*job.Job {
 	if !a.relative || a.view != Inside {
 		return nil
 	}
 	for group := path.Dir(a.job); group != "."; group = path.Dir(group) {
-		jobs := state.JobsWithAlias(group, dnsName)
-		if j := state.JobInDNS(dnsName + "." + job.DNSName(group)); j != nil && !slices.Contains(jobs, j) {
-			jobs = append(jobs, j)
-		}
+		jobs := namedOrAliased(state.JobInDNS(dnsName+"."+job.DNSName(group)), state.JobsWithAlias(group, dnsName))
 		if len(jobs) > 0 {
 			return jobs
 		}
@@ -88,15 +84,22 @@ func (a asker) find(state *job.State, dnsName string) *job.Job {
 	return state.JobInDNS(dnsName)
 }
 
-// findAll returns the job of find, and the jobs without a group that have the name as an alias.
-func (a asker) findAll(state *job.State, dnsName string) (jobs []*job.Job) {
+// findAll is like find, but also knows the aliases of jobs without a group.
+func (a asker) findAll(state *job.State, dnsName string) []*job.Job {
+	var aliased []*job.Job
 	if a.relative && a.view == Inside {
-		jobs = state.JobsWithAlias(".", dnsName)
+		aliased = state.JobsWithAlias(".", dnsName)
 	}
-	if j := a.find(state, dnsName); j != nil && !slices.Contains(jobs, j) {
-		jobs = append(jobs, j)
+	return namedOrAliased(a.find(state, dnsName), aliased)
+}
+
+// namedOrAliased prefers the job with a name, which can be nil, unless it's stopped. Whoever may deploy only some of a team's jobs
+// mustn't get the requests for another.
+func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
+	if named == nil || named.Stopped && len(aliased) > 0 {
+		return aliased
 	}
-	return jobs
+	return []*job.Job{named}
 }
 
 // findApp returns the job that Mesos-DNS gives a name, or nil. The app /shop/db is db.shop or db-shop.

@@ -61,6 +61,11 @@ func TestAliases(t *testing.T) {
 		want("shop/web", "sql", "10.64.0.2")
 		change(job.Change{Removed: []string{"shop/cache"}})
 		want("shop/web", "store", "10.64.0.6")
+
+		change(member("shop/new", "10.64.0.7", "my-db"))
+		want("shop/web", "my-db", "10.64.0.2")
+		change(job.Change{Jobs: []*job.Job{{Name: "shop/my-db", Stopped: true}}})
+		want("shop/web", "my-db", "10.64.0.7")
 	})
 }
 
