@@ -105,11 +105,21 @@ func (c *container) message() *mesos.ContainerID {
 	return id
 }
 
+// maxDescription is the most bytes that a container's record has for policies. Kept sandboxes don't count toward their principal's memory.
+const maxDescription = 2 << 10
+
 func (c *container) record() record.Container {
 	e := c.executor
-	return record.Container{
+	r := record.Container{
 		Framework: e.framework.id, Principal: e.framework.principal, Executor: e.id, ID: c.id, Directory: c.directory, Ended: c.end.at,
 	}
+	if c.nested() {
+		r.Task = c.task.id
+	} else if len(e.name)+len(c.user())+proto.Size(e.labels)+len(e.framework.info) <= maxDescription {
+		r.Name, r.User, r.FrameworkInfo = e.name, c.user(), e.framework.info
+		r.Labels, _ = proto.Marshal(e.labels) // can't fail: they were decoded
+	}
+	return r
 }
 
 func (c *container) cleanupTimer() TimerID { return TimerID{Kind: TimerCleanup, Key: c.id} }

@@ -25,6 +25,7 @@ type view struct {
 	history    int         // the memory that completed tasks and frameworks take
 	refused    [][2]string // the last completed tasks without a container, by framework and id; readers don't see them
 	operations *iradix.Tree[*record.Operation]
+	kept       *iradix.Tree[*record.Container]
 
 	recording bool
 	changes   []Change // for the next call of Changes
@@ -50,6 +51,7 @@ func (v *view) init(cfg Config, started time.Time) {
 	v.maxAge = cfg.GCDelay
 	v.frameworks = iradix.New[*Framework]()
 	v.operations = iradix.New[*record.Operation]()
+	v.kept = iradix.New[*record.Container]()
 }
 
 // touch makes publish update what readers see of an executor and its tasks.
@@ -151,7 +153,7 @@ func (a *Agent) publish() {
 	s.Lacking, s.RefusalCause = a.unfit.Reason, a.unfit.Cause
 	s.ShuttingDown = a.exit != nil
 	s.frameworks, s.completed = v.frameworks, slices.Clip(v.completed)
-	s.counts, s.operations = a.counts, v.operations
+	s.counts, s.operations, s.kept = a.counts, v.operations, v.kept
 	v.state = &s
 }
 

@@ -17,17 +17,23 @@ import (
 type sandbox struct {
 	container, directory, principal string
 	ended                           time.Time
+	key                             []byte // in State.kept; nil if readers can't find it
 }
 
 // keepSandbox records that a container has ended, and schedules the removal of its sandbox.
 func (a *Agent) keepSandbox(c record.Container) {
-	c.Framework, c.Executor = "", "" // nothing needs them any more, and the run store keeps records in memory
+	if keptKey(c) == nil {
+		c.Framework, c.Executor = "", "" // nothing needs them any more, and the run store keeps records in memory
+	}
 	a.write(record.ContainerKey(c.ID), c.Encode())
 	a.scheduleRemoval(c)
 }
 
 func (a *Agent) scheduleRemoval(c record.Container) {
-	s := &sandbox{container: c.ID, directory: c.Directory, principal: c.Principal, ended: c.Ended}
+	s := &sandbox{container: c.ID, directory: c.Directory, principal: c.Principal, ended: c.Ended, key: keptKey(c)}
+	if s.key != nil {
+		a.view.kept, _, _ = a.view.kept.Insert(s.key, &c)
+	}
 	a.counts.removals++
 	a.countUndeleted(s.principal, 1)
 	a.sandboxAt[s.directory] = s
@@ -60,6 +66,7 @@ func (a *Agent) removeSandbox(directory string) {
 	if s == nil {
 		return
 	}
+	a.view.kept, _, _ = a.view.kept.Delete(s.key)
 	a.emit(RemoveSandbox{Principal: s.principal, Directory: directory})
 	if i := slices.Index(a.sandboxes[s.principal], s); i >= 0 {
 		a.sandboxes[s.principal] = slices.Delete(a.sandboxes[s.principal], i, i+1)

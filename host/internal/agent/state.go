@@ -60,6 +60,7 @@ type State struct {
 	frameworks *iradix.Tree[*Framework]
 	completed  []*Framework
 	operations *iradix.Tree[*record.Operation]
+	kept       *iradix.Tree[*record.Container] // the sandboxes of ended containers, by keptKey
 	counts     counts
 }
 

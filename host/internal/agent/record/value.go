@@ -143,15 +143,25 @@ type Container struct {
 	Ended time.Time
 	// Principal is that of its framework. Earlier releases didn't record it.
 	Principal string
+	// Task is the id of the task in a nested container.
+	Task string
+	// The rest is what policies see of an executor. Without FrameworkInfo, nobody can read its sandbox once the agent has forgotten the
+	// executor. Labels is an encoded mesos.v1.Labels.
+	Name, User            string
+	Labels, FrameworkInfo []byte
 }
 
 // Encode returns the value.
 func (c Container) Encode() []byte {
-	return newWriter().text(1, c.Framework).text(2, c.Executor).text(3, c.ID).text(4, c.Directory).time(5, c.Ended).text(6, c.Principal)
+	return newWriter().text(1, c.Framework).text(2, c.Executor).text(3, c.ID).text(4, c.Directory).time(5, c.Ended).text(6, c.Principal).
+		text(7, c.Task).text(8, c.Name).text(9, c.User).bytes(10, c.Labels).bytes(11, c.FrameworkInfo)
 }
 
 func (c *Container) fields() map[protofield.Number]any {
-	return map[protofield.Number]any{1: &c.Framework, 2: &c.Executor, 3: &c.ID, 4: &c.Directory, 5: &c.Ended, 6: &c.Principal}
+	return map[protofield.Number]any{
+		1: &c.Framework, 2: &c.Executor, 3: &c.ID, 4: &c.Directory, 5: &c.Ended, 6: &c.Principal,
+		7: &c.Task, 8: &c.Name, 9: &c.User, 10: &c.Labels, 11: &c.FrameworkInfo,
+	}
 }
 
 // Epoch is the latest term of leadership that the agent has seen.

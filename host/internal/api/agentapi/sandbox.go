@@ -33,11 +33,14 @@ func (s sandbox) virtual() []string {
 
 // resolve returns the directory that a path within the sandbox is in, and the path within that. As in Mesos, the sandboxes of a
 // group's tasks appear at tasks/TASK and containers/CONTAINER, although they are next to the executor's.
-func (s sandbox) resolve(p string) (directory, rest string) {
+func (s sandbox) resolve(state *agent.State, p string) (directory, rest string) {
 	x := s.executor
 	kind, below, _ := strings.Cut(p, "/")
 	name, below, _ := strings.Cut(below, "/")
-	for _, t := range slices.Backward(slices.Concat(x.Completed, x.Terminated, x.Queued, x.Tasks)) {
+	if kind != "tasks" && kind != "containers" {
+		return x.Directory, p
+	}
+	for _, t := range slices.Backward(slices.Concat(state.KeptTasks(x), x.Completed, x.Terminated, x.Queued, x.Tasks)) {
 		if t.Directory != "" && (kind == "tasks" && t.ID == name || kind == "containers" && t.Container == x.Container+"."+name) {
 			return t.Directory, cmp.Or(below, ".")
 		}
@@ -85,6 +88,24 @@ func sandboxes(s *agent.State) iter.Seq[sandbox] {
 	}
 }
 
+// candidates yields the sandboxes that a path can be in. Those of executors that the agent has forgotten come last.
+func candidates(s *agent.State, p string) iter.Seq[sandbox] {
+	return func(yield func(sandbox) bool) {
+		for box := range sandboxes(s) {
+			if !yield(box) {
+				return
+			}
+		}
+		framework, rest, _ := strings.Cut(strings.TrimPrefix(p, "/frameworks/"), "/executors/")
+		executor, _, _ := strings.Cut(rest, "/")
+		for f, x := range s.KeptExecutors(framework, executor) {
+			if !yield(sandbox{x, f}) {
+				return
+			}
+		}
+	}
+}
+
 // errNoFile is the error for a path that can't be read. Paths outside of sandboxes have the same error.
 var errNoFile = fileapi.ErrNoFile
 
@@ -107,7 +128,7 @@ func find(s *agent.State, p string) (box sandbox, rest string, err error) {
 		return sandbox{}, "", errNoFile
 	}
 	p = path.Clean(p)
-	for box := range sandboxes(s) {
+	for box := range candidates(s, p) {
 		for _, prefix := range append(box.virtual(), slashed(box.executor.Directory)) {
 			if p == prefix {
 				return box, ".", nil
@@ -140,7 +161,7 @@ func (e *Endpoints) open(ctx context.Context, who auth.Principal, p string) (*os
 	}
 	directory, inside := e.launchedSandbox(box.executor, rest)
 	if directory == "" {
-		directory, inside = box.resolve(rest)
+		directory, inside = box.resolve(s, rest)
 	}
 	return openIn(directory, inside)
 }

@@ -1,0 +1,57 @@
+package agent
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// keptKey returns the key under which readers find the sandbox of an ended container. It returns nil if the record doesn't say enough
+// for the policies. A nested container needs only its task, because the policies are asked about its executor.
+func keptKey(c record.Container) []byte {
+	if c.Task == "" && len(c.FrameworkInfo) == 0 {
+		return nil
+	}
+	return []byte(c.Framework + "/" + c.Executor + "/" + c.ID)
+}
+
+// keptBelow returns the ended containers whose keys have a prefix, oldest first.
+func (s *State) keptBelow(prefix string) (found []*record.Container) {
+	s.kept.Root().WalkPrefix([]byte(prefix), func(_ []byte, c *record.Container) bool {
+		found = append(found, c)
+		return false
+	})
+	slices.SortStableFunc(found, func(a, b *record.Container) int { return a.Ended.Compare(b.Ended) })
+	return found
+}
+
+// KeptExecutors yields the ended runs of an executor whose sandboxes are still there, the latest first. Unlike the completed executors, they
+// survive a restart. They have only what policies see, and their sandboxes.
+func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, *Executor] {
+	return func(yield func(*Framework, *Executor) bool) {
+		for _, c := range slices.Backward(s.keptBelow(framework + "/" + executor + "/")) {
+			labels, err := decode[mesos.Labels]("labels of executor", c.Executor, c.Labels)
+			if err != nil || strings.Contains(c.ID, ".") {
+				continue
+			}
+			x := &Executor{
+				ID: c.Executor, Framework: c.Framework, Principal: c.Principal, Name: c.Name, User: c.User, Labels: labels,
+				Container: c.ID, Directory: c.Directory, State: ExecutorTerminated,
+			}
+			if !yield(&Framework{ID: c.Framework, Principal: c.Principal, Info: c.FrameworkInfo}, x) {
+				return
+			}
+		}
+	}
+}
+
+// KeptTasks returns the ended tasks of an executor whose own sandboxes are still there, oldest first. They have only their IDs and sandboxes.
+func (s *State) KeptTasks(x *Executor) (tasks []*Task) {
+	for _, c := range s.keptBelow(x.Framework + "/" + x.ID + "/" + x.Container + ".") {
+		tasks = append(tasks, &Task{ID: c.Task, Container: c.ID, Directory: c.Directory})
+	}
+	return tasks
+}
