@@ -9,18 +9,27 @@ import (
 // Become replaces this process by another program from the same folder, or from ../lib/mezzo if it's only there, as after
 // `make install`. It returns only if that fails.
 func Become(program string, arguments []string) error {
+	path, err := programPath(program)
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("run %s: %w; all of Mezzo's programs must be in one folder", path, become(path, arguments))
+}
+
+// programPath returns where another of Mezzo's programs is.
+func programPath(program string) (string, error) {
 	self, err := os.Executable()
 	if err == nil {
 		self, err = filepath.EvalSymlinks(self)
 	}
 	if err != nil {
-		return fmt.Errorf("find %s: %w", program, err)
+		return "", fmt.Errorf("find %s: %w", program, err)
 	}
 	path := filepath.Join(filepath.Dir(self), program)
 	if installed := filepath.Join(filepath.Dir(self), "..", "lib", "mezzo", program); !exists(path) && exists(installed) {
 		path = installed
 	}
-	return fmt.Errorf("run %s: %w; all of Mezzo's programs must be in one folder", path, become(path, arguments))
+	return path, nil
 }
 
 func exists(path string) bool {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -9,53 +10,115 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/sdk/framework"
 )
 
-const cpHelp = `Copies a file or a folder into or out of a running task. Write the task's side as TASK:PATH. A relative PATH starts in
-the task's working directory. If TO is a folder, the copy is made in it. If FROM ends with /., only its contents are copied.
+const cpHelp = `Copies a file or a folder into or out of a task. Write the task's side as TASK:PATH, where TASK can be a job. If TO is a folder,
+the copy is made in it. If FROM ends with /., only its contents are copied.
 
-Files are read and written as the task's user. The task's image needs sh and tar. To read a file in the sandbox without
-them, or after the task has ended, use 'mezzo logs --file'.`
+In a running task, a relative PATH starts in the task's working directory, and files are read and written as the task's user. To copy
+into a task, its image needs sh and tar.
+
+If the task has ended, or its image has no tar, you can still copy out of its sandbox. A relative PATH then starts in the sandbox.`
+
+// copyCommand is `mezzo cp`.
+type copyCommand struct {
+	framework string
+
+	cmd    *cobra.Command
+	client *client.Client
+	jobs   jobLookup
+}
 
 func newCp(o *Options) *cobra.Command {
-	var framework string
-	cmd := &cobra.Command{
+	c := &copyCommand{}
+	c.cmd = &cobra.Command{
 		Use: "cp FROM TO", Short: "Copy files into or out of a task", GroupID: "work", Long: cpHelp, Args: Args(cobra.ExactArgs(2)),
-		Example: "  mezzo cp web:/var/log/nginx logs\n  mezzo cp site.conf web:/etc/nginx/conf.d",
-		RunE: func(cmd *cobra.Command, a []string) error {
-			source, from := taskPath(a[0])
-			target, to := taskPath(a[1])
+		Example: "  mezzo cp web:/var/log/nginx logs\n  mezzo cp site.conf web:/etc/nginx/conf.d\n  mezzo cp --index 7 sweep:results .",
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
+			source, from, target, to := copySides(a[0], a[1])
 			if (source == "") == (target == "") {
 				return UsageError{errors.New("exactly one of FROM and TO must be TASK:PATH; start a local path that has a colon with ./")}
 			}
 			if slices.Contains(a, "-") {
 				return UsageError{errors.New("cp can't use standard input or output; try `mezzo exec TASK -- cat FILE`, or write ./- for a file named -")}
 			}
-			c, err := o.Client()
+			if err := c.jobs.checkFlags(c.framework); err != nil {
+				return err
+			}
+			if c.client, err = o.Client(); err != nil {
+				return err
+			}
+			defer c.client.Close()
+			found, err := c.jobs.find(cmd.Context(), c.client, cmp.Or(source, target), c.framework)
 			if err != nil {
 				return err
 			}
-			defer c.Close()
-			box, err := findContainer(cmd, c, cmp.Or(source, target), framework)
-			if err != nil {
-				return err
-			}
+			sayWhich(cmd, found.task, found.among)
 			if source != "" {
-				return box.Download(cmd.Context(), from, to, func(link string) {
-					fmt.Fprintf(cmd.ErrOrStderr(), "mezzo: link %q not copied: it could lead out of the copy\n", link)
-				})
+				return c.download(cmd.Context(), found, from, to)
+			}
+			box, err := c.container(cmd.Context(), found)
+			if err != nil {
+				return err
 			}
 			return box.Upload(cmd.Context(), from, to)
 		},
 	}
-	cmd.Flags().StringVar(&framework, "framework", "", frameworkFlagHelp)
-	return cmd
+	c.cmd.Flags().StringVar(&c.framework, "framework", "", frameworkFlagHelp)
+	c.jobs.addFlags(c.cmd, o)
+	return c.cmd
+}
+
+func (c *copyCommand) container(ctx context.Context, found foundTask) (*client.Container, error) {
+	if found.among > 0 {
+		return c.client.Container(found.task)
+	}
+	ref := refOf(found.task)
+	if framework.IsTerminal(found.task.GetState()) {
+		return nil, fmt.Errorf("task %q has ended", ref.id)
+	}
+	return (&client.Client{Client: c.client.Client, ByID: true}).FindContainer(ctx, ref.id, ref.framework)
+}
+
+// download uses the task's own tar if it can, because only that sees the files outside the sandbox.
+func (c *copyCommand) download(ctx context.Context, found foundTask, from, to string) error {
+	if !framework.IsTerminal(found.task.GetState()) {
+		box, err := c.container(ctx, found)
+		if err != nil {
+			return err
+		}
+		err = box.Download(ctx, from, to, func(link string) {
+			fmt.Fprintf(c.cmd.ErrOrStderr(), "mezzo: link %q not copied: it could lead out of the copy\n", link)
+		})
+		if err == nil || box.Has(ctx, "tar") {
+			return err
+		}
+		warnf(c.cmd, "the task has no tar; copying from its sandbox")
+	}
+	return found.sandbox.Download(ctx, from, to, func(link string) {
+		fmt.Fprintf(c.cmd.ErrOrStderr(), "mezzo: link %q not copied: it doesn't lead to a file in the sandbox\n", link)
+	})
+}
+
+// copySides splits both arguments. A job in a group, as in shop/web:data, looks like a local path, so it counts only if the other side is no task.
+func copySides(first, second string) (source, from, target, to string) {
+	for _, notInTask := range []string{`/\`, `\`} {
+		source, from = taskPath(first, notInTask)
+		if target, to = taskPath(second, notInTask); source != "" || target != "" {
+			break
+		}
+	}
+	return source, from, target, to
 }
 
 // taskPath splits TASK:PATH. For a local path, task is empty.
-func taskPath(text string) (task, path string) {
+func taskPath(text, notInTask string) (task, path string) {
 	task, path, found := strings.Cut(text, ":")
-	if !found || task == "" || strings.ContainsAny(task, `/\`) || filepath.IsAbs(text) {
+	local := filepath.IsAbs(text) || strings.HasPrefix(text, "./") || strings.HasPrefix(text, "../")
+	if !found || task == "" || strings.ContainsAny(task, notInTask) || local {
 		return "", text
 	}
 	return task, cmp.Or(path, ".")

@@ -1,66 +1,180 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-func newLogs(o *Options) *cobra.Command {
-	var framework, file string
-	follow, stderr := false, false
-	cmd := &cobra.Command{
-		Use: "logs TASK", Short: "Print a task's output", GroupID: "work", Args: Args(cobra.ExactArgs(1)),
-		Long: `Prints a task's standard output, or another file in its sandbox. The agent keeps the sandbox for a while after the task has
-ended. With -f it prints new output until the task ends, even if the agent or the master restarts in between.
+const logsHelp = `Prints the standard output of a job or a task, or another file in its sandbox. The agent keeps the sandbox for a while after the task
+has ended.
 
-TASK is a name, an ID, or the beginning of an ID. If several tasks have the name, as those of a job do, it means the newest
-running one, or else the newest that has ended. On a terminal, control sequences other than colors are shown as text.`,
-		Example: "  mezzo logs web\n  mezzo logs -f web\n  mezzo logs --stderr web\n  mezzo logs --file data/report.txt web",
+TASK is a job, a task's name, an ID, or the beginning of an ID. If several tasks have the name, as those of a job do, it means the newest
+running one, or else the newest that has ended. With --all, or for a group of jobs such as shop/, it prints all instances, and each line
+begins with the job and the index. On a terminal, control sequences other than colors are shown as text.
+
+With -f it prints new output, even if the agent or the master restarts in between. It follows a task until that ends. It follows a job
+through crashes and updates, until the job is stopped or its run has ended.
+
+These need the job scheduler:
+
+  mezzo logs -f --all web
+  mezzo logs --previous web
+  mezzo logs --index 7 sweep
+  mezzo logs --task proxy shop/web`
+
+// logs is `mezzo logs`.
+type logs struct {
+	framework, file           string
+	lines                     int
+	follow, stderr, both, all bool
+
+	cmd    *cobra.Command
+	client *client.Client
+	jobs   jobLookup
+	labels labels
+}
+
+func newLogs(o *Options) *cobra.Command {
+	l := &logs{}
+	l.cmd = &cobra.Command{
+		Use: "logs TASK", Short: "Print the output of a job or a task", GroupID: "work", Args: Args(cobra.ExactArgs(1)), Long: logsHelp,
+		Example: "  mezzo logs web\n  mezzo logs -f web\n  mezzo logs --stderr web\n  mezzo logs --both -n 20 web\n  mezzo logs --file data/report.txt web",
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
-			c, err := o.Client()
-			if err != nil {
+			if err := l.checkFlags(); err != nil {
 				return err
 			}
-			defer c.Close()
-			ctx := cmd.Context()
-			task, among, err := c.FindNewestTask(ctx, a[0], framework)
-			if err != nil {
+			if l.client, err = o.Client(); err != nil {
 				return err
 			}
-			if stderr {
-				file = "stderr"
-			}
-			sandbox := c.Sandbox(task)
-			out, flush := escaped(cmd.OutOrStdout())
-			defer func() { err = errors.Join(err, flush()) }()
-			if !follow {
-				err = sandbox.CopyAll(ctx, out, file)
-				sayWhich(cmd, task, among) // last, or it would scroll away
-				return err
-			}
-			endProgress(cmd)
-			sayWhich(cmd, task, among)
-			err = sandbox.Follow(ctx, out, file, ended(ctx, c, task), func(err error) {
-				fmt.Fprintln(cmd.ErrOrStderr(), "mezzo: output interrupted; waiting for the agent:", escapeLines(err.Error()))
-			})
-			if errors.Is(err, context.Canceled) {
-				return nil // Ctrl-C ends the output
+			defer l.client.Close()
+			if err = l.run(cmd.Context(), a[0]); l.follow && cmd.Context().Err() != nil {
+				return nil //nolint:nilerr // Ctrl-C ends the output
 			}
 			return err
 		},
 	}
-	f := cmd.Flags()
-	f.BoolVarP(&follow, "follow", "f", false, "print new output until the task ends")
-	f.BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
-	f.StringVar(&file, "file", "stdout", "`FILE` in the sandbox to print")
-	f.StringVar(&framework, "framework", "", "`NAME` or ID of the task's framework, if several frameworks have a task with that name")
-	return cmd
+	f := l.cmd.Flags()
+	f.BoolVarP(&l.follow, "follow", "f", false, "print new output until the task or the job ends")
+	f.BoolVarP(&l.all, "all", "a", false, "print all instances of the job, and all of their tasks")
+	f.BoolVar(&l.stderr, "stderr", false, "print standard error instead of standard output")
+	f.BoolVar(&l.both, "both", false, "print both standard output and standard error")
+	f.IntVarP(&l.lines, "lines", "n", -1, "`NUMBER` of lines from the end of each file, or -1 for all")
+	f.StringVar(&l.file, "file", "stdout", "`FILE` in the sandbox to print")
+	f.StringVar(&l.framework, "framework", "", "`NAME` or ID of the task's framework, if several frameworks have a task with that name")
+	l.jobs.addFlags(l.cmd, o)
+	return l.cmd
+}
+
+func (l *logs) checkFlags() error {
+	if l.both && (l.stderr || l.cmd.Flags().Changed("file")) {
+		return UsageError{errors.New("--both prints stdout and stderr; leave out --stderr and --file")}
+	}
+	return l.jobs.checkFlags(l.framework)
+}
+
+func (l *logs) run(ctx context.Context, ref string) error {
+	if l.jobs.team != "" || len(l.jobs.choices()) > 0 || strings.HasSuffix(ref, "/") {
+		if l.follow {
+			return l.followJob(ctx, ref, l.jobs.choices())
+		}
+		return l.printJob(ctx, ref)
+	}
+	found, err := l.jobs.find(ctx, l.client, ref, l.framework)
+	if err != nil {
+		return err
+	}
+	if !l.follow {
+		err = l.print(ctx, found.sandbox, "")
+		sayWhich(l.cmd, found.task, found.among) // last, or it would scroll away
+		return err
+	}
+	if found.among == 0 {
+		return l.followJob(ctx, ref, nil)
+	}
+	sayWhich(l.cmd, found.task, found.among)
+	if job, team := jobOf(found.task); namesJob(ref, job) && !l.client.ByID {
+		l.jobs.team = team
+		err := l.followJob(ctx, job, []string{"--from=" + found.task.GetTaskId().GetValue(), "--from-framework=" + refOf(found.task).framework})
+		if !errors.As(err, new(notFollowedError)) { // without the scheduler, there's still the task
+			return err
+		}
+	}
+	return l.followTask(ctx, found)
+}
+
+// readers returns a reader for each file to print. Without a label, one file arrives byte for byte.
+func (l *logs) readers(sandbox *client.Sandbox, label string, lines int) (all []fileReader) {
+	files, out := []string{l.file}, l.cmd.OutOrStdout()
+	if l.stderr {
+		files = []string{"stderr"}
+	} else if l.both {
+		files = []string{"stdout", "stderr"}
+	}
+	for _, file := range files {
+		r := fileReader{sandbox: sandbox, file: file, lines: lines}
+		switch {
+		case label != "":
+			w := l.labels.writer(out, Escape(label))
+			r.to, r.flush = w, w.flush
+		case l.both:
+			w := wholeLines(out, "")
+			r.to, r.flush = w, w.flush
+		default:
+			r.to, r.flush = escaped(out)
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+func (l *logs) print(ctx context.Context, sandbox *client.Sandbox, label string) error {
+	for _, r := range l.readers(sandbox, label, l.lines) {
+		if err := r.print(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printJob prints the tasks that the scheduler names, one after the other. A sandbox that is gone doesn't keep it from the others.
+func (l *logs) printJob(ctx context.Context, ref string) error {
+	var failures []error
+	err := l.jobs.each(ctx, ref, l.jobs.choices(), func(t jobtask.Task) error {
+		l.labels.width = t.Width
+		err := l.print(ctx, fromScheduler(l.client, t).sandbox, t.Label)
+		if errors.Is(err, syscall.EPIPE) {
+			return err
+		}
+		failures = append(failures, err)
+		return nil
+	})
+	return cmp.Or(err, errors.Join(failures...))
+}
+
+// followTask follows one task until the master says that it has ended.
+func (l *logs) followTask(ctx context.Context, found foundTask) error {
+	endProgress(l.cmd)
+	files, ctx := errgroup.WithContext(ctx)
+	done := ended(ctx, l.client, found.task)
+	for _, r := range l.readers(found.sandbox, "", l.lines) {
+		files.Go(func() error {
+			return r.follow(ctx, done, func(err error) {
+				fmt.Fprintln(l.cmd.ErrOrStderr(), "mezzo: output interrupted; waiting for the agent:", escapeLines(err.Error()))
+			})
+		})
+	}
+	return files.Wait()
 }
 
 // ended returns a channel that is closed when the task has ended or the master has forgotten it.

@@ -8,19 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-const (
-	// maxTailed is how many tasks `mezzo tail` reads at a time.
-	maxTailed = 100
-	// maxLabel is how many characters of a name come before each line.
-	maxLabel = 40
-)
+// maxTailed is how many tasks a command follows at a time.
+const maxTailed = 100
 
 // tail prints the ends of the files of several tasks.
 type tail struct {
@@ -30,19 +25,19 @@ type tail struct {
 
 	cmd    *cobra.Command
 	client *client.Client
-	labels map[string]bool // those that have been used
-	width  int             // of the longest
+	jobs   jobLookup
+	labels labels
 }
 
 func newTail(o *Options) *cobra.Command {
-	t := &tail{labels: map[string]bool{}}
+	t := &tail{}
 	t.cmd = &cobra.Command{
 		Use: "tail TASK...", Short: "Print the last lines of several tasks' output", GroupID: "work", Args: Args(cobra.MinimumNArgs(1)),
 		Long: `Prints the end of the output of tasks, with the task's name before each line. TASK is a name, an ID, or the beginning of an ID.
-A name means all running tasks that have it, and * in it stands for any text.
+A name means all running tasks that have it, and * in it stands for any text. shop/ means the jobs of the group shop.
 
-With -f it prints new lines, also of matching tasks that start later, until all of the tasks have ended. If a name
-with * matches nothing yet, it waits.`,
+With -f it prints new lines, also of matching tasks that start later, until all of the tasks have ended and their jobs will start
+no others. If a name with * matches nothing yet, it waits.`,
 		Example: "  mezzo tail web\n  mezzo tail -f 'web-*'\n  mezzo tail -n 100 --stderr web-1 web-2\n  mezzo tail -f --framework shop '*'",
 		RunE: func(cmd *cobra.Command, refs []string) (err error) {
 			if t.client, err = o.Client(); err != nil {
@@ -64,6 +59,7 @@ with * matches nothing yet, it waits.`,
 	f.BoolVar(&t.stderr, "stderr", false, "print standard error instead of standard output")
 	f.StringVar(&t.file, "file", "stdout", "`FILE` in the sandboxes to print")
 	f.StringVar(&t.framework, "framework", "", "`NAME` or ID of the tasks' framework")
+	t.jobs.addSchedulerFlag(t.cmd, o)
 	return t.cmd
 }
 
@@ -76,20 +72,15 @@ func (t *tail) run(ctx context.Context, refs []string) error {
 		return fmt.Errorf("%d tasks match, and the limit is %d; name fewer", len(tasks), maxTailed)
 	}
 	for _, task := range tasks {
-		t.width = max(t.width, min(len(task.GetName()), maxLabel))
+		t.labels.fit(task.GetName())
 	}
 	if t.follow {
 		endProgress(t.cmd)
-		return (&follower{tail: t, pattern: wildcards(refs...), open: map[taskRef]*followed{}}).run(ctx, tasks)
+		return (&follower{tail: t, pattern: wildcards(refs...), open: map[taskRef]*followed{}, last: map[string]taskRef{}}).run(ctx, tasks)
 	}
 	var failures []error
 	for _, task := range tasks {
-		sandbox, w := t.client.Sandbox(task), t.writer(task)
-		offset, err := sandbox.LastLines(ctx, t.file, t.lines)
-		if err == nil {
-			_, err = sandbox.Copy(ctx, w, t.file, offset)
-		}
-		failures = append(failures, err, w.flush())
+		failures = append(failures, t.reader(task, t.lines).print(ctx))
 	}
 	return errors.Join(failures...)
 }
@@ -123,11 +114,17 @@ func (t *tail) find(ctx context.Context, refs []string) (found []*mesos.Task, er
 	}), nil
 }
 
-// wildcards matches any of the texts. In them, * stands for anything.
+// wildcards matches any of the texts. In them, * stands for anything. The name of a job or a group matches the names of its tasks.
 func wildcards(texts ...string) *regexp.Regexp {
-	parts := make([]string, len(texts))
-	for i, s := range texts {
-		parts[i] = strings.ReplaceAll(regexp.QuoteMeta(strings.ToValidUTF8(s, "*")), `\*`, ".*")
+	var parts []string
+	for _, s := range texts {
+		asJob := s
+		if strings.HasSuffix(s, "/") {
+			asJob += "*"
+		}
+		for _, name := range []string{s, client.TaskName(asJob)} {
+			parts = append(parts, strings.ReplaceAll(regexp.QuoteMeta(strings.ToValidUTF8(name, "*")), `\*`, ".*"))
+		}
 	}
 	return regexp.MustCompile("(?s)^(" + strings.Join(parts, "|") + ")$")
 }
@@ -138,22 +135,12 @@ func (t *tail) matches(pattern *regexp.Regexp, task *mesos.Task) bool {
 	return (t.framework == "" || t.framework == ref.framework) && (named || pattern.MatchString(ref.id))
 }
 
-// writer returns the output for a task. Its label is the task's name, or its ID if another task has that name.
-func (t *tail) writer(task *mesos.Task) *lineWriter {
-	name := text.Snip(Escape(task.GetName()), maxLabel, "…")
-	if t.labels[name] {
+// reader returns the reader of a task's file. Its label is the task's name, or its ID if another task has that name.
+func (t *tail) reader(task *mesos.Task, lines int) fileReader {
+	name := snipLabel(task.GetName())
+	if t.labels.has(name) {
 		name = Escape(task.GetTaskId().GetValue())
 	}
-	t.labels[name] = true
-	out, colors := t.cmd.OutOrStdout(), []text.Color{text.FgBlue, text.FgCyan, text.FgMagenta, text.FgGreen, text.FgYellow}
-	label := paletteOf(out).paint(colors[len(t.labels)%len(colors)], fmt.Sprintf("%-*s | ", t.width, name))
-	if _, ok := screen(out); ok {
-		return &lineWriter{to: out, label: label, clean: withoutControls}
-	}
-	return &lineWriter{to: out, label: label}
-}
-
-// withoutControls defuses the control sequences with which a task could overwrite the lines of others.
-func withoutControls(s string) string {
-	return escapeLines(strings.ReplaceAll(harmless().ReplaceAllString(s, ""), "\r", ""))
+	w := t.labels.writer(t.cmd.OutOrStdout(), name)
+	return fileReader{sandbox: t.client.Sandbox(task), file: t.file, lines: lines, to: w, flush: w.flush}
 }

@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
-	"syscall"
-
-	"golang.org/x/sync/errgroup"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
@@ -27,8 +24,12 @@ type follower struct {
 	pattern *regexp.Regexp
 	open    map[taskRef]*followed // the tasks that haven't ended
 	matched bool                  // whether it has followed any task
-	copying errgroup.Group
-	stop    context.CancelCauseFunc
+	last    map[string]taskRef    // by name, the latest task that has ended
+	copying copiers
+	// finish ends the events, but lets the copiers print the rest.
+	finish context.CancelCauseFunc
+	// resume is set while no task is open. It ends the wait for the jobs.
+	resume context.CancelFunc
 }
 
 type followed struct {
@@ -42,24 +43,28 @@ func (f *follower) run(ctx context.Context, tasks []*mesos.Task) error {
 	for _, task := range tasks {
 		f.open[refOf(task)] = &followed{task: task, lines: f.lines, ended: make(chan struct{})}
 	}
-	ctx, f.stop = context.WithCancelCause(ctx)
-	defer f.stop(nil)
-	err := f.client.Events(ctx, client.Stream{}, func(e *master.Event) error { return f.handle(ctx, e) }, func(err error) {
-		f.warn("waiting for the master: %v", err)
+	ctx = f.copying.begin(ctx, f.cmd)
+	var events context.Context
+	events, f.finish = context.WithCancelCause(ctx)
+	defer f.finish(nil)
+	err := f.client.Events(events, client.Stream{}, func(e *master.Event) error {
+		f.handle(ctx, e)
+		return nil
+	}, func(err error) {
+		warnf(f.cmd, "waiting for the master: %v", err)
 	})
-	if !errors.Is(err, errAllEnded) {
-		f.stop(err)
+	if errors.Is(context.Cause(events), errAllEnded) {
+		err = nil
 	}
-	err = f.copying.Wait()
-	return cmp.Or(context.Cause(ctx), err)
+	return f.copying.wait(ctx, err)
 }
 
-func (f *follower) handle(ctx context.Context, e *master.Event) error {
+func (f *follower) handle(ctx context.Context, e *master.Event) {
 	switch u := e.GetTaskUpdated(); {
 	case e.GetSubscribed() != nil:
 		f.subscribed(ctx, e.GetSubscribed().GetGetState())
 		if !f.matched && len(f.open) == 0 {
-			f.warn("no running task matches; waiting for one")
+			warnf(f.cmd, "no running task matches; waiting for one")
 		}
 	case e.GetTaskAdded() != nil:
 		f.add(ctx, e.GetTaskAdded().GetTask())
@@ -69,10 +74,29 @@ func (f *follower) handle(ctx context.Context, e *master.Event) error {
 			f.update(ctx, one, framework.IsTerminal(u.GetState()))
 		}
 	}
-	if f.matched && len(f.open) == 0 {
-		return errAllEnded
+	if f.matched && len(f.open) == 0 && f.resume == nil {
+		var idle context.Context
+		idle, f.resume = context.WithCancel(ctx)
+		go f.awaitJobs(idle, slices.Collect(maps.Values(f.last)))
 	}
-	return nil
+}
+
+// awaitJobs ends the command, but not while the job of one of the ended tasks may start another task that matches.
+func (f *follower) awaitJobs(ctx context.Context, ended []taskRef) {
+	byID := &client.Client{Client: f.client.Client, ByID: true}
+	for _, ref := range ended {
+		task, _ := byID.FindTask(ctx, ref.id, ref.framework) // the events leave out labels; without the task, there is no job to wait for
+		job, team := jobOf(task)
+		if job == "" || !f.pattern.MatchString(task.GetName()) && !f.pattern.MatchString(strings.ReplaceAll(job, "/", "_")+".any") {
+			continue
+		}
+		lookup := f.jobs
+		lookup.team = team
+		_ = lookup.each(ctx, job, []string{"--all", "--follow"}, func(jobtask.Task) error { return nil }) // the same without the scheduler
+	}
+	if ctx.Err() == nil {
+		f.finish(errAllEnded)
+	}
 }
 
 // subscribed catches up with a state. A task that it lacks has ended, unless its agent has yet to report to a new master.
@@ -98,11 +122,15 @@ func (f *follower) add(ctx context.Context, task *mesos.Task) {
 	case ended || !f.matches(f.pattern, task):
 		return
 	case len(f.open) == maxTailed:
-		f.warn("skipping %s: the limit is %d tasks", taskText(task), maxTailed)
+		warnf(f.cmd, "skipping %s: the limit is %d tasks", taskText(task), maxTailed)
 		return
 	default:
 		one = &followed{task: task, lines: -1, ended: make(chan struct{})}
 		f.open[refOf(task)] = one
+		if f.resume != nil {
+			f.resume()
+			f.resume = nil
+		}
 	}
 	f.update(ctx, one, ended)
 }
@@ -111,30 +139,11 @@ func (f *follower) add(ctx context.Context, task *mesos.Task) {
 func (f *follower) update(ctx context.Context, one *followed, ended bool) {
 	if !one.started && (ended || len(one.task.GetStatuses()) > 0) {
 		one.started, f.matched = true, true
-		f.start(ctx, one)
+		f.copying.follow(ctx, taskText(one.task), f.reader(one.task, one.lines), one.ended)
 	}
 	if ended {
 		close(one.ended)
 		delete(f.open, refOf(one.task))
+		f.last[one.task.GetName()] = refOf(one.task)
 	}
-}
-
-func (f *follower) start(ctx context.Context, one *followed) {
-	sandbox, w, name := f.client.Sandbox(one.task), f.writer(one.task), taskText(one.task)
-	f.copying.Go(func() error {
-		offset, _ := sandbox.LastLines(ctx, f.file, one.lines) // FollowFrom waits for a file or an agent, and reports other errors
-		err := sandbox.FollowFrom(ctx, w, f.file, offset, one.ended, func(err error) { f.warn("%s: output interrupted: %v", name, err) })
-		switch err = errors.Join(err, w.flush()); {
-		case errors.Is(err, syscall.EPIPE):
-			f.stop(err)
-		case err != nil && ctx.Err() == nil:
-			f.warn("%s: %v", name, err)
-			return ExitError(ExitFailed)
-		}
-		return nil
-	})
-}
-
-func (f *follower) warn(format string, a ...any) {
-	fmt.Fprintln(f.cmd.ErrOrStderr(), "mezzo:", Escape(fmt.Sprintf(format, a...)))
 }

@@ -45,6 +45,15 @@ func (c *Container) Upload(ctx context.Context, from, to string) error {
 // Download copies a file or folder out of the container. If to is a folder, the copy is made in it. Whatever the container sends,
 // nothing is written outside of the copy. Links that could lead out of it are passed to leftOut instead. The container needs tar.
 func (c *Container) Download(ctx context.Context, from, to string, leftOut func(link string)) error {
+	return download(ctx, from, to, leftOut, func(ctx context.Context, w io.Writer, folder, name string) error {
+		return c.Run(ctx, nil, w, "tar", "-c", "-f", "-", "-C", folder, "./"+name)
+	})
+}
+
+// archiver writes a tar archive of the file or folder with a name in another folder.
+type archiver func(ctx context.Context, w io.Writer, folder, name string) error
+
+func download(ctx context.Context, from, to string, leftOut func(link string), archive archiver) error {
 	folder, name := path.Split(path.Clean(from))
 	if name == "" || name == ".." || path.Base(from) == "." {
 		folder, name = from, "."
@@ -57,9 +66,7 @@ func (c *Container) Download(ctx context.Context, from, to string, leftOut func(
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer func() { _ = r.Close() }()
-	go func() {
-		w.CloseWithError(c.Run(ctx, nil, w, "tar", "-c", "-f", "-", "-C", cmp.Or(folder, "."), "./"+name))
-	}()
+	go func() { w.CloseWithError(archive(ctx, w, cmp.Or(folder, "."), name)) }()
 	if err := unpack(r, name, to, leftOut); err != nil {
 		return err
 	}
@@ -78,6 +85,20 @@ func destination(to, name string) (string, error) {
 		return "", fmt.Errorf("%s is a link to %q; remove it, or copy to another folder", to, target)
 	}
 	return to, nil
+}
+
+// Has reports whether the container can start a program. If it can't find out, it returns true.
+func (c *Container) Has(ctx context.Context, program string) bool {
+	const notExecutable, notFound = 126, 127
+	p, err := c.Exec(ctx, Command{Arguments: []string{program, "--help"}, NoInput: true})
+	if err != nil {
+		return true // a refusal, for example, says nothing about the program
+	}
+	defer p.Close()
+	var complaint head
+	_ = p.Output(io.Discard, &complaint) // Wait fails, too
+	code, _ := p.Wait(ctx)
+	return code != notExecutable && code != notFound && !bytes.Contains(complaint, []byte("Failed to execute")) // mezzo-init's words
 }
 
 // Run runs a command to its end. input writes its input, unless it's nil. If the command fails, the error has its message.

@@ -36,6 +36,12 @@ func (c *Client) Sandbox(task *mesos.Task) *Sandbox {
 	return &Sandbox{client: c, task: task, dir: sandboxPath(task)}
 }
 
+// GroupSandbox returns the sandbox of a task in a task group. It needs no status of the task, but the ID of its executor.
+func (c *Client) GroupSandbox(task *mesos.Task) *Sandbox {
+	ids := &mesos.Task{FrameworkId: task.GetFrameworkId(), ExecutorId: task.GetExecutorId()}
+	return &Sandbox{client: c, task: task, dir: sandboxPath(ids) + "/tasks/" + task.GetTaskId().GetValue()}
+}
+
 // sandboxPath returns the virtual path of a task's sandbox. The executor of a command task has the task's ID.
 func sandboxPath(t *mesos.Task) string {
 	executor := t.GetExecutorId().GetValue()

@@ -78,14 +78,14 @@ func (c *Client) matchTasks(ctx context.Context, all []*mesos.Task, ref, owner s
 	}
 	found := meant(ref, c.ByID, all, names)
 	if len(found) == 0 {
-		found = meant(taskName(ref), c.ByID, all, names)
+		found = meant(TaskName(ref), c.ByID, all, names)
 	}
 	principals, err := c.principalsOf(ctx, found)
 	return found, principals, err
 }
 
-// taskName returns the name of a job's tasks: db.shop for shop/db, as under Marathon.
-func taskName(job string) string {
+// TaskName returns the name of a job's tasks: db.shop for shop/db, as under Marathon.
+func TaskName(job string) string {
 	path := strings.Split(strings.TrimPrefix(job, "/"), "/")
 	slices.Reverse(path)
 	return strings.Join(path, ".")

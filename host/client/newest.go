@@ -63,7 +63,7 @@ func namesakes(ref string, tasks []*mesos.Task, principals map[string]string) bo
 	return !slices.ContainsFunc(tasks, func(t *mesos.Task) bool {
 		owner := t.GetFrameworkId().GetValue()
 		principal, known := principals[owner]
-		return t.GetName() != ref && t.GetName() != taskName(ref) || owner != first && (!known || !firstKnown || principal != principals[first])
+		return t.GetName() != ref && t.GetName() != TaskName(ref) || owner != first && (!known || !firstKnown || principal != principals[first])
 	})
 }
 

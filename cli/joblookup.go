@@ -1,0 +1,198 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// jobLookup asks the job scheduler for the tasks of a job. The scheduler remembers tasks that the master has forgotten, and knows their indexes.
+type jobLookup struct {
+	cmd   *cobra.Command
+	login *leader.Login
+	team  string
+}
+
+func (l *jobLookup) addSchedulerFlag(cmd *cobra.Command, o *Options) {
+	l.cmd, l.login = cmd, o.Login
+	cmd.Flags().String("scheduler", "", "`ADDRESS` of the job scheduler, as for 'mezzo job' (env MEZZO_SCHEDULER)")
+}
+
+// addFlags adds the flags that choose one of a job's tasks.
+func (l *jobLookup) addFlags(cmd *cobra.Command, o *Options) {
+	l.addSchedulerFlag(cmd, o)
+	f := cmd.Flags()
+	f.Uint("index", 0, "use the job's instance with this `NUMBER`, such as one index of an array")
+	f.BoolP("previous", "p", false, "use the job's previous instance, such as the one that has crashed")
+	f.String("task", "", "use the task with this `NAME` if an instance has several, instead of the main task")
+	f.StringVar(&l.team, "team", "", "`NAME` of the job's team, if you have several (env MEZZO_TEAM)")
+}
+
+// choices returns the flags on the command line that only the scheduler can answer.
+func (l *jobLookup) choices() (args []string) {
+	for _, name := range []string{"all", "index", "previous", "task"} {
+		if f := l.cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() != "false" {
+			args = append(args, "--"+name+"="+f.Value.String())
+		}
+	}
+	return args
+}
+
+// connection returns the flags on the command line that say where the scheduler is, and who asks.
+func (l *jobLookup) connection() (args []string) {
+	l.cmd.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name != "scheduler" && (f.Name == "by-id" || l.cmd.Root().PersistentFlags().Lookup(f.Name) == nil) {
+			return
+		}
+		value := f.Value.String()
+		if f.Name == "master" { // this flag doesn't keep its value
+			value = strings.Join(l.login.Masters, ",")
+		}
+		args = append(args, "--"+f.Name+"="+value)
+	})
+	if l.team != "" {
+		args = append(args, "--team="+l.team)
+	}
+	return args
+}
+
+// each calls handle for the tasks that ref and some flags mean. ref is a job, a group, an instance, or one of its tasks.
+func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle func(jobtask.Task) error) error {
+	path, err := programPath("mezzo-jobs")
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	args := slices.Concat([]string{"job", jobtask.Command}, l.connection(), flags, []string{"--", ref})
+	var complaint bytes.Buffer
+	child := exec.CommandContext(ctx, path, args...) //nolint:gosec // our own program
+	child.Stderr = &complaint
+	if _, err := child.StdinPipe(); err != nil { // the child ends when this closes, even if we're killed
+		return err
+	}
+	out, err := child.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := child.Start(); err != nil {
+		return fmt.Errorf("%w; all of Mezzo's programs must be in one folder", err)
+	}
+	for lines := json.NewDecoder(out); err == nil && lines.More(); {
+		var task jobtask.Task
+		if err = lines.Decode(&task); err == nil {
+			err = handle(task)
+		}
+	}
+	if err != nil {
+		cancel()
+	}
+	if failure := child.Wait(); failure != nil && err == nil {
+		message := strings.TrimPrefix(strings.TrimSpace(complaint.String()), "mezzo: ")
+		return cmp.Or(ctx.Err(), errors.New(cmp.Or(message, failure.Error())))
+	}
+	return err
+}
+
+// foundTask is a task and its sandbox.
+type foundTask struct {
+	// task has only IDs if it comes from the scheduler, and then the state TASK_RUNNING or TASK_FINISHED.
+	task    *mesos.Task
+	sandbox *client.Sandbox
+	// among is how many tasks the master has with that name. It's 0 if the task comes from the scheduler.
+	among int
+}
+
+func fromScheduler(c *client.Client, t jobtask.Task) foundTask {
+	task := &mesos.Task{
+		TaskId: &mesos.TaskID{Value: &t.ID}, FrameworkId: &mesos.FrameworkID{Value: &t.Framework}, AgentId: &mesos.AgentID{Value: &t.Agent},
+		State: mesos.TaskState_TASK_RUNNING.Enum(),
+	}
+	if t.Ended {
+		task.State = mesos.TaskState_TASK_FINISHED.Enum()
+	}
+	if t.Executor == "" {
+		return foundTask{task: task, sandbox: c.Sandbox(task)}
+	}
+	task.ExecutorId = &mesos.ExecutorID{Value: &t.Executor}
+	return foundTask{task: task, sandbox: c.GroupSandbox(task)}
+}
+
+// find returns the one task that a command line means. It asks the master first, unless the flags need the scheduler.
+func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework string) (foundTask, error) {
+	if l.team != "" || len(l.choices()) > 0 {
+		return l.ask(ctx, c, ref)
+	}
+	task, among, err := c.FindNewestTask(ctx, ref, framework)
+	if framework == "" && schedulerKnowsBetter(ctx, c, ref, task, err) {
+		// If this fails, the master's answer stands: ref may be no job, and the cluster may have no scheduler.
+		if found, err := l.ask(ctx, c, ref); err == nil && (!c.ByID || found.task.GetTaskId().GetValue() == ref) {
+			return found, nil
+		}
+	}
+	return foundTask{task, c.Sandbox(task), among}, err
+}
+
+func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (found foundTask, err error) {
+	err = l.each(ctx, ref, l.choices(), func(t jobtask.Task) error {
+		if t.Label != "" {
+			return UsageError{fmt.Errorf("%s is a group; name one of its jobs", ref)}
+		}
+		found = fromScheduler(c, t)
+		return nil
+	})
+	return found, err
+}
+
+// schedulerKnowsBetter reports whether ref may be a job that the master's answer misses. The master takes the name of a job that it has
+// forgotten for the beginning of another job's IDs, and it doesn't know which of an instance's tasks is the main one.
+func schedulerKnowsBetter(ctx context.Context, c *client.Client, ref string, task *mesos.Task, err error) bool {
+	if errors.As(err, new(client.AmbiguousError)) { // commands never choose between the tasks of different teams
+		tasks, err := c.Tasks(ctx)
+		return err == nil && !slices.ContainsFunc(tasks.All(), func(t *mesos.Task) bool {
+			return t.GetName() == client.TaskName(ref) || t.GetTaskId().GetValue() == ref
+		})
+	}
+	if err != nil {
+		return errors.Is(err, client.ErrNotFound)
+	}
+	job, _ := jobOf(task)
+	return job != "" && task.GetTaskId().GetValue() != ref && (task.GetExecutorId() != nil || !namesJob(ref, job))
+}
+
+func namesJob(ref, job string) bool { return job != "" && client.TaskName(ref) == client.TaskName(job) }
+
+// jobOf returns the job and the team in a task's labels. They're empty unless the job scheduler has launched the task.
+func jobOf(task *mesos.Task) (job, team string) {
+	for _, l := range task.GetLabels().GetLabels() {
+		switch l.GetKey() {
+		case "mezzo.job":
+			job = l.GetValue()
+		case "mezzo.team":
+			team = l.GetValue()
+		}
+	}
+	return job, team
+}
+
+// checkFlags refuses --framework together with the flags for jobs.
+func (l *jobLookup) checkFlags(framework string) error {
+	if framework != "" && (l.team != "" || len(l.choices()) > 0) {
+		return UsageError{errors.New("--framework doesn't go with the flags for jobs; choose a job's team with --team")}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+)
+
+// notFollowedError means that the scheduler failed before it named any task.
+type notFollowedError struct{ error }
+
+// jobFollower is `mezzo logs -f` for a job. It learns from the scheduler when tasks start and end.
+type jobFollower struct {
+	*logs
+
+	copying copiers
+	open    map[string]openTask // by ID, the tasks that haven't ended
+	began   bool
+}
+
+type openTask struct {
+	ended chan struct{}
+	// printed has a channel for each file, which is closed after its last line.
+	printed []<-chan struct{}
+}
+
+func (l *logs) followJob(ctx context.Context, ref string, flags []string) error {
+	endProgress(l.cmd)
+	f := &jobFollower{logs: l, open: map[string]openTask{}}
+	ctx = f.copying.begin(ctx, l.cmd)
+	err := l.jobs.each(ctx, ref, append(flags, "--follow"), func(t jobtask.Task) error {
+		f.handle(ctx, t)
+		return nil
+	})
+	if err != nil && !f.began {
+		err = notFollowedError{err}
+	}
+	return f.copying.wait(ctx, err)
+}
+
+func (f *jobFollower) handle(ctx context.Context, t jobtask.Task) {
+	one, known := f.open[t.ID]
+	if !known && !t.Ended && len(f.open) == maxTailed {
+		warnf(f.cmd, "skipping %s until it has ended: the limit is %d tasks", t.ID, maxTailed)
+		return
+	}
+	if !known {
+		one = f.start(ctx, t)
+		f.open[t.ID] = one
+	}
+	if !t.Ended {
+		return
+	}
+	close(one.ended)
+	delete(f.open, t.ID)
+	if t.Label == "" || !known { // an instance's lines come before its successor's, and ended tasks are read one at a time
+		for _, printed := range one.printed {
+			<-printed
+		}
+	}
+}
+
+func (f *jobFollower) start(ctx context.Context, t jobtask.Task) openTask {
+	lines := f.lines
+	if t.New {
+		lines = -1
+	}
+	if t.Label == "" && f.began {
+		warnf(f.cmd, "the instance has ended; following %s", t.ID)
+	}
+	f.began, f.labels.width = true, t.Width
+	one := openTask{ended: make(chan struct{})}
+	for _, r := range f.readers(fromScheduler(f.client, t).sandbox, t.Label, lines) {
+		one.printed = append(one.printed, f.copying.follow(ctx, t.ID, r, one.ended))
+	}
+	return one
+}

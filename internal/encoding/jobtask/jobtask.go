@@ -1,0 +1,24 @@
+// Package jobtask is how mezzo-jobs tells mezzo which tasks a job has. mezzo reads their sandboxes, but doesn't contain the job scheduler's
+// client, so it runs `mezzo-jobs job tasks`. That prints each Task as a line of JSON.
+//
+// It imports nothing.
+package jobtask
+
+// Command is the name of the hidden command below `mezzo job`.
+const Command = "tasks"
+
+// Task is a task of a job. With --follow, a task that hasn't ended is printed again when it has.
+type Task struct {
+	ID        string `json:"id"`
+	Framework string `json:"framework"`
+	Agent     string `json:"agent"`
+	// Executor is set if the task's instance has several tasks.
+	Executor string `json:"executor,omitempty"`
+	// Label is what comes before its lines, as in web.0. It's empty if the command line means one task at a time.
+	Label string `json:"label,omitempty"`
+	// Width is the length of the longest Label so far.
+	Width int  `json:"width,omitempty"`
+	Ended bool `json:"ended,omitempty"`
+	// New is set if the task was launched after the command began.
+	New bool `json:"new,omitempty"`
+}
