@@ -205,6 +205,7 @@ func (a *Agent) settleAll() {
 func (a *Agent) settle(e *executor) {
 	e.subtractReleased() // so that the ended tasks can be freed
 	a.refundFirstTask(e)
+	a.refuseSuccessor(e)
 	switch {
 	case e.framework.executors[e.key] != e:
 	case a.countUnpaid(e):

@@ -29,6 +29,7 @@ type group struct {
 	queued    bool    // it waits for the executor
 	ending    bool    // all its tasks have been told to end
 	undecided int     // how many of its tasks wait for the authorizer
+	after     *task   // it stays queued until this has finished
 }
 
 func (a *Agent) runGroup(m *linkv1.RunGroup) {
@@ -87,6 +88,7 @@ func (a *Agent) runInExecutor(f *framework, fi *mesos.FrameworkInfo, g *group, r
 	if g.atomic && a.cfg.AuthorizeTasks {
 		x.amounts = taskinfo.AmountsOf(x.info, infos...)
 	}
+	g.after = x.predecessor()
 	if x.fresh {
 		g.executor = a.startExecutor(x, runs[0])
 	}
@@ -257,16 +259,16 @@ func (a *Agent) groupAuthorized(g *group, answer Authorized) {
 	a.unsettle(g.executor)
 }
 
-// next returns the group whose turn it is, or nil if there is none or it isn't authorized yet.
+// next returns the group whose turn it is, or nil if there is none or it must still wait.
 func (e *executor) next() *group {
-	if len(e.queue) == 0 || e.queue[0].undecided > 0 {
+	if len(e.queue) == 0 || e.queue[0].undecided > 0 || e.queue[0].waits() {
 		return nil
 	}
 	return e.queue[0]
 }
 
 func (a *Agent) dequeue(g *group) {
-	g.queued = false
+	g.queued, g.after = false, nil
 	g.executor.queue = slices.DeleteFunc(g.executor.queue, func(other *group) bool { return other == g })
 	a.unsettle(g.executor)
 }

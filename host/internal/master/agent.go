@@ -79,6 +79,7 @@ type AgentDescription struct {
 	size          int          // its descriptionSize
 	offerParts    *mesos.Offer // the fields that all of the agent's offers share
 	runsExecutors bool         // see linkv1.Executors
+	ordersGroups  bool         // see linkv1.OrderedGroups
 	imageUsers    bool         // see linkv1.ImageUsers
 }
 

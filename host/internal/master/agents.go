@@ -30,6 +30,7 @@ func (ev AgentConnected) handle(m *Master) {
 	m.conns[ev.Conn] = &conn{
 		id: ev.Conn, principal: ev.Principal, peer: linkv1.Peer(ev.Principal, ev.Address), instance: ev.Hello.GetInstance(),
 		runsExecutors: slices.Contains(ev.Hello.GetCapabilities(), linkv1.Executors),
+		ordersGroups:  slices.Contains(ev.Hello.GetCapabilities(), linkv1.OrderedGroups),
 		imageUsers:    slices.Contains(ev.Hello.GetCapabilities(), linkv1.ImageUsers),
 	}
 }

@@ -22,8 +22,8 @@ type conn struct {
 	principal string
 	peer      string // the agents with which this one shares limits; see linkv1.Peer
 	instance  string
-	// runsExecutors and imageUsers are set if the agent has the capabilities linkv1.Executors and linkv1.ImageUsers.
-	runsExecutors, imageUsers bool
+	// These are set if the agent has the capabilities linkv1.Executors, linkv1.OrderedGroups and linkv1.ImageUsers.
+	runsExecutors, ordersGroups, imageUsers bool
 	// agent is the id of the agent on the other end, or empty until it has registered.
 	agent string
 	// pending collects the chunks of an incomplete registration.

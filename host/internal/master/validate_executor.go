@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/task/taskinfo"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -226,10 +227,18 @@ func (x *acceptance) checkGroupExecutor(e *mesos.ExecutorInfo) error {
 		return mesosErrorf("Executor uses less CPUs (or none) than the minimum required (0.01)")
 	case own.Amount("mem") < minMem:
 		return mesosErrorf("Executor uses less memory (or none) than the minimum required (32MB)")
-	case own.Amount("disk") == 0:
+	case isOrdered(e) && !x.agent.ordersGroups:
+		return mesosErrorf("Agent %s is too old to run init steps and sidecars: upgrade it", x.agent.ID)
+	case own.Amount("disk") == 0 && !isOrdered(e):
 		return mesosErrorf("Executor uses no disk")
 	}
 	return nil
+}
+
+func isOrdered(e *mesos.ExecutorInfo) bool {
+	return e.GetType() == mesos.ExecutorInfo_DEFAULT && slices.ContainsFunc(e.GetLabels().GetLabels(), func(l *mesos.Label) bool {
+		return l.GetKey() == jobproto.OrderedLabel && l.GetValue() == "true"
+	})
 }
 
 // checkGrouped checks one task of a group, and gives it the group's executor.
@@ -240,7 +249,7 @@ func (x *acceptance) checkGrouped(t *mesos.TaskInfo, e *mesos.ExecutorInfo, befo
 		return mesosErrorf("Task has duplicate ID: %s", id)
 	case t.GetExecutor() != nil && !proto.Equal(t.GetExecutor(), e):
 		return errors.New("'TaskInfo.executor' must not be set")
-	case t.GetContainer().GetType() == mesos.ContainerInfo_DOCKER && t.GetContainer() != nil:
+	case t.GetContainer().GetType() == mesos.ContainerInfo_DOCKER && t.GetContainer() != nil && !isOrdered(e):
 		return mesosErrorf("Docker ContainerInfo is not supported on the task")
 	case len(before) > 0 && sharesCgroups(t) != sharesCgroups(before[0]):
 		return mesosErrorf("All tasks of an executor must have the same value of 'share_cgroups'")

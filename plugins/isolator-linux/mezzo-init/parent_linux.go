@@ -47,10 +47,22 @@ func openInParent(plan *initproto.Plan, path string) (fd int, err error) {
 	if err = actAsOwner(int(sandbox)); err == nil {
 		fd, err = sandbox.target("/"+path, true)
 	}
+	if err == nil && path == initproto.SharedFolder {
+		err = openToAll(fd)
+	}
 	if err = errors.Join(err, actAs(self, unix.Getegid())); creator != self {
 		err = errors.Join(err, createAs(creator))
 	}
 	return fd, err
+}
+
+// openToAll lets every user write to a folder.
+func openToAll(folder int) error {
+	fd, err := unix.Openat(folder, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Fchmod(fd, 0o777), unix.Close(fd))
 }
 
 // shareParentIPC puts the parent's shared memory and message queues in place of the machine's.

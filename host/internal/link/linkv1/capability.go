@@ -3,6 +3,9 @@ package linkv1
 // Executors is the capability in Hello of agents that can run custom executors and task groups.
 const Executors = "executors"
 
+// OrderedGroups is the capability in Hello of agents that follow jobproto.AfterLabel.
+const OrderedGroups = "ordered-groups"
+
 // ImageUsers is the capability in Hello of agents that follow RunTask.Trusts. Others run each task as its user on the machine.
 const ImageUsers = "image-users"
 

@@ -1,0 +1,29 @@
+package agent
+
+import (
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// predecessor returns the task that a launch must wait for, or nil. One that the executor doesn't have counts as failed.
+func (x *arrival) predecessor() *task {
+	id := labels(x.infos[0].GetLabels())[jobproto.AfterLabel]
+	if id == "" || labels(x.info.GetLabels())[jobproto.OrderedLabel] != "true" {
+		return nil
+	}
+	if t := x.framework.tasks[id]; t != nil && t.executor == x.executor {
+		return t
+	}
+	return &task{state: mesos.TaskState_TASK_ERROR}
+}
+
+// waits reports whether the group's predecessor hasn't finished.
+func (g *group) waits() bool { return g.after != nil && g.after.state != mesos.TaskState_TASK_FINISHED }
+
+// refuseSuccessor ends an executor's next group if it would wait forever. That unsettles the executor, so the later ones follow.
+func (a *Agent) refuseSuccessor(e *executor) {
+	if len(e.queue) > 0 && e.queue[0].waits() && terminal(e.queue[0].after.state) {
+		a.refuseGroup(e.queue[0], agentStatus(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,
+			"Not started, because the task before it didn't finish"))
+	}
+}
