@@ -15,8 +15,11 @@ const containerSize = 320
 
 // stage gives a new instance of a pod its containers.
 func stage(i *job.Instance, pod *job.Task) {
-	for n := range pod.Containers {
-		i.Containers = append(i.Containers, job.ContainerState{Name: pod.Containers[n].Name, TaskState: i.TaskState, Since: i.Since, Phase: i.Phase})
+	for _, m := range pod.Members() {
+		if m.Lifecycle == job.Sidecar {
+			i.Unmet |= job.Sidecars
+		}
+		i.Containers = append(i.Containers, job.ContainerState{Name: m.Name, Lifecycle: m.Lifecycle, TaskState: i.TaskState, Since: i.Since, Phase: i.Phase})
 	}
 }
 
@@ -53,7 +56,11 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 		c.cache.NoteStarted(i)
 		c.volumes.NoteUsed(i)
 	}
-	c.updatePod(i, state.Name, s)
+	if c.cache.Jobs[i.Job].TaskOf(i).HasCompanions() {
+		c.updateMember(i, n, s)
+	} else {
+		c.updatePod(i, state.Name, s)
+	}
 }
 
 // updatePod updates an instance as if it were one task, after the status of a container. It goes on without a container that has finished.

@@ -53,17 +53,23 @@ func lastGood(e *cache.Entry, template job.File) (content string, found bool) {
 	return "", false
 }
 
-// containerID returns the ID in a status, without its parents, or nil.
+// containerID returns the ID in a status, with at most one parent, or nil.
 func containerID(s *mesos.TaskStatus) *mesos.ContainerID {
-	if id := s.GetContainerStatus().GetContainerId(); id != nil && len(id.GetValue()) <= maxContainerID {
+	id := s.GetContainerStatus().GetContainerId()
+	if id == nil || max(len(id.GetValue()), len(id.GetParent().GetValue())) > maxContainerID {
+		return nil
+	}
+	if id.Parent == nil {
 		return &mesos.ContainerID{Value: id.Value}
 	}
-	return nil
+	return &mesos.ContainerID{Value: id.Value, Parent: &mesos.ContainerID{Value: id.Parent.Value}}
 }
 
 func noteContainer(i *job.Instance, s *mesos.TaskStatus) {
 	if i.Templated.Launched > 0 {
-		i.Templated.Container = cmp.Or(containerID(s).GetValue(), i.Templated.Container)
+		id := containerID(s)
+		i.Templated.Container = cmp.Or(id.GetValue(), i.Templated.Container)
+		i.Templated.Parent = cmp.Or(id.GetParent().GetValue(), i.Templated.Parent)
 	}
 }
 

@@ -16,7 +16,7 @@ func ChecksAtAddress(j *Job, next *Spec) bool {
 		}
 	}
 	// Marathon's apps and pods say for each check where it goes.
-	return next.Meta[AppKey] == "" && len(next.Task.Containers) == 0
+	return next.Meta[AppKey] == "" && !next.Task.IsPod()
 }
 
 // SendsToAddress reports whether one of the version's checks goes to the address that clients get.

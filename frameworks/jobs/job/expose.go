@@ -51,7 +51,7 @@ func (t *Task) normalizeExposures(p *problems) {
 	}
 	inContainer := slices.ContainsFunc(t.Containers, func(c Container) bool { return len(c.Task.Expose) > 0 })
 	switch {
-	case inContainer || len(t.Containers) > 0 && len(t.Expose) > 0:
+	case t.IsPod() && (inContainer || len(t.Expose) > 0):
 		p.require(false, "a pod can't expose ports")
 	case len(t.Expose) > maxBlocks:
 		p.require(false, "there can be at most %d expose blocks", maxBlocks)

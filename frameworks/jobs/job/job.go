@@ -207,7 +207,7 @@ type Instance struct {
 	Address string      `json:"address"`
 	IP      string      `json:"ip,omitempty"`
 	Ports   []BoundPort `json:"ports,omitempty"`
-	// Containers has the tasks of a pod. ID is then that of their executor.
+	// Containers has the tasks of a pod, or a main task and its companions, like Task.Members. ID is then that of their executor.
 	Containers []ContainerState `json:"containers,omitempty"`
 
 	// Phase changes only as the table in package cache allows. Draining and Stopped imply Dismissed.
@@ -272,6 +272,8 @@ const (
 	Reachable Condition = 1 << iota
 	Ready
 	Healthy
+	// Sidecars is met while all of them run and are healthy.
+	Sidecars Condition = 1 << 15
 )
 
 // Submission changes several jobs: all of them, or none.

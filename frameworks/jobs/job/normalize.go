@@ -177,6 +177,7 @@ func (t *Task) normalize(p *problems) {
 	}
 	t.normalizeChecks(p)
 	t.normalizeContainers(p)
+	t.normalizeResources(p)
 }
 
 func (t *Task) normalizePorts(p *problems) {

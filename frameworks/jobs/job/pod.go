@@ -12,6 +12,8 @@ import (
 type Container struct {
 	Name string `json:"name"`
 	Task Task   `json:"task"`
+	// Lifecycle makes it a companion of a main task, instead of a part of a pod. It then has none of the following fields.
+	Lifecycle Lifecycle `json:"lifecycle,omitempty"`
 	// Ports names those of the pod's ports that the container listens on.
 	Ports  []string `json:"ports,omitempty"`
 	Mounts []Mount  `json:"mounts,omitempty"`
@@ -31,6 +33,8 @@ type Mount struct {
 // ContainerState is what has become of a Container in an instance.
 type ContainerState struct {
 	Name string `json:"name"`
+	// Lifecycle is that of the Container.
+	Lifecycle Lifecycle `json:"lifecycle,omitempty"`
 	// TaskState is the latest state that the cluster has reported, and Since when it began.
 	TaskState string    `json:"task_state"`
 	Since     time.Time `json:"since"`
@@ -76,7 +80,11 @@ var containerName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 func (t *Task) normalizeContainers(p *problems) {
 	const roundingError = 1e-6
-	if len(t.Containers) == 0 {
+	if t.HasCompanions() {
+		t.normalizeCompanions(p)
+		return
+	}
+	if t.Name = ""; len(t.Containers) == 0 {
 		return
 	}
 	p.require(t.Command+t.Image == "" && len(t.Args)+len(t.Fetch)+len(t.Volumes)+len(t.Secrets)+len(t.Health)+len(t.AllFiles()) == 0 && t.Ready == nil,
@@ -117,6 +125,8 @@ func (c *Container) normalize(p *problems, pod *Task) {
 		return
 	}
 	p.require(!t.Privileged && len(t.DockerParameters) == 0, "it can't have privileged or docker_parameters")
+	p.require(len(t.Entrypoint)+len(t.Resources)+len(t.Revocable) == 0 && t.WorkingDir+t.Hostname == "",
+		"its task can't have entrypoint, working_dir, hostname, resources or revocable")
 	p.require(len(t.Health) <= 1 && t.Ready == nil, "it can have one health check, and no ready check")
 	for _, m := range c.Mounts {
 		p.require(m.Path != "" && filepath.IsLocal(m.Folder), "mount %.40q needs a path, and a folder in the pod's sandbox", m.Path)

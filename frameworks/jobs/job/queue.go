@@ -21,7 +21,8 @@ func (s *Spec) normalizeQueue(p *problems) {
 	t := &s.Task
 	p.between("priority", s.Priority, -maxPriority, maxPriority)
 	p.require(s.Type == Batch || !s.Gang && !s.Preemptible, `gang and preemptible need type = "batch"`)
-	p.require(s.CanQueue() || !s.Queues() && !s.Preemptible, "gang, priority and preemptible don't work with system jobs, roles, pods and persistent volumes")
+	p.require(s.CanQueue() || !s.Queues() && !s.Preemptible,
+		"gang, priority and preemptible don't work with system jobs, roles, pods, persistent volumes, and custom or revocable resources")
 	if !s.Gang {
 		if s.Restart.RetryLimit() == 0 && s.Restart.When != OnFailure {
 			s.Restart.Retries = nil
@@ -40,7 +41,8 @@ func (r *Restart) RetryLimit() int { return *cmp.Or(r.Retries, new(0)) }
 
 // CanQueue reports whether room can be kept for the job.
 func (s *Spec) CanQueue() bool {
-	return s.Type != System && len(s.Roles)+len(s.Task.Containers) == 0 && !s.Task.Resident()
+	t := &s.Task
+	return s.Type != System && len(s.Roles)+len(t.Revocable)+len(t.Request().Custom) == 0 && !t.IsPod() && !t.Resident()
 }
 
 // Queues reports whether room is kept for the job when it's the first in the queue.

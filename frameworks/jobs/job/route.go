@@ -94,7 +94,7 @@ func (s *Spec) normalizeRoutes(p *problems) {
 		return
 	}
 	p.require(s.Type != Batch, "only services and system jobs can have routes")
-	p.require(len(t.Containers) == 0, "a pod can't have routes")
+	p.require(!t.IsPod(), "a pod can't have routes")
 	t.joinCluster(p, "a job with a route")
 	seen := map[string]bool{}
 	for n := range s.Routes {

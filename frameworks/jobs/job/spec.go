@@ -58,7 +58,7 @@ type Spec struct {
 	// Meta has your own notes. Changing it restarts nothing. The key "marathon" is reserved.
 	Meta map[string]string `json:"meta,omitempty" hcl:"meta,optional"`
 
-	// Task is what each instance runs. Changing it replaces the instances.
+	// Task is what each instance runs. Changing it replaces the instances. Further blocks, each with a name, add init steps and sidecars.
 	Task Task `json:"task" hcl:"task,block"`
 	// Constraints are rules that must hold for an instance's agent. Changing them replaces the instances.
 	Constraints []Constraint `json:"constraint,omitempty" hcl:"constraint,block"`
@@ -97,6 +97,8 @@ const AppKey = "marathon"
 
 // Task is what each instance runs. Changing it replaces the instances.
 type Task struct {
+	// Name tells a main task from its companions. It's empty without any.
+	Name string `json:"name,omitempty"`
 	// Command is a line of shell.
 	Command string `json:"command,omitempty" hcl:"command,optional"`
 	// Args are a program and its arguments, instead of `command`. With an image, they replace its CMD. If the image has a `pull` secret
@@ -126,6 +128,11 @@ type Task struct {
 	Disk float64 `json:"disk,omitempty" hcl:"disk,optional"`
 	// GPUs is the number of GPUs.
 	GPUs int `json:"gpus,omitempty" hcl:"gpus,optional"`
+	// Resources are other resources of the agents that the task needs, by name, as in { licenses = 1 }.
+	Resources map[string]float64 `json:"resources,omitempty" hcl:"resources,optional"`
+	// Revocable names the resources to borrow from what other tasks leave unused, as in ["cpus", "mem"]. When they are needed again, the
+	// instance ends at once, and starts again without using a retry. See docs/oversubscription.md.
+	Revocable []string `json:"revocable,omitempty" hcl:"revocable,optional"`
 	// Limits let the task use more than its `cpus` and `mem` while the machine has some to spare, as in { cpus = 4, mem = 2048 }. 0 means no
 	// limit. By default, the limits are what the task gets.
 	Limits map[string]float64 `json:"limits,omitempty" hcl:"limits,optional"`
@@ -183,7 +190,10 @@ type Task struct {
 	Volumes []Volume `json:"volume,omitempty" hcl:"volume,block"`
 	// Persistent volumes are folders on reserved disk space that each instance of a service has for itself. They can't change.
 	Persistent []Persistent `json:"persistent,omitempty" hcl:"persistent,block"`
-	// Containers make the task a pod.
+	// SharedDir is where the task has the folder that a job's tasks share, if there are several. By default, it's /shared with an image, and
+	// otherwise "shared" in the sandbox.
+	SharedDir string `json:"shared_dir,omitempty" hcl:"shared_dir,optional"`
+	// Containers are the task's companions if they have a Lifecycle, with the init steps first. Otherwise, they make the task a pod.
 	Containers []Container `json:"containers,omitempty"`
 	// Secrets are those of the team that the task gets.
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
@@ -261,8 +271,6 @@ type File struct {
 	Path string `json:"path" hcl:"path,label"`
 	// Content is the file's text.
 	Content string `json:"content" hcl:"content,optional"`
-	// Base64 replaces `content` for a file that isn't UTF-8 text.
-	Base64 string `json:"content_base64,omitempty" hcl:"content_base64,optional"`
 	// Mode is the file's permissions, up to "0777". By default, they're as for `files`. The file is read-only, and belongs to the task's
 	// user.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
@@ -277,6 +285,8 @@ type File struct {
 	// Signal is "SIGHUP", which is the default, "SIGUSR1", "SIGUSR2" or "SIGWINCH". The command gets it, or if that doesn't handle it, its
 	// nearest descendants that do.
 	Signal string `json:"signal,omitempty" hcl:"signal,optional"`
+	// Base64 replaces `content` for a file that isn't UTF-8 text.
+	Base64 string `json:"content_base64,omitempty" hcl:"content_base64,optional"`
 }
 
 // Secret puts one of the team's secrets into a variable or a file, or uses it to pull the image.

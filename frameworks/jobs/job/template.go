@@ -53,6 +53,8 @@ type Templated struct {
 	Undelivered bool `json:"undelivered,omitempty"`
 	// Container is the ID of its container, once it runs.
 	Container string `json:"container,omitempty"`
+	// Parent is the container around that one, if the job has several tasks.
+	Parent string `json:"parent,omitempty"`
 }
 
 // ValidName reports whether a job can have a name.
@@ -161,7 +163,7 @@ func (r *Rendering) notes(s *Spec) (notes []string) {
 // normalizeTemplates doesn't look at the content. Package jobfile checks that.
 func (s *Spec) normalizeTemplates(p *problems) {
 	for _, c := range s.Task.Containers {
-		p.require(len(c.Task.Templates()) == 0, "the files of a pod can't be templates")
+		p.require(len(c.Task.Templates()) == 0 || c.Lifecycle != "", "the files of a pod can't be templates")
 	}
 	for n := range s.Task.FileBlocks {
 		f := &s.Task.FileBlocks[n]

@@ -3,7 +3,7 @@ package job
 import "github.com/mezzo-cluster/mezzo/internal/container/docker/ulimit"
 
 func (t *Task) checkUlimits(p *problems) {
-	p.require(len(t.Ulimits) == 0 || len(t.Containers) == 0, "a pod can't have ulimits, but each of its containers can")
+	p.require(len(t.Ulimits) == 0 || !t.IsPod(), "a pod can't have ulimits, but each of its containers can")
 	seen := map[string]bool{}
 	for _, text := range t.Ulimits {
 		l, err := ulimit.Parse(text)

@@ -35,7 +35,7 @@ func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
 		return nil, nil, err
 	}
 	file := hclwrite.NewEmptyFile()
-	appendBlock(file.Body(), "job", reflect.ValueOf(withoutDefaults(&s)).Elem())
+	appendBlocks(file.Body(), "job", reflect.ValueOf(withoutDefaults(&s)).Elem())
 	differences = differencesFrom(&s, file.Bytes())
 	var comment []byte
 	if len(differences) > 0 {
@@ -83,12 +83,15 @@ func formOf(field reflect.StructField) form {
 	return form{name, kind}
 }
 
-// appendBlock writes a struct, with its attributes before its blocks.
-func appendBlock(parent *hclwrite.Body, name string, v reflect.Value) {
+func newBlock(parent *hclwrite.Body, name string) *hclwrite.Block {
 	if len(parent.Attributes())+len(parent.Blocks()) > 0 {
 		parent.AppendNewline()
 	}
-	block := parent.AppendNewBlock(name, nil)
+	return parent.AppendNewBlock(name, nil)
+}
+
+// fillBlock writes a struct, with its attributes before its blocks.
+func fillBlock(block *hclwrite.Block, v reflect.Value) {
 	for field, value := range v.Fields() {
 		switch f := formOf(field); {
 		case f.name == "" || f.kind == blockForm:
@@ -101,9 +104,26 @@ func appendBlock(parent *hclwrite.Body, name string, v reflect.Value) {
 	for field, value := range v.Fields() {
 		if f := formOf(field); f.kind == blockForm {
 			for _, item := range structsIn(value) {
-				appendBlock(block.Body(), f.name, item)
+				appendBlocks(block.Body(), f.name, item)
 			}
 		}
+	}
+}
+
+// appendBlocks writes a struct, or for a main task, one block for each member.
+func appendBlocks(parent *hclwrite.Body, name string, v reflect.Value) {
+	main, isTask := reflect.TypeAssert[job.Task](v)
+	if !isTask || !main.HasCompanions() {
+		fillBlock(newBlock(parent, name), v)
+		return
+	}
+	for _, m := range main.Members() {
+		block := newBlock(parent, name)
+		block.SetLabels([]string{m.Name})
+		if m.Lifecycle != "" {
+			block.Body().SetAttributeRaw("lifecycle", quoted(string(m.Lifecycle)))
+		}
+		fillBlock(block, reflect.ValueOf(m.Task))
 	}
 }
 

@@ -49,6 +49,9 @@ func (f *File) restore(s *job.Spec) error {
 		return nil
 	}
 	f.restoreBinaryFiles(&s.Task)
+	for n := range s.Task.Containers {
+		f.restoreBinaryFiles(&s.Task.Containers[n].Task)
+	}
 	encoded, err := json.Marshal(s)
 	if err != nil {
 		return err

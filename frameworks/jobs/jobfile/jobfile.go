@@ -103,18 +103,16 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 	if len(scope.Warnings) > 0 {
 		return nil, errors.New(scope.Warnings[0])
 	}
-	var content struct {
-		Jobs []job.Spec `hcl:"job,block"`
-	}
 	_, rest, _ := f.Rest.PartialContent(&hcl.BodySchema{Blocks: hclfile.Blocks()}) // Evaluate has checked them
-	if err := explain(gohcl.DecodeBody(rest, scope.Context, &content)); err != nil {
+	jobs, problems := f.decodeJobs(rest, scope.Context)
+	if err := explain(problems); err != nil {
 		return nil, err
 	}
-	if len(content.Jobs) == 0 {
+	if len(jobs) == 0 {
 		return nil, fmt.Errorf(`%s has no job block`, f.name)
 	}
-	for n := range content.Jobs {
-		s := &content.Jobs[n]
+	for n := range jobs {
+		s := &jobs[n]
 		if err := f.restore(s); err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -125,7 +123,7 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	return content.Jobs, nil
+	return jobs, nil
 }
 
 // Complete normalizes a job, and gives it the checks that jobs from files have by default.

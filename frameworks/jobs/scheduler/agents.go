@@ -91,7 +91,10 @@ func describeAgent(info *mesos.AgentInfo, address string) fleet.Agent {
 
 // pick returns a launch's part of an offer, with some more disk space. It uses up reservations first.
 func pick(offered resource.Resources, l placement.Launch, space float64) resource.Resources {
-	t, missing := &l.Version.Spec.Task, map[string]resource.Scalar{}
+	t, missing := l.Version.Spec.Task.Request(), map[string]resource.Scalar{}
+	for name, amount := range t.Custom {
+		missing[name], _ = resource.ParseScalar(amount) // the job is valid
+	}
 	for name, amount := range map[string]float64{"cpus": t.CPUs, "mem": t.Mem, "disk": t.Disk + space, "gpus": float64(t.GPUs)} {
 		missing[name], _ = resource.ParseScalar(amount) // the job is valid
 	}

@@ -184,9 +184,13 @@ func (t *Team) send(ctx context.Context, d *delivery) error {
 func (t *Team) replaceFiles(ctx context.Context, i *job.Instance, arguments []string) error {
 	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()
+	container := &mesos.ContainerID{Value: &i.Templated.Container}
+	if i.Templated.Parent != "" {
+		container.Parent = &mesos.ContainerID{Value: &i.Templated.Parent}
+	}
 	request, err := leader.Post("/agents/"+url.PathEscape(i.Agent)+"/api/v1?input=false", &agent.Call{
 		Type: agent.Call_LAUNCH_NESTED_CONTAINER_SESSION.Enum(), LaunchNestedContainerSession: &agent.Call_LaunchNestedContainerSession{
-			ContainerId: &mesos.ContainerID{Value: new("files-" + rand.Text()), Parent: &mesos.ContainerID{Value: &i.Templated.Container}},
+			ContainerId: &mesos.ContainerID{Value: new("files-" + rand.Text()), Parent: container},
 			Command:     &mesos.CommandInfo{Shell: new(false), Value: &arguments[0], Arguments: arguments},
 		},
 	})

@@ -83,6 +83,7 @@ func (t *Team) frameworkInfo() *mesos.FrameworkInfo {
 	}
 	for _, c := range []mesos.FrameworkInfo_Capability_Type{
 		mesos.FrameworkInfo_Capability_TASK_KILLING_STATE, mesos.FrameworkInfo_Capability_GPU_RESOURCES, mesos.FrameworkInfo_Capability_REGION_AWARE,
+		mesos.FrameworkInfo_Capability_REVOCABLE_RESOURCES,
 	} {
 		info.Capabilities = append(info.Capabilities, &mesos.FrameworkInfo_Capability{Type: &c})
 	}

@@ -11,6 +11,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
+// launchGroups returns the operations that launch an instance with several tasks.
+func (t *Team) launchGroups(l placement.Launch, used resource.Resources) []*mesos.Offer_Operation {
+	if l.Version.Spec.Task.HasCompanions() {
+		return t.launchInOrder(l, used)
+	}
+	return []*mesos.Offer_Operation{t.launchGroup(l, used)}
+}
+
 // launchGroup returns the operation that launches an instance of a pod. Its executor has the instance's ID, the networks, and the
 // resources that no container takes.
 func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.Offer_Operation {
@@ -57,19 +65,29 @@ func (t *Team) describeContainer(pod placement.Launch, c *job.Container, used re
 		_, set := c.Task.Env[v.GetName()]
 		return strings.HasPrefix(v.GetName(), "PORT") && !set && v.Secret == nil
 	})
+	container := nest(info, c.ShareCgroups)
+	for _, m := range c.Mounts {
+		container.Volumes = append(container.Volumes, parentVolume(m))
+	}
+	return info
+}
+
+// nest returns the container of a task in a group, and makes it if it's missing.
+func nest(info *mesos.TaskInfo, shareCgroups bool) *mesos.ContainerInfo {
 	if info.Container == nil {
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
 	}
 	if info.Container.LinuxInfo == nil {
 		info.Container.LinuxInfo = &mesos.LinuxInfo{}
 	}
-	info.Container.LinuxInfo.ShareCgroups = &c.ShareCgroups
-	for _, m := range c.Mounts {
-		v := volume(job.Volume{Path: m.Path, ReadOnly: m.ReadOnly})
-		v.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
-			Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: &m.Folder,
-		}}
-		info.Container.Volumes = append(info.Container.Volumes, v)
-	}
-	return info
+	info.Container.LinuxInfo.ShareCgroups = &shareCgroups
+	return info.Container
+}
+
+func parentVolume(m job.Mount) *mesos.Volume {
+	v := volume(job.Volume{Path: m.Path, ReadOnly: m.ReadOnly})
+	v.Source = &mesos.Volume_Source{Type: mesos.Volume_Source_SANDBOX_PATH.Enum(), SandboxPath: &mesos.Volume_Source_SandboxPath{
+		Type: mesos.Volume_Source_SandboxPath_PARENT.Enum(), Path: &m.Folder,
+	}}
+	return v
 }

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -38,7 +39,7 @@ func usable(all []*mesos.Resource) resource.Resources {
 	}
 	r, _ := wire.FromMesos(all) // the master has checked them
 	return r.Filter(func(x resource.Resource) bool {
-		return (x.Disk == nil || reservationOf(x) != "") && !x.Revocable && x.Provider == ""
+		return (x.Disk == nil || reservationOf(x) != "") && x.Provider == ""
 	})
 }
 
@@ -49,9 +50,9 @@ func (t *Team) inPool(r resource.Resources, p fleet.Pool) resource.Resources {
 			return reservationOf(x) == p.Reservation && x.ReservationRole() == p.Role
 		})
 	}
-	role := cmp.Or(p.Role, t.FrameworkRole())
+	role, revocable := cmp.Or(p.Role, t.FrameworkRole()), strings.Fields(p.Revocable)
 	return r.AllocatableTo(role).Filter(func(x resource.Resource) bool {
-		return (x.Role == "" || x.Role == role) && reservationOf(x) == "" &&
+		return (x.Role == "" || x.Role == role) && reservationOf(x) == "" && x.Revocable == slices.Contains(revocable, x.Name) &&
 			(!p.Reserved || x.ReservationRole() == role) && (!p.Unreserved || len(x.Reservations) == 0)
 	})
 }

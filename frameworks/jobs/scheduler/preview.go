@@ -2,7 +2,9 @@ package scheduler
 
 import (
 	"cmp"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -18,7 +20,7 @@ const firstPreviewPort = 31000
 func (t *Team) FrameworkInfo() *mesos.FrameworkInfo { return t.frameworkInfo() }
 
 // Preview returns the tasks of one instance of a version, so that the policies can be asked about them. There is at least one. They have no
-// agent, and placeholders for secrets. The executor is nil unless they are a pod.
+// agent, and placeholders for secrets. The executor is nil unless there are several.
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
 	task := &v.Spec.Task
@@ -29,22 +31,25 @@ func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos
 	for n, p := range task.Ports {
 		l.Instance.Ports = append(l.Instance.Ports, job.BoundPort{Name: p.Name, Number: cmp.Or(p.Static, firstPreviewPort+n), Protocol: p.Protocol})
 	}
-	used := pick(t.ample(), l, task.PersistentSize())
+	used := pick(t.ample(task), l, task.PersistentSize())
 	if len(task.Containers) == 0 {
 		info := t.withExposures(l, describe(l, used, t.User, t.DefaultUser()))
 		return []*mesos.TaskInfo{t.withClaims(l, info)}, nil
 	}
-	group := t.launchGroup(l, used).GetLaunchGroup()
-	return group.GetTaskGroup().GetTasks(), group.GetExecutor()
+	for _, op := range t.launchGroups(l, used) {
+		tasks, executor = append(tasks, op.GetLaunchGroup().GetTaskGroup().GetTasks()...), op.GetLaunchGroup().GetExecutor()
+	}
+	return tasks, executor
 }
 
-// ample returns an offer that has room for any instance.
-func (t *Team) ample() resource.Resources {
+// ample returns an offer that has room for any instance of a task.
+func (t *Team) ample(task *job.Task) resource.Resources {
 	role := t.FrameworkRole()
 	amount, _ := resource.ParseScalar(1e11) // it's in range
 	parts := []resource.Resource{{Name: "ports", Kind: resource.KindRanges, Ranges: resource.Ranges{{Begin: 1, End: math.MaxUint16}}, Role: role}}
-	for _, name := range []string{"cpus", "mem", "disk", "gpus"} {
-		parts = append(parts, resource.Resource{Name: name, Kind: resource.KindScalar, Scalar: amount, Role: role})
+	for _, name := range slices.AppendSeq([]string{"cpus", "mem", "disk", "gpus"}, maps.Keys(task.Request().Custom)) {
+		revocable := slices.Contains(task.Revocable, name)
+		parts = append(parts, resource.Resource{Name: name, Kind: resource.KindScalar, Scalar: amount, Role: role, Revocable: revocable})
 	}
 	all, _ := resource.New(parts...) // they are valid
 	return all

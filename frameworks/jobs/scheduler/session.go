@@ -243,10 +243,9 @@ func (s *session) answer(answers []placement.Answer) {
 		for _, l := range a.Launches {
 			used, first, rest := s.team.take(left, l)
 			if ops, left = append(ops, first...), rest; len(l.Instance.Containers) > 0 {
-				ops = append(ops, s.team.launchGroup(l, used))
+				ops = append(ops, s.team.launchGroups(l, used)...)
 			} else {
-				task := s.team.withExposures(l, describe(s.team.withRank(l), used, s.team.User, s.team.DefaultUser()))
-				tasks = append(tasks, s.team.withNames(l, s.team.withClaims(l, s.team.withUploads(l, task))))
+				tasks = append(tasks, s.team.describeTask(s.team.withRank(l), used))
 			}
 			s.backlog.add(l)
 		}
@@ -264,6 +263,12 @@ func (s *session) answer(answers []placement.Answer) {
 			s.framework.Accept(offer, 0, ops...)
 		}
 	}
+}
+
+// describeTask returns the task of a launch, with all that the team adds to it.
+func (t *Team) describeTask(l placement.Launch, used resource.Resources) *mesos.TaskInfo {
+	task := t.withExposures(l, describe(l, used, t.User, t.DefaultUser()))
+	return t.withNames(l, t.withClaims(l, t.withUploads(l, task)))
 }
 
 // decline gives the unwanted offers back, unless the backlog is full. The master keeps replacing offers that time out, so the

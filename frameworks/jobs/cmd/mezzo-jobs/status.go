@@ -93,6 +93,7 @@ func (a *app) printStatus(s api.Status) {
 		}
 		return []any{i.ID, i.Index, i.Version, stateOf(i), address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
 	})
+	printTasks(s)
 }
 
 func printRoutes(s api.Status) {

@@ -141,10 +141,10 @@ func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
 		}
 		task, before := e.TaskOf(i), previous[i.ID]
 		if ss.scalerOf(e).previous[i.ID] = u; u.Mem != nil {
-			add(&l.mem, 100**u.Mem/task.Mem, targets.Mem)
+			add(&l.mem, 100**u.Mem/task.Request().Mem, targets.Mem)
 		}
 		if u.CPU != nil && before.CPU != nil && *u.CPU >= *before.CPU && u.Time.After(before.Time) {
-			add(&l.cpu, 100*(*u.CPU-*before.CPU)/u.Time.Sub(before.Time).Seconds()/task.CPUs, targets.CPU)
+			add(&l.cpu, 100*(*u.CPU-*before.CPU)/u.Time.Sub(before.Time).Seconds()/task.Request().CPUs, targets.CPU)
 		}
 	}
 	return l

@@ -157,11 +157,16 @@ func (c *Cache) WatchInstances(e *Entry) {
 			c.Kill(i)
 		case i.Phase.Active() && job.OutOfTouch(i):
 			c.watchUnreachable(e, i)
-		case i.Phase == job.Running && timeout > 0 && c.Due(e, i.Started.Add(timeout)) && c.Spend(e):
+		case inAttempt(i) && timeout > 0 && c.Due(e, i.Started.Add(timeout)) && c.Spend(e):
 			c.Kill(i)
 			i.Message = "it took longer than the timeout of " + timeout.String()
 		}
 	}
+}
+
+// inAttempt reports whether an instance runs, or one of its init steps does.
+func inAttempt(i *job.Instance) bool {
+	return i.Phase == job.Running || i.Phase == job.Starting && !i.Started.IsZero()
 }
 
 // watchUnreachable gives up on an unreachable instance when its time is up. If it comes back, it's a stranger and gets killed.

@@ -38,7 +38,7 @@ func (c *Cache) Blocker(e *Entry) string {
 func (e *Entry) hasStarted() bool {
 	v := e.Current()
 	started := func(i *job.Instance) bool {
-		return i.Revision == v.Revision && !i.Started.IsZero() && (job.Live(i) || !i.Dismissed && !i.Launched.Before(v.Time))
+		return i.Revision == v.Revision && !i.Started.IsZero() && i.Phase != job.Starting && (job.Live(i) || !i.Dismissed && !i.Launched.Before(v.Time))
 	}
 	return slices.ContainsFunc(e.Instances, started) || slices.ContainsFunc(e.Ended, started)
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -63,6 +64,8 @@ type Room struct {
 	Ports   portSet
 	Taken   []int // of the ports
 	Volumes int   // persistent ones
+	// Custom has the other scalar resources. Copies of a Room share the map, so it's replaced, never modified.
+	Custom map[string]resource.Scalar
 }
 
 // NewRoom returns the room in some resources.
@@ -73,6 +76,8 @@ func NewRoom(r resource.Resources) (room Room) {
 	for x := range r.Flatten().All() {
 		if x.Name == "ports" {
 			room.Ports = newPortSet(x.Ranges)
+		} else if x.Kind == resource.KindScalar && !slices.Contains(AmountNames[:], x.Name) {
+			room.addCustom([]customAmount{{x.Name, x.Scalar}}, 1)
 		}
 	}
 	room.Volumes = r.PersistentVolumes().Len()
@@ -84,6 +89,9 @@ func NewRoom(r resource.Resources) (room Room) {
 type Need struct {
 	Amounts Amounts
 	Ports   []job.Port
+
+	custom    []customAmount // by name
+	revocable []string
 }
 
 // NeedOf returns what a valid task needs.
@@ -94,7 +102,9 @@ func NeedOf(t *job.Task) *Need {
 			static[p.Static], ports = true, ports+1
 		}
 	}
-	for i, amount := range []float64{t.CPUs, t.Mem, t.Disk + t.PersistentSize(), float64(t.GPUs), float64(ports)} {
+	r := t.Request()
+	n.custom, n.revocable = customAmounts(r.Custom), t.Revocable
+	for i, amount := range []float64{r.CPUs, r.Mem, r.Disk + t.PersistentSize(), float64(r.GPUs), float64(ports)} {
 		n.Amounts[i], _ = resource.ParseScalar(amount) // the task is valid
 	}
 	return n
@@ -106,6 +116,10 @@ func (n *Need) Beyond(reserved *Room) *Need {
 	for i, amount := range reserved.Amounts {
 		rest.Amounts[i] -= min(amount, rest.Amounts[i])
 	}
+	rest.custom = slices.Clone(n.custom)
+	for i, c := range n.custom {
+		rest.custom[i].amount -= min(c.amount, reserved.Custom[c.name])
+	}
 	return &rest
 }
 
@@ -113,7 +127,12 @@ func (n *Need) Beyond(reserved *Room) *Need {
 func (r *Room) Lacks(n *Need) string {
 	for i, amount := range n.Amounts {
 		if r.Amounts[i] < amount {
-			return amount.String() + " " + AmountNames[i]
+			return n.describe(amount, AmountNames[i])
+		}
+	}
+	for _, c := range n.custom {
+		if r.Custom[c.name] < c.amount {
+			return n.describe(c.amount, c.name)
 		}
 	}
 	for _, p := range n.Ports {
@@ -143,6 +162,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount
 	}
+	r.addCustom(n.custom, -1)
 	for _, p := range n.Ports {
 		ports = append(ports, job.BoundPort{Name: p.Name, Number: p.Static, Protocol: p.Protocol})
 		if p.Static != 0 {
@@ -192,6 +212,7 @@ func (r *Room) PutBack(i *job.Instance, n *Need) {
 	for at, amount := range n.Amounts {
 		r.Amounts[at] += amount
 	}
+	r.addCustom(n.custom, 1)
 }
 
 // Pool is a part of an agent's resources. Pools can overlap. The zero Pool is what the team's role can use, which is Agent.Total.
@@ -203,6 +224,9 @@ type Pool struct {
 	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool has its resources. The ID alone doesn't say
 	// whose they are: it's in a label, which a team with another role can copy.
 	Reservation string
+	// Revocable has the names of the resources of which the pool has only the revocable ones, with spaces between. Of the others, it has none
+	// that are revocable.
+	Revocable string
 }
 
 // Stock is the room in a Pool.
@@ -216,13 +240,13 @@ func PoolsOf(s *job.Spec) (pools []Pool) {
 	if s.Task.Resident() {
 		return []Pool{{Role: s.ReserveIn, Unreserved: true}}
 	}
-	only := s.OnlyRoles() != nil
+	only, revocable := s.OnlyRoles() != nil, strings.Join(s.Task.Revocable, " ")
 	if !only {
-		pools = []Pool{{}}
+		pools = []Pool{{Revocable: revocable}}
 	}
 	for _, role := range s.Roles {
 		if role != resource.DefaultRole {
-			pools = append(pools, Pool{Role: role, Reserved: only})
+			pools = append(pools, Pool{Role: role, Reserved: only, Revocable: revocable})
 		}
 	}
 	return pools
@@ -232,7 +256,7 @@ func PoolsOf(s *job.Spec) (pools []Pool) {
 func OtherPools(specs []*job.Spec) (pools []Pool) {
 	seen := map[Pool]bool{{}: true}
 	for _, s := range specs {
-		if len(s.Roles) == 0 && !s.Task.Resident() {
+		if len(s.Roles)+len(s.Task.Revocable) == 0 && !s.Task.Resident() {
 			continue
 		}
 		for _, p := range PoolsOf(s) {

@@ -30,7 +30,7 @@ func occupantsOf(e *cache.Entry, instances []*job.Instance) (all []occupant) {
 			o.spec = &e.VersionOf(i).Spec
 			o.need = fleet.NeedOf(&o.spec.Task)
 		}
-		if previous = o; len(o.spec.Roles) == 0 && i.Reservation == "" {
+		if previous = o; len(o.spec.Roles)+len(o.spec.Task.Revocable) == 0 && i.Reservation == "" {
 			all = append(all, o)
 		}
 	}

@@ -1,0 +1,118 @@
+package core
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// The agent starts an instance's init steps one by one, and then the main task with its sidecars. The main task's statuses stand for the
+// instance. It ends once all of its tasks have ended, because only then are its ports and volumes free.
+
+// initRunning ends the message of an instance while one of its init steps runs.
+const initRunning = " is running"
+
+// updateMember updates an instance that has a main task, after the status of its member n.
+func (c *Core) updateMember(i *job.Instance, n int, s *mesos.TaskStatus) {
+	task, member := c.cache.Jobs[i.Job].TaskOf(i), i.Containers[n]
+	main := task.InitSteps()
+	switch {
+	case !member.Phase.Active() && (n == main || member.Phase != job.Succeeded):
+		noteEnd(i, n, main, messageOf(&task.Members()[n].Task, s), s)
+		if i.Phase != job.Killing {
+			c.cache.Kill(i)
+		}
+	case n == main:
+		if member.Phase == job.Running {
+			c.cache.NoteStarted(i)
+		}
+		whole := proto.CloneOf(s)
+		whole.TaskId = &mesos.TaskID{Value: &i.ID}
+		c.Update(whole)
+	case n < main && member.Phase == job.Running && i.Phase == job.Starting:
+		i.Message = describeMember(i, n, main) + initRunning
+	case n < main && member.Phase == job.Succeeded && i.Message == describeMember(i, n, main)+initRunning:
+		i.Message = ""
+	}
+	switch {
+	case !i.Phase.Active():
+	case len(i.TaskIDs()) == 0:
+		c.endMembers(i, main, s)
+	default:
+		c.cache.Meet(i, job.Sidecars, sidecarsAreReady(i, task))
+	}
+}
+
+func describeMember(i *job.Instance, n, main int) string {
+	switch {
+	case n < main:
+		return "init step " + i.Containers[n].Name
+	case n > main:
+		return "sidecar " + i.Containers[n].Name
+	}
+	return "task " + i.Containers[n].Name
+}
+
+// noteEnd makes the end of a member the instance's message, unless it only follows from an earlier one. The agent kills the others after a
+// failure, and their statuses can overtake that of the cause.
+func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) {
+	isCause := s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
+	if i.Dismissed || i.Phase == job.Killing && (!isCause || outcome(i, main) != n) {
+		return
+	}
+	if strings.HasSuffix(message, "Executor uses no disk") {
+		message = "the masters are too old for init steps and sidecars: upgrade them"
+	}
+	i.Message = job.Shorten(describeMember(i, n, main) + ": " + cmp.Or(message, s.GetState().String()))
+}
+
+// outcome returns the member whose end is that of the instance: the main task if it has succeeded, or else the first that has failed by
+// itself, was lost, or was killed, in that order. At least one of those must exist.
+func outcome(i *job.Instance, main int) int {
+	if i.Containers[main].Phase == job.Succeeded {
+		return main
+	}
+	killed := mesos.TaskState_TASK_KILLED.String()
+	for _, decides := range []func(job.ContainerState) bool{
+		func(s job.ContainerState) bool {
+			return s.Phase == job.Failed && (s.TaskState != killed || s.Healthy != nil && !*s.Healthy)
+		},
+		func(s job.ContainerState) bool { return s.Phase == job.Lost },
+	} {
+		if n := slices.IndexFunc(i.Containers, decides); n >= 0 {
+			return n
+		}
+	}
+	return main
+}
+
+// endMembers ends an instance after the last status of its last member.
+func (c *Core) endMembers(i *job.Instance, main int, last *mesos.TaskStatus) {
+	decisive := i.Containers[outcome(i, main)]
+	whole := &mesos.TaskStatus{
+		TaskId: &mesos.TaskID{Value: &i.ID}, State: mesos.TaskState(mesos.TaskState_value[decisive.TaskState]).Enum(), Message: new(i.Message),
+	}
+	if decisive.Phase == job.Lost && phaseOf(whole) != job.Lost {
+		whole.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
+	} else if last.GetReason() == mesos.TaskStatus_REASON_RECONCILIATION {
+		whole.Reason = last.Reason
+	}
+	c.Update(whole)
+}
+
+// sidecarsAreReady reports whether each sidecar has finished, or runs and passes its health check.
+func sidecarsAreReady(i *job.Instance, main *job.Task) bool {
+	for n := main.InitSteps(); n < len(main.Containers); n++ {
+		s := i.Containers[n+1]
+		healthy := *cmp.Or(s.Healthy, new(len(main.Containers[n].Task.Health) == 0))
+		if s.Phase != job.Succeeded && (s.Phase != job.Running || !healthy) {
+			return false
+		}
+	}
+	return true
+}
