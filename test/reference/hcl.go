@@ -19,6 +19,7 @@ func jobFile() parts {
 		&job.Spec{Name: "scaled", Task: run, Autoscale: &job.Autoscale{Max: 2, CPU: 70}},
 		&job.Spec{Name: "cron", Task: run, Type: job.Batch, Cron: &job.Cron{Schedule: "@daily"}})
 	p.addHCL(dirOf(reflect.TypeFor[jobfile.File]()), "jobfile.File")
+	p.addHCL(dirOf(reflect.TypeFor[jobfile.File]()), "jobfile.TaskBlock")
 	p.addHCL(podFileDir, "cli.podFile")
 	return p
 }
