@@ -23,6 +23,9 @@ func TestMain(m *testing.M) { cluster.Main(m) }
 // patience is how long anything in the browser may take on a busy machine.
 const patience = 60 * time.Second
 
+// otherHost is a name of this machine that shares no cookies with 127.0.0.1.
+const otherHost = "localhost"
+
 type fields map[string]any
 
 // browser is a Chromium that is controlled with the DevTools protocol, through pipes.
@@ -58,7 +61,7 @@ func startBrowser(t *testing.T) *browser {
 	cmd := exec.Command("chromium", "--headless", "--remote-debugging-pipe", "--user-data-dir="+dir, "--disable-gpu", "--no-first-run",
 		"--no-startup-window", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-extensions",
 		"--disable-dev-shm-usage", "--hide-scrollbars", "--font-render-hinting=none", "--disable-lcd-text", "--no-proxy-server",
-		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+		"--host-resolver-rules=MAP "+otherHost+" 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--ignore-certificate-errors")
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "--no-sandbox")
 	}

@@ -121,11 +121,16 @@ func (s *jobScene) links(p *page) {
 	p.inspect("job-task")
 	p.click("Job" + s.scheduler.Address)
 	p.until("document.title === 'shop/web · Mezzo'")
-	p.click("Cluster")
+	p.click("Frameworks")
+	p.click("jobs-default")
 	p.shows("jobs-default Active")
 	p.photograph("job-framework")
 	p.click("Jobs" + s.scheduler.Address)
 	p.shows("shop/web Running")
+	p.click("Agents") // the master now has the scheduler's pages in its menu
+	p.shows("node-1")
+	p.click("Deployments")
+	p.shows("All services are deployed")
 	p.visit("/jobs?task=gone.abc-1", "The task's job no longer exists")
 }
 
@@ -157,7 +162,7 @@ func (s *jobScene) scaleAndRestart(p *page) {
 func (s *jobScene) promoteAndRollBack(p *page) {
 	p.visit("/deployments", "All services are deployed")
 	s.submit(p, fmt.Sprintf(shopWeb, 3, "canary", "green"))
-	p.shows("shop/web On trial 1 of 3 ready 3 4")
+	p.shows("shop/web On trial 1 of 3 ready 3 old still serving 3 4")
 	p.inspect("deployments")
 	p.click("shop/web")
 	p.shows("Deployment of version 4", "Canary")

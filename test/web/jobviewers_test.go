@@ -70,6 +70,15 @@ team "shop" {
 		p.shows("Restarted by operator")
 		p.until("!document.cookie && !document.querySelector('select')")
 	})
+	p.run("the master on the same host", func(p *page) {
+		p.click("Tasks")
+		p.shows("secret-1")
+		p.click("Sign out")
+		p.signIn(operator)
+		p.shows("secret-1")
+		p.do("Page.navigate", fields{"url": "http://" + follower.Address + "/?team=ops#/jobs/infra%2Fdns"})
+		p.shows("infra/dns Idle")
+	})
 	p.run("other sites", func(p *page) { changeFromAnotherSite(p, follower) })
 	p.run("no team", func(p *page) {
 		p.useToken("stranger")

@@ -53,10 +53,12 @@ type Status struct {
 	// NotReady is the last result of a failing check of the current version. It leaves out instances that have only just started.
 	NotReady string `json:"not_ready,omitempty"`
 	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
-	Serving   int             `json:"serving"`
-	Updated   int             `json:"updated"`
-	Old       int             `json:"old"`
-	Instances []*job.Instance `json:"instances,omitempty"`
+	Serving int `json:"serving"`
+	Updated int `json:"updated"`
+	Old     int `json:"old"`
+	// OldServing counts the old instances that still get requests.
+	OldServing int             `json:"old_serving,omitempty"`
+	Instances  []*job.Instance `json:"instances,omitempty"`
 }
 
 // Revision is a version without its secrets, and how it differs from the one before.
@@ -83,6 +85,9 @@ func (t *Team) routes() map[string]http.Handler {
 		"POST /v1/plan":                      submission(plan),
 		"GET /v1/jobs/{name...}":             route(status),
 		"GET /v1/history/{name...}":          route(history),
+		"GET /v1/file/{name...}":             route(fileOfJob),
+		"GET /v1/usage/{name...}":            route(usageOfJob),
+		"GET /v1/refusals/{name...}":         route(refusalsOfJob),
 		"POST /v1/rollback/{name...}":        route(rollback),
 		"POST /v1/promote/{name...}":         route(promote),
 		"POST /v1/abandon/{name...}":         route(abandon),
@@ -184,6 +189,9 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 		}
 		if i.Serving() {
 			s.Serving++
+		}
+		if i.Serving() && i.Revision != v.Revision {
+			s.OldServing++
 		}
 		if i.Revision != v.Revision {
 			s.Old++

@@ -11,10 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
-// static has the pages, on top of the files of internal/server/webui. They poll the API. test/web tests them.
+// static has the application that shows the pages in internal/server/webui. They poll the API. test/web tests them.
 //
 //go:embed static
 var static embed.FS
@@ -31,7 +32,14 @@ func isEntrance(r *http.Request) bool {
 func (s *Server) pages() map[string]http.Handler {
 	client := webui.New(static)
 	return map[string]http.Handler{
-		"GET /{$}": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { client.ServePage(w) }),
+		"GET /{$}": s.forStrangers(func(w http.ResponseWriter, r *http.Request) error {
+			if page := s.pageAtMaster(r); page != "" {
+				http.Redirect(w, r, page, http.StatusTemporaryRedirect)
+			} else {
+				client.ServePage(w)
+			}
+			return nil
+		}),
 		"GET " + webui.StaticPath + "/": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime))
 			if !client.ServeFile(w, r.URL.Path, strings.Contains(r.Header.Get("Accept-Encoding"), "gzip")) {
@@ -40,6 +48,24 @@ func (s *Server) pages() map[string]http.Handler {
 		}),
 		"GET " + oidcPath: s.forStrangers(s.signIn.Serve),
 	}
+}
+
+// pageAtMaster returns the address of the jobs' pages at the leading master, where people need only one session. It returns "" if the
+// master doesn't show them, or doesn't answer. Behind a reverse proxy, the browser may not be able to reach the master's own address.
+func (s *Server) pageAtMaster(r *http.Request) string {
+	if s.IsListed == nil || !s.IsListed() || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("X-Forwarded-Proto") != "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
+	defer cancel()
+	master, err := s.signIn.LeadingMaster(ctx)
+	if err != nil || signin.IsLoopback(master.Host) && !signin.IsLoopback(r.Host) {
+		return ""
+	}
+	query := r.URL.Query()
+	query.Set("jobs", "") // a fragment would replace the one that the browser has
+	master.Path, master.RawQuery = "/", query.Encode()
+	return master.String()
 }
 
 // viewer says what a client can use.

@@ -43,6 +43,8 @@ type Server struct {
 	Uploads *upload.Group
 	// AwaitsTeams reports whether the shared teams have yet to arrive. It's nil if the scheduler has only team blocks.
 	AwaitsTeams func() bool
+	// IsListed reports whether the masters have a list of schedulers. It's nil if the scheduler has only team blocks.
+	IsListed func() bool
 	// Metrics has those that concern all teams, which only admins and monitors get. It can be nil.
 	Metrics *prometheus.Registry
 	// Masters must have no credentials of its own.
@@ -88,7 +90,7 @@ func (s *Server) Handler() http.Handler {
 		if strings.HasPrefix(r.URL.Path, "/v2/") {
 			r.URL.Path = strings.ReplaceAll(r.URL.Path, "//", "/")
 		}
-		signin.UseSession(r)
+		signin.UseSession(r, s.Masters)
 		mux.ServeHTTP(w, r)
 	}), isRead)
 }

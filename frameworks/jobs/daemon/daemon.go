@@ -140,6 +140,7 @@ func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) 
 		return nil, err
 	}
 	if shared.key != nil {
+		server.IsListed = func() bool { return len(shared.list().Peers) > 0 }
 		server.AwaitsTeams = func() bool { return shared.teamsRevision() == "" && !shared.teamsCurrent.Load() }
 	}
 	return c.newTeams(server, shared, login, log)

@@ -15,9 +15,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/signin"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
 )
 
 // routes creates the master's API.
@@ -88,9 +91,11 @@ func (m *masterDaemon) explain(w http.ResponseWriter, r *http.Request, who auth.
 }
 
 func (m *masterDaemon) newUI() *web.UI {
+	scheme, dialer := tlsconfig.ToSchedulers(m.conf.TLS)
 	return web.New(web.Config{
 		Feed: &m.feed, Leadership: m, Control: m.control, Audit: m.audit, Realm: masterapi.RealmRead, Cluster: m.conf.Cluster,
 		Problems: problems(m.plugins), Masters: m.members.HTTPAddresses, Agent: m.proxy.Do,
+		Schedulers: replica.Decode[team.Schedulers](m.documents, replica.Schedulers), Transport: dialer, Scheme: scheme,
 	})
 }
 

@@ -132,7 +132,7 @@ func (c *Checker) askLeader(ctx context.Context, credentials string, request lea
 	if !leader.IsStatus(err, http.StatusNotFound) {
 		return body, err
 	}
-	master, unknown := c.leadingMaster(ctx)
+	master, unknown := c.LeadingMaster(ctx)
 	if unknown != nil || master.Host == response.Request.URL.Host {
 		return nil, err
 	}

@@ -47,18 +47,40 @@ func cookieOf(r *http.Request, base string) string {
 	return ""
 }
 
-// UseSession makes a page's cookie its credentials, unless it has others, or the master gets the cookie itself.
-func UseSession(r *http.Request) {
+// mastersCookie returns the name of a master's session cookie if the browser sends that here, too, because both are on one host.
+func mastersCookie(r *http.Request, master *url.URL) string {
+	sameHost := IsLoopback(master.Host) || master.Hostname() == (&url.URL{Host: r.Host}).Hostname()
+	if !sameHost || origin.Secure(r) != (master.Scheme == "https") {
+		return ""
+	}
+	return origin.CookieName(origin.SessionCookie, master.Host, origin.Secure(r))
+}
+
+// sessionOf returns the ID of a browser's session. Signing in here sets both cookies, so the master's is never the older one.
+func sessionOf(r *http.Request, master *url.URL) string {
+	if c, err := r.Cookie(mastersCookie(r, master)); err == nil {
+		return c.Value
+	}
+	return cookieOf(r, origin.SessionCookie)
+}
+
+// UseSession makes a page's cookie its credentials, unless it has others, or the master gets the cookie itself. masters is nil
+// at a master.
+func UseSession(r *http.Request, masters *leader.Client) {
 	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == SessionPath {
 		return
 	}
-	if id := cookieOf(r, origin.SessionCookie); id != "" {
+	id := cookieOf(r, origin.SessionCookie)
+	if masters != nil {
+		id = sessionOf(r, masters.Last())
+	}
+	if id != "" {
 		r.Header.Set("Authorization", sessionScheme+id)
 	}
 }
 
-// leadingMaster returns the master that has the sessions. Others redirect their first page to it.
-func (c *Checker) leadingMaster(ctx context.Context) (*url.URL, error) {
+// LeadingMaster returns the master that has the sessions. Others redirect their first page to it.
+func (c *Checker) LeadingMaster(ctx context.Context) (*url.URL, error) {
 	answer, err := c.Masters.Do(ctx, leader.Request{Method: http.MethodHead, Path: "/"})
 	if err != nil {
 		return nil, err
@@ -80,7 +102,7 @@ func (c *Checker) sendAs(ctx context.Context, credentials string, request leader
 		}
 		return c.Masters.Do(ctx, request)
 	}
-	master, err := c.leadingMaster(ctx)
+	master, err := c.LeadingMaster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -94,11 +116,11 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 		return server.NewError(http.StatusNotFound, "not found")
 	}
 	if r.Method == http.MethodDelete {
-		defer c.forget(sessionScheme + cookieOf(r, origin.SessionCookie))
+		defer c.forget(sessionScheme + sessionOf(r, c.Masters.Last()))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), signInTime)
 	defer cancel()
-	master, err := c.leadingMaster(ctx)
+	master, err := c.LeadingMaster(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: no master can sign you in: %w", c.Unavailable, err)
 	}
@@ -118,6 +140,10 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	for _, cookie := range answer.Cookies() {
 		if cookie.Name, cookie.Secure = rename[cookie.Name], origin.Secure(r); cookie.Name != "" {
 			http.SetCookie(w, cookie)
+			if twin := mastersCookie(r, master); twin != "" && cookie.Name == origin.CookieName(origin.SessionCookie, r.Host, origin.Secure(r)) {
+				cookie.Name = twin
+				http.SetCookie(w, cookie)
+			}
 		}
 	}
 	copyFields(w.Header(), answer.Header, "Content-Type", "Cache-Control", "Location", "Retry-After", "Www-Authenticate")
@@ -145,7 +171,11 @@ func signInRequest(ctx context.Context, r *http.Request, master *url.URL) (_ *ht
 	for _, base := range cookies {
 		name := origin.CookieName(base, out.Host, secure)
 		rename[name] = origin.CookieName(base, r.Host, origin.Secure(r))
-		if value := cookieOf(r, base); value != "" {
+		value := cookieOf(r, base)
+		if base == origin.SessionCookie {
+			value = sessionOf(r, master)
+		}
+		if value != "" {
 			out.AddCookie(&http.Cookie{Name: name, Value: value}) //nolint:gosec // a request's cookie has no attributes
 		}
 	}

@@ -59,6 +59,7 @@ var described = map[string]string{
 	"/tasks":                 "Lists tasks. Parameters: limit, offset, order (asc or desc), framework_id, task_id.",
 	"/teardown":              "Removes a framework and kills its tasks. Parameter: frameworkId.",
 	"/ui/input":              "Passes on what is typed into a terminal of the web UI.",
+	"/ui/jobs":               "Passes the web UI's requests on to a job scheduler.",
 	"/ui/live":               "Sends the web UI what its pages show.",
 	"/ui/static":             "Returns the files of the web UI.",
 	"/unreserve":             "Ends a reservation. Parameters: slaveId, resources.",

@@ -9,7 +9,7 @@
 //  3. Each view is rendered once for all its viewers. A slow view is rendered less often.
 //  4. /ui/live sends the parts that have changed, as server-sent events. It isn't a stable API.
 //
-// To add a page, add a view, a module in static/pages, a line to pages in app.js, and one to tour in test/web/scene_test.go. A
+// To add a page, add a view, a module in static/pages, a line to app.js and to webui's menu.js, and one to tour in test/web/scene_test.go. A
 // button is an Action that calls the API, and a case in questionOf. The client uses Preact, htm and xterm.js. To upgrade one, run
 // "npm install --save-exact" in test/web, and then scripts/web-libraries. "make web" tests all pages in Chromium, and
 // "make screenshots" takes the pictures for the docs, or with ALL=FOLDER, every page in three sizes and in dark mode.
@@ -21,6 +21,7 @@ import (
 	"context"
 	"embed"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
@@ -28,6 +29,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
@@ -51,6 +54,10 @@ type Config struct {
 	Masters func() []string
 	// Agent sends a request of a principal to the agent with an ID.
 	Agent func(who auth.Principal, id string, r *http.Request) (*http.Response, error)
+	// Schedulers lists the job schedulers. Transport connects to them, with the Scheme http or https.
+	Schedulers *replica.Decoded[team.Schedulers]
+	Transport  http.RoundTripper
+	Scheme     string
 }
 
 // UI is the web UI. It is safe for concurrent use.
@@ -61,6 +68,8 @@ type UI struct {
 	shared sharedViews
 	limits limits
 	demand demand
+	// scheduler selects one of Schedulers. It grows when that one fails.
+	scheduler atomic.Uint32
 }
 
 // New returns a UI, which shows nothing until it runs.
@@ -93,6 +102,7 @@ func (u *UI) Routes() []endpoint.Route {
 		{Path: webui.StaticPath, Methods: get, Handler: file},
 		{Path: "/ui/live", Exact: true, Methods: get[:1], Realm: u.Realm, NoGuests: true, Class: endpoint.In(admit.Streams), Handler: u.live},
 		{Path: "/ui/input", Exact: true, Methods: get[:1], Realm: u.Realm, NoGuests: true, Class: endpoint.In(admit.Streams), Handler: u.input},
+		{Path: "/ui/jobs", Methods: []string{http.MethodGet, http.MethodPost}, Realm: u.Realm, NoGuests: true, Class: endpoint.In(admit.Streams), Handler: u.jobs},
 	}
 }
 

@@ -38,7 +38,7 @@ function Page({ content, ...props }) {
 // lost is a notice that the page is out of date. instead is a component that stands in for every page.
 export function Frame({ pages, path: [first, ...path], params, session, name, live, lost, instead, find, signedOut, children }) {
   useShortcuts(pages, find);
-  const page = pages.find(p => p.all && p.name === first) ?? pages[0];
+  const page = pages.find(p => p.all && p.name === first) ?? pages.find(p => p.all);
   return html`
     <button class="button skip" onClick=${() => document.querySelector('main').focus()}>Skip to content</button>
     <header class="side">

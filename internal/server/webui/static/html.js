@@ -3,5 +3,5 @@ import htm from './lib/htm.js';
 import { h } from './lib/preact.js';
 
 export const html = htm.bind(h);
-export { render } from './lib/preact.js';
-export { useEffect, useErrorBoundary, useLayoutEffect, useMemo, useRef, useState } from './lib/hooks.js';
+export { createContext, render } from './lib/preact.js';
+export { useContext, useEffect, useErrorBoundary, useLayoutEffect, useMemo, useRef, useState } from './lib/hooks.js';

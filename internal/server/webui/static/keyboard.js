@@ -14,7 +14,7 @@ export function useShortcuts(pages, openFinder) {
   useLayoutEffect(() => {
     const search = () => document.querySelector('main [type=search]');
     const keys = { '/': () => search() ? search().focus() : openFinder(), '?': openFinder, j: () => step(rows, 1), k: () => step(rows, -1) };
-    for (const page of pages.filter(p => p.key)) keys[`g ${page.key}`] = () => { location.hash = link([page.name]); };
+    for (const page of pages.filter(p => p.key)) keys[`g ${page.key}`] = () => { location.assign(page.url ?? link([page.name])); };
     let previous;
     const find = e => {
       if (e.target.closest('dialog, .screen')) return;
@@ -31,5 +31,5 @@ export function useShortcuts(pages, openFinder) {
     };
     addEventListener('keydown', pressed);
     return () => removeEventListener('keydown', pressed);
-  }, []);
+  }, [pages.map(p => p.url ?? p.name).join()]);
 }

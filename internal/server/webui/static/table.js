@@ -30,13 +30,17 @@ function useSteady(rows) {
   return [held ?? rows, { onPointerMove: aim, onFocusIn: aim, onPointerLeave: release, onClick: release }];
 }
 
+// Table shows rows. One with a heading begins a group. A row's note goes below it, on a screen that isn't wide.
 export function Table({ label, columns, rows, empty }) {
   const [shown, handlers] = useSteady(rows);
   if (!shown?.length) return html`<${Empty}>${empty}<//>`;
   return html`<div class="scroll" role="group" aria-label=${label} tabindex="0"><table>
     <thead><tr>${columns.map(column => html`<${Title} column=${column} />`)}</tr></thead>
-    <tbody ...${handlers}>${shown.map(row => html`
-      <tr key=${row.key ?? row.id}>${columns.map(c => html`<td class=${classes(c)}>${c.cell(row)}</td>`)}</tr>`)}
+    <tbody ...${handlers}>${shown.flatMap(row => [
+      row.heading && html`<tr key="heading of ${row.key}" class="group"><td colspan=${columns.length}>${row.heading}</td></tr>`,
+      html`<tr key=${row.key ?? row.id}>${columns.map(c => html`<td class=${classes(c)}>${c.cell(row)}</td>`)}</tr>`,
+      row.note && html`<tr key="note of ${row.key}" class="note"><td colspan=${columns.length}><small>${row.note}</small></td></tr>`,
+    ])}
     </tbody>
   </table></div>`;
 }

@@ -3,7 +3,11 @@ import { repeat } from './api.js';
 import { Finder } from './finder.js';
 import { Frame, start, useRoute } from './frame.js';
 import { html, useEffect, useState } from './html.js';
+import { Jobs, atScheduler, enterFromScheduler, isJobPage } from './jobs.js';
+import { askThroughMaster, useTrouble } from './jobs/data.js';
+import { jobPages, outOfDate, useTeam } from './jobs/team.js';
 import { findMaster, reconnect, useConnection, useLive } from './live.js';
+import { menu } from './menu.js';
 import { Agent, Agents } from './pages/agents.js';
 import { Framework, Frameworks, Offers } from './pages/frameworks.js';
 import { Machine, Machines } from './pages/maintenance.js';
@@ -17,18 +21,18 @@ import { Icon } from './parts.js';
 import { fromMesos } from './route.js';
 import { SignIn } from './signin.js';
 
-const pages = [
-  { name: 'overview', title: 'Overview', key: 'o', all: Overview },
-  { name: 'topology', title: 'Topology', key: 'm', all: Topology },
-  { name: 'tasks', title: 'Tasks', key: 't', all: Tasks, one: Task, ids: 2 },
-  { name: 'frameworks', title: 'Frameworks', key: 'f', all: Frameworks, one: Framework, ids: 1 },
-  { name: 'agents', title: 'Agents', key: 'a', all: Agents, one: Agent, ids: 1 },
-  { name: 'maintenance', title: 'Maintenance', key: 'n', all: Machines, one: Machine, ids: 1 },
-  { name: 'roles', title: 'Roles', key: 'r', all: Roles },
-  { name: 'offers', title: 'Offers', key: 'e', all: Offers },
-  { name: 'why', title: 'Why?', key: 'w', all: Why },
-  { name: 'plugins', title: 'Plugins', key: 'p', all: Plugins },
-];
+const clusterPages = {
+  overview: { all: Overview },
+  topology: { all: Topology },
+  tasks: { all: Tasks, one: Task, ids: 2 },
+  frameworks: { all: Frameworks, one: Framework, ids: 1 },
+  agents: { all: Agents, one: Agent, ids: 1 },
+  maintenance: { all: Machines, one: Machine, ids: 1 },
+  roles: { all: Roles },
+  offers: { all: Offers },
+  why: { all: Why },
+  plugins: { all: Plugins },
+};
 
 const lost = html`<b>No connection to the leading master.</b> This page may be out of date. Trying again…`;
 
@@ -38,12 +42,22 @@ function Cluster({ connection, ...here }) {
   useEffect(() => {
     if (connection === 'lost' && session?.masters?.length > 1) return repeat(2000, signal => findMaster(session.masters, signal));
   }, [connection]);
-  return html`
-    <${Frame} ...${here} pages=${pages} session=${session} name=${session?.cluster} live=${connection === 'live'} lost=${connection === 'lost' && lost}
-      find=${() => find(true)} signedOut=${reconnect}>
+  const [scheduler, setScheduler] = useState(sessionStorage.scheduler);
+  const remember = url => setScheduler(sessionStorage.scheduler = url);
+  const shownHere = session ? session.jobs : isJobPage(here.path[0]);
+  const atJobs = shownHere && isJobPage(here.path[0]);
+  const trouble = useTrouble();
+  const team = useTeam(here.path[0], atJobs && Boolean(session));
+  const pages = menu({ ...clusterPages, ...shownHere && jobPages }, name => atScheduler(scheduler, name));
+  return html`<${Jobs.Provider} value=${{ shownHere, remember }}>
+    <${Frame} ...${here} pages=${pages} session=${atJobs ? { ...team.session, ...session } : session} instead=${atJobs && team.instead}
+      name=${atJobs && team.chosen ? `Team ${team.chosen.name}` : session?.cluster} live=${connection === 'live'}
+      lost=${connection === 'lost' ? lost : outOfDate(trouble)} find=${() => find(true)} signedOut=${reconnect}>
       <button class="button find" onClick=${() => find(true)}><${Icon} name="search" />Find<kbd>Ctrl K</kbd></button>
+      ${atJobs && team.switcher}
     <//>
-    ${finding && html`<${Finder} pages=${pages} close=${() => find(false)} />`}`;
+    ${finding && html`<${Finder} pages=${pages} close=${() => find(false)} />`}
+  <//>`;
 }
 
 function App() {
@@ -52,4 +66,6 @@ function App() {
   return connection === 'signed out' ? html`<${SignIn} />` : html`<${Cluster} ...${here} connection=${connection} />`;
 }
 
+askThroughMaster();
+enterFromScheduler();
 start(App);

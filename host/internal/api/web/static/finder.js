@@ -6,7 +6,7 @@ import { useLive } from './live.js';
 import { Empty, Icon } from './parts.js';
 import { link } from './route.js';
 
-const Result = ({ path, name, children }) => html`<a href=${link(path)}><${Icon} name=${path[0]} /><span>${name}</span><small>${children}</small></a>`;
+const Result = ({ path, url, name, children }) => html`<a href=${url ?? link(path)}><${Icon} name=${path[0]} /><span>${name}</span><small>${children}</small></a>`;
 
 function Found({ kind, q }) {
   const { data } = useLive(kind, { q, size: 5 });
@@ -27,7 +27,7 @@ export function Finder({ pages, close }) {
     <input aria-label="Find" placeholder="Find a task, framework, agent or page" maxlength="100" onInput=${e => set(e.target.value)} />
     <div class="results" onClick=${close}>
       ${pages.filter(p => p.name.includes(q.toLowerCase())).map(p => html`
-        <${Result} path=${[p.name]} name=${p.title}><kbd>g</kbd> <kbd>${p.key}</kbd><//>`)}
+        <${Result} path=${[p.name]} url=${p.url} name=${p.title}><kbd>g</kbd> <kbd>${p.key}</kbd><//>`)}
       ${q && ['frameworks', 'agents', 'tasks'].map(kind => html`<${Found} kind=${kind} q=${q} />`)}
       <${Empty}>Nothing matches.<//>
     </div>

@@ -93,7 +93,7 @@ async function* events(response) {
   }
 }
 
-const moveTo = master => location.replace(`//${master}/${location.hash}`);
+const moveTo = master => location.replace(`//${master}/${location.search}${location.hash}`);
 
 // findMaster goes to the same page on the first of the masters that answers.
 export async function findMaster(masters, signal) {

@@ -2,10 +2,11 @@ import { Action } from '../action.js';
 import { post } from '../api.js';
 import { amounts, capital, clock, commandLine, duration, resources, words } from '../format.js';
 import { html } from '../html.js';
+import { JobButton, isScheduler } from '../jobs.js';
 import { List } from '../list.js';
 import { useLive, useMay } from '../live.js';
 import { Ago, Card, Choice, Facts, Head, Icon, Missing, State, Tabs, Waiting, agentLink, chips, code, frameworkLink, taskLink, tone } from '../parts.js';
-import { link, query, sandbox } from '../route.js';
+import { link, sandbox } from '../route.js';
 import { Files, Log } from './files.js';
 import { Terminal } from './terminal.js';
 import { Usage } from './usage.js';
@@ -37,11 +38,11 @@ const isWeb = url => /^https?:\/\//.test(url) && URL.canParse(url);
 const isLink = url => isWeb(url) && new URL(url).host !== location.host;
 export const webUI = url => isLink(url) ? html`<a href=${url} rel="noreferrer">${url}</a>` : isWeb(url) && url;
 
-// WebUI links to a framework's own pages. The job scheduler's can find a task's job.
+// WebUI links to a framework's own pages.
 export function WebUI({ url, task }) {
   if (!isLink(url)) return null;
-  const [title, params] = url.endsWith('#/jobs') ? [task ? 'Job' : 'Jobs', query({ task })] : ['Web UI', ''];
-  return html`<a class="button" href=${url + params} rel="noreferrer"><${Icon} name="cluster" />${title}<small>${new URL(url).host}</small></a>`;
+  if (isScheduler(url)) return html`<${JobButton} url=${url} task=${task} />`;
+  return html`<a class="button" href=${url} rel="noreferrer"><${Icon} name="cluster" />Web UI<small>${new URL(url).host}</small></a>`;
 }
 
 const Timeline = ({ steps }) => html`<ol class="timeline">${steps.map((step, i) => html`<li class=${tone(step.state)}>
@@ -85,7 +86,7 @@ export function Task({ path: [framework, id, tab = ''], params }) {
   return html`
     <${Head} title=${task.name || id} parent="tasks" state=${task.state}
       about=${html`Launched by ${frameworkLink(task.framework)} on ${agentLink(task.agent)}, <${Ago} at=${task.started} />.`}>
-      <${WebUI} url=${task.url} task=${id} />${!task.ended && html`<${Kill} task=${task} />`}
+      <${WebUI} url=${task.url} task=${task} />${!task.ended && html`<${Kill} task=${task} />`}
     <//>
     <${Tabs} base=${['tasks', framework, id]} current=${tab} tabs=${{ '': 'Summary', logs: 'Logs', files: 'Files', terminal: 'Terminal' }} />
     ${tab === '' && html`<${Summary} task=${task} />`}

@@ -1,19 +1,25 @@
 // The page of one job.
-import { Confirm } from './action.js';
-import { promote, restart, rollBack, scale } from './change.js';
+import { Confirm } from '../action.js';
+import { capital, commandLine, count, duration, number, ratio } from '../format.js';
+import { html, useState } from '../html.js';
+import { Ago, Bar, Card, Choice, Empty, Facts, Head, Notice, Search, State, Tabs, Waiting, chips, code, useNow } from '../parts.js';
+import { link } from '../route.js';
+import { Table } from '../table.js';
+import { promote, restart, rollBack, scale, stop } from './change.js';
 import { atMaster, pathOf, useData } from './data.js';
-import { capital, commandLine, count, duration, number, ratio } from './format.js';
-import { html, useState } from './html.js';
+import { File } from './file.js';
 import { Paged, matches, note, traitsOf } from './jobs.js';
-import { Ago, Bar, Card, Choice, Empty, Facts, Head, Notice, Search, State, Tabs, Waiting, chips, code } from './parts.js';
-import { link } from './route.js';
 import { Meter, brief, isActive, isBatch, isDeploying, isParameterized, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
+import { Usage } from './usage.js';
 import { Versions } from './versions.js';
 
 const when = at => at && html`<${Ago} at=${at} />`;
 
-// taskAt returns the address of an instance's page at the master. A pod's is that of its first container.
-const taskAt = (session, { id, containers }, ...tab) => atMaster(session, ['tasks', session.framework, containers ? `${id}.${containers[0].name}` : id, ...tab]);
+// taskAt returns the address of an instance's page at the master. Of several tasks, it's that of the main one, or else of the first.
+function taskAt(session, { id, containers }, ...tab) {
+  const task = containers && (containers.find(c => c.name === session.mainTask) ?? containers[0]);
+  return atMaster(session, ['tasks', session.framework, task ? `${id}.${task.name}` : id, ...tab]);
+}
 
 function Problems({ job, session }) {
   const failure = job.last_failure;
@@ -51,7 +57,7 @@ function Progress({ job, spec }) {
       'Failed attempts': run.failures, Started: when(run.started), Ended: when(run.ended),
       'Next run': job.next_run && new Date(job.next_run).toLocaleString(),
     } : {
-      Serving: count(job.serving, 'instance'), 'Old versions': job.old && count(job.old, 'instance'),
+      Serving: count(job.serving, 'instance'), 'Old versions': job.old && `${count(job.old, 'instance')}, ${number(job.old_serving ?? 0)} still serving`,
       Strategy: spec?.update.strategy, Failures: d.failures, 'Stable version': job.stable,
       [isDeploying(job) ? 'Last progress' : 'Deployed']: when(d.progress), Message: d.phase !== 'failed' && brief(d.message),
       Next: d.phase === 'paused' && 'Promote the new version, or roll it back.',
@@ -76,6 +82,24 @@ const Details = ({ job, spec, spec: { task } }) => html`<${Card} title="Details"
   Networks: chips(task.networks), Volumes: chips(task.volume?.map(v => brief(v.path))), Secrets: chips(task.secret?.map(s => s.name)),
 }} /><//>`;
 
+function certificateOf(job, route) {
+  const c = job.certificates?.find(c => c.host === route.host);
+  return c?.expires ? `${c.issuer || c.source}, until ${new Date(c.expires).toLocaleDateString()}` : 'None';
+}
+
+const Routes = ({ job }) => html`<${Card} title="Routes"><${Table} label="Routes" rows=${job.routes.map(r => ({ ...r, key: r.url }))} columns=${[
+  { title: 'Address', cell: r => html`<a href=${r.url} rel="noreferrer">${r.url}</a>` },
+  { title: 'State', cell: r => html`<${State} of=${r.problem ? 'not served' : r.instances ? 'served' : 'no instances'} />` },
+  { title: 'Port', from: 'medium', cell: r => r.port },
+  { title: 'Instances', kind: 'number', from: 'medium', cell: r => r.instances },
+  { title: 'Certificate', from: 'medium', cell: r => certificateOf(job, r) },
+]} /><//>`;
+
+const Output = ({ instance, session }) => html`<span class="links">
+  <a class="link" href=${taskAt(session, instance, 'logs')}>Logs</a>
+  ${instance.phase === 'running' && html`<a class="link" href=${taskAt(session, instance, 'terminal')}>Terminal</a>`}
+</span>`;
+
 function Instances({ job, session, params }) {
   const { state = isBatch(job) && !isActive(lastRun(job).phase) ? 'ended' : 'active' } = params;
   const all = (state === 'ended' ? job.ended?.toReversed() : job.instances) ?? [];
@@ -92,7 +116,7 @@ function Instances({ job, session, params }) {
         { title: 'Since', from: 'wide', cell: i => when(i.since) },
         { title: 'Replaced', kind: 'number', from: 'medium', cell: i => i.replaced ?? 0 },
         { title: 'Message', from: 'wide', cell: i => note(i.message) },
-        { title: 'Output', cell: i => html`<a class="link" href=${taskAt(session, i, 'logs')}>Logs</a>` },
+        { title: 'Open', cell: i => html`<${Output} instance=${i} session=${session} />` },
       ]} />
   <//>`;
 }
@@ -113,27 +137,36 @@ function changesOf(job, history) {
   return [
     job.deployment?.phase === 'paused' && promote(job), job.type === 'service' && scale(job, current),
     !isParameterized(job) && restart(job, current), earlier && !isBatch(job) && rollBack(job, earlier.number),
+    !job.stopped && (!isBatch(job) || isActive(lastRun(job).phase) || job.next_run || isParameterized(job)) && stop(job, current),
   ].filter(Boolean);
 }
 
-function Known({ job, tab, ...page }) {
+function Known({ job, tab, session, params }) {
+  const { data: refusals } = useData(pathOf('refusals', job.name), `${job.version} ${Math.floor(useNow(5000) / 30_000)}`);
   const { data: history, error } = useData(pathOf('history', job.name), job.version);
   const [asking, ask] = useState();
   const spec = history?.at(-1).spec;
-  const tabs = { '': 'Summary', ...isBatch(job) && !isParameterized(job) && { runs: 'Runs' }, versions: 'Versions' };
+  const page = { session: { ...session, mainTask: spec?.task.name }, params };
+  const changes = history ? changesOf(job, history) : [];
+  const refused = changes.map(c => refusals?.[c.change]).findLast(Boolean);
+  const tabs = { '': 'Summary', ...isBatch(job) && !isParameterized(job) && { runs: 'Runs' }, file: 'File', versions: 'Versions' };
   const shown = Object.hasOwn(tabs, tab) ? tab : '';
   return html`
     <${Head} title=${job.name} parent="jobs" state=${stateOf(job)} about="${capital(job.type)}${job.type === 'service' ? '' : ' job'}, version ${job.version}.">
-      ${history && changesOf(job, history).map(change => html`
-        <button key=${change.label} class="button ${change.label === 'Promote' ? 'primary' : ''}" disabled=${history.at(-1).number !== job.version}
-          onClick=${() => ask(change)}>${change.label}</button>`)}
+      ${changes.map(change => html`
+        <button key=${change.label} class="button ${change.label === 'Promote' ? 'primary' : ''}" title=${refusals?.[change.change]}
+          disabled=${history.at(-1).number !== job.version || change.change in (refusals ?? {})} onClick=${() => ask(change)}>${change.label}</button>`)}
     <//>
+    ${refused && html`<p class="refusal">Not allowed: ${refused}</p>`}
     <${Tabs} base=${['jobs', job.name]} current=${shown} tabs=${tabs} />
     ${shown === '' && html`
       <${Problems} job=${job} ...${page} />
+      ${job.instances?.some(i => i.phase === 'running') && html`<${Usage} job=${job} />`}
       <div class="columns"><${Progress} job=${job} spec=${spec} />${spec && html`<${Details} job=${job} spec=${spec} />`}</div>
+      ${job.routes?.length > 0 && html`<${Routes} job=${job} />`}
       ${!isParameterized(job) && html`<${Instances} job=${job} ...${page} />`}`}
     ${shown === 'runs' && html`<${Runs} job=${job} />`}
+    ${shown === 'file' && html`<${File} job=${job} />`}
     ${shown === 'versions' && (history ? html`<${Versions} job=${job} history=${history} ask=${ask} />` : html`<${Waiting} error=${error} />`)}
     ${asking && html`<${Confirm} key="confirm" ...${asking} close=${() => ask()} />`}`;
 }

@@ -1,7 +1,7 @@
 // Changes of a job. Each is made from what the page showed when it asked, and is refused if the job has a newer version by then.
+import { count } from '../format.js';
+import { html } from '../html.js';
 import { pathOf, send } from './data.js';
-import { count } from './format.js';
-import { html } from './html.js';
 import { isBatch, isDeploying } from './status.js';
 
 const submit = ({ number, spec }, fields) => send('/v1/jobs', {}, { expect: { [spec.name]: number }, ...fields });
@@ -17,25 +17,31 @@ export function scale(job, current) {
   const effect = spec.autoscale ? `It goes on scaling by itself, between ${spec.autoscale.min} and ${spec.autoscale.max}.`
     : job.stopped ? 'This starts the job again.' : 'The instances that remain keep running.';
   return {
-    label: 'Scale', question: `Scale ${job.name}?`, run,
+    change: 'scale', label: 'Scale', question: `Scale ${job.name}?`, run,
     children: html`${effect}<label>Instances<input class="field" inputmode="numeric" ref=${field} defaultValue=${spec.autoscale ? job.wanted : spec.count} /></label>`,
   };
 }
 
 export function restart(job, current) {
   const run = () => submit(current, { jobs: [current.spec], restart: true });
-  if (isBatch(job)) return { label: 'Run now', question: `Run ${job.name} now?`, run, children: 'This starts a new run, and stops one that is under way.' };
-  if (job.stopped) return { label: 'Start', question: `Start ${job.name}?`, run, children: `It runs with the settings of version ${current.number}.` };
-  return { label: 'Restart', question: `Restart ${job.name}?`, run, children: `This replaces ${count(job.wanted, 'instance')}, as an update does.` };
+  const change = 'restart';
+  if (isBatch(job)) return { change, label: 'Run now', question: `Run ${job.name} now?`, run, children: 'This starts a new run, and stops one that is under way.' };
+  if (job.stopped) return { change, label: 'Start', question: `Start ${job.name}?`, run, children: `It runs with the settings of version ${current.number}.` };
+  return { change, label: 'Restart', question: `Restart ${job.name}?`, run, children: `This replaces ${count(job.wanted, 'instance')}, as an update does.` };
 }
 
+export const stop = (job, current) => ({
+  change: 'stop', label: 'Stop', question: `Stop ${job.name}?`, run: () => submit(current, { stop: [job.name] }),
+  children: `This ends ${count(job.instances?.length ?? 0, 'instance')}, and no more are started. The job keeps its versions and volumes, so you can run it again.`,
+});
+
 export const promote = job => ({
-  label: 'Promote', question: `Promote version ${job.version} of ${job.name}?`, children: `It replaces ${count(job.old, 'old instance')}.`,
+  change: 'promote', label: 'Promote', question: `Promote version ${job.version} of ${job.name}?`, children: `It replaces ${count(job.old, 'old instance')}.`,
   run: () => send(pathOf('promote', job.name), { expect: job.version }),
 });
 
 export const rollBack = (job, version) => ({
-  label: 'Roll back', question: `Roll ${job.name} back to version ${version}?`,
+  change: 'rollback', label: 'Roll back', question: `Roll ${job.name} back to version ${version}?`,
   children: `Its settings and secrets become version ${job.version + 1}. ${isDeploying(job) ? 'This ends the deployment that is under way.' : ''}`,
   run: () => send(pathOf('rollback', job.name), { version, expect: job.version }),
 });

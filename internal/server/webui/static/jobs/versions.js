@@ -1,8 +1,8 @@
 // A job's history.
+import { capital, count } from '../format.js';
+import { html, useState } from '../html.js';
+import { Ago, Card } from '../parts.js';
 import { rollBack } from './change.js';
-import { capital, count } from './format.js';
-import { html, useState } from './html.js';
-import { Ago, Card } from './parts.js';
 import { brief } from './status.js';
 
 const mostChanges = 100;

@@ -1,12 +1,12 @@
 // What the status of a job means.
-import { amounts, number, ratio } from './format.js';
-import { html } from './html.js';
-import { Bar, tones } from './parts.js';
-import { link } from './route.js';
+import { amounts, number, ratio } from '../format.js';
+import { html } from '../html.js';
+import { Bar, tones } from '../parts.js';
+import { link } from '../route.js';
 
-tones.good.push('succeeded');
+tones.good.push('succeeded', 'served');
 tones.busy.push('deploying', 'rolling back', 'pending', 'stopping', 'canary', 'standby');
-tones.warn.push('degraded', 'on trial', 'queued', 'not ready', 'not healthy');
+tones.warn.push('degraded', 'on trial', 'queued', 'not ready', 'not healthy', 'not served', 'no instances');
 tones.plain.push('stopped', 'idle', 'parameterized');
 
 export const isActive = phase => Boolean(phase) && !['succeeded', 'failed', 'stopped', 'lost'].includes(phase);
@@ -39,15 +39,24 @@ export const sizeOf = run => run.array?.count ?? (run.attempts ? atob(run.attemp
 // progressOf returns how many instances are ready or done, of how many.
 export function progressOf(job) {
   if (isBatch(job)) return { done: lastRun(job).succeeded, of: sizeOf(lastRun(job)), word: 'done' };
-  return { done: isDeploying(job) ? job.updated : job.serving, of: job.wanted, word: 'ready' };
+  return { done: isDeploying(job) || job.old_serving ? job.updated : job.serving, of: job.wanted, word: 'ready' };
 }
 
 export const Meter = ({ done, of, word }) => of > 0
   ? html`<span class="meter"><${Bar} used=${ratio(done, of)} /><span>${number(done)} of ${number(of)}<span class="medium"> ${word}</span></span></span>`
   : '–';
 
-// noteOf returns what a job waits for, or what went wrong.
-export const noteOf = job => job.waiting || job.not_ready || (isBatch(job) ? lastRun(job).message : job.deployment?.message);
+// noteOf returns what went wrong with a job, or what it waits for.
+export function noteOf(job) {
+  const { phase, message } = (isBatch(job) ? lastRun(job) : job.deployment) ?? {};
+  const text = phase === 'failed' && message || job.waiting || job.not_ready || message || (job.deployment?.rollback ? `It went ${job.reason}` : '');
+  const failing = !job.stopped && (phase === 'failed' || job.deployment?.rollback || job.failures > 0 && (!isBatch(job) || isActive(phase)));
+  const cause = failing && job.last_failure?.message;
+  return cause && !text.includes(cause) ? [`An instance failed: ${cause}`, text].filter(Boolean).join(' · ') : text;
+}
+
+// groupOf returns the path before a job's last name, such as "shop/".
+export const groupOf = ({ name }) => name.slice(0, name.lastIndexOf('/') + 1);
 
 export const resourcesOf = ({ cpus, mem, disk, gpus }) => amounts([cpus, mem, disk, gpus]);
 export const jobLink = ({ name }) => html`<a href=${link(['jobs', name])} title=${name}>${name}</a>`;

@@ -1,11 +1,21 @@
 // The scheduler's API. The team is in the query of the page's address, so that every link keeps it.
-import { repeat, request } from './api.js';
-import { useEffect, useState } from './html.js';
-import { link, query } from './route.js';
+import { repeat, request } from '../api.js';
+import { useEffect, useState } from '../html.js';
+import { link, query } from '../route.js';
 
 export const team = () => new URLSearchParams(location.search).get('team');
-const urlOf = (path, params) => path + query({ ...params, team: team() });
+
+let prefix = '';
+
+// askThroughMaster is for pages that the master has served. It passes their requests on to a scheduler.
+export const askThroughMaster = () => { prefix = '/ui/jobs'; };
+
+export const urlOf = (path, params) => prefix + path + query({ ...params, team: team() });
 export const pathOf = (what, job) => `/v1/${what}/${encodeURIComponent(job)}`;
+
+// A client certificate ends at the master, but a session that was begun with one is valid at the scheduler, too.
+let session;
+const beginSession = () => session ??= request('/auth/session', { method: 'POST' }).then(refresh, () => {});
 
 const patience = 20_000;
 const watchers = new Set();
@@ -15,7 +25,7 @@ let report = () => {};
 export function useTrouble() {
   const [error, set] = useState();
   // Signing in loads the page again.
-  report = () => set(old => old?.status === 401 ? old : [...watchers].map(w => w.trouble).find(Boolean));
+  report = () => set(old => old?.status === 401 && !prefix ? old : [...watchers].map(w => w.trouble).find(Boolean));
   return error;
 }
 
@@ -23,10 +33,11 @@ export function useTrouble() {
 export const refresh = () => watchers.forEach(w => w.start());
 
 // useData keeps reading a document, and returns its data, an error, or at first neither. The data stays while the scheduler is
-// unavailable. With a stamp, it's read again only when that changes.
+// unavailable. With a stamp, it's read again only when that changes. Without a path, nothing is read.
 export function useData(path, stamp) {
   const [result, set] = useState({});
   useEffect(() => {
+    if (!path) return;
     let stop;
     const read = async signal => {
       try {
@@ -37,7 +48,8 @@ export function useData(path, stamp) {
         if (stamp) stop();
       } catch (error) {
         if (signal.aborted) return;
-        const refused = [400, 403, 404].includes(error.status);
+        if (error.status === 401 && prefix) beginSession();
+        const refused = [400, 403, 404, 422].includes(error.status);
         watcher.trouble = !refused && error;
         if (refused) set({ error });
       }
@@ -64,6 +76,7 @@ const isLoopback = host => /^(localhost|127\..*|\[::1\])$/.test(host);
 
 // atMaster returns the address of one of the master's pages. A master on the scheduler's loopback is on the scheduler's machine.
 export function atMaster({ master }, path) {
+  if (prefix) return link(path);
   if (!URL.canParse(master)) return;
   const url = new URL(master);
   if (isLoopback(url.hostname) && !isLoopback(location.hostname)) url.hostname = location.hostname;

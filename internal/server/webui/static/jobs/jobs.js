@@ -1,16 +1,16 @@
 // Lists of jobs.
+import { count, number } from '../format.js';
+import { html, useEffect } from '../html.js';
+import { Ago, Card, Choice, Head, Notice, Search, State, Waiting, chips } from '../parts.js';
+import { link, route } from '../route.js';
+import { Pager, Table, pageSize } from '../table.js';
 import { useData } from './data.js';
-import { number } from './format.js';
-import { html, useEffect } from './html.js';
-import { Ago, Card, Choice, Head, Notice, Search, State, Waiting, chips } from './parts.js';
-import { link, route } from './route.js';
-import { Meter, brief, isDeploying, jobLink, noteOf, progressOf, resourcesOf, stateOf } from './status.js';
-import { Pager, Table, pageSize } from './table.js';
+import { Meter, brief, groupOf, isDeploying, jobLink, noteOf, progressOf, resourcesOf, stateOf } from './status.js';
 
-// Paged is a table that shows one page of its rows.
-export function Paged({ noun, rows, ...table }) {
+// Paged is a table that shows one page of its rows. arrange can add headings to those.
+export function Paged({ noun, rows, arrange = shown => shown, ...table }) {
   const page = Math.max(0, Math.min(Math.floor(route().params.page) || 0, Math.ceil(rows.length / pageSize) - 1));
-  return html`<${Table} label="${noun}s" rows=${rows.slice(page * pageSize, (page + 1) * pageSize)} ...${table} />
+  return html`<${Table} label="${noun}s" rows=${arrange(rows.slice(page * pageSize, (page + 1) * pageSize), rows)} ...${table} />
     <${Pager} total=${rows.length} page=${page} noun=${noun} />`;
 }
 
@@ -22,21 +22,36 @@ export function matches(...texts) {
 
 export const note = text => html`<span title=${brief(text, 1000)}>${brief(text)}</span>`;
 
-function List({ select, columns, states, empty, children }) {
+const byGroup = (a, b) => groupOf(a) === groupOf(b) ? 0 : groupOf(a) < groupOf(b) ? -1 : 1;
+
+function Heading({ group, jobs }) {
+  const failed = jobs.filter(filters.failed).length;
+  return html`<a href=${link(['jobs'], { q: group })}>${group}</a> <small>Group of ${count(jobs.length, 'job')}${failed > 0 && `, ${number(failed)} failing`}</small>`;
+}
+
+// withHeadings puts a heading above the jobs of each group on a page.
+const withHeadings = (shown, all) => shown.map((j, n) => {
+  const group = groupOf(j);
+  const begins = group && (n === 0 || groupOf(shown[n - 1]) !== group);
+  return begins ? { ...j, heading: html`<${Heading} group=${group} jobs=${all.filter(other => groupOf(other) === group)} />` } : j;
+});
+
+function List({ select, arrange, columns, states, empty, children }) {
   const { data, error } = useData('/v1/jobs');
   const { q, state } = route().params;
-  const rows = data && select(data).filter(j => matches(j.name, j.type, stateOf(j))).map(j => ({ ...j, key: j.name }));
+  const rows = data && select(data).filter(j => matches(j.name, j.type, stateOf(j))).map(j => ({ ...j, key: j.name, note: columns.includes(message) && brief(noteOf(j), 200) }));
   return html`${data && children?.(data)}<${Card}>
     <div class="tools"><${Search} label="Search jobs" />${states && html`<${Choice} label="State" param="state" options=${states} />`}</div>
-    ${data ? html`<${Paged} noun="job" columns=${columns} rows=${rows} empty=${q || state ? 'No jobs match.' : empty} />` : html`<${Waiting} error=${error} />`}
+    ${data ? html`<${Paged} noun="job" columns=${columns} rows=${rows} arrange=${arrange} empty=${q || state ? 'No jobs match.' : empty} />` : html`<${Waiting} error=${error} />`}
   <//>`;
 }
 
 const name = { title: 'Job', cell: jobLink };
 const state = { title: 'State', cell: j => html`<${State} of=${stateOf(j)} />` };
-const progress = { title: 'Instances', cell: j => html`<${Meter} ...${progressOf(j)} />` };
+const stillServing = j => j.old_serving > 0 && html`<small class="old warn">${number(j.old_serving)} old<span class="medium"> still</span> serving</small>`;
+const progress = { title: 'Instances', cell: j => html`<${Meter} ...${progressOf(j)} />${stillServing(j)}` };
 const version = { title: 'Version', kind: 'number', from: 'medium', cell: j => j.version };
-const message = { title: 'Message', from: 'wide', cell: j => note(noteOf(j)) };
+const message = { title: 'Message', kind: 'message', from: 'wide', cell: j => note(noteOf(j)) };
 
 const filters = {
   active: j => !['stopped', 'succeeded', 'failed', 'idle', 'scheduled', 'parameterized'].includes(stateOf(j)),
@@ -53,7 +68,7 @@ function OwnerOf({ task, jobs }) {
 }
 
 export const Jobs = ({ params }) => html`<${Head} title="Jobs" about="The team's services and batch jobs." />
-  <${List} select=${all => all.filter(Object.hasOwn(filters, params.state) ? filters[params.state] : () => true)}
+  <${List} select=${all => all.filter(Object.hasOwn(filters, params.state) ? filters[params.state] : () => true).sort(byGroup)} arrange=${withHeadings}
     states=${{ '': 'All', active: 'Active', waiting: 'Waiting', failed: 'Failed', ended: 'Ended' }}
     columns=${[name, state, { title: 'Type', from: 'medium', cell: j => j.type }, progress, version, message]}
     empty=${html`No jobs yet. To start one: <code>mezzo job run FILE</code>`}

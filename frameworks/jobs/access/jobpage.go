@@ -1,0 +1,39 @@
+package access
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// Refusals returns why the caller may not stop, restart, scale, promote or roll back a job, by the name of the change. It leaves out the
+// changes that are allowed. Nothing is attempted, so there are no audit records.
+func (t *Team) Refusals(ctx context.Context, name string) (map[string]string, error) {
+	j, state, err := t.Job(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	refusals := map[string]string{}
+	for change, steps := range map[string][]step{
+		"stop":     t.stepsOf(state, Change{Submission: job.Submission{Stop: []string{name}}}),
+		"restart":  t.stepsOf(state, Change{Submission: job.Submission{Jobs: []job.Spec{*j.Spec()}, Restart: true}}),
+		"scale":    {t.onStored(state, opScale, name)},
+		"promote":  {t.onStored(state, opPromote, name)},
+		"rollback": t.rollbackSteps(state, name, job.Rollback{}),
+	} {
+		verdicts, err := t.decideSteps(ctx, steps)
+		if err != nil {
+			return nil, err
+		}
+		if n := slices.IndexFunc(verdicts, func(v verdict) bool { return !v.allowed }); n >= 0 {
+			refusals[change] = t.explain(steps[n].verb+" "+steps[n].target, verdicts[n])
+		}
+	}
+	return refusals, nil
+}
+
+// Usage measures the running instances of a job that Job has returned, with its state.
+func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Measurement {
+	return t.team.Usage(ctx, state, j)
+}

@@ -1,0 +1,41 @@
+package scheduler
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// mostMeasured limits the instances in a job.Measurement, because each can cost a request to an agent.
+	mostMeasured = 50
+	// measureTime is how long Usage waits for the agents.
+	measureTime = 5 * time.Second
+)
+
+// Usage asks the agents about the running instances of a job.
+func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Measurement {
+	running := slices.DeleteFunc(state.Instances(j.Name), func(i *job.Instance) bool { return i.Phase != job.Running })
+	result := job.Measurement{Running: len(running), Instances: []job.InstanceUsage{}}
+	running = running[:min(len(running), mostMeasured)]
+	agents := map[string]bool{}
+	for _, i := range running {
+		agents[i.Agent] = true
+	}
+	ctx, cancel := context.WithTimeout(ctx, measureTime)
+	defer cancel()
+	usage, failures := t.measure(ctx, state.Framework, agents)
+	for _, i := range running {
+		if u, found := usage[step.Task{ID: i.ID, Agent: i.Agent}]; found {
+			task := j.TaskOf(i)
+			result.Instances = append(result.Instances, job.InstanceUsage{ID: i.ID, Time: u.Time, CPUs: task.CPUs, Mem: task.Mem, CPUSeconds: u.CPU, MemUsed: u.Mem})
+		} else if failure := failures[i.Agent]; failure != "" {
+			result.Problem = job.Shorten(fmt.Sprintf("ask agent %s: %s", i.Host, failure))
+		}
+	}
+	return result
+}

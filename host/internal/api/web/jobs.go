@@ -1,0 +1,56 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+)
+
+// schedulerTime is how long a job scheduler may take. It's shorter than the patience of a page.
+const schedulerTime = 15 * time.Second
+
+// jobs passes a request for /ui/jobs/v1/PATH on to a job scheduler, with the viewer's credentials. That keeps the pages of jobs at the
+// master's origin, so people sign in once. Only listed schedulers are asked, because the URL of a framework is a tenant's choice.
+func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+	listed, _ := u.Schedulers.Get() // an invalid list is empty
+	path, found := strings.CutPrefix(r.URL.RequestURI(), "/ui/jobs/v1/")
+	if !found || len(listed.Schedulers) == 0 || who.IsAnonymous() { // a scheduler trusts anonymous clients on its own machine
+		return endpoint.NotFound()
+	}
+	body, err := endpoint.ReadBody(r)
+	if err != nil {
+		return err
+	}
+	admit.From(r.Context()).Pause() // the scheduler will ask this master about the viewer
+	ctx, cancel := context.WithTimeout(r.Context(), schedulerTime)
+	defer cancel()
+	turn := u.scheduler.Load()
+	address := listed.Schedulers[int(turn)%len(listed.Schedulers)].API
+	out, err := http.NewRequestWithContext(ctx, r.Method, u.Scheme+"://"+address+"/v1/"+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	signin.UseSession(r, nil)
+	out.Header = http.Header{"Authorization": r.Header["Authorization"], "X-Requested-With": r.Header["X-Requested-With"]}
+	answer, err := u.Transport.RoundTrip(out)
+	if r.Context().Err() == nil && (err != nil || answer.StatusCode == http.StatusServiceUnavailable) {
+		u.scheduler.CompareAndSwap(turn, turn+1) // the page asks again
+	}
+	if err != nil {
+		return endpoint.Unavailable(time.Second, "The job scheduler at %s doesn't answer: %s", address, err)
+	}
+	defer answer.Body.Close()
+	w.Header().Set("Content-Type", endpoint.TypeJSON)
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(answer.StatusCode)
+	_, _ = io.Copy(w, answer.Body) // a page can't decode a part
+	return nil
+}
