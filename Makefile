@@ -145,7 +145,7 @@ screenshots: programs ## take the screenshots in docs/images (ALL=folder takes e
 	@scripts/deps web
 	@mkdir -p $(or $(ALL),docs/images)
 	$(GOTEST) ./test/web -count 1 -screenshots $(abspath $(or $(ALL),docs/images)) \
-		$(if $(ALL),-parallel 1,-run TestScreenshots -only 'overview-desktop,topology-dark,task-desktop')
+		$(if $(ALL),-parallel 1,-run 'TestScreenshots|TestOneUI' -only 'overview-desktop,topology-dark,task-desktop,one-job-desktop')
 
 hostile: ## attack real clusters and measure how other clients are affected (needs root)
 	@scripts/test hostile

@@ -87,8 +87,11 @@ function certificateOf(job, route) {
   return c?.expires ? `${c.issuer || c.source}, until ${new Date(c.expires).toLocaleDateString()}` : 'None';
 }
 
+// A tenant chooses the address. A link to this server would send a request with the viewer's rights, so that is only text.
+const routeLink = ({ url }) => URL.canParse(url) && new URL(url).host !== location.host ? html`<a href=${url} rel="noreferrer">${url}</a>` : url;
+
 const Routes = ({ job }) => html`<${Card} title="Routes"><${Table} label="Routes" rows=${job.routes.map(r => ({ ...r, key: r.url }))} columns=${[
-  { title: 'Address', cell: r => html`<a href=${r.url} rel="noreferrer">${r.url}</a>` },
+  { title: 'Address', cell: routeLink },
   { title: 'State', cell: r => html`<${State} of=${r.problem ? 'not served' : r.instances ? 'served' : 'no instances'} />` },
   { title: 'Port', from: 'medium', cell: r => r.port },
   { title: 'Instances', kind: 'number', from: 'medium', cell: r => r.instances },
