@@ -151,6 +151,9 @@ func uploadsInImages(t *testing.T, u *user, p project) {
 		fmt.Sprintf(`image = %q;  args = ["./run.sh", "one"];  upload "code" {}`, asApp),
 		fmt.Sprintf("image = %q;  %s;  %s", asRoot, useMounts, mounts),
 		fmt.Sprintf("image = %q;  %s;  %s", asApp, useMounts, mounts),
+		fmt.Sprintf(`image = %q;  command = "cd /app && ./run.sh setting"
+			upload "app.conf" { path = "/app/lib/word" };  upload "code" { path = "/app" }`, asApp),
+		`command = "cd -P src && ./run.sh one";  upload "code" { path = "src" }`, // only root can enter the folders above
 		`command = "cd /srv && [ $(cat lib/word) = one ] && ! touch x";  upload "code" {;  path = "/srv";  read_only = true;  }`,
 	} {
 		r := u.mezzo("job", "run", p.job(fmt.Sprint("job", n), "", task))

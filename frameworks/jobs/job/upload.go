@@ -13,10 +13,10 @@ import (
 type Upload struct {
 	// Source is the folder or file, relative to the job file.
 	Source string `json:"source" hcl:"source,label"`
-	// Path is where the upload appears in the container, such as "/app". By default, its files are in the sandbox, and the task starts
-	// there, whatever WORKDIR its image has.
+	// Path is where the upload appears in the container, such as "/app". A relative path is a folder in the sandbox that gets the
+	// files. By default, they are in the sandbox itself, and the task starts there, whatever WORKDIR its image has.
 	Path string `json:"path,omitempty" hcl:"path,optional"`
-	// ReadOnly keeps the task from changing the files at `path`. Otherwise, each instance can change its own copy.
+	// ReadOnly keeps the task from changing the files at an absolute `path`. Otherwise, each instance can change its own copy.
 	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
 	// All also sends .git, and the files that .gitignore lists.
 	All bool `json:"all,omitempty" hcl:"all,optional"`
@@ -35,18 +35,21 @@ func ValidDigest(s string) bool { return digest.MatchString(s) }
 // checkUploads accepts an upload without a digest, because commands normalize a job before they read its folders.
 func (t *Task) checkUploads(p *problems) {
 	p.between("the number of uploads", len(t.Uploads), 0, maxBlocks)
+	runsNothing := t.Command+t.Image == "" && len(t.Args) == 0
+	p.require(len(t.Uploads) == 0 || len(t.Containers) == 0 || !runsNothing, "in a pod, only the containers have uploads")
 	paths := map[string]bool{}
 	for _, u := range t.Uploads {
 		p.require(u.Source != "", `an upload needs a folder or a file, as in: upload "." {}`)
 		p.require(u.Digest == "" || ValidDigest(u.Digest), `upload %.60q: a digest is "sha256:" and 64 hexadecimal digits`, u.Source)
 		p.require(u.File == "" || filepath.IsLocal(u.File) && !strings.ContainsAny(u.File, "/\x00"),
 			"upload %.60q: file must be a name without a folder", u.Source)
+		p.require(!u.ReadOnly || path.IsAbs(u.Path), "upload %.60q: read_only needs an absolute path", u.Source)
 		if u.Path == "" {
-			p.require(!u.ReadOnly, "upload %.60q: read_only needs a path", u.Source)
 			continue
 		}
 		clean := path.Clean(u.Path)
-		p.require(path.IsAbs(clean) && clean != "/", `upload %.60q: path must be an absolute path, such as "/app"`, u.Source)
+		p.require((path.IsAbs(clean) || filepath.IsLocal(clean)) && clean != "/" && clean != ".",
+			`upload %.60q: path must be an absolute path, such as "/app", or one in the sandbox, such as "data"`, u.Source)
 		p.require(!paths[clean], "two uploads have the path %.60q", clean)
 		paths[clean] = true
 	}
@@ -56,6 +59,9 @@ func (t *Task) checkUploads(p *problems) {
 func (u Upload) Folder() string {
 	if u.Path == "" {
 		return ""
+	}
+	if !path.IsAbs(u.Path) {
+		return path.Clean(u.Path)
 	}
 	return fmt.Sprintf(".uploads/%.6x", sha256.Sum256([]byte(path.Clean(u.Path))))
 }

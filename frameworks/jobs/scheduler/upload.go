@@ -85,10 +85,10 @@ func (t *Team) ownURLs(agent string) (all []string) {
 	return all
 }
 
-// uploadVolumes mounts the uploads that have a path, from where the agent has unpacked them.
+// uploadVolumes mounts the uploads that have an absolute path, from where the agent has unpacked them.
 func (t task) uploadVolumes() (all []*mesos.Volume) {
 	for _, u := range t.Uploads {
-		if u.Path == "" {
+		if !path.IsAbs(u.Path) {
 			continue
 		}
 		v := volume(job.Volume{Path: u.Path, ReadOnly: u.ReadOnly})

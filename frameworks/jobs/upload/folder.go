@@ -272,13 +272,13 @@ func (f *Folder) verify(team, digest string) error {
 	content, _, err := f.Open(team, digest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	} else if err != nil { // such as a missing key, which says nothing about the content
+		return fmt.Errorf("open upload %s of team %s: %w", digest, team, err)
 	}
 	hash := sha256.New()
-	if err == nil {
-		_, err = io.Copy(hash, content)
-		_ = content.Close() // only read from
-	}
-	if _, system := errors.AsType[*fs.PathError](err); system { // such as too many open files, which says nothing about the content
+	_, err = io.Copy(hash, content)
+	_ = content.Close() // only read from
+	if _, system := errors.AsType[*fs.PathError](err); system {
 		return err
 	}
 	if fmt.Sprintf("sha256:%x", hash.Sum(nil)) == digest {

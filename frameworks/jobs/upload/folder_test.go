@@ -117,6 +117,10 @@ func TestRecoverEncryptsWithTheFirstKey(t *testing.T) {
 	if left, _ := os.ReadDir(f.dir("ml")); len(left) != 1 {
 		t.Errorf("left %v", left)
 	}
+	keys := f.Keys
+	f.Keys = nil
+	fails(t, f.verify("ml", digest), "encryption_key_file") // and the copy stays
+	f.Keys = keys
 	must(t, os.Truncate(f.path("ml", digest), 1000))
 	if fails(t, f.verify("ml", digest), "damaged"); f.Keep("ml", digest) {
 		t.Error("a damaged copy has stayed")
