@@ -2,6 +2,7 @@ package job
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -139,8 +140,11 @@ func (r *Route) normalizePort(p *problems, t *Task) {
 		p.require(t.Ports[n].Protocol != "udp", "route %.80q: port %.40q is for UDP, but requests come over TCP", r.String(), r.Port)
 		return
 	}
-	p.require(portNumber(r.Port) != 0, "route %.80q needs the number of a port, or the task needs a block like: port %.40q {}",
-		r.String(), cmp.Or(r.Port, "http"))
+	advice := fmt.Sprintf("the task needs a block like: port %.40q {}", cmp.Or(r.Port, "http"))
+	if len(t.Ports) > 0 {
+		advice = fmt.Sprintf("the name of one of the task's ports, such as %.40q; there is no port %.40q", t.Ports[0].Name, r.Port)
+	}
+	p.require(portNumber(r.Port) != 0, "route %.80q needs the number of a port, or %s", r.String(), advice)
 }
 
 func (r *Route) normalizeTLS(p *problems) {

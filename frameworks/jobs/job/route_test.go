@@ -28,7 +28,7 @@ func TestRoutesAreNormalized(t *testing.T) {
 		{Host: "shop.test", Path: "/a/.."}:            "route.path must be",
 		{Host: "shop.test", Path: "/%61"}:             "route.path must be",
 		{Host: "shop.test", Path: "/a b"}:             "route.path must be",
-		{Host: "shop.test", Port: "web"}:              `a block like: port "web" {}`,
+		{Host: "shop.test", Port: "web"}:              `such as "http"; there is no port "web"`,
 		{Host: "shop.test", Port: "65536"}:            "needs the number of a port",
 		{Host: "shop.test", Port: "dns"}:              "is for UDP",
 		{Host: "shop.test", TLS: TLSSecret}:           "go together",
