@@ -38,8 +38,6 @@ team "shop" {
     command = %q
     cpus    = 0.2
     mem     = 64
-
-    networks = ["host"]
     port "http" {}
     secret "db" { env = "DB" }
     ready { command = "test -e ready" }
@@ -51,8 +49,9 @@ team "shop" {
   %s
 }
 `
-	serve    = "echo $MEZZO_JOB is up; touch ready; while :; do head -c 300000 /dev/zero | cksum >/dev/null; sleep 0.3; done"
-	webRoute = "count = 2\nroute { host = \"shop.example.com\" }"
+	serve = "echo $MEZZO_JOB is up; touch ready; while :; do head -c 300000 /dev/zero | cksum >/dev/null; sleep 0.3; done"
+	// routed has no instances, because they would need the network cluster.
+	routed = "count = 0\nroute { host = \"shop.example.com\" }"
 )
 
 // listedScene is a cluster as `mezzo cluster init` sets it up: with TLS, shared teams, and a list of job schedulers.
@@ -129,7 +128,7 @@ func TestOneUI(t *testing.T) {
 	t.Parallel()
 	s := newListedScene(t)
 	s.submit(t, fmt.Sprintf(`{"secrets": {"db": %q}}`, secretInBase64))
-	s.run(fmt.Sprintf(shopJob, "store/web", serve, webRoute) + fmt.Sprintf(shopJob, "store/worker", serve, "") + fmt.Sprintf(shopJob, "tools", serve, "count = 0"))
+	s.run(fmt.Sprintf(shopJob, "store/web", serve, "count = 2") + fmt.Sprintf(shopJob, "store/worker", serve, "") + fmt.Sprintf(shopJob, "tools", serve, routed))
 	p := startBrowser(t).open(t, "https://"+strings.Replace(s.scheduler.Address, "127.0.0.1", otherHost, 1)+"/#/jobs/store%2Fweb")
 	p.run("sign in once", s.signInOnce)
 	p.run("usage, routes and file", s.jobPage)
@@ -166,7 +165,9 @@ func (s *listedScene) signInOnce(p *page) {
 }
 
 func (s *listedScene) jobPage(p *page) {
-	p.visit("/jobs/store%2Fweb", "of 0.4 allocated", "of 128 MB allocated", "://shop.example.com/")
+	p.visit("/jobs/tools", "http://shop.example.com/ Not served http 0 None")
+	p.inspect("one-routes")
+	p.visit("/jobs/store%2Fweb", "of 0.4 allocated", "of 128 MB allocated")
 	p.until(`[...document.querySelectorAll('.tiles strong')].filter(e => parseFloat(e.innerText) > 0).length === 2`)
 	p.inspect("one-job")
 	p.click("File")

@@ -136,7 +136,7 @@ func demandOf(j *job.Job) *Demand {
 		return nil
 	}
 	v := j.Current()
-	s, t := &v.Spec, &v.Spec.Task
+	s, t := &v.Spec, v.Spec.Task.Request()
 	d := &Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, v.Time}
 	if s.Type == job.Batch {
 		d.Since = j.LastRun().Started

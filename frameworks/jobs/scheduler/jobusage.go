@@ -31,8 +31,8 @@ func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Meas
 	usage, failures := t.measure(ctx, state.Framework, agents)
 	for _, i := range running {
 		if u, found := usage[step.Task{ID: i.ID, Agent: i.Agent}]; found {
-			task := j.TaskOf(i)
-			result.Instances = append(result.Instances, job.InstanceUsage{ID: i.ID, Time: u.Time, CPUs: task.CPUs, Mem: task.Mem, CPUSeconds: u.CPU, MemUsed: u.Mem})
+			request := j.TaskOf(i).Request()
+			result.Instances = append(result.Instances, job.InstanceUsage{ID: i.ID, Time: u.Time, CPUs: request.CPUs, Mem: request.Mem, CPUSeconds: u.CPU, MemUsed: u.Mem})
 		} else if failure := failures[i.Agent]; failure != "" {
 			result.Problem = job.Shorten(fmt.Sprintf("ask agent %s: %s", i.Host, failure))
 		}
