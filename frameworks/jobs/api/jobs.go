@@ -35,6 +35,10 @@ type Status struct {
 	// Number and Reason are those of the current version.
 	Number int    `json:"version"`
 	Reason string `json:"reason"`
+	// Framework is the ID of the team's framework. With an instance's agent and ID, it says where the sandbox is.
+	Framework string `json:"framework_id,omitempty"`
+	// MainTask is the name of the current version's main task, if it has others.
+	MainTask string `json:"main_task,omitempty"`
 	// Autoscale is that of the current version.
 	Autoscale *job.Autoscale `json:"autoscale,omitempty"`
 	// Parameters and DispatchOf are those of the current version. Lists leave out the values of a dispatch.
@@ -183,6 +187,7 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	}
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	s.Replaced = nil
+	s.Framework, s.MainTask = state.Framework, v.Spec.Task.Name
 	for n, i := range s.Instances {
 		if s.NotReady == "" && i.Unmet != 0 && time.Since(i.Started) >= usualStart {
 			s.NotReady = job.WhyNotReady(s.Instances[n:n+1], v.Revision)

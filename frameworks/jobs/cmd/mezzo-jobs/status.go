@@ -72,6 +72,7 @@ func (a *app) printStatus(s api.Status) {
 	}
 	if failed := s.LastRun().Array.ListFailed(); failed != "" {
 		say("Failed indexes: %s", failed)
+		say("Read the output of one with: mezzo logs --both --index %d %s", s.LastRun().Array.Failed[0], s.Name)
 	}
 	if f := s.LastFailure; f != nil {
 		when := clock(f.Since)
@@ -83,8 +84,10 @@ func (a *app) printStatus(s api.Status) {
 	table("\nRUN VERSION STATE STARTED ENDED MESSAGE", s.Runs, func(r job.Run) []any {
 		return []any{r.Number, r.Version, r.Phase, clock(r.Started), clock(r.Ended), job.OneLine(r.Message)}
 	})
-	if a.output == "wide" || s.Type == job.Batch {
+	if a.output == "wide" {
 		s.Instances = append(s.Ended, s.Instances...)
+	} else if s.Type == job.Batch {
+		s.Instances = append(s.LatestEnded(), s.Instances...)
 	}
 	table("\nINSTANCE INDEX VERSION STATE ADDRESS SINCE REPLACED MESSAGE", s.Instances, func(i *job.Instance) []any {
 		address := i.Host

@@ -16,6 +16,8 @@ const (
 	maxPaused = 100
 	// retrySize is about how many bytes a job.Retry takes, in the core and in the store.
 	retrySize = 80
+	// endedSize is the same for an instance that has ended.
+	endedSize = 1 << 10
 )
 
 // beginArray prepares a run that stops pending. It keeps what it has taken over, unless the jobs before it have run again since then.
@@ -74,10 +76,11 @@ func listFailed(a *job.Array) string {
 	return text
 }
 
-// ArraySize returns about how many bytes the progress of an array takes, which stays when its run has ended.
+// ArraySize returns about how many bytes the progress of a run takes, with the instances that it keeps for its indexes. That stays when the run
+// has ended.
 func ArraySize(e *cache.Entry) int {
 	a := &e.LastRun().Array
-	return retrySize * (len(a.Again) + len(a.Failed))
+	return retrySize*(len(a.Again)+len(a.Failed)) + endedSize*max(0, len(e.Ended)-job.RecentEnded)
 }
 
 // countInArray notes how an instance of an array has ended. A failure delays only its own index.

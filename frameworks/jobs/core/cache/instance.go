@@ -11,11 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-const (
-	// Proven is how long an instance must run for earlier failures to be forgotten.
-	Proven    = time.Minute
-	keptEnded = 10
-)
+// Proven is how long an instance must run for earlier failures to be forgotten.
+const Proven = time.Minute
 
 // instanceTransitions has the phases that an instance can enter from each phase. It's Starting at its launch. The phases that aren't keys
 // are ends.
@@ -114,7 +111,8 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	// Keep the job small: users only see the first port.
 	kept := new(*i)
 	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])
-	e.Ended, e.Revived = step.Last(append(e.Ended, kept), keptEnded), false
+	e.Ended, e.Revived = append(e.Ended, kept), false
+	e.trimEnded()
 	if phase == job.Failed || phase == job.Lost {
 		e.LastFailure, e.Move = kept, Move{} // its replacement can go anywhere
 		refused := c.fleet.HasRefused(i.Agent)

@@ -156,7 +156,7 @@ const (
 // suspects ranks the agents where a version has failed recently, and hasn't succeeded since. The one with the latest failure has the highest
 // rank, so retries take turns if they fail everywhere. A service that had run for a while isn't blamed on its agent.
 func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]int) {
-	ended := e.Ended
+	ended := e.LatestEnded()
 	if v.Spec.Gang && e.LastFailure != nil { // the ends of the other instances can push it out
 		ended = append([]*job.Instance{e.LastFailure}, ended...)
 	}

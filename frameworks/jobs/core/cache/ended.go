@@ -1,0 +1,25 @@
+package cache
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// trimEnded forgets the ended instances before the latest ones. But a batch job keeps the last instance of each index of its latest run,
+// so that people can read its output. With more than job.MaxKeptIndexes, it keeps only those of the indexes that have failed for good.
+func (e *Entry) trimEnded() {
+	run, recent := e.LastRun(), len(e.Ended)-job.RecentEnded
+	small := e.Spec().Type == job.Batch && *e.Spec().Count <= job.MaxKeptIndexes
+	var kept []*job.Instance
+	later := map[int]bool{}
+	for n, i := range slices.Backward(e.Ended) {
+		_, failed := slices.BinarySearch(run.Array.Failed, i.Index)
+		if n >= recent || (small || failed) && i.Run == run.Number && !later[i.Index] {
+			kept = append(kept, i)
+		}
+		later[i.Index] = true
+	}
+	slices.Reverse(kept)
+	e.Ended = kept
+}

@@ -1,0 +1,213 @@
+package tasklist
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// pause is the time between two looks at the jobs that are followed.
+const pause = 300 * time.Millisecond
+
+// lister is the state of a call of List.
+type lister struct {
+	Query
+
+	client *api.Client
+	report func(jobtask.Task) error
+	// instance is set if the query names one. Name is then that of its job.
+	instance string
+	// seen has the IDs of the instances that have been reported or passed over.
+	seen map[string]bool
+	// open has the reported tasks that haven't ended.
+	open []jobtask.Task
+	// last is the instance that was chosen last, as it was last seen.
+	last *job.Instance
+	// width is the length of the longest label, and looks counts the looks at the jobs.
+	width, looks int
+}
+
+// List calls report for each task that a query means. With Follow, it goes on until no more will start and all have ended.
+func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.Task) error) error {
+	q.Name = strings.TrimPrefix(q.Name, "/")
+	q.All, q.Follow = q.All || q.group() != "", q.Follow && !q.Previous
+	l := &lister{Query: q, client: client, report: report, seen: map[string]bool{}}
+	jobs, err := l.resolve(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.begin(jobs); err != nil || !l.Follow {
+		return err
+	}
+	for l.goesOn(jobs) {
+		if jobs, err = l.await(ctx); err != nil {
+			return err
+		}
+		if err := l.update(jobs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// resolve returns the jobs that the name means.
+func (l *lister) resolve(ctx context.Context) ([]*api.Status, error) {
+	jobs, err := l.load(ctx)
+	if err == nil && len(jobs) == 0 {
+		return nil, fmt.Errorf("the group %s has no jobs; `mezzo job status` lists them", l.Name)
+	}
+	if !leader.IsStatus(err, http.StatusNotFound) {
+		return jobs, err
+	}
+	name := l.Name
+	dot := max(0, strings.LastIndexByte(name, '.'))
+	for _, id := range []string{name, name[:dot]} { // an instance, or one of its tasks
+		if l.Name = job.NameOfInstance(id); l.Name == "" {
+			break
+		}
+		if jobs, _ := l.load(ctx); len(jobs) == 1 && find(jobs[0], id) != nil {
+			if l.instance = id; id != name {
+				l.Task = name[dot+1:]
+			}
+			return jobs, l.checkInstance()
+		}
+	}
+	return nil, err
+}
+
+func (l *lister) checkInstance() error {
+	if l.Previous || l.Index != AnyIndex {
+		return fmt.Errorf("%s is an instance; --index and --previous need the name of its job, %s", l.instance, l.Name)
+	}
+	return nil
+}
+
+// find returns the instance with an ID, or nil.
+func find(s *api.Status, id string) *job.Instance {
+	for _, i := range slices.Concat(s.Instances, s.Ended, []*job.Instance{s.LastFailure}) {
+		if i != nil && i.ID == id {
+			return i
+		}
+	}
+	return nil
+}
+
+// load returns the job, or the jobs of the group.
+func (l *lister) load(ctx context.Context) (jobs []*api.Status, err error) {
+	listed := []api.Status{{Job: job.Job{Name: l.Name}}}
+	if l.group() != "" {
+		if err := l.client.Get(ctx, "/v1/jobs", &listed); err != nil {
+			return nil, err
+		}
+	}
+	for _, brief := range listed {
+		if !strings.HasPrefix(brief.Name, l.Name) {
+			continue
+		}
+		s := &api.Status{}
+		switch err := l.client.Get(ctx, "/v1/jobs/"+url.PathEscape(brief.Name), s); {
+		case l.group() != "" && leader.IsStatus(err, http.StatusNotFound): // it was just purged
+		case err != nil:
+			return nil, err
+		case s.Framework == "" && len(s.Instances)+len(s.Ended) > 0:
+			return nil, errors.New("the job scheduler is too old to say where a job's output is; upgrade it, or pass a task's ID")
+		default:
+			jobs = append(jobs, s)
+		}
+	}
+	return jobs, nil
+}
+
+// await returns the jobs after a pause. It waits for schedulers that are away.
+func (l *lister) await(ctx context.Context) ([]*api.Status, error) {
+	for {
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return nil, err
+		}
+		jobs, err := l.load(ctx)
+		refusal, answered := errors.AsType[*leader.StatusError](err)
+		switch {
+		case err == nil, answered && refusal.Status == http.StatusNotFound:
+			return jobs, nil
+		case answered && refusal.Status < http.StatusInternalServerError && refusal.Status != http.StatusTooManyRequests:
+			return nil, err
+		}
+	}
+}
+
+// begin reports the tasks that the query means now.
+func (l *lister) begin(jobs []*api.Status) error {
+	var tasks []jobtask.Task
+	for _, s := range jobs {
+		chosen, err := l.first(s)
+		if err != nil {
+			return err
+		}
+		some, err := l.take(s, chosen)
+		if err != nil {
+			return err
+		}
+		tasks = append(tasks, some...)
+		for _, i := range l.known(s) {
+			l.seen[i.ID] = l.seen[i.ID] || l.All || !i.Phase.Active() && l.last != nil && i.Launched.Before(l.last.Launched)
+		}
+	}
+	switch {
+	case len(tasks) > 0 || l.Follow && l.goesOn(jobs):
+		return l.send(tasks)
+	case l.group() != "":
+		return fmt.Errorf("no job of the group %s has such a task; see `mezzo job status %[1]s`", l.Name)
+	}
+	return l.whyNone(jobs[0])
+}
+
+func (l *lister) first(s *api.Status) ([]*job.Instance, error) {
+	switch {
+	case l.instance != "":
+		return []*job.Instance{find(s, l.instance)}, nil
+	case l.From == "":
+		return l.choose(s), nil
+	case s.Framework != l.FromFramework || find(s, l.From) == nil:
+		return nil, fmt.Errorf("task %s is no instance of job %s", l.From, s.Name)
+	}
+	return []*job.Instance{find(s, l.From)}, nil
+}
+
+// take notes that some instances are chosen, and returns their tasks.
+func (l *lister) take(s *api.Status, chosen []*job.Instance) (all []jobtask.Task, err error) {
+	for _, i := range chosen {
+		tasks, err := l.tasks(s, i)
+		if err != nil {
+			return nil, err
+		}
+		all, l.seen[i.ID], l.last = append(all, tasks...), true, i
+	}
+	return all, nil
+}
+
+// send reports tasks for the first time.
+func (l *lister) send(tasks []jobtask.Task) error {
+	for _, t := range tasks {
+		l.width = max(l.width, len(t.Label))
+	}
+	for _, t := range tasks {
+		if t.Width, t.New = l.width, l.looks > 0; !t.Ended {
+			l.open = append(l.open, t)
+		}
+		if err := l.report(t); err != nil {
+			return err
+		}
+	}
+	return nil
+}

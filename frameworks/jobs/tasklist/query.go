@@ -1,0 +1,179 @@
+// Package tasklist chooses the tasks of jobs whose sandboxes `mezzo logs` and `mezzo cp` read, and follows them as they start and end.
+//
+// It's a client of the scheduler's API, and imports nothing of the host.
+package tasklist
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+)
+
+// AnyIndex is the Index of a Query that names none.
+const AnyIndex = -1
+
+// Query says which tasks are meant. Without All, that's one task at a time.
+type Query struct {
+	// Name is a job, a group with a slash at its end, the ID of an instance, or the ID of one of its tasks.
+	Name  string
+	Index int
+	// Task is the name of a task in an instance that has several.
+	Task string
+	// Previous asks for the instance before the current one.
+	All, Previous, Follow bool
+	// From is the instance with which to begin, and FromFramework the framework that it must belong to.
+	From, FromFramework string
+}
+
+// known returns the instances that the scheduler remembers and that have the query's index, in the order of their launches.
+func (q Query) known(s *api.Status) []*job.Instance {
+	all := slices.DeleteFunc(slices.Concat(s.Ended, s.Instances), func(i *job.Instance) bool { return !q.hasIndex(i) })
+	slices.SortStableFunc(all, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
+	return all
+}
+
+func (q Query) hasIndex(i *job.Instance) bool { return q.Index == AnyIndex || i.Index == q.Index }
+
+// choose returns the instances to begin with.
+func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
+	if !q.All {
+		return q.chooseOne(s, q.known(s))
+	}
+	byIndex := map[int][]*job.Instance{}
+	for _, i := range q.known(s) {
+		byIndex[i.Index] = append(byIndex[i.Index], i)
+	}
+	for _, index := range slices.Sorted(maps.Keys(byIndex)) {
+		q.Index = index
+		own := byIndex[index]
+		active, _ := job.Split(own, func(i *job.Instance) bool { return i.Phase.Active() })
+		switch {
+		case len(active) > 0 && !q.Previous:
+			chosen = append(chosen, active...)
+		case len(active) > 0 || stillCounts(s, own[len(own)-1]):
+			chosen = append(chosen, q.chooseOne(s, own)...)
+		}
+	}
+	return chosen
+}
+
+// stillCounts reports whether an ended instance is part of the job as it's now, and not of an earlier run or a larger count.
+func stillCounts(s *api.Status, i *job.Instance) bool {
+	if s.Type == job.Batch {
+		return i.Run == s.LastRun().Number
+	}
+	return i.Index < s.Wanted+len(s.Outcomes) || len(s.Instances) == 0
+}
+
+// chooseOne returns the current or the previous one of some instances, or none.
+func (q Query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
+	now := current(known)
+	if !q.Previous {
+		return slices.DeleteFunc([]*job.Instance{now}, func(i *job.Instance) bool { return i == nil })
+	}
+	for _, i := range slices.Backward(slices.Concat([]*job.Instance{s.LastFailure}, s.Ended)) {
+		if i != nil && q.hasIndex(i) && (now == nil || i.ID != now.ID) {
+			return []*job.Instance{i}
+		}
+	}
+	return nil
+}
+
+// current returns the newest running instance, or else the newest that hasn't ended, or else the newest. It's nil if there are none.
+func current(known []*job.Instance) (best *job.Instance) {
+	rank := func(i *job.Instance) int {
+		switch {
+		case i.Phase == job.Running:
+			return 2
+		case i.Phase.Active():
+			return 1
+		}
+		return 0
+	}
+	for _, i := range known {
+		if best == nil || rank(i) >= rank(best) {
+			best = i
+		}
+	}
+	return best
+}
+
+// whyNone returns the error for a job in which choose has found nothing.
+func (q Query) whyNone(s *api.Status) error {
+	what := "instance"
+	if q.Previous {
+		what = "previous instance"
+	}
+	if q.Index != AnyIndex {
+		what += fmt.Sprint(" with the index ", q.Index)
+	}
+	if run := s.LastRun(); q.Index != AnyIndex && !q.Previous && q.Index < run.Array.Next && run.Array.Count > job.MaxKeptIndexes {
+		return fmt.Errorf("job %s no longer has an %s: above %d indexes, the scheduler remembers only the failed ones and the latest",
+			s.Name, what, job.MaxKeptIndexes)
+	}
+	return fmt.Errorf("job %s has no %s; see `mezzo job status -o wide %[1]s`", s.Name, what)
+}
+
+// tasks returns the tasks of an instance that the query means.
+func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err error) {
+	base := jobtask.Task{ID: i.ID, Framework: s.Framework, Agent: i.Agent, Ended: !i.Phase.Active()}
+	if q.All {
+		base.Label = fmt.Sprint(strings.TrimPrefix(s.Name, q.group()), ".", i.Index)
+	}
+	if len(i.Containers) == 0 && (q.Task == "" || q.Task == s.MainTask) {
+		return []jobtask.Task{base}, nil
+	}
+	wanted, names := q.Task, []string{}
+	if !q.All {
+		wanted = cmp.Or(wanted, s.MainTask)
+	}
+	for _, c := range i.Containers {
+		if names = append(names, c.Name); c.Name != wanted && (wanted != "" || !q.All && len(i.Containers) > 1) {
+			continue
+		}
+		t := base
+		t.ID, t.Executor, t.Ended = i.TaskID(c.Name), i.ID, t.Ended || c.Phase != "" && !c.Phase.Active()
+		if q.All {
+			t.Label += "/" + c.Name
+		}
+		tasks = append(tasks, t)
+	}
+	switch {
+	case len(tasks) > 0 || q.group() != "": // the other jobs of a group may have the task
+		return tasks, nil
+	case len(names) == 0:
+		return nil, fmt.Errorf("instance %s has only one task; leave out --task", i.ID)
+	}
+	return nil, fmt.Errorf("choose one of the tasks of instance %s with --task: %s", i.ID, strings.Join(names, ", "))
+}
+
+// group returns the name if it's that of a group, or "".
+func (q Query) group() string {
+	if strings.HasSuffix(q.Name, "/") {
+		return q.Name
+	}
+	return ""
+}
+
+// isOver reports whether a job has no instances, and won't start any unless it's run again.
+func isOver(s *api.Status) bool {
+	switch {
+	case len(s.Instances) > 0:
+		return false
+	case s.Type == job.Batch:
+		return s.Stopped || !s.LastRun().Phase.Active()
+	}
+	left := s.Wanted // it leaves out the instances that have succeeded
+	for _, outcome := range s.Outcomes {
+		if outcome == job.Failed {
+			left--
+		}
+	}
+	return s.Stopped || len(s.Outcomes) > 0 && left <= 0
+}
