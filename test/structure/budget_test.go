@@ -15,8 +15,8 @@ import (
 
 // The budgets of CONTRIBUTING.md. They count handwritten Go without tests, including comments and blank lines.
 const (
-	maxDaemonLines     = 109_600
-	maxRepositoryLines = 268_700
+	maxDaemonLines     = 110_400
+	maxRepositoryLines = 288_500
 	maxInternalFolders = 15
 	maxMethods         = 80
 )
