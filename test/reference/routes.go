@@ -91,6 +91,7 @@ var jobRoutes = []route{
 		pattern: "GET /v1/endpoints/{name...}", id: "getEndpoints", summary: "List the instances that should get requests", response: "discovery.Service",
 		query: []parameter{
 			{name: "tag", goType: "string", doc: "The tag of an earlier answer. The request waits until the list differs from that answer."},
+			{name: "network", goType: "string", doc: "With \"cluster\", the answer has the addresses and ports of the containers, for clients on that network."},
 			{name: "wait", goType: "job.Duration", doc: "How long to wait for a change. The default is also the longest: 30s."},
 		},
 	},
