@@ -60,7 +60,7 @@ var jobRoutes = []route{
 		query: []parameter{{name: "brief", goType: "string", doc: "If it's present, with any value, the answer leaves out the instances and earlier runs."}},
 	},
 	{pattern: "GET /v1/history/{name...}", id: "getHistory", summary: "List a job's versions, and what each has changed", response: "[]api.Revision"},
-	{pattern: "GET /v1/file/{name...}", id: "getJobFile", summary: "Get a job's current version as a job file", response: "api.File"},
+	{pattern: "GET /v1/file/{name...}", id: "getJobFile", summary: "Get a job's current version as a job file", response: "api.JobFile"},
 	{pattern: "GET /v1/usage/{name...}", id: "getUsage", summary: "Measure the CPU time and the memory of a job's instances", response: "job.Measurement"},
 	{
 		pattern: "GET /v1/refusals/{name...}", id: "getRefusals", response: "map[string]string",

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-// File is a job's current version as a job file.
-type File struct {
+// JobFile is a job's current version as a job file.
+type JobFile struct {
 	Version int `json:"version"`
 	// HCL names the job's secrets, but doesn't have their values.
 	HCL string `json:"hcl"`
@@ -28,7 +28,7 @@ func fileOfJob(t *access.Team, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, rest.NewError(http.StatusUnprocessableEntity, fmt.Sprintf("write job %s as a file: %v", j.Name, err))
 	}
-	return File{Version: j.Current().Number, HCL: string(text)}, nil
+	return JobFile{Version: j.Current().Number, HCL: string(text)}, nil
 }
 
 // formatCopy writes a deep copy of a job, because formatting normalizes it, and the stored one must never change.
