@@ -4,16 +4,25 @@ package network
 
 import "testing"
 
-// The tasks of an instance share its address on the network cluster, and each of them resolves names.
+// The tasks of an instance share its address on the network cluster, and each of them resolves names. A route reaches a sidecar's port.
 func TestSidecarsOnTheClusterNetwork(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), `
-		cluster 2`+askingPrelude+`
+	shared := t.TempDir()
+	shareHAProxy(t, shared)
+	runMachines(t, shared, `
+		cluster 2
+		as admin install ingress --yes --set image=none --set haproxy=/mnt/tmp/shared/haproxy --set machines=m1 --set mem=128`+askingPrelude+`
+		printf 'team "shop" {\nmembers = ["shop-dev"]\nhosts = ["shop.test"]\n}\n' >teams.hcl
+		as admin team apply --yes teams.hcl
 		site db 2 'image = "box"' | as shop-dev job run -
-		as shop-dev job run - <<-END
+		cat >web.hcl <<-END
 		job "web" {
 		  constraint "hostname" { is = "m1" }
 		  update { healthy_for = "0s" }
+		  route {
+		    host = "shop.test"
+		    port = 9000
+		  }
 		  task "fetch" {
 		    lifecycle = "init"
 		    image     = "box"
@@ -28,12 +37,16 @@ func TestSidecarsOnTheClusterNetwork(t *testing.T) {
 		  task "side" {
 		    lifecycle = "sidecar"
 		    image     = "box"
-		    command   = "exec busybox sleep 1000"
+		    command   = "echo sidecar >index.html; exec busybox httpd -f -p 9000"
 		  }
 		}
 		END
+		eventually 'as shop-dev job plan web.hcl'
+		as shop-dev job run web.hcl
+		eventually 'curl -fsS -H "Host: shop.test" http://10.7.0.1/'
+		echo "route: $(curl -fsS -H "Host: shop.test" http://10.7.0.1/)"
 		echo "by name: $(get db web)"
 		echo "loopback: $(get web/side 127.0.0.1)"
 		echo "host: $(as shop-dev exec web/side -- busybox hostname)"`,
-		`^by name: db$`, `^loopback: db$`, `^host: front$`)
+		`^route: sidecar$`, `^by name: db$`, `^loopback: db$`, `^host: front$`)
 }

@@ -76,6 +76,9 @@ func (t *Team) decide(ctx context.Context, action authorizer.Action, objects []o
 	if t.policies == nil {
 		return make([]verdict, len(objects)), nil
 	}
+	if action == authorizer.RunJob {
+		return t.decideEachTask(ctx, objects)
+	}
 	return t.policies.decide(ctx, t.caller, action, objects)
 }
 

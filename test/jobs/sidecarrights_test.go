@@ -1,0 +1,138 @@
+//go:build linux
+
+package jobs
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// A team under the shipped policy uses init steps and sidecars together with the other parts of a job.
+func TestCompanionsOfATeam(t *testing.T) {
+	t.Parallel()
+	s, image := newTemplateSite(t), pushImage(t, v1.Config{})
+	for name, part := range map[string]func(templateSite, string){
+		"settings": companionsWithAllSettings, "denials": companionsAreDenied, "restart": agentRestartsDuringInit,
+	} {
+		t.Run(name, func(t *testing.T) { //nolint:paralleltest // one part restarts an agent
+			own, u := s, *s.user
+			u.t, own.user = t, &u
+			part(own, image)
+		})
+	}
+}
+
+func companionsWithAllSettings(s templateSite, image string) {
+	t, folder := s.t, s.t.TempDir()
+	cluster.Write(t, folder, "code", "uploaded\n")
+	set := s.cluster.Cmd(t, append([]string{"job", "secret", "set", "word"}, s.flags...)...)
+	set.Stdin = strings.NewReader("sesame")
+	must(t, set.Run())
+	s.backend(1, "one")
+	says(t, s.run("all", fmt.Sprintf(`update { healthy_for = "0s" }
+		task "seed" {
+			lifecycle = "init";  image = %q;  secret "word" { env = "WORD" }
+			command = "echo $WORD >/data/seed; cat /bin/busybox >/shared/id; busybox chmod 4755 /shared/id; true"
+			volume "/data" {;  name = "web-all";  size = "16MiB";  }
+		}
+		task {
+			image = %[1]q;  command = "exec sleep 1000";  upload %q { path = "/app" }
+			volume "/data" {;  name = "web-all";  size = "16MiB";  }
+			file "/etc/ports" {;  content = "%%%%{ for e in endpoints(\"web\") }[$${e.port}]%%%%{ endfor }";  template = true;  on_change = "none";  }
+		}
+		task "reader" {
+			lifecycle = "sidecar";  image = %[1]q;  user = "app";  command = "exec sleep 1000";  secret "word" { file = "/etc/word" }
+			volume "/seen" {;  name = "web-all";  size = "16MiB";  read_only = true;  }
+		}
+		task "plain" {;  lifecycle = "sidecar";  command = "exec sleep 1000";  }`, image, folder)), 0)
+	i := s.serving("all", 1).Instances[0]
+	says(t, s.exec("all", "sh", "-c", "cat /app/code /data/seed; echo ${WORD:-none}"), 0, "uploaded\nsesame\nnone\n")
+	says(t, s.exec("all/reader", "sh", "-c", "id -u; cat /seen/seed /etc/word; echo >/seen/x"), 1, "4321\nsesame\nsesame", "Read-only")
+	// Root in an image must not leave a program that makes a task on the machine root.
+	says(t, s.exec("all/plain", "sh", "-c", "[ ! -u shared/id ] || grep ' [^ ]*/shared [^ ]*nosuid' /proc/self/mountinfo"), 0)
+
+	s.backend(1, "two")
+	want := fmt.Sprintf("[%d]", s.serving("web", 1).Instances[0].Ports[0].Number)
+	cluster.Eventually(t, "the main task gets the new file", func() error {
+		if r := s.exec(i.TaskID("main"), "cat", "/etc/ports"); r.Stdout != want {
+			return fmt.Errorf("want %s, got %s", want, r)
+		}
+		return nil
+	})
+	says(t, s.mezzo("job", "stop", "all"), 0)
+}
+
+// companionsAreDenied checks that the policies refuse to a companion what they refuse to a main task.
+func companionsAreDenied(s templateSite, image string) {
+	for setting, reason := range map[string]string{
+		`user = "root"`: "their own users",
+		fmt.Sprintf(`image = %q;  privileged = true`, image):                          "privileged",
+		fmt.Sprintf(`image = %q;  docker_parameters = ["cap-add=SYS_ADMIN"]`, image):  "may not use CAP_",
+		fmt.Sprintf(`image = %q;  docker_parameters = ["volume=shop-db:/db"]`, image): "only their own volumes",
+		fmt.Sprintf(`volume "data" { host_path = %q }`, s.t.TempDir()):                "host_paths",
+	} {
+		for _, lifecycle := range []string{"init", "sidecar"} {
+			says(s.t, s.run("greedy", fmt.Sprintf(`type = "batch";  task {;  command = "true";  }
+				task "more" {;  lifecycle = %q;  command = "true";  %s;  }`, lifecycle, setting)), 1, reason)
+		}
+	}
+}
+
+// Rules about single values of a job also apply to each init step and sidecar.
+func TestRulesForJobsSeeEachTask(t *testing.T) {
+	t.Parallel()
+	s := startGovernedSite(t)
+	s.addRules(`
+		deny contains "not that image" if {
+			input.action == "run_job"
+			not startswith(input.object.task.image, "ours/")
+		}
+		deny contains "not as root" if {
+			input.action == "run_job"
+			input.object.task.user == "root"
+		}
+		deny contains "not unconfined" if {
+			input.action == "run_job"
+			input.object.task.seccomp_profile == "unconfined"
+		}
+		deny contains "only for tests" if {
+			input.action == "run_job"
+			not input.object.labels.env == "test"
+		}`)
+	withSidecar := func(settings string) string {
+		return `{"jobs": [{"name": "web", "count": 0, "task": {"image": "ours/web", "labels": {"env": "test"},
+			"containers": [{"name": "side", "lifecycle": "sidecar", "task": {` + settings + `}}]}}]}`
+	}
+	s.await("alice", "POST /v1/jobs", withSidecar(`"image": "theirs/proxy"`), http.StatusForbidden)
+	for settings, reason := range map[string]string{
+		`"user": "root"`: "not as root", `"seccomp": "unconfined"`: "not unconfined", `"labels": {"env": "prod"}`: "only for tests",
+	} {
+		s.expect("alice", "POST /v1/jobs", withSidecar(`"image": "ours/web", `+settings), http.StatusForbidden, reason)
+	}
+	s.expect("alice", "POST /v1/jobs", withSidecar(`"image": "ours/proxy"`), http.StatusOK, "")
+}
+
+// agentRestartsDuringInit checks that a job without retries still succeeds.
+func agentRestartsDuringInit(s templateSite, _ string) {
+	says(s.t, s.run("patient", `type = "batch";  restart { retries = 0 };  constraint "rack" { is = "r1" }
+		task "wait" {;  lifecycle = "init";  command = "until [ -e go ]; do sleep 0.1; done";  }
+		task {;  command = "true";  }`, "--detach"), 0)
+	initRuns := func(except string) string {
+		return s.await("patient", "the init step runs", func(status api.Status) bool {
+			return len(status.Instances) == 1 && status.Instances[0].ID != except && status.Instances[0].Message == "init step wait is running"
+		}).Instances[0].ID
+	}
+	first := initRuns("")
+	s.cluster.Agents[1].Kill()
+	s.cluster.Agents[1].Start()
+	s.exec(initRuns(first)+".wait", "touch", "go") // the step's end can cut the session short
+	s.await("patient", "it succeeds", func(status api.Status) bool { return status.LastRun().Phase == job.Succeeded })
+}
