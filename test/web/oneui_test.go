@@ -212,6 +212,24 @@ func (s *listedScene) stop(p *page) {
 	p.until("%s && !%s", control("Start"), control("Stop"))
 }
 
+// The scheduler is down, so status 503 shows that the master has tried to pass a request on.
+func TestMasterPassesOnOnlyRequestsWithCredentials(t *testing.T) {
+	t.Parallel()
+	s := newListedScene(t)
+	cookie, _, _ := strings.Cut(cluster.Ask(t, http.MethodPost, s.Address, "/auth/session", "", nil, member.Header()...).Header.Get("Set-Cookie"), ";")
+	s.scheduler.End(syscall.SIGTERM)
+	cluster.Eventually(t, "a page's request is passed on", func() error {
+		r := cluster.Ask(t, http.MethodGet, s.Address, "/ui/jobs/v1/jobs", "", nil, "Cookie", cookie, "X-Requested-With", "mezzo")
+		if r.Status != http.StatusServiceUnavailable {
+			return fmt.Errorf("got %d %s", r.Status, r.Body)
+		}
+		return nil
+	})
+	if r := cluster.Ask(t, http.MethodGet, s.Address, "/ui/jobs/v1/jobs", "", nil, "Cookie", cookie); r.Status != http.StatusUnauthorized {
+		t.Errorf("a request with only a cookie gets %d %s", r.Status, r.Body)
+	}
+}
+
 func (s *listedScene) strangers(t *testing.T) {
 	for _, tt := range []struct {
 		who    string

@@ -25,6 +25,9 @@ func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	if !found || len(listed.Schedulers) == 0 || who.IsAnonymous() { // a scheduler trusts anonymous clients on its own machine
 		return endpoint.NotFound()
 	}
+	if signin.UseSession(r, nil); r.Header.Get("Authorization") == "" { // it would take the viewer for one of those
+		return endpoint.Unauthorized(r, "", auth.ErrNoCredentials)
+	}
 	body, err := endpoint.ReadBody(r)
 	if err != nil {
 		return err
@@ -38,7 +41,6 @@ func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	if err != nil {
 		return err
 	}
-	signin.UseSession(r, nil)
 	out.Header = http.Header{"Authorization": r.Header["Authorization"], "X-Requested-With": r.Header["X-Requested-With"]}
 	answer, err := u.Transport.RoundTrip(out)
 	if r.Context().Err() == nil && (err != nil || answer.StatusCode == http.StatusServiceUnavailable) {
