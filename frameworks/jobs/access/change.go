@@ -97,6 +97,9 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 	if err := t.decideSharedRights(ctx, steps, all); err != nil {
 		return nil, err
 	}
+	if err := t.decideAliases(ctx, steps, all); err != nil {
+		return nil, err
+	}
 	return all, nil
 }
 

@@ -33,6 +33,14 @@ func (s *State) JobsWithAlias(group, alias string) (jobs []*Job) {
 	return jobs
 }
 
+// NameOfAlias returns the name of the job that would get the requests for one of a job's aliases: for shop/web, my_db is like shop/my-db, and
+// db.billing is like shop/billing/db.
+func NameOfAlias(name, alias string) string {
+	parts := strings.Split(strings.ReplaceAll(alias, "_", "-"), ".")
+	slices.Reverse(parts)
+	return path.Join(path.Dir(name), path.Join(parts...))
+}
+
 func aliasKey(group, alias, job string) []byte { return []byte(group + " " + alias + " " + job) }
 
 // indexAliases returns the index of aliases after a change.
