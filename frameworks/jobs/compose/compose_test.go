@@ -84,6 +84,8 @@ func TestKeys(t *testing.T) {
 		"ports: ['8080:80', '8081:80']":    `[{'name':'80','prefer':8080,'listen':80},{'name':'80-2','prefer':8081,'listen':80}]`,
 		"ports: ['53:53', '53:53/udp']":    `[{'name':'53','prefer':53,'listen':53,'protocol':'tcp,udp'}]`,
 		"ports: ['80:80']":                 `'update':{'max_surge':0,'max_unavailable':1}`,
+		"ports: ['9229:9229']":             `'no_port_check':true`,
+		"environment: {PORT: 1}":           `'env':{'PORT':'1'},'no_address_env':true`,
 		"network_mode: host":               `'networks':['host']`,
 		"restart: 'no'":                    `'retries':0`,
 		"restart: on-failure:4":            `'retries':4`,

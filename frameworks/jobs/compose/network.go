@@ -94,7 +94,7 @@ func (s *service) publish(p *types.ServicePortConfig, k key) {
 		s.refuse(k, "a published port needs a number up to 65535, and the protocol tcp or udp")
 		return
 	}
-	// With Listen, $PORT has the container's port. Many programs would otherwise listen on the agent's.
+	s.task.NoPortCheck = true // files also publish ports that are rarely open, such as a debugger's
 	port := job.Port{Name: label(take(&p.Name)), Prefer: int(published), Listen: int(take(&p.Target))}
 	if protocol == "udp" {
 		port.Protocol = protocol

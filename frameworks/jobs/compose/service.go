@@ -125,7 +125,8 @@ func (s *service) environment() {
 			s.warn(s.key("environment", name), "%s has no value, so the service doesn't get it; set it in the environment or in .env", name)
 		}
 	}
-	s.task.Env = orNil(env)
+	// Docker sets neither HOST nor PORT, and many applications listen on what those say.
+	s.task.Env, s.task.NoAddressEnv = orNil(env), true
 }
 
 // rights translates what the container may do on its machine. Policies decide whether the team may ask for it.

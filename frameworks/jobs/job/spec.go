@@ -119,6 +119,9 @@ type Task struct {
 	Labels map[string]string `json:"labels,omitempty" hcl:"labels,optional"`
 	// EnvAliases gives more names to variables that the scheduler sets, as in { RANK = "MEZZO_INDEX" }.
 	EnvAliases map[string]string `json:"env_aliases,omitempty" hcl:"env_aliases,optional"`
+	// NoAddressEnv leaves out the variables HOST, PORT, PORTS, PORT0, PORT_NAME and so on, for a program to which they mean something else.
+	// `env_aliases` can still name them.
+	NoAddressEnv bool `json:"no_address_env,omitempty" hcl:"no_address_env,optional"`
 
 	// CPUs is how many CPUs each instance gets.
 	CPUs float64 `json:"cpus,omitempty" hcl:"cpus,optional"`
@@ -210,6 +213,8 @@ type Task struct {
 	// Ready keeps requests away from an instance while it fails, and never kills. The agent runs it. A service without checks is ready
 	// when its first port accepts connections, unless that is a UDP port.
 	Ready *Check `json:"ready,omitempty" hcl:"ready,block"`
+	// NoPortCheck lets an instance be ready and get requests even if nothing listens on its first port. Its own checks still apply.
+	NoPortCheck bool `json:"no_port_check,omitempty" hcl:"no_port_check,optional"`
 	// Watch is a check whose result is only reported, in Instance.Watched. The agent runs it in place of Ready.
 	Watch *Check `json:"watch,omitempty"`
 	// KillTimeout is the time between the stop signal and SIGKILL.

@@ -129,7 +129,8 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 // Complete normalizes a job, and gives it the checks that jobs from files have by default.
 func Complete(s *job.Spec) error {
 	// Without any check, an instance would get requests before it listens.
-	if t := &s.Task; s.Type != job.Batch && t.Ready == nil && len(t.Health) == 0 && len(t.Ports) > 0 && t.Ports[0].Protocol != "udp" {
+	t := &s.Task
+	if s.Type != job.Batch && t.Ready == nil && len(t.Health) == 0 && !t.NoPortCheck && len(t.Ports) > 0 && t.Ports[0].Protocol != "udp" {
 		t.Ready = &job.Check{}
 	}
 	addRouteCheck(s)

@@ -125,7 +125,7 @@ func (p *prober) list(state *job.State) {
 			}
 			switch n := slices.IndexFunc(t.Ports, func(p job.Port) bool { return p.Protocol != "udp" }); {
 			case i.Unmet&^job.Reachable != 0:
-			case n >= 0 && t.Ports[n].Name != job.GangPort:
+			case n >= 0 && t.Ports[n].Name != job.GangPort && !t.NoPortCheck:
 				add(t, i, job.Reachable, job.Check{Port: t.Ports[n].Name, Timeout: reachTimeout})
 			case t.OnCluster() && j.Spec().Type != job.Batch:
 				p.addMachineProbe(i, known[probeKey{i.ID, job.Reachable}])

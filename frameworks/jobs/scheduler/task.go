@@ -154,14 +154,11 @@ func (t task) program() (value *string, arguments []string) {
 	return optional(t.Command), t.Args
 }
 
-func (t task) environment() map[string]string {
-	i := t.instance
-	env := map[string]string{
-		"HOST": i.Host, "MESOS_TASK_ID": i.ID, "MEZZO_JOB": i.Job, "MEZZO_VERSION": strconv.Itoa(i.Version), "MEZZO_INDEX": strconv.Itoa(i.Index),
-		"MEZZO_VERSION_TIME": t.version.Time.UTC().Format(job.TimeFormat),
-	}
+// addressEnv returns the variables with the instance's agent and ports.
+func (t task) addressEnv() map[string]string {
+	env := map[string]string{"HOST": t.instance.Host}
 	var all []string
-	for n, p := range i.Ports {
+	for n, p := range t.instance.Ports {
 		if n < len(t.Ports) {
 			p.Number = cmp.Or(t.Ports[n].Listen, p.Number)
 		}
@@ -171,8 +168,20 @@ func (t task) environment() map[string]string {
 	if len(all) > 0 {
 		env["PORT"], env["PORTS"] = all[0], strings.Join(all, ",")
 	}
+	return env
+}
+
+func (t task) environment() map[string]string {
+	i, address := t.instance, t.addressEnv()
+	env := map[string]string{
+		"MESOS_TASK_ID": i.ID, "MEZZO_JOB": i.Job, "MEZZO_VERSION": strconv.Itoa(i.Version), "MEZZO_INDEX": strconv.Itoa(i.Index),
+		"MEZZO_VERSION_TIME": t.version.Time.UTC().Format(job.TimeFormat),
+	}
+	if !t.NoAddressEnv {
+		maps.Copy(env, address)
+	}
 	for alias, name := range t.EnvAliases {
-		env[alias] = env[name]
+		env[alias] = cmp.Or(env[name], address[name])
 	}
 	for _, p := range t.version.Spec.Parameters {
 		env[p.Name] = *cmp.Or(p.Default, new(""))
