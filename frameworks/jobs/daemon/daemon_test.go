@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -25,7 +26,7 @@ func fakeMaster(t *testing.T) string {
 	return master.URL
 }
 
-// teamsOf returns the teams of a configuration, without a store.
+// teamsOf returns the teams of a configuration, with an empty store.
 func teamsOf(t *testing.T, c *Config) *teams {
 	t.Helper()
 	c.DataDir = t.TempDir() // for the audit files
@@ -33,7 +34,12 @@ func teamsOf(t *testing.T, c *Config) *teams {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := c.newServer(nil, shared, slog.New(slog.DiscardHandler))
+	data, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { data.Close() })
+	all, err := c.newServer(data, shared, slog.New(slog.DiscardHandler))
 	if err == nil {
 		err = all.update()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -21,7 +22,10 @@ import (
 // stuckSession runs a session whose calls are never sent. Use it in a synctest bubble.
 func stuckSession(t *testing.T) *session {
 	t.Helper()
-	team := &Team{Role: "*", Log: slog.New(slog.DiscardHandler)}
+	data, err := store.Open(store.Options{Dir: t.TempDir(), API: "api", Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	t.Cleanup(func() { data.Close() })
+	team := &Team{Role: "*", Store: data, Log: slog.New(slog.DiscardHandler)}
 	s := &session{
 		team: team, commit: func(string, job.Change) error { return nil }, framework: framework.New(nil, framework.Config{}),
 		inbox: make(chan func(), inboxSize), suppressed: true, core: core.New(job.NewState(), "seed"), offers: map[string]resource.Resources{},

@@ -21,7 +21,7 @@ func newVolumes(homes map[string][]job.Home) (*Volumes, *fleet.Fleet) {
 
 func version(name string, v job.Volume) *job.Version {
 	v.Name = "data"
-	return &job.Version{Sharing: &job.Sharing{}, Spec: job.Spec{Name: name, Type: job.Service, Task: job.Task{Volumes: []job.Volume{v}}}}
+	return &job.Version{Sharing: &job.Sharing{}, Spec: job.Spec{Name: name, Type: job.Service, Count: new(1), Task: job.Task{Volumes: []job.Volume{v}}}}
 }
 
 // launch starts a version's first instance on the host a.
