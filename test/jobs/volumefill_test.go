@@ -32,7 +32,12 @@ func TestVolumeIsFilledOnce(t *testing.T) {
 			update { healthy_for = "1s" }`, image, settings, folder, name)), 0)
 			return s.serving(name, 1).Instances[0].ID
 		}
-		says(t, s.exec(run("first"), "cat", "/data/inner/log"), 0, "first\nstarted\n")
+		first := run("first")
+		if run("changed") != first {
+			t.Error("files that the volume doesn't get have replaced the instance")
+		}
+		says(t, s.exec(first, "cat", "/data/inner/log"), 0, "first\nstarted\n")
+		says(t, s.mezzo("job", "stop", name), 0)
 		says(t, s.exec(run("second"), "cat", "/data/inner/log"), 0, "first\nstarted\nstarted\n")
 		says(t, s.cluster.Mezzo("volumes", "local"), 0, "web-"+name)
 	}

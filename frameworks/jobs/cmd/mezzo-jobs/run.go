@@ -51,6 +51,7 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 		return nil, job.Submission{}, err
 	}
 	s := l.submission()
+	a.keepFillings(ctx, s.Jobs)
 	switch {
 	case d.removeOrphans:
 		s.Stop, err = a.orphans(ctx, l)
