@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/distribution/reference"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
@@ -90,6 +91,9 @@ func (s *service) image() {
 			"and run `docker compose build --push`", label(s.name))
 	default:
 		s.warn(s.key("build"), "build has no effect: agents pull %s, so push it first with `docker compose build --push`", s.task.Image)
+	}
+	if _, err := reference.ParseAnyReference(s.task.Image); err != nil && s.task.Image != "" {
+		s.refuse(s.key("image"), "%q isn't the name of an image; if the name has a variable, check that it's set", s.task.Image)
 	}
 	if c.PullPolicy == types.PullPolicyAlways || c.PullPolicy == types.PullPolicyMissing {
 		s.task.ForcePull = take(&c.PullPolicy) == types.PullPolicyAlways
