@@ -99,7 +99,7 @@ func (r *report) explain(err error) error {
 		k = k.with(found[1])
 	}
 	if len(k) > 0 && strings.HasSuffix(err.Error(), " false schema") {
-		err = fmt.Errorf("Compose has no key %q here; check its spelling and its indentation", k[len(k)-1]) //nolint:staticcheck // it's a name
+		err = fmt.Errorf("Compose has no key %q here; check its spelling and its indentation", k[len(k)-1])
 	}
 	if len(k) == 1 && !r.has(key{"services"}) {
 		err = fmt.Errorf(`%w; a Compose file has its services below the key "services"`, err)
