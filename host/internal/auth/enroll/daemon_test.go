@@ -8,13 +8,16 @@ import (
 	"encoding/hex"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 )
 
 func (m *master) certificate() *x509.Certificate {
@@ -88,6 +91,10 @@ func TestAgentFollowsReplacedMasters(t *testing.T) {
 
 	second := first.add()
 	must(Try(ctx, &Token{ID: token.ID, Role: token.Role, Masters: []string{second.http}, Fingerprint: token.Fingerprint, secret: token.secret}, machine))
+	eventually(t, "the agent has heard of the second master", func() bool {
+		copied, err := replica.Open(filepath.Join(machine.WorkDir, "documents"))
+		return err == nil && strings.Contains(string(copied.Get(transport.MastersKey).Data), second.http)
+	})
 	_, _ = first.call(http.MethodPost, "/masters/leave?master="+first.raft) // the answer may get lost with the leadership
 	eventually(t, "the second master leads", func() bool { return strings.Contains(second.log(), "this master is the leader") })
 	first.stop(syscall.SIGTERM)
