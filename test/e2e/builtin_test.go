@@ -64,7 +64,8 @@ func TestRuntimeReplaced(t *testing.T) {
 	}
 	f.Run(cluster.Shell("stays", "exec sleep 1000", checked), cluster.Shell("ends", gate.wait()+"exit 7"))
 	f.LaunchGroup(cluster.DefaultExecutor("pod"), cluster.Shell("guest", "trap 'exit 0' TERM; while :; do sleep 0.05; done", checked))
-	f.Await("guest", mesos.TaskState_TASK_RUNNING)
+	f.AwaitHealth("stays", true)
+	f.AwaitHealth("guest", true)
 	ends := cluster.InitOf(t, f.Latest("ends"))
 	if r := c.Mezzo("plugin", "list", "--agent", a.Address); !strings.Contains(r.Stdout, "linux") {
 		t.Errorf("the runtime isn't listed: %v", r)

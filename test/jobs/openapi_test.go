@@ -165,7 +165,9 @@ func TestOpenAPI(t *testing.T) {
 	c.call("promoteJob", "shop/web", "?expect=2", "")
 	deployment(job.Succeeded)
 	c.call("rollBackJob", "shop/web", "?version=1&expect=2&old_secrets=true", "")
-	c.call("getHistory", "shop/web", "", "")
+	for _, id := range []string{"getHistory", "getJobFile", "getUsage", "getRefusals"} {
+		c.call(id, "shop/web", "", "")
+	}
 	c.call("offerUpload", sampleDigest, "", sampleOffer)
 	c.called["sendUpload"] = true // its request isn't JSON, and it answers like offerUpload
 	for _, id := range []string{"getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {

@@ -16,7 +16,9 @@ import (
 // link's client runs.
 func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 	if a.besideMaster {
-		return a.client.Subscribe(nil)
+		s := a.client.Subscribe(nil)
+		a.plugins.SendEntriesTo(s) // the leader must see them, and may be another master; see Witness
+		return s
 	}
 	s := a.client.Subscribe(a.documents)
 	a.documents.WriteTo(s)

@@ -113,11 +113,15 @@ func (f *documentFeed) serveWrites(ctx context.Context) error {
 }
 
 func (f *documentFeed) write(ctx context.Context, changes []document.Change) (uint64, error) {
-	if err := f.options.sharing.rightsOf(f.kind).Check(f.owner, changes...); err != nil {
+	rights := f.options.sharing.rightsOf(f.kind)
+	if err := rights.Check(f.owner, changes...); err != nil {
 		return 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.options.StartTimeout)
 	defer cancel()
+	if w := f.options.sharing.entries.Load(); w != nil && !rights.Leading {
+		return (*w).Write(ctx, changes...)
+	}
 	return f.options.Documents.Write(ctx, changes...)
 }
 

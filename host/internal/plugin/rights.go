@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
@@ -20,11 +21,15 @@ func (h *Host) SetAgentID(id string) {
 	}
 }
 
+// SendEntriesTo makes the agent's plugins write to w, instead of Options.Documents. It's for an agent that shares those with a master.
+func (h *Host) SendEntriesTo(w document.Writer) { h.options.sharing.entries.Store(&w) }
+
 // sharing holds the rights that a daemon has to the shared documents, and announces changes of the rights and of the readers.
 type sharing struct {
 	mu      sync.Mutex
 	rights  document.Rights
 	changed chan struct{}
+	entries atomic.Pointer[document.Writer]
 }
 
 // next returns a channel that is closed at the next change.
