@@ -50,6 +50,7 @@ team "ops" {
   members     = ["robot"]
 }
 team "shop" {
+  role        = "shop"
   principal   = "shop"
   secret_file = %q
   members     = ["robot", "sso:web"]
