@@ -103,6 +103,9 @@ type Allocation struct {
 	Agent     string
 	// Resources must be free on the agent. They have no allocation role.
 	Resources resource.Resources
+	// Borrowed means that the resources belong to another role's guarantee. Tasks that are launched on them are marked as
+	// borrowing, and a Lender can take them back.
+	Borrowed bool
 }
 
 // Answer is the host's response to an Allocation.
@@ -165,4 +168,6 @@ const (
 	ReasonNoAgents         ReasonCode = "no_agents"
 	ReasonAgentInactive    ReasonCode = "agent_inactive"
 	ReasonPaused           ReasonCode = "paused" // the allocator is waiting for agents after a failover
+	// ReasonKept means that what's free is kept for another framework's Request.
+	ReasonKept ReasonCode = "kept"
 )

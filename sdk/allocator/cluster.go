@@ -72,7 +72,22 @@ type Framework struct {
 	// Principal is who runs the framework. It's empty without authentication. One principal can have many
 	// frameworks.
 	Principal string
+	// Borrowing is what the framework says about borrowed offers.
+	Borrowing Borrowing
 }
+
+// Borrowing is what a framework says about borrowed offers, with the label lending.FrameworkLabel.
+type Borrowing int
+
+// What frameworks can say about borrowed offers.
+const (
+	// BorrowingUnaware is a framework without the label. It borrows only in roles that the operator has marked.
+	BorrowingUnaware Borrowing = iota
+	// BorrowingWanted is a framework with work that may be interrupted.
+	BorrowingWanted
+	// BorrowingUnwanted is a framework that has no such work at the moment.
+	BorrowingUnwanted
+)
 
 // Capabilities has the capabilities of FrameworkInfo that affect offers.
 type Capabilities struct {

@@ -6,10 +6,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Update is a change in the cluster. It's one of the types in this file: AgentAdded, AgentChanged,
+// Update is a change in the cluster. It's one of these types: AgentAdded, AgentChanged,
 // AgentRemoved, AgentsExpected, FrameworkAdded, FrameworkChanged, FrameworkRemoved, Revived, Allocated, Recovered,
-// Converted, WeightsChanged, QuotaChanged or Requested. It's a value, not a pointer, and
-// must not be modified. Ignore types you don't know: later versions may add some.
+// Converted, WeightsChanged, QuotaChanged, Requested, Waiting, InUse, Borrowed, Returned, BorrowedOffer, OfferSettled or Noticed.
+// It's a value, not a pointer, and must not be modified. Ignore types you don't know: later versions may add some.
 //
 // Updates arrive in order, so an Allocated comes after the AgentAdded and FrameworkAdded it refers to.
 // Several changes can be combined into one update, for example if an agent changes twice in a row.
@@ -107,7 +107,7 @@ type WeightsChanged struct{ Weights map[string]float64 }
 // QuotaChanged has the quotas of all roles that have one.
 type QuotaChanged struct{ Quotas map[string]Quota }
 
-// Requested is a scheduler's REQUEST call. Most allocators ignore it.
+// Requested is one entry of a scheduler's REQUEST call. Waiting has the whole call.
 type Requested struct {
 	Framework string
 	Agent     string // empty for any
