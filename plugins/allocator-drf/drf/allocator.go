@@ -15,6 +15,8 @@ type Allocator struct {
 	settings settings
 	random   *rand.Rand
 
+	documents documents
+
 	names      *names
 	tree       *tree
 	quotas     *quotas
