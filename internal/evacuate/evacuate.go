@@ -16,6 +16,9 @@ import (
 // Label is the label of a framework that takes part. Its value is empty, or a JSON object with a Report for each agent's ID.
 const Label = "mezzo.drain"
 
+// NoticeLabel is a second label, of a framework that also understands a drain's notice. Its value is "true".
+const NoticeLabel = "mezzo.drain_notice"
+
 // Report is a framework's progress in moving its tasks off an agent.
 type Report struct {
 	// Start is that of the window.
