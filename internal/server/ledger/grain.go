@@ -1,0 +1,50 @@
+package ledger
+
+import "time"
+
+// Besides the current day, hourlyDays are kept by the hour. Besides the current month, dailyMonths are kept by the day.
+const hourlyDays, dailyMonths = 2, 3
+
+const day = 24 * time.Hour
+
+// grains says since when usage is kept by the hour, and by the day. Before that, it's kept by the month.
+type grains struct{ hourly, daily time.Time }
+
+func grainsAt(now time.Time) grains {
+	return grains{now.Truncate(day).Add(-hourlyDays * day), MonthOf(now).AddDate(0, -dailyMonths, 0)}
+}
+
+// around returns the hour, day or month that usage at some time belongs to.
+func (g grains) around(t time.Time) (start, end time.Time) {
+	t = t.UTC()
+	switch {
+	case !t.Before(g.hourly):
+		start = t.Truncate(time.Hour)
+		return start, start.Add(time.Hour)
+	case !t.Before(g.daily):
+		start = t.Truncate(day)
+		return start, start.Add(day)
+	}
+	start = MonthOf(t)
+	return start, start.AddDate(0, 1, 0)
+}
+
+// MonthOf returns the start of the month, in UTC, that a time is in.
+func MonthOf(t time.Time) time.Time {
+	year, month, _ := t.UTC().Date()
+	return time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,132 @@
+// Package ledger adds up resource-hours over time. It keeps recent usage by the hour, older usage by the day, and the rest by the month,
+// all in UTC. The allocator and the job scheduler share it, so that their reports cover the same periods. It imports none of our packages.
+package ledger
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// maxRows limits the keys of a period. Tenants choose the names in keys, and must not be able to fill the memory with them.
+const maxRows = 1000
+
+// Key says who has used something.
+type Key[K any] interface {
+	Compare(other K) int
+	// Overflow returns the key that counts in its place once a period is full. Tenants must not be able to make up many of those.
+	Overflow() K
+}
+
+// Ledger has periods that don't overlap, the oldest first. It can be stored as JSON, and nil is an empty one. Its methods never modify
+// it, but their results share memory with it.
+type Ledger[K Key[K]] []Period[K]
+
+// Period has what was used from Start until just before End.
+type Period[K Key[K]] struct {
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end"`
+	// Rows are sorted by their keys.
+	Rows []Row[K] `json:"rows"`
+}
+
+// Row has the resource-hours of one key, by resource name.
+type Row[K Key[K]] struct {
+	Key   K                  `json:"key"`
+	Hours map[string]float64 `json:"hours"`
+}
+
+// Use says that somebody has held some amounts of resources, by name, for some time.
+type Use[K Key[K]] struct {
+	Key      K
+	From, To time.Time
+	Amounts  map[string]float64
+}
+
+// Add returns a ledger that also has some uses, and whose periods are as coarse as their age requires now. A use that doesn't end after
+// its start is ignored. Each call copies the rows of the periods that it changes, so pass many uses at once.
+func (l Ledger[K]) Add(now time.Time, uses ...Use[K]) Ledger[K] {
+	grains := grainsAt(now)
+	d := l.compact(grains)
+	for _, u := range uses {
+		for from := u.From; from.Before(u.To); {
+			p := d.periodAt(from, grains)
+			p.add(u.Key, u.Amounts, earlier(p.End, u.To).Sub(from).Hours())
+			from = p.End
+		}
+	}
+	return d.periods
+}
+
+// draft is a ledger that is being changed.
+type draft[K Key[K]] struct {
+	periods Ledger[K]
+	// copied has the starts, in Unix time, of the periods whose rows no longer belong to the original.
+	copied map[int64]bool
+}
+
+// compact returns a draft in which old periods are joined.
+func (l Ledger[K]) compact(g grains) *draft[K] {
+	d := &draft[K]{make(Ledger[K], 0, len(l)+1), map[int64]bool{}}
+	for _, p := range l {
+		if start, end := g.around(p.Start); end.Sub(start) <= p.End.Sub(p.Start) {
+			d.periods = append(d.periods, p)
+			continue
+		}
+		coarse := d.periodAt(p.Start, g)
+		for _, r := range p.Rows {
+			coarse.add(r.Key, r.Hours, 1)
+		}
+	}
+	return d
+}
+
+// periodAt returns the period that contains a time, and makes it if there is none. Callers may modify it until the next call.
+func (d *draft[K]) periodAt(t time.Time, g grains) *Period[K] {
+	at, found := slices.BinarySearchFunc(d.periods, t, func(p Period[K], t time.Time) int {
+		if !t.Before(p.End) {
+			return -1
+		} else if t.Before(p.Start) {
+			return 1
+		}
+		return 0
+	})
+	if !found {
+		start, end := g.around(t)
+		d.periods = slices.Insert(d.periods, at, Period[K]{Start: start, End: end})
+	}
+	p := &d.periods[at]
+	if !d.copied[p.Start.Unix()] {
+		p.Rows, d.copied[p.Start.Unix()] = slices.Clone(p.Rows), true
+	}
+	return p
+}
+
+// add adds amounts times a factor to the row of a key, or to that of its overflow if the period is full.
+func (p *Period[K]) add(key K, amounts map[string]float64, factor float64) {
+	at, found := p.find(key)
+	if !found && len(p.Rows) >= maxRows {
+		key = key.Overflow()
+		at, found = p.find(key)
+	}
+	if !found {
+		p.Rows = slices.Insert(p.Rows, at, Row[K]{Key: key})
+	}
+	p.Rows[at].Hours = plus(p.Rows[at].Hours, amounts, factor)
+}
+
+func (p *Period[K]) find(key K) (at int, found bool) {
+	return slices.BinarySearchFunc(p.Rows, key, func(r Row[K], key K) int { return r.Key.Compare(key) })
+}
+
+// plus returns a new map with hours, and amounts times a factor. It leaves out amounts of 0.
+func plus(hours, amounts map[string]float64, factor float64) map[string]float64 {
+	sum := make(map[string]float64, len(amounts))
+	maps.Copy(sum, hours)
+	for name, amount := range amounts {
+		if amount > 0 {
+			sum[name] += amount * factor
+		}
+	}
+	return sum
+}
