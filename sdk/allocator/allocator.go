@@ -30,7 +30,7 @@ type Allocator interface {
 	Answer(r AnswerRequest) error
 	// Allocate proposes at most r.Max allocations. The host calls it soon after any of the other methods,
 	// again immediately if it returned r.Max allocations, and no later than next. A zero next means that
-	// there's nothing to do until something changes.
+	// there's nothing to do until something changes. If the allocator is a document.Reader, a change of its documents counts, too.
 	//
 	// Proposed resources count as allocated until an Answer refuses them. Their allocation role must be
 	// empty, because Allocation.Role has it.

@@ -60,8 +60,8 @@ type Returned struct {
 	Task      string
 }
 
-// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. It appears only in snapshots. From then on, the
-// allocator can follow that amount: Answer adds to it, and OfferSettled takes from it.
+// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. It appears in snapshots, and after the
+// Allocated for a borrowed proposal from before a Reset. It adds to that amount, as Answer does, and OfferSettled takes from it.
 type BorrowedOffer struct {
 	Framework string
 	Agent     string
@@ -136,6 +136,8 @@ type Share struct {
 	Lent     map[string]float64 `json:"lent,omitempty"`
 	// Borrowed is what the role's borrowing tasks use.
 	Borrowed map[string]float64 `json:"borrowed,omitempty"`
+	// Borrow means that the operator has marked the role, so its frameworks borrow even if they know nothing of lending.
+	Borrow bool `json:"borrow,omitempty"`
 	// Waiters are sorted, the oldest first.
 	Waiters []Waiter `json:"waiters,omitempty"`
 }

@@ -20,6 +20,7 @@ type allocatorServer struct {
 	allocatorv1.UnimplementedAllocatorServiceServer
 	allocator allocator.Allocator
 	base      *base
+	documents <-chan struct{} // says that the allocator's shared documents have changed; nil if it reads none
 
 	mu      sync.Mutex
 	current *session
@@ -27,20 +28,9 @@ type allocatorServer struct {
 
 // session is the active Run.
 type session struct {
-	cancel  context.CancelCauseFunc
-	done    chan struct{}
-	explain chan explainCall
-}
-
-// explainCall is a call of Explain. The Run's loop answers it, so that calls to the plugin never overlap.
-type explainCall struct {
-	framework string
-	answer    chan explainAnswer // has capacity 1
-}
-
-type explainAnswer struct {
-	explanation allocator.Explanation
-	err         error
+	cancel    context.CancelCauseFunc
+	done      chan struct{}
+	questions chan question
 }
 
 var errSuperseded = errors.New("another Run has started")
@@ -49,7 +39,7 @@ var errSuperseded = errors.New("another Run has started")
 func (s *allocatorServer) Run(stream grpc.BidiStreamingServer[allocatorv1.RunRequest, allocatorv1.RunResponse]) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
-	a := &session{cancel: cancel, done: make(chan struct{}), explain: make(chan explainCall)}
+	a := &session{cancel: cancel, done: make(chan struct{}), questions: make(chan question)}
 	if err := s.begin(ctx, a); err != nil {
 		return err
 	}
@@ -65,7 +55,7 @@ func (s *allocatorServer) Run(stream grpc.BidiStreamingServer[allocatorv1.RunReq
 			cancel(err)
 		}
 	}()
-	l := newLoop(s.allocator, in, out, a.explain, s.base.log)
+	l := &loop{allocator: s.allocator, in: in, out: out, questions: a.questions, documents: s.documents, log: s.base.log}
 	err := l.run(ctx)
 	close(out)
 	select {
@@ -105,35 +95,6 @@ func (s *allocatorServer) end(a *session) {
 	close(a.done)
 }
 
-// Explain implements allocatorv1.AllocatorServiceServer.
-func (s *allocatorServer) Explain(ctx context.Context, r *allocatorv1.ExplainRequest) (*allocatorv1.ExplainResponse, error) {
-	s.mu.Lock()
-	a := s.current
-	s.mu.Unlock()
-	if a == nil {
-		return nil, status.Error(codes.Unavailable, "the plugin doesn't know the cluster, because no Run is open")
-	}
-	call := explainCall{framework: r.GetFrameworkId(), answer: make(chan explainAnswer, 1)}
-	select {
-	case a.explain <- call:
-	case <-a.done:
-		return nil, status.Error(codes.Unavailable, "the Run has ended")
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	select {
-	case answer := <-call.answer:
-		if answer.err != nil {
-			return nil, answer.err
-		}
-		return allocatorconv.ExplanationToProto(answer.explanation), nil
-	case <-a.done:
-		return nil, status.Error(codes.Unavailable, "the Run has ended")
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
 // received is a decoded message from the host, or the error that ended the stream.
 type received struct {
 	allocatorconv.Request
@@ -161,6 +122,7 @@ func receive(ctx context.Context, stream *allocatorconv.PluginStream, in chan<- 
 type outgoing struct {
 	allocations []allocator.Allocation
 	rescissions []allocator.Rescission
+	notices     []allocator.Notice
 	progress    *uint64
 	lost        string // why the plugin needs a snapshot
 }
@@ -169,14 +131,14 @@ type outgoing struct {
 func send(stream *allocatorconv.PluginStream, out <-chan *outgoing) error {
 	var failed error
 	for o := range out {
-		for more := true; more && failed == nil; more = len(o.allocations) > 0 {
+		for more := true; more && failed == nil; more = len(o.allocations)+len(o.notices) > 0 {
 			failed = stream.Send(o.encode())
 		}
 	}
 	return failed
 }
 
-// encode returns the message. Allocations that don't fit into it stay for the next one.
+// encode returns the message. Allocations and notices that don't fit into it stay for the next one.
 func (o *outgoing) encode() (f allocatorconv.Frame) {
 	switch {
 	case o.allocations != nil:
@@ -184,6 +146,9 @@ func (o *outgoing) encode() (f allocatorconv.Frame) {
 		return f
 	case o.rescissions != nil:
 		return allocatorconv.RescissionsFrame(o.rescissions)
+	case o.notices != nil:
+		f, o.notices = allocatorconv.NoticesFrame(o.notices)
+		return f
 	case o.progress != nil:
 		return allocatorconv.ProgressFrame(*o.progress)
 	default:

@@ -21,7 +21,7 @@ import (
 func withDocuments[C, T any](construct Constructor[C, T]) (Constructor[C, T], Option) {
 	var server *documentServer
 	if implements[T, document.Reader]() {
-		server = &documentServer{writes: make(chan write)}
+		server = &documentServer{writes: make(chan write), changed: make(chan struct{}, 1)}
 		server.rights.Store(&document.Rights{})
 	}
 	wrapped := func(ctx context.Context, h sdk.Host, config C) (T, error) {
@@ -47,6 +47,7 @@ type documentServer struct {
 	updating sync.Mutex
 	rights   atomic.Pointer[document.Rights]
 	writes   chan write
+	changed  chan struct{} // gets a value after an update, unless it has one
 }
 
 // write is a call of Write that waits for the host.
@@ -71,6 +72,10 @@ func (s *documentServer) Update(stream documentv1.DocumentService_UpdateServer) 
 	previous := s.rights.Swap(&rights)
 	if author, ok := s.reader.(document.Author); ok && *previous != rights {
 		author.UpdateRights(rights)
+	}
+	select {
+	case s.changed <- struct{}{}:
+	default:
 	}
 	return stream.SendAndClose(&documentv1.UpdateResponse{})
 }

@@ -31,7 +31,8 @@ type loop struct {
 	allocator allocator.Allocator
 	in        <-chan received
 	out       chan<- *outgoing
-	explain   <-chan explainCall
+	questions <-chan question
+	documents <-chan struct{}
 	log       *slog.Logger
 
 	ready      bool   // the allocator has a complete snapshot and all updates since
@@ -42,12 +43,6 @@ type loop struct {
 	unreported bool   // no progress report since the snapshot
 	next       time.Time
 	pending    pending
-}
-
-func newLoop(
-	a allocator.Allocator, in <-chan received, out chan<- *outgoing, explain <-chan explainCall, log *slog.Logger,
-) *loop {
-	return &loop{allocator: a, in: in, out: out, explain: explain, log: log}
 }
 
 // run returns nil when the stream or ctx ends.
@@ -86,8 +81,10 @@ func (l *loop) wait(ctx context.Context, wake <-chan time.Time) (ended bool, err
 	select {
 	case r, open := <-l.in:
 		return l.take(ctx, r, open)
-	case call := <-l.explain:
-		l.answerExplain(call)
+	case q := <-l.questions:
+		q(l.ready)
+	case <-l.documents:
+		l.due = true
 	case <-wake:
 		l.due = true
 	case <-ctx.Done():
@@ -104,8 +101,8 @@ func (l *loop) gather(ctx context.Context) (ended bool, err error) {
 			if ended, err := l.take(ctx, r, open); ended {
 				return ended, err
 			}
-		case call := <-l.explain:
-			l.answerExplain(call)
+		case q := <-l.questions:
+			q(l.ready)
 		case <-ctx.Done():
 			return true, nil
 		default:
@@ -212,6 +209,9 @@ func (l *loop) allocate(ctx context.Context) error {
 	if err := l.rescind(ctx); err != nil {
 		return err
 	}
+	if err := l.takeBack(ctx); err != nil {
+		return err
+	}
 	if d, ok := l.allocator.(allocator.Deferrer); ok && d.Deferred() {
 		return nil
 	}
@@ -258,6 +258,25 @@ func (l *loop) rescind(ctx context.Context) error {
 	return nil
 }
 
+func (l *loop) takeBack(ctx context.Context) error {
+	lender, ok := l.allocator.(allocator.Lender)
+	if !ok {
+		return nil
+	}
+	batch, err := lender.TakeBack(ctx, allocator.TakeBackRequest{Now: clock(), Max: handshake.MaxBatch})
+	switch {
+	case err != nil:
+		l.log.Error("TakeBack failed; trying again", "error", err, "after", retry)
+		l.next = earlier(l.next, clock().Add(retry))
+	case len(batch) > handshake.MaxBatch:
+		return bug("it returned %d notices, more than %d", len(batch), handshake.MaxBatch)
+	case len(batch) > 0:
+		l.due = l.due || len(batch) == handshake.MaxBatch // there may be more
+		l.emit(ctx, &outgoing{notices: batch})
+	}
+	return nil
+}
+
 // earlier returns the earlier of two times. a may be zero, which means none.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || b.Before(a) {
@@ -268,13 +287,4 @@ func earlier(a, b time.Time) time.Time {
 
 func bug(format string, args ...any) error {
 	return status.Errorf(codes.Internal, "the allocator has a bug: "+format, args...)
-}
-
-func (l *loop) answerExplain(call explainCall) {
-	if !l.ready {
-		call.answer <- explainAnswer{err: status.Error(codes.Unavailable, "the plugin has no snapshot yet")}
-		return
-	}
-	e, err := l.allocator.Explain(allocator.ExplainRequest{Now: clock(), Framework: call.framework})
-	call.answer <- explainAnswer{explanation: e, err: err}
 }

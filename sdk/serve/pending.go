@@ -64,9 +64,11 @@ func (p *pending) settle(answers []allocator.Answer) (valid []allocator.Answer, 
 			p.live--
 			valid = append(valid, a)
 		case a.Accepted():
-			allocated = append(allocated, allocator.Allocated{
-				Framework: x.Framework, Agent: x.Agent, Resources: x.Resources.Allocate(x.Role),
-			})
+			u := allocator.Allocated{Framework: x.Framework, Agent: x.Agent, Resources: x.Resources.Allocate(x.Role)}
+			allocated = append(allocated, u)
+			if x.Borrowed {
+				allocated = append(allocated, allocator.BorrowedOffer(u))
+			}
 		}
 	}
 	return valid, allocated, nil

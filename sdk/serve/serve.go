@@ -68,6 +68,9 @@ func EventAllocator[C any, T allocator.Allocator](name, version string, construc
 	d.services = []string{allocatorv1.AllocatorService_ServiceDesc.ServiceName}
 	d.register = func(s *grpc.Server, b *base) {
 		server.base = b
+		if d.documents != nil {
+			server.documents = d.documents.changed
+		}
 		allocatorv1.RegisterAllocatorServiceServer(s, server)
 	}
 	run(d)

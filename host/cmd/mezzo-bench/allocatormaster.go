@@ -313,6 +313,11 @@ func (b *benchMaster) Rescind(ctx context.Context, generation uint64, batch []al
 	return b.loop.Enqueue(ctx, master.Rescissions{Generation: generation, Batch: batch})
 }
 
+// TakeBack implements pluginallocator.Master.
+func (b *benchMaster) TakeBack(ctx context.Context, generation uint64, batch []allocator.Notice) error {
+	return b.loop.Enqueue(ctx, master.Notices{Generation: generation, Batch: batch})
+}
+
 // nobody is agents that hear nothing, and people who wait for no answer.
 type nobody struct{}
 

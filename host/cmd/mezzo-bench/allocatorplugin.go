@@ -186,3 +186,6 @@ func (p *pluginAllocator) Propose(_ context.Context, generation uint64, proposed
 
 // Rescind does nothing: in this benchmark, no offer is outstanding.
 func (*pluginAllocator) Rescind(context.Context, uint64, []allocator.Rescission) error { return nil }
+
+// TakeBack implements pluginallocator.Master.
+func (*pluginAllocator) TakeBack(context.Context, uint64, []allocator.Notice) error { return nil }

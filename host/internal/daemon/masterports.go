@@ -82,6 +82,10 @@ func (c allocatorClient) Rescind(ctx context.Context, generation uint64, batch [
 	return c.epoch.loop.Enqueue(ctx, master.Rescissions{Generation: generation, Batch: batch})
 }
 
+func (c allocatorClient) TakeBack(ctx context.Context, generation uint64, batch []allocator.Notice) error {
+	return c.epoch.loop.Enqueue(ctx, master.Notices{Generation: generation, Batch: batch})
+}
+
 // linkHandler passes the agents' messages to the state machine. If the queue is full, it waits, which slows down the
 // agents.
 type linkHandler struct{ epoch *epoch }

@@ -16,7 +16,7 @@ import (
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1"
 )
 
-// Master is the master as the driver sees it. The driver may call Propose or Rescind concurrently with the other
+// Master is the master as the driver sees it. The driver may call Propose, Rescind or TakeBack concurrently with the other
 // methods. It never calls two of the others at the same time.
 type Master interface {
 	// Pause makes the master refuse proposals until Ready is called. Once it has returned, the master accepts no
@@ -30,6 +30,8 @@ type Master interface {
 	Propose(ctx context.Context, generation uint64, batch []contract.Allocation) error
 	// Rescind passes requests to rescind offers to the master. It blocks while the master is too busy.
 	Rescind(ctx context.Context, generation uint64, batch []contract.Rescission) error
+	// TakeBack passes notices to the master. It blocks while the master is too busy.
+	TakeBack(ctx context.Context, generation uint64, batch []contract.Notice) error
 }
 
 // maxQueued is how many updates may wait for the plugin. If there are more, a snapshot is cheaper than sending them.

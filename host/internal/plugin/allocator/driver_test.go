@@ -142,6 +142,8 @@ func (b *fakeMaster) Propose(_ context.Context, generation uint64, batch []contr
 
 func (*fakeMaster) Rescind(context.Context, uint64, []contract.Rescission) error { return nil }
 
+func (*fakeMaster) TakeBack(context.Context, uint64, []contract.Notice) error { return nil }
+
 // recover returns an agent's resources.
 func (b *fakeMaster) recover(i int) {
 	b.mu.Lock()

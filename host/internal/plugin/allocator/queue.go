@@ -155,6 +155,12 @@ func agentOf(u contract.Update) (agent string, mergeable bool) {
 		return u.Agent, true
 	case contract.Converted:
 		return u.Agent, false
+	case contract.Borrowed:
+		return u.Agent, false
+	case contract.Returned:
+		return u.Agent, false
+	case contract.OfferSettled:
+		return u.Agent, false
 	default:
 		return "", false
 	}

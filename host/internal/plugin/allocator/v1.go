@@ -176,6 +176,11 @@ func (l *listener) take(ctx context.Context, r *allocatorconv.Response) error {
 			return asMasterError(err)
 		}
 	}
+	if len(r.Notices) > 0 {
+		if err := d.master.TakeBack(ctx, d.Stats().Generation, r.Notices); err != nil {
+			return asMasterError(err)
+		}
+	}
 	if len(r.Allocations) == 0 {
 		return nil
 	}

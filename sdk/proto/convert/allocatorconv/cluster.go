@@ -127,6 +127,7 @@ func frameworkToProto(f *allocator.Framework) *allocatorv1.Framework {
 			PartitionAware:        f.Capabilities.PartitionAware,
 		},
 		Active: f.Active, Principal: f.Principal,
+		Borrowing: allocatorv1.Borrowing(f.Borrowing), //nolint:gosec // the values are small
 	}
 	for role, sets := range f.MinAllocatable {
 		m := &allocatorv1.MinAllocatable{}
@@ -164,7 +165,7 @@ func frameworkFromProto(p *allocatorv1.Framework) (allocator.Framework, error) {
 			MultiRole:             c.GetMultiRole(),
 			PartitionAware:        c.GetPartitionAware(),
 		},
-		Active: p.GetActive(), Principal: p.GetPrincipal(),
+		Active: p.GetActive(), Principal: p.GetPrincipal(), Borrowing: allocator.Borrowing(p.GetBorrowing()),
 	}
 	for role, m := range p.GetMinAllocatable() {
 		sets, err := quantitySets(m.GetAnyOf())

@@ -139,6 +139,10 @@ func (d *Decoder) appendUpdate(out *[]allocator.Update, f resourceconv.Field) er
 		u = allocator.Allocated{Framework: x.Framework, Agent: x.Agent, Resources: x.Resources}
 	case whole && number == 9:
 		u, err = d.held(inner)
+	case whole && number == 17:
+		var x allocator.Recovered
+		x, err = d.held(inner)
+		u = allocator.InUse{Framework: x.Framework, Agent: x.Agent, Resources: x.Resources}
 	default:
 		var p allocatorv1.Update
 		if err := proto.Unmarshal(f.Bytes, &p); err != nil {
@@ -244,7 +248,7 @@ func capabilities(c *allocator.AgentCapabilities, b []byte) error {
 	})
 }
 
-// held decodes an Allocated or a Recovered, whose fields have the same numbers.
+// held decodes an Allocated, a Recovered or an InUse, whose fields have the same numbers.
 func (d *Decoder) held(b []byte) (allocator.Recovered, error) { return d.heldAt(b, 3) }
 
 // heldAt decodes a message whose resources are in the field with the given number: 3, or 2 in a Use.

@@ -40,6 +40,7 @@ const (
 	fieldProgress        = 3
 	fieldSnapshotRequest = 4
 	fieldRescissions     = 5
+	fieldNotices         = 6
 )
 
 // SnapshotFrames splits a snapshot into frames of at most maxBytes. An update that is larger gets a frame
@@ -124,7 +125,11 @@ func AllocationsFrame(allocations []allocator.Allocation) (_ Frame, rest []alloc
 		b = resourceconv.AppendString(b, 2, a.Framework)
 		b = resourceconv.AppendString(b, 3, a.Role)
 		b = resourceconv.AppendString(b, 4, a.Agent)
-		b = resourceconv.AppendField(b, 5, a.Resources)
+		if a.Borrowed {
+			b = resourceconv.AppendField(b, 6, a.Resources)
+		} else {
+			b = resourceconv.AppendField(b, 5, a.Resources)
+		}
 		b = resourceconv.EndField(b, at)
 	}
 	return closeFrame(b, fieldAllocations), rest
@@ -137,6 +142,15 @@ func RescissionsFrame(rescissions []allocator.Rescission) Frame {
 		m.Rescissions = append(m.Rescissions, &allocatorv1.Rescission{FrameworkId: r.Framework, AgentId: r.Agent})
 	}
 	return messageFrame(fieldRescissions, m)
+}
+
+// NoticesFrame encodes as many notices as fit into a frame, and returns the others.
+func NoticesFrame(notices []allocator.Notice) (_ Frame, rest []allocator.Notice) {
+	b := newFrame(256 * len(notices))
+	for rest = notices; len(rest) > 0 && len(b) < pageSize; rest = rest[1:] {
+		b = appendMessage(b, 1, noticeToProto(rest[0]))
+	}
+	return closeFrame(b, fieldNotices), rest
 }
 
 // ProgressFrame encodes the number of the last update that has been considered.
@@ -173,6 +187,8 @@ func appendUpdate(b []byte, number protowire.Number, u allocator.Update) []byte 
 		b = appendHeld(b, 8, u.Framework, u.Agent, allocator.Recovered{Resources: u.Resources})
 	case allocator.Recovered:
 		b = appendHeld(b, 9, u.Framework, u.Agent, u)
+	case allocator.InUse:
+		b = appendHeld(b, 17, u.Framework, u.Agent, allocator.Recovered{Resources: u.Resources})
 	default:
 		out, err := proto.MarshalOptions{}.MarshalAppend(b, UpdateToProto(u))
 		if err == nil { // otherwise it has text that isn't UTF-8; the update stays empty, and is ignored
@@ -230,7 +246,7 @@ func appendMessage(b []byte, number protowire.Number, m proto.Message) []byte {
 	return resourceconv.EndField(b, at)
 }
 
-// appendHeld appends an Allocated or a Recovered, whose fields have the same numbers.
+// appendHeld appends an Allocated, a Recovered or an InUse, whose fields have the same numbers.
 func appendHeld(b []byte, number protowire.Number, framework, agent string, u allocator.Recovered) []byte {
 	b, at := resourceconv.BeginField(b, number)
 	b = resourceconv.AppendString(b, 1, framework)

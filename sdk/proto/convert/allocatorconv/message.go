@@ -1,6 +1,7 @@
 package allocatorconv
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -60,18 +61,23 @@ func AnswerFromProto(p *allocatorv1.Answer) allocator.Answer {
 
 // AllocationToProto encodes an allocation.
 func AllocationToProto(a *allocator.Allocation) *allocatorv1.Allocation {
-	return &allocatorv1.Allocation{
-		Id: a.ID, FrameworkId: a.Framework, Role: a.Role, AgentId: a.Agent, Resources: resourceconv.ToProto(a.Resources),
+	out := &allocatorv1.Allocation{Id: a.ID, FrameworkId: a.Framework, Role: a.Role, AgentId: a.Agent}
+	if a.Borrowed {
+		out.Borrowed = resourceconv.ToProto(a.Resources)
+	} else {
+		out.Resources = resourceconv.ToProto(a.Resources)
 	}
+	return out
 }
 
 // AllocationFromProto decodes and validates an allocation.
 func AllocationFromProto(p *allocatorv1.Allocation) (allocator.Allocation, error) {
-	r, err := resourceconv.FromProto(p.GetResources())
+	r, err := resourceconv.FromProto(cmp.Or(p.GetBorrowed(), p.GetResources()))
 	if err != nil {
 		return allocator.Allocation{}, fmt.Errorf("allocation %d: %w", p.GetId(), err)
 	}
 	a := allocator.Allocation{ID: p.GetId(), Framework: p.GetFrameworkId(), Role: p.GetRole(), Agent: p.GetAgentId(), Resources: r}
+	a.Borrowed = p.GetBorrowed() != nil
 	return a, checkAllocation(&a)
 }
 

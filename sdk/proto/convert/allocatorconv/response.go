@@ -17,6 +17,7 @@ type Response struct {
 	// Bad are the proposals that are invalid by themselves.
 	Bad         []BadProposal
 	Rescissions []allocator.Rescission
+	Notices     []allocator.Notice
 	Progress    *uint64
 	// SnapshotRequest is the reason why the plugin wants a snapshot.
 	SnapshotRequest *string
@@ -41,6 +42,8 @@ func (d *Decoder) Response(b []byte) (Response, error) {
 			return resourceconv.EachField(f.Bytes, func(f resourceconv.Field) error { return d.allocation(&r, f) })
 		case fieldRescissions:
 			return rescissions(&r, f.Bytes)
+		case fieldNotices:
+			return notices(&r, f.Bytes)
 		case fieldProgress:
 			r.Progress = new(uint64)
 			return resourceconv.EachField(f.Bytes, func(f resourceconv.Field) error {
@@ -77,8 +80,9 @@ func (d *Decoder) allocation(r *Response, f resourceconv.Field) error {
 			a.Role = d.resources.Text(f.Bytes)
 		case 4:
 			a.Agent = resourceconv.Text(f.Bytes)
-		case 5:
+		case 5, 6:
 			a.Resources, bad = d.resources.Resources(f.Bytes)
+			a.Borrowed = a.Borrowed || f.Number == 6
 		}
 		return nil
 	})
@@ -102,5 +106,14 @@ func rescissions(r *Response, b []byte) (err error) {
 		return fmt.Errorf("decode rescissions: %w", err)
 	}
 	r.Rescissions, err = RescissionsFromProto(&p)
+	return err
+}
+
+func notices(r *Response, b []byte) (err error) {
+	var p allocatorv1.Notices
+	if err := proto.Unmarshal(b, &p); err != nil {
+		return fmt.Errorf("decode notices: %w", err)
+	}
+	r.Notices, err = NoticesFromProto(&p)
 	return err
 }

@@ -62,7 +62,7 @@ func resourceUpdateToProto(out *allocatorv1.Update, u allocator.Update) {
 		out.Update = &allocatorv1.Update_Requested{Requested: &allocatorv1.Requested{
 			FrameworkId: u.Framework, AgentId: u.Agent, Resources: resourceconv.ToProto(u.Resources)}}
 	default:
-		panic(fmt.Sprintf("allocatorconv: unknown update type %T", u))
+		sharingUpdateToProto(out, u)
 	}
 }
 
@@ -137,7 +137,7 @@ func resourceUpdateFromProto(p *allocatorv1.Update) (allocator.Update, error) {
 		r, err := resourceconv.FromProto(x.GetResources())
 		return allocator.Requested{Framework: x.GetFrameworkId(), Agent: x.GetAgentId(), Resources: r}, err
 	default:
-		return nil, nil //nolint:nilnil // documented at UpdateFromProto
+		return sharingUpdateFromProto(p)
 	}
 }
 

@@ -26,6 +26,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Borrowing is what a framework says about borrowed offers, with its label mezzo.borrow.
+type Borrowing int32
+
+const (
+	// The framework doesn't have the label. It borrows only in roles that the operator has marked.
+	Borrowing_BORROWING_UNSPECIFIED Borrowing = 0
+	// It has work that may be interrupted.
+	Borrowing_BORROWING_WANTED Borrowing = 1
+	// It has no such work at the moment.
+	Borrowing_BORROWING_UNWANTED Borrowing = 2
+)
+
+// Enum value maps for Borrowing.
+var (
+	Borrowing_name = map[int32]string{
+		0: "BORROWING_UNSPECIFIED",
+		1: "BORROWING_WANTED",
+		2: "BORROWING_UNWANTED",
+	}
+	Borrowing_value = map[string]int32{
+		"BORROWING_UNSPECIFIED": 0,
+		"BORROWING_WANTED":      1,
+		"BORROWING_UNWANTED":    2,
+	}
+)
+
+func (x Borrowing) Enum() *Borrowing {
+	p := new(Borrowing)
+	*p = x
+	return p
+}
+
+func (x Borrowing) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Borrowing) Descriptor() protoreflect.EnumDescriptor {
+	return file_mezzo_allocator_v1_allocator_proto_enumTypes[0].Descriptor()
+}
+
+func (Borrowing) Type() protoreflect.EnumType {
+	return &file_mezzo_allocator_v1_allocator_proto_enumTypes[0]
+}
+
+func (x Borrowing) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Borrowing.Descriptor instead.
+func (Borrowing) EnumDescriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{0}
+}
+
 // Selector is the property of an agent that a constraint checks.
 type Selector int32
 
@@ -71,11 +124,11 @@ func (x Selector) String() string {
 }
 
 func (Selector) Descriptor() protoreflect.EnumDescriptor {
-	return file_mezzo_allocator_v1_allocator_proto_enumTypes[0].Descriptor()
+	return file_mezzo_allocator_v1_allocator_proto_enumTypes[1].Descriptor()
 }
 
 func (Selector) Type() protoreflect.EnumType {
-	return &file_mezzo_allocator_v1_allocator_proto_enumTypes[0]
+	return &file_mezzo_allocator_v1_allocator_proto_enumTypes[1]
 }
 
 func (x Selector) Number() protoreflect.EnumNumber {
@@ -84,7 +137,7 @@ func (x Selector) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Selector.Descriptor instead.
 func (Selector) EnumDescriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{0}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{1}
 }
 
 // ConstraintPredicate is what a constraint requires of the value. A value that isn't text satisfies all
@@ -141,11 +194,11 @@ func (x ConstraintPredicate) String() string {
 }
 
 func (ConstraintPredicate) Descriptor() protoreflect.EnumDescriptor {
-	return file_mezzo_allocator_v1_allocator_proto_enumTypes[1].Descriptor()
+	return file_mezzo_allocator_v1_allocator_proto_enumTypes[2].Descriptor()
 }
 
 func (ConstraintPredicate) Type() protoreflect.EnumType {
-	return &file_mezzo_allocator_v1_allocator_proto_enumTypes[1]
+	return &file_mezzo_allocator_v1_allocator_proto_enumTypes[2]
 }
 
 func (x ConstraintPredicate) Number() protoreflect.EnumNumber {
@@ -154,7 +207,7 @@ func (x ConstraintPredicate) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConstraintPredicate.Descriptor instead.
 func (ConstraintPredicate) EnumDescriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{1}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{2}
 }
 
 // RunRequest is a message from the host.
@@ -407,6 +460,13 @@ type Update struct {
 	//	*Update_QuotaChanged
 	//	*Update_Requested
 	//	*Update_AgentsExpected
+	//	*Update_Waiting
+	//	*Update_InUse
+	//	*Update_Borrowed
+	//	*Update_Returned
+	//	*Update_BorrowedOffer
+	//	*Update_OfferSettled
+	//	*Update_Noticed
 	Update        isUpdate_Update `protobuf_oneof:"update"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -575,6 +635,69 @@ func (x *Update) GetAgentsExpected() *AgentsExpected {
 	return nil
 }
 
+func (x *Update) GetWaiting() *Waiting {
+	if x != nil {
+		if x, ok := x.Update.(*Update_Waiting); ok {
+			return x.Waiting
+		}
+	}
+	return nil
+}
+
+func (x *Update) GetInUse() *InUse {
+	if x != nil {
+		if x, ok := x.Update.(*Update_InUse); ok {
+			return x.InUse
+		}
+	}
+	return nil
+}
+
+func (x *Update) GetBorrowed() *Borrowed {
+	if x != nil {
+		if x, ok := x.Update.(*Update_Borrowed); ok {
+			return x.Borrowed
+		}
+	}
+	return nil
+}
+
+func (x *Update) GetReturned() *Returned {
+	if x != nil {
+		if x, ok := x.Update.(*Update_Returned); ok {
+			return x.Returned
+		}
+	}
+	return nil
+}
+
+func (x *Update) GetBorrowedOffer() *BorrowedOffer {
+	if x != nil {
+		if x, ok := x.Update.(*Update_BorrowedOffer); ok {
+			return x.BorrowedOffer
+		}
+	}
+	return nil
+}
+
+func (x *Update) GetOfferSettled() *OfferSettled {
+	if x != nil {
+		if x, ok := x.Update.(*Update_OfferSettled); ok {
+			return x.OfferSettled
+		}
+	}
+	return nil
+}
+
+func (x *Update) GetNoticed() *Notice {
+	if x != nil {
+		if x, ok := x.Update.(*Update_Noticed); ok {
+			return x.Noticed
+		}
+	}
+	return nil
+}
+
 type isUpdate_Update interface {
 	isUpdate_Update()
 }
@@ -635,6 +758,35 @@ type Update_AgentsExpected struct {
 	AgentsExpected *AgentsExpected `protobuf:"bytes,15,opt,name=agents_expected,json=agentsExpected,proto3,oneof"`
 }
 
+type Update_Waiting struct {
+	Waiting *Waiting `protobuf:"bytes,16,opt,name=waiting,proto3,oneof"`
+}
+
+type Update_InUse struct {
+	InUse *InUse `protobuf:"bytes,17,opt,name=in_use,json=inUse,proto3,oneof"`
+}
+
+type Update_Borrowed struct {
+	Borrowed *Borrowed `protobuf:"bytes,18,opt,name=borrowed,proto3,oneof"`
+}
+
+type Update_Returned struct {
+	Returned *Returned `protobuf:"bytes,19,opt,name=returned,proto3,oneof"`
+}
+
+type Update_BorrowedOffer struct {
+	BorrowedOffer *BorrowedOffer `protobuf:"bytes,20,opt,name=borrowed_offer,json=borrowedOffer,proto3,oneof"`
+}
+
+type Update_OfferSettled struct {
+	OfferSettled *OfferSettled `protobuf:"bytes,21,opt,name=offer_settled,json=offerSettled,proto3,oneof"`
+}
+
+type Update_Noticed struct {
+	// A notice that the host already has. It appears only in snapshots, after the tasks that it names.
+	Noticed *Notice `protobuf:"bytes,22,opt,name=noticed,proto3,oneof"`
+}
+
 func (*Update_AgentAdded) isUpdate_Update() {}
 
 func (*Update_AgentChanged) isUpdate_Update() {}
@@ -662,6 +814,20 @@ func (*Update_QuotaChanged) isUpdate_Update() {}
 func (*Update_Requested) isUpdate_Update() {}
 
 func (*Update_AgentsExpected) isUpdate_Update() {}
+
+func (*Update_Waiting) isUpdate_Update() {}
+
+func (*Update_InUse) isUpdate_Update() {}
+
+func (*Update_Borrowed) isUpdate_Update() {}
+
+func (*Update_Returned) isUpdate_Update() {}
+
+func (*Update_BorrowedOffer) isUpdate_Update() {}
+
+func (*Update_OfferSettled) isUpdate_Update() {}
+
+func (*Update_Noticed) isUpdate_Update() {}
 
 // AgentAdded means that an agent has registered. Its uses can include frameworks that the plugin doesn't
 // know yet. They count like any other use.
@@ -1458,7 +1624,7 @@ func (x *Quota) GetLimits() []*v1.Limit {
 	return nil
 }
 
-// Requested is a scheduler's REQUEST call. Plugins can ignore it.
+// Requested is one entry of a scheduler's REQUEST call. Waiting has the whole call. Plugins can ignore both.
 type Requested struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
@@ -1520,6 +1686,517 @@ func (x *Requested) GetResources() *v1.Resources {
 	return nil
 }
 
+// Waiting says what a framework is waiting for. It comes from the framework's latest REQUEST call, and replaces the one before.
+// Without requests, the framework waits for nothing. A snapshot has one for each framework that has sent a REQUEST since it
+// subscribed.
+type Waiting struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	// At most one for each role.
+	Requests      []*Request `protobuf:"bytes,2,rep,name=requests,proto3" json:"requests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Waiting) Reset() {
+	*x = Waiting{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Waiting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Waiting) ProtoMessage() {}
+
+func (x *Waiting) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
+func (*Waiting) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Waiting) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *Waiting) GetRequests() []*Request {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+// Request is work that can start only when all of its pieces fit at the same time.
+type Request struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Role   string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
+	Pieces []*Piece               `protobuf:"bytes,2,rep,name=pieces,proto3" json:"pieces,omitempty"`
+	// When the framework first asked for these pieces.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Request) Reset() {
+	*x = Request{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Request) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Request) ProtoMessage() {}
+
+func (x *Request) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Request.ProtoReflect.Descriptor instead.
+func (*Request) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Request) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Request) GetPieces() []*Piece {
+	if x != nil {
+		return x.Pieces
+	}
+	return nil
+}
+
+func (x *Request) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+// Piece is what one task needs on one agent. Several pieces may share an agent.
+type Piece struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if any agent will do.
+	AgentId string         `protobuf:"bytes,1,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	Amounts *v1.Quantities `protobuf:"bytes,2,opt,name=amounts,proto3" json:"amounts,omitempty"`
+	// How many such pieces the request has. At least 1.
+	Count         uint32 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Piece) Reset() {
+	*x = Piece{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Piece) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Piece) ProtoMessage() {}
+
+func (x *Piece) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Piece.ProtoReflect.Descriptor instead.
+func (*Piece) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Piece) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *Piece) GetAmounts() *v1.Quantities {
+	if x != nil {
+		return x.Amounts
+	}
+	return nil
+}
+
+func (x *Piece) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+// InUse has all that a framework's tasks and executors occupy on an agent, without offers. It replaces the one before, and is
+// empty when the last of them has ended. It changes nothing about what is allocated.
+type InUse struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	AgentId     string                 `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	// With the role they're allocated to.
+	Resources     *v1.Resources `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InUse) Reset() {
+	*x = InUse{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InUse) ProtoMessage() {}
+
+func (x *InUse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InUse.ProtoReflect.Descriptor instead.
+func (*InUse) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *InUse) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *InUse) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *InUse) GetResources() *v1.Resources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+// Borrowed means that a task runs on borrowed resources, so a Notice may name it. For a task group, there is one update for the
+// whole group and its executor, with the ID of its first task.
+type Borrowed struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	AgentId     string                 `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	// With the role they're allocated to.
+	Resources *v1.Resources `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
+	TaskId    string        `protobuf:"bytes,4,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	// When the task was launched.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Borrowed) Reset() {
+	*x = Borrowed{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Borrowed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Borrowed) ProtoMessage() {}
+
+func (x *Borrowed) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Borrowed.ProtoReflect.Descriptor instead.
+func (*Borrowed) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Borrowed) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *Borrowed) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *Borrowed) GetResources() *v1.Resources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *Borrowed) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *Borrowed) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+// Returned means that a task that was Borrowed has ended. Recovered releases its resources. When an agent is removed, its tasks
+// get no Returned.
+type Returned struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId   string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	AgentId       string                 `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	TaskId        string                 `protobuf:"bytes,3,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Returned) Reset() {
+	*x = Returned{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Returned) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Returned) ProtoMessage() {}
+
+func (x *Returned) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Returned.ProtoReflect.Descriptor instead.
+func (*Returned) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *Returned) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *Returned) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *Returned) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+// BorrowedOffer says how much of a framework's Use on an agent is in borrowed offers. It appears only in snapshots.
+type BorrowedOffer struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	AgentId     string                 `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	// With the role they're allocated to.
+	Resources     *v1.Resources `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BorrowedOffer) Reset() {
+	*x = BorrowedOffer{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BorrowedOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BorrowedOffer) ProtoMessage() {}
+
+func (x *BorrowedOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BorrowedOffer.ProtoReflect.Descriptor instead.
+func (*BorrowedOffer) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *BorrowedOffer) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *BorrowedOffer) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *BorrowedOffer) GetResources() *v1.Resources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+// OfferSettled means that a borrowed offer is no longer outstanding, for whatever reason. Before it come a Borrowed for each task
+// that was launched on the offer, and a Recovered for the rest.
+type OfferSettled struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	AgentId     string                 `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	// All of the offer's resources, with the role they were allocated to.
+	Resources     *v1.Resources `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OfferSettled) Reset() {
+	*x = OfferSettled{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OfferSettled) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OfferSettled) ProtoMessage() {}
+
+func (x *OfferSettled) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OfferSettled.ProtoReflect.Descriptor instead.
+func (*OfferSettled) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *OfferSettled) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *OfferSettled) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *OfferSettled) GetResources() *v1.Resources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
 // Agent is a machine in the cluster.
 type Agent struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1547,7 +2224,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[20]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +2236,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[20]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +2249,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{20}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Agent) GetId() string {
@@ -1664,7 +2341,7 @@ type AgentCapabilities struct {
 
 func (x *AgentCapabilities) Reset() {
 	*x = AgentCapabilities{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[21]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +2353,7 @@ func (x *AgentCapabilities) String() string {
 func (*AgentCapabilities) ProtoMessage() {}
 
 func (x *AgentCapabilities) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[21]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +2366,7 @@ func (x *AgentCapabilities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentCapabilities.ProtoReflect.Descriptor instead.
 func (*AgentCapabilities) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{21}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AgentCapabilities) GetMultiRole() bool {
@@ -1724,7 +2401,7 @@ type Unavailability struct {
 
 func (x *Unavailability) Reset() {
 	*x = Unavailability{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[22]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +2413,7 @@ func (x *Unavailability) String() string {
 func (*Unavailability) ProtoMessage() {}
 
 func (x *Unavailability) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[22]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +2426,7 @@ func (x *Unavailability) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unavailability.ProtoReflect.Descriptor instead.
 func (*Unavailability) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{22}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Unavailability) GetStart() *timestamppb.Timestamp {
@@ -1779,7 +2456,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[23]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +2468,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[23]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +2481,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{23}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Use) GetFrameworkId() string {
@@ -1838,14 +2515,15 @@ type Framework struct {
 	// counts.
 	Active bool `protobuf:"varint,8,opt,name=active,proto3" json:"active,omitempty"`
 	// Who runs the framework. Empty without authentication. One principal can have many frameworks.
-	Principal     string `protobuf:"bytes,9,opt,name=principal,proto3" json:"principal,omitempty"`
+	Principal     string    `protobuf:"bytes,9,opt,name=principal,proto3" json:"principal,omitempty"`
+	Borrowing     Borrowing `protobuf:"varint,10,opt,name=borrowing,proto3,enum=mezzo.allocator.v1.Borrowing" json:"borrowing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Framework) Reset() {
 	*x = Framework{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[24]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +2535,7 @@ func (x *Framework) String() string {
 func (*Framework) ProtoMessage() {}
 
 func (x *Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[24]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +2548,7 @@ func (x *Framework) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Framework.ProtoReflect.Descriptor instead.
 func (*Framework) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{24}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Framework) GetId() string {
@@ -1936,6 +2614,13 @@ func (x *Framework) GetPrincipal() string {
 	return ""
 }
 
+func (x *Framework) GetBorrowing() Borrowing {
+	if x != nil {
+		return x.Borrowing
+	}
+	return Borrowing_BORROWING_UNSPECIFIED
+}
+
 // FrameworkCapabilities has the capabilities in mesos.v1.FrameworkInfo that affect offers.
 type FrameworkCapabilities struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
@@ -1952,7 +2637,7 @@ type FrameworkCapabilities struct {
 
 func (x *FrameworkCapabilities) Reset() {
 	*x = FrameworkCapabilities{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[25]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2649,7 @@ func (x *FrameworkCapabilities) String() string {
 func (*FrameworkCapabilities) ProtoMessage() {}
 
 func (x *FrameworkCapabilities) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[25]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2662,7 @@ func (x *FrameworkCapabilities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FrameworkCapabilities.ProtoReflect.Descriptor instead.
 func (*FrameworkCapabilities) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{25}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FrameworkCapabilities) GetRevocableResources() bool {
@@ -2040,7 +2725,7 @@ type MinAllocatable struct {
 
 func (x *MinAllocatable) Reset() {
 	*x = MinAllocatable{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[26]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2737,7 @@ func (x *MinAllocatable) String() string {
 func (*MinAllocatable) ProtoMessage() {}
 
 func (x *MinAllocatable) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[26]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2750,7 @@ func (x *MinAllocatable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MinAllocatable.ProtoReflect.Descriptor instead.
 func (*MinAllocatable) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{26}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MinAllocatable) GetAnyOf() []*v1.Quantities {
@@ -2085,7 +2770,7 @@ type RoleConstraints struct {
 
 func (x *RoleConstraints) Reset() {
 	*x = RoleConstraints{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[27]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2782,7 @@ func (x *RoleConstraints) String() string {
 func (*RoleConstraints) ProtoMessage() {}
 
 func (x *RoleConstraints) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[27]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2795,7 @@ func (x *RoleConstraints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleConstraints.ProtoReflect.Descriptor instead.
 func (*RoleConstraints) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{27}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RoleConstraints) GetGroups() []*ConstraintGroup {
@@ -2130,7 +2815,7 @@ type ConstraintGroup struct {
 
 func (x *ConstraintGroup) Reset() {
 	*x = ConstraintGroup{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[28]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2827,7 @@ func (x *ConstraintGroup) String() string {
 func (*ConstraintGroup) ProtoMessage() {}
 
 func (x *ConstraintGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[28]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2840,7 @@ func (x *ConstraintGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConstraintGroup.ProtoReflect.Descriptor instead.
 func (*ConstraintGroup) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{28}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ConstraintGroup) GetConstraints() []*Constraint {
@@ -2179,7 +2864,7 @@ type Constraint struct {
 
 func (x *Constraint) Reset() {
 	*x = Constraint{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[29]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2876,7 @@ func (x *Constraint) String() string {
 func (*Constraint) ProtoMessage() {}
 
 func (x *Constraint) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[29]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2889,7 @@ func (x *Constraint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Constraint.ProtoReflect.Descriptor instead.
 func (*Constraint) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{29}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Constraint) GetSelector() Selector {
@@ -2245,7 +2930,7 @@ type Answers struct {
 
 func (x *Answers) Reset() {
 	*x = Answers{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[30]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2942,7 @@ func (x *Answers) String() string {
 func (*Answers) ProtoMessage() {}
 
 func (x *Answers) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[30]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2955,7 @@ func (x *Answers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answers.ProtoReflect.Descriptor instead.
 func (*Answers) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{30}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Answers) GetAnswers() []*Answer {
@@ -2295,7 +2980,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[31]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2992,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[31]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +3005,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{31}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -2382,6 +3067,7 @@ type RunResponse struct {
 	//	*RunResponse_Progress
 	//	*RunResponse_SnapshotRequest
 	//	*RunResponse_Rescissions
+	//	*RunResponse_Notices
 	Message       isRunResponse_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2389,7 +3075,7 @@ type RunResponse struct {
 
 func (x *RunResponse) Reset() {
 	*x = RunResponse{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[32]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +3087,7 @@ func (x *RunResponse) String() string {
 func (*RunResponse) ProtoMessage() {}
 
 func (x *RunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[32]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +3100,7 @@ func (x *RunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunResponse.ProtoReflect.Descriptor instead.
 func (*RunResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{32}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RunResponse) GetMessage() isRunResponse_Message {
@@ -2460,6 +3146,15 @@ func (x *RunResponse) GetRescissions() *Rescissions {
 	return nil
 }
 
+func (x *RunResponse) GetNotices() *Notices {
+	if x != nil {
+		if x, ok := x.Message.(*RunResponse_Notices); ok {
+			return x.Notices
+		}
+	}
+	return nil
+}
+
 type isRunResponse_Message interface {
 	isRunResponse_Message()
 }
@@ -2480,6 +3175,10 @@ type RunResponse_Rescissions struct {
 	Rescissions *Rescissions `protobuf:"bytes,5,opt,name=rescissions,proto3,oneof"`
 }
 
+type RunResponse_Notices struct {
+	Notices *Notices `protobuf:"bytes,6,opt,name=notices,proto3,oneof"`
+}
+
 func (*RunResponse_Allocations) isRunResponse_Message() {}
 
 func (*RunResponse_Progress) isRunResponse_Message() {}
@@ -2487,6 +3186,8 @@ func (*RunResponse_Progress) isRunResponse_Message() {}
 func (*RunResponse_SnapshotRequest) isRunResponse_Message() {}
 
 func (*RunResponse_Rescissions) isRunResponse_Message() {}
+
+func (*RunResponse_Notices) isRunResponse_Message() {}
 
 // Allocations has at most 1,000 proposals. The plugin counts them as allocated until an answer refuses
 // them. A plugin must not have more than 10,000 unanswered proposals.
@@ -2499,7 +3200,7 @@ type Allocations struct {
 
 func (x *Allocations) Reset() {
 	*x = Allocations{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[33]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2511,7 +3212,7 @@ func (x *Allocations) String() string {
 func (*Allocations) ProtoMessage() {}
 
 func (x *Allocations) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[33]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2524,7 +3225,7 @@ func (x *Allocations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocations.ProtoReflect.Descriptor instead.
 func (*Allocations) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{33}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Allocations) GetAllocations() []*Allocation {
@@ -2543,14 +3244,18 @@ type Allocation struct {
 	Role        string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
 	AgentId     string `protobuf:"bytes,4,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
 	// They must be free on the agent, and have no allocation role.
-	Resources     *v1.Resources `protobuf:"bytes,5,opt,name=resources,proto3" json:"resources,omitempty"`
+	Resources *v1.Resources `protobuf:"bytes,5,opt,name=resources,proto3" json:"resources,omitempty"`
+	// Set this instead of resources if they belong to another role's guarantee. Tasks that are launched on them are marked as
+	// borrowing, and a Notice can take them back. A host that knows nothing of lending finds no resources, and refuses the
+	// allocation. With a flag, it would make an ordinary offer, and the owner would never get the resources back.
+	Borrowed      *v1.Resources `protobuf:"bytes,6,opt,name=borrowed,proto3" json:"borrowed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Allocation) Reset() {
 	*x = Allocation{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[34]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2562,7 +3267,7 @@ func (x *Allocation) String() string {
 func (*Allocation) ProtoMessage() {}
 
 func (x *Allocation) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[34]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +3280,7 @@ func (x *Allocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocation.ProtoReflect.Descriptor instead.
 func (*Allocation) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{34}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Allocation) GetId() uint64 {
@@ -2613,6 +3318,152 @@ func (x *Allocation) GetResources() *v1.Resources {
 	return nil
 }
 
+func (x *Allocation) GetBorrowed() *v1.Resources {
+	if x != nil {
+		return x.Borrowed
+	}
+	return nil
+}
+
+// Notices has at most 1,000 notices. They get no answer. The host may drop them when it sends a new snapshot, which has those
+// that it has kept.
+type Notices struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Notices       []*Notice              `protobuf:"bytes,1,rep,name=notices,proto3" json:"notices,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notices) Reset() {
+	*x = Notices{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notices) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notices) ProtoMessage() {}
+
+func (x *Notices) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notices.ProtoReflect.Descriptor instead.
+func (*Notices) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *Notices) GetNotices() []*Notice {
+	if x != nil {
+		return x.Notices
+	}
+	return nil
+}
+
+// Notice asks a framework to give back resources on an agent. The host sends the framework an inverse offer, and at the deadline
+// it ends those of the tasks that still run. It never ends a task that isn't borrowing. A notice replaces the earlier one for the
+// same framework and agent, and a notice without tasks withdraws it.
+type Notice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required.
+	FrameworkId string `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	// Required.
+	AgentId string `protobuf:"bytes,2,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	// How much the framework is asked to give back, with the role that it's allocated to.
+	Resources *v1.Resources `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
+	// Required if there are tasks.
+	Deadline *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	// From Borrowed updates.
+	TaskIds []string `protobuf:"bytes,5,rep,name=task_ids,json=taskIds,proto3" json:"task_ids,omitempty"`
+	// The role that needs the resources, for messages to operators.
+	Owner         string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice) Reset() {
+	*x = Notice{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice) ProtoMessage() {}
+
+func (x *Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice.ProtoReflect.Descriptor instead.
+func (*Notice) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *Notice) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *Notice) GetAgentId() string {
+	if x != nil {
+		return x.AgentId
+	}
+	return ""
+}
+
+func (x *Notice) GetResources() *v1.Resources {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *Notice) GetDeadline() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Deadline
+	}
+	return nil
+}
+
+func (x *Notice) GetTaskIds() []string {
+	if x != nil {
+		return x.TaskIds
+	}
+	return nil
+}
+
+func (x *Notice) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 // Rescissions has at most 1,000 requests to rescind offers. They get no answer: each offer that the host
 // rescinds causes a Recovered update, and its resources aren't free before that. The host drops requests
 // when it sends a new snapshot or is far behind.
@@ -2625,7 +3476,7 @@ type Rescissions struct {
 
 func (x *Rescissions) Reset() {
 	*x = Rescissions{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[35]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +3488,7 @@ func (x *Rescissions) String() string {
 func (*Rescissions) ProtoMessage() {}
 
 func (x *Rescissions) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[35]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +3501,7 @@ func (x *Rescissions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rescissions.ProtoReflect.Descriptor instead.
 func (*Rescissions) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{35}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Rescissions) GetRescissions() []*Rescission {
@@ -2672,7 +3523,7 @@ type Rescission struct {
 
 func (x *Rescission) Reset() {
 	*x = Rescission{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[36]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +3535,7 @@ func (x *Rescission) String() string {
 func (*Rescission) ProtoMessage() {}
 
 func (x *Rescission) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[36]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +3548,7 @@ func (x *Rescission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rescission.ProtoReflect.Descriptor instead.
 func (*Rescission) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{36}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Rescission) GetFrameworkId() string {
@@ -2725,7 +3576,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[37]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +3588,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[37]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +3601,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{37}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Progress) GetSequence() uint64 {
@@ -2771,7 +3622,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[38]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +3634,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[38]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +3647,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{38}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SnapshotRequest) GetReason() string {
@@ -2816,7 +3667,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[39]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +3679,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[39]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +3692,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{39}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExplainRequest) GetFrameworkId() string {
@@ -2861,7 +3712,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[40]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +3724,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[40]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +3737,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{40}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExplainResponse) GetReasons() []*Reason {
@@ -2901,7 +3752,7 @@ type Reason struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A machine-readable code for the reason. It's unknown_framework, framework_inactive, suppressed, filtered,
 	// quota_limit, quota_headroom, share, capability, region, constraint, too_small, reserved, nothing_free, no_agents,
-	// agent_inactive, paused, or one of the plugin's own.
+	// agent_inactive, paused, kept, or one of the plugin's own.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	// Empty if it applies to all roles of the framework.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
@@ -2921,7 +3772,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[41]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +3784,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[41]
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3797,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{41}
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Reason) GetCode() string {
@@ -2998,6 +3849,514 @@ func (x *Reason) GetExampleAgentIds() []string {
 	return nil
 }
 
+// SharesRequest asks about all roles that have a quota, use something, or wait.
+type SharesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharesRequest) Reset() {
+	*x = SharesRequest{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharesRequest) ProtoMessage() {}
+
+func (x *SharesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharesRequest.ProtoReflect.Descriptor instead.
+func (*SharesRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{52}
+}
+
+// SharesResponse has one entry for each role.
+type SharesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shares        []*Share               `protobuf:"bytes,1,rep,name=shares,proto3" json:"shares,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharesResponse) Reset() {
+	*x = SharesResponse{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharesResponse) ProtoMessage() {}
+
+func (x *SharesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharesResponse.ProtoReflect.Descriptor instead.
+func (*SharesResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *SharesResponse) GetShares() []*Share {
+	if x != nil {
+		return x.Shares
+	}
+	return nil
+}
+
+// Share is a role's part of the cluster. Its amounts are by resource name.
+type Share struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Role  string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
+	// What the role is entitled to, given the other roles that use or want resources.
+	Fair map[string]float64 `protobuf:"bytes,2,rep,name=fair,proto3" json:"fair,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// How much of its guarantee the role lends at most.
+	Lendable map[string]float64 `protobuf:"bytes,3,rep,name=lendable,proto3" json:"lendable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// How much of its guarantee others use now.
+	Lent map[string]float64 `protobuf:"bytes,4,rep,name=lent,proto3" json:"lent,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// What the role's borrowing tasks use.
+	Borrowed map[string]float64 `protobuf:"bytes,5,rep,name=borrowed,proto3" json:"borrowed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// The oldest first.
+	Waiters []*Waiter `protobuf:"bytes,6,rep,name=waiters,proto3" json:"waiters,omitempty"`
+	// The operator has marked the role, so its frameworks borrow even if they know nothing of lending.
+	Borrow        bool `protobuf:"varint,7,opt,name=borrow,proto3" json:"borrow,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Share) Reset() {
+	*x = Share{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Share) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Share) ProtoMessage() {}
+
+func (x *Share) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Share.ProtoReflect.Descriptor instead.
+func (*Share) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *Share) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Share) GetFair() map[string]float64 {
+	if x != nil {
+		return x.Fair
+	}
+	return nil
+}
+
+func (x *Share) GetLendable() map[string]float64 {
+	if x != nil {
+		return x.Lendable
+	}
+	return nil
+}
+
+func (x *Share) GetLent() map[string]float64 {
+	if x != nil {
+		return x.Lent
+	}
+	return nil
+}
+
+func (x *Share) GetBorrowed() map[string]float64 {
+	if x != nil {
+		return x.Borrowed
+	}
+	return nil
+}
+
+func (x *Share) GetWaiters() []*Waiter {
+	if x != nil {
+		return x.Waiters
+	}
+	return nil
+}
+
+func (x *Share) GetBorrow() bool {
+	if x != nil {
+		return x.Borrow
+	}
+	return false
+}
+
+// Waiter is the state of a framework's Request.
+type Waiter struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
+	Since       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	// The sum of the pieces.
+	Wants map[string]float64 `protobuf:"bytes,3,rep,name=wants,proto3" json:"wants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// How much the plugin keeps free for them.
+	Kept map[string]float64 `protobuf:"bytes,4,rep,name=kept,proto3" json:"kept,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// Why the request waits, as in Reason.
+	Code string `protobuf:"bytes,5,opt,name=code,proto3" json:"code,omitempty"`
+	// The same for people. It must not name other roles or their frameworks.
+	Text string `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`
+	// The last deadline, if resources are being taken back for the request.
+	Until         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Waiter) Reset() {
+	*x = Waiter{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Waiter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Waiter) ProtoMessage() {}
+
+func (x *Waiter) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
+func (*Waiter) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *Waiter) GetFrameworkId() string {
+	if x != nil {
+		return x.FrameworkId
+	}
+	return ""
+}
+
+func (x *Waiter) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Waiter) GetWants() map[string]float64 {
+	if x != nil {
+		return x.Wants
+	}
+	return nil
+}
+
+func (x *Waiter) GetKept() map[string]float64 {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+func (x *Waiter) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Waiter) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Waiter) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+// UsageRequest asks for the records that overlap a period.
+type UsageRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Since *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	// Join records, so that each covers at least this long. If it's unset, a record covers the whole period.
+	Step          *durationpb.Duration `protobuf:"bytes,3,opt,name=step,proto3" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsageRequest) Reset() {
+	*x = UsageRequest{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsageRequest) ProtoMessage() {}
+
+func (x *UsageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
+func (*UsageRequest) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *UsageRequest) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *UsageRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *UsageRequest) GetStep() *durationpb.Duration {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+// UsageResponse is what frameworks have used in a period. The period can be longer than what was asked for, because old records
+// are coarse.
+type UsageResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Since   *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
+	Until   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	Records []*UsageRecord         `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
+	// The price of one resource-hour by resource name, if the operator has set any.
+	Prices map[string]float64 `protobuf:"bytes,4,rep,name=prices,proto3" json:"prices,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// The unit of the prices.
+	Currency      string `protobuf:"bytes,5,opt,name=currency,proto3" json:"currency,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsageResponse) Reset() {
+	*x = UsageResponse{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsageResponse) ProtoMessage() {}
+
+func (x *UsageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsageResponse.ProtoReflect.Descriptor instead.
+func (*UsageResponse) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *UsageResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *UsageResponse) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *UsageResponse) GetRecords() []*UsageRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *UsageResponse) GetPrices() map[string]float64 {
+	if x != nil {
+		return x.Prices
+	}
+	return nil
+}
+
+func (x *UsageResponse) GetCurrency() string {
+	if x != nil {
+		return x.Currency
+	}
+	return ""
+}
+
+// UsageRecord is what one framework has used in one role from start to end.
+type UsageRecord struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Start     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
+	End       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	Role      string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
+	Principal string                 `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The framework's name. Frameworks with the same name and principal share a record.
+	Framework string `protobuf:"bytes,5,opt,name=framework,proto3" json:"framework,omitempty"`
+	// Resource-hours by resource name. Memory and disk are in MB-hours.
+	Hours         map[string]float64 `protobuf:"bytes,6,rep,name=hours,proto3" json:"hours,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsageRecord) Reset() {
+	*x = UsageRecord{}
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsageRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsageRecord) ProtoMessage() {}
+
+func (x *UsageRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_allocator_v1_allocator_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsageRecord.ProtoReflect.Descriptor instead.
+func (*UsageRecord) Descriptor() ([]byte, []int) {
+	return file_mezzo_allocator_v1_allocator_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *UsageRecord) GetStart() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Start
+	}
+	return nil
+}
+
+func (x *UsageRecord) GetEnd() *timestamppb.Timestamp {
+	if x != nil {
+		return x.End
+	}
+	return nil
+}
+
+func (x *UsageRecord) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *UsageRecord) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *UsageRecord) GetFramework() string {
+	if x != nil {
+		return x.Framework
+	}
+	return ""
+}
+
+func (x *UsageRecord) GetHours() map[string]float64 {
+	if x != nil {
+		return x.Hours
+	}
+	return nil
+}
+
 var File_mezzo_allocator_v1_allocator_proto protoreflect.FileDescriptor
 
 const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
@@ -3016,7 +4375,7 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\aupdates\x18\x04 \x03(\v2\x1a.mezzo.allocator.v1.UpdateR\aupdates\"[\n" +
 	"\aUpdates\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x124\n" +
-	"\aupdates\x18\x02 \x03(\v2\x1a.mezzo.allocator.v1.UpdateR\aupdates\"\xfc\a\n" +
+	"\aupdates\x18\x02 \x03(\v2\x1a.mezzo.allocator.v1.UpdateR\aupdates\"\xae\v\n" +
 	"\x06Update\x12A\n" +
 	"\vagent_added\x18\x01 \x01(\v2\x1e.mezzo.allocator.v1.AgentAddedH\x00R\n" +
 	"agentAdded\x12G\n" +
@@ -3033,7 +4392,14 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x0fweights_changed\x18\v \x01(\v2\".mezzo.allocator.v1.WeightsChangedH\x00R\x0eweightsChanged\x12G\n" +
 	"\rquota_changed\x18\f \x01(\v2 .mezzo.allocator.v1.QuotaChangedH\x00R\fquotaChanged\x12=\n" +
 	"\trequested\x18\r \x01(\v2\x1d.mezzo.allocator.v1.RequestedH\x00R\trequested\x12M\n" +
-	"\x0fagents_expected\x18\x0f \x01(\v2\".mezzo.allocator.v1.AgentsExpectedH\x00R\x0eagentsExpectedB\b\n" +
+	"\x0fagents_expected\x18\x0f \x01(\v2\".mezzo.allocator.v1.AgentsExpectedH\x00R\x0eagentsExpected\x127\n" +
+	"\awaiting\x18\x10 \x01(\v2\x1b.mezzo.allocator.v1.WaitingH\x00R\awaiting\x122\n" +
+	"\x06in_use\x18\x11 \x01(\v2\x19.mezzo.allocator.v1.InUseH\x00R\x05inUse\x12:\n" +
+	"\bborrowed\x18\x12 \x01(\v2\x1c.mezzo.allocator.v1.BorrowedH\x00R\bborrowed\x12:\n" +
+	"\breturned\x18\x13 \x01(\v2\x1c.mezzo.allocator.v1.ReturnedH\x00R\breturned\x12J\n" +
+	"\x0eborrowed_offer\x18\x14 \x01(\v2!.mezzo.allocator.v1.BorrowedOfferH\x00R\rborrowedOffer\x12G\n" +
+	"\roffer_settled\x18\x15 \x01(\v2 .mezzo.allocator.v1.OfferSettledH\x00R\fofferSettled\x126\n" +
+	"\anoticed\x18\x16 \x01(\v2\x1a.mezzo.allocator.v1.NoticeH\x00R\anoticedB\b\n" +
 	"\x06update\"j\n" +
 	"\n" +
 	"AgentAdded\x12/\n" +
@@ -3090,6 +4456,39 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\tRequested\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
 	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
+	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"e\n" +
+	"\aWaiting\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x127\n" +
+	"\brequests\x18\x02 \x03(\v2\x1b.mezzo.allocator.v1.RequestR\brequests\"\x82\x01\n" +
+	"\aRequest\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x121\n" +
+	"\x06pieces\x18\x02 \x03(\v2\x19.mezzo.allocator.v1.PieceR\x06pieces\x120\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"q\n" +
+	"\x05Piece\x12\x19\n" +
+	"\bagent_id\x18\x01 \x01(\tR\aagentId\x127\n" +
+	"\aamounts\x18\x02 \x01(\v2\x1d.mezzo.resource.v1.QuantitiesR\aamounts\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\"\x81\x01\n" +
+	"\x05InUse\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
+	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
+	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\xcf\x01\n" +
+	"\bBorrowed\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
+	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
+	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\x12\x17\n" +
+	"\atask_id\x18\x04 \x01(\tR\x06taskId\x120\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"a\n" +
+	"\bReturned\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
+	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12\x17\n" +
+	"\atask_id\x18\x03 \x01(\tR\x06taskId\"\x89\x01\n" +
+	"\rBorrowedOffer\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
+	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
+	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\x88\x01\n" +
+	"\fOfferSettled\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
+	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
 	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\xd6\x03\n" +
 	"\x05Agent\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -3118,7 +4517,7 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"d\n" +
 	"\x03Use\x12!\n" +
 	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12:\n" +
-	"\tresources\x18\x02 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\xe4\x04\n" +
+	"\tresources\x18\x02 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"\xa1\x05\n" +
 	"\tFramework\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -3130,7 +4529,9 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x0fmin_allocatable\x18\x06 \x03(\v21.mezzo.allocator.v1.Framework.MinAllocatableEntryR\x0eminAllocatable\x12P\n" +
 	"\vconstraints\x18\a \x03(\v2..mezzo.allocator.v1.Framework.ConstraintsEntryR\vconstraints\x12\x16\n" +
 	"\x06active\x18\b \x01(\bR\x06active\x12\x1c\n" +
-	"\tprincipal\x18\t \x01(\tR\tprincipal\x1ae\n" +
+	"\tprincipal\x18\t \x01(\tR\tprincipal\x12;\n" +
+	"\tborrowing\x18\n" +
+	" \x01(\x0e2\x1d.mezzo.allocator.v1.BorrowingR\tborrowing\x1ae\n" +
 	"\x13MinAllocatableEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
 	"\x05value\x18\x02 \x01(\v2\".mezzo.allocator.v1.MinAllocatableR\x05value:\x028\x01\x1ac\n" +
@@ -3164,22 +4565,33 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\boffer_id\x18\x02 \x01(\tH\x00R\aofferId\x12\x1a\n" +
 	"\arefused\x18\x03 \x01(\tH\x00R\arefusedB\t\n" +
-	"\aoutcome\"\xb0\x02\n" +
+	"\aoutcome\"\xe9\x02\n" +
 	"\vRunResponse\x12C\n" +
 	"\vallocations\x18\x01 \x01(\v2\x1f.mezzo.allocator.v1.AllocationsH\x00R\vallocations\x12:\n" +
 	"\bprogress\x18\x03 \x01(\v2\x1c.mezzo.allocator.v1.ProgressH\x00R\bprogress\x12P\n" +
 	"\x10snapshot_request\x18\x04 \x01(\v2#.mezzo.allocator.v1.SnapshotRequestH\x00R\x0fsnapshotRequest\x12C\n" +
-	"\vrescissions\x18\x05 \x01(\v2\x1f.mezzo.allocator.v1.RescissionsH\x00R\vrescissionsB\t\n" +
+	"\vrescissions\x18\x05 \x01(\v2\x1f.mezzo.allocator.v1.RescissionsH\x00R\vrescissions\x127\n" +
+	"\anotices\x18\x06 \x01(\v2\x1b.mezzo.allocator.v1.NoticesH\x00R\anoticesB\t\n" +
 	"\amessage\"O\n" +
 	"\vAllocations\x12@\n" +
-	"\vallocations\x18\x01 \x03(\v2\x1e.mezzo.allocator.v1.AllocationR\vallocations\"\xaa\x01\n" +
+	"\vallocations\x18\x01 \x03(\v2\x1e.mezzo.allocator.v1.AllocationR\vallocations\"\xe4\x01\n" +
 	"\n" +
 	"Allocation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12!\n" +
 	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x19\n" +
 	"\bagent_id\x18\x04 \x01(\tR\aagentId\x12:\n" +
-	"\tresources\x18\x05 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\"O\n" +
+	"\tresources\x18\x05 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\x128\n" +
+	"\bborrowed\x18\x06 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\bborrowed\"?\n" +
+	"\aNotices\x124\n" +
+	"\anotices\x18\x01 \x03(\v2\x1a.mezzo.allocator.v1.NoticeR\anotices\"\xeb\x01\n" +
+	"\x06Notice\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x12\x19\n" +
+	"\bagent_id\x18\x02 \x01(\tR\aagentId\x12:\n" +
+	"\tresources\x18\x03 \x01(\v2\x1c.mezzo.resource.v1.ResourcesR\tresources\x126\n" +
+	"\bdeadline\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x12\x19\n" +
+	"\btask_ids\x18\x05 \x03(\tR\ataskIds\x12\x14\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05owner\"O\n" +
 	"\vRescissions\x12@\n" +
 	"\vrescissions\x18\x01 \x03(\v2\x1e.mezzo.allocator.v1.RescissionR\vrescissions\"J\n" +
 	"\n" +
@@ -3201,7 +4613,73 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x06agents\x18\x04 \x01(\rR\x06agents\x120\n" +
 	"\x05until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x12\n" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12*\n" +
-	"\x11example_agent_ids\x18\a \x03(\tR\x0fexampleAgentIds*{\n" +
+	"\x11example_agent_ids\x18\a \x03(\tR\x0fexampleAgentIds\"\x0f\n" +
+	"\rSharesRequest\"C\n" +
+	"\x0eSharesResponse\x121\n" +
+	"\x06shares\x18\x01 \x03(\v2\x19.mezzo.allocator.v1.ShareR\x06shares\"\xd1\x04\n" +
+	"\x05Share\x12\x12\n" +
+	"\x04role\x18\x01 \x01(\tR\x04role\x127\n" +
+	"\x04fair\x18\x02 \x03(\v2#.mezzo.allocator.v1.Share.FairEntryR\x04fair\x12C\n" +
+	"\blendable\x18\x03 \x03(\v2'.mezzo.allocator.v1.Share.LendableEntryR\blendable\x127\n" +
+	"\x04lent\x18\x04 \x03(\v2#.mezzo.allocator.v1.Share.LentEntryR\x04lent\x12C\n" +
+	"\bborrowed\x18\x05 \x03(\v2'.mezzo.allocator.v1.Share.BorrowedEntryR\bborrowed\x124\n" +
+	"\awaiters\x18\x06 \x03(\v2\x1a.mezzo.allocator.v1.WaiterR\awaiters\x12\x16\n" +
+	"\x06borrow\x18\a \x01(\bR\x06borrow\x1a7\n" +
+	"\tFairEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a;\n" +
+	"\rLendableEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a7\n" +
+	"\tLentEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a;\n" +
+	"\rBorrowedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\xa1\x03\n" +
+	"\x06Waiter\x12!\n" +
+	"\fframework_id\x18\x01 \x01(\tR\vframeworkId\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12;\n" +
+	"\x05wants\x18\x03 \x03(\v2%.mezzo.allocator.v1.Waiter.WantsEntryR\x05wants\x128\n" +
+	"\x04kept\x18\x04 \x03(\v2$.mezzo.allocator.v1.Waiter.KeptEntryR\x04kept\x12\x12\n" +
+	"\x04code\x18\x05 \x01(\tR\x04code\x12\x12\n" +
+	"\x04text\x18\x06 \x01(\tR\x04text\x120\n" +
+	"\x05until\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x1a8\n" +
+	"\n" +
+	"WantsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a7\n" +
+	"\tKeptEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\xa1\x01\n" +
+	"\fUsageRequest\x120\n" +
+	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12-\n" +
+	"\x04step\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04step\"\xcc\x02\n" +
+	"\rUsageResponse\x120\n" +
+	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x129\n" +
+	"\arecords\x18\x03 \x03(\v2\x1f.mezzo.allocator.v1.UsageRecordR\arecords\x12E\n" +
+	"\x06prices\x18\x04 \x03(\v2-.mezzo.allocator.v1.UsageResponse.PricesEntryR\x06prices\x12\x1a\n" +
+	"\bcurrency\x18\x05 \x01(\tR\bcurrency\x1a9\n" +
+	"\vPricesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\xb9\x02\n" +
+	"\vUsageRecord\x120\n" +
+	"\x05start\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05start\x12,\n" +
+	"\x03end\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03end\x12\x12\n" +
+	"\x04role\x18\x03 \x01(\tR\x04role\x12\x1c\n" +
+	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12\x1c\n" +
+	"\tframework\x18\x05 \x01(\tR\tframework\x12@\n" +
+	"\x05hours\x18\x06 \x03(\v2*.mezzo.allocator.v1.UsageRecord.HoursEntryR\x05hours\x1a8\n" +
+	"\n" +
+	"HoursEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01*T\n" +
+	"\tBorrowing\x12\x19\n" +
+	"\x15BORROWING_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10BORROWING_WANTED\x10\x01\x12\x16\n" +
+	"\x12BORROWING_UNWANTED\x10\x02*{\n" +
 	"\bSelector\x12\x18\n" +
 	"\x14SELECTOR_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12SELECTOR_ATTRIBUTE\x10\x01\x12\x15\n" +
@@ -3215,10 +4693,12 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	" CONSTRAINT_PREDICATE_TEXT_EQUALS\x10\x03\x12(\n" +
 	"$CONSTRAINT_PREDICATE_TEXT_NOT_EQUALS\x10\x04\x12%\n" +
 	"!CONSTRAINT_PREDICATE_TEXT_MATCHES\x10\x05\x12)\n" +
-	"%CONSTRAINT_PREDICATE_TEXT_NOT_MATCHES\x10\x062\xb2\x01\n" +
+	"%CONSTRAINT_PREDICATE_TEXT_NOT_MATCHES\x10\x062\xd1\x02\n" +
 	"\x10AllocatorService\x12J\n" +
 	"\x03Run\x12\x1e.mezzo.allocator.v1.RunRequest\x1a\x1f.mezzo.allocator.v1.RunResponse(\x010\x01\x12R\n" +
-	"\aExplain\x12\".mezzo.allocator.v1.ExplainRequest\x1a#.mezzo.allocator.v1.ExplainResponseBIZGgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1;allocatorv1b\x06proto3"
+	"\aExplain\x12\".mezzo.allocator.v1.ExplainRequest\x1a#.mezzo.allocator.v1.ExplainResponse\x12O\n" +
+	"\x06Shares\x12!.mezzo.allocator.v1.SharesRequest\x1a\".mezzo.allocator.v1.SharesResponse\x12L\n" +
+	"\x05Usage\x12 .mezzo.allocator.v1.UsageRequest\x1a!.mezzo.allocator.v1.UsageResponseBIZGgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1;allocatorv1b\x06proto3"
 
 var (
 	file_mezzo_allocator_v1_allocator_proto_rawDescOnce sync.Once
@@ -3232,138 +4712,210 @@ func file_mezzo_allocator_v1_allocator_proto_rawDescGZIP() []byte {
 	return file_mezzo_allocator_v1_allocator_proto_rawDescData
 }
 
-var file_mezzo_allocator_v1_allocator_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_mezzo_allocator_v1_allocator_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_mezzo_allocator_v1_allocator_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_mezzo_allocator_v1_allocator_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
 var file_mezzo_allocator_v1_allocator_proto_goTypes = []any{
-	(Selector)(0),                 // 0: mezzo.allocator.v1.Selector
-	(ConstraintPredicate)(0),      // 1: mezzo.allocator.v1.ConstraintPredicate
-	(*RunRequest)(nil),            // 2: mezzo.allocator.v1.RunRequest
-	(*SnapshotChunk)(nil),         // 3: mezzo.allocator.v1.SnapshotChunk
-	(*Updates)(nil),               // 4: mezzo.allocator.v1.Updates
-	(*Update)(nil),                // 5: mezzo.allocator.v1.Update
-	(*AgentAdded)(nil),            // 6: mezzo.allocator.v1.AgentAdded
-	(*AgentChanged)(nil),          // 7: mezzo.allocator.v1.AgentChanged
-	(*AgentRemoved)(nil),          // 8: mezzo.allocator.v1.AgentRemoved
-	(*AgentsExpected)(nil),        // 9: mezzo.allocator.v1.AgentsExpected
-	(*FrameworkAdded)(nil),        // 10: mezzo.allocator.v1.FrameworkAdded
-	(*FrameworkChanged)(nil),      // 11: mezzo.allocator.v1.FrameworkChanged
-	(*FrameworkRemoved)(nil),      // 12: mezzo.allocator.v1.FrameworkRemoved
-	(*Revived)(nil),               // 13: mezzo.allocator.v1.Revived
-	(*Allocated)(nil),             // 14: mezzo.allocator.v1.Allocated
-	(*Recovered)(nil),             // 15: mezzo.allocator.v1.Recovered
-	(*Filter)(nil),                // 16: mezzo.allocator.v1.Filter
-	(*Converted)(nil),             // 17: mezzo.allocator.v1.Converted
-	(*WeightsChanged)(nil),        // 18: mezzo.allocator.v1.WeightsChanged
-	(*QuotaChanged)(nil),          // 19: mezzo.allocator.v1.QuotaChanged
-	(*Quota)(nil),                 // 20: mezzo.allocator.v1.Quota
-	(*Requested)(nil),             // 21: mezzo.allocator.v1.Requested
-	(*Agent)(nil),                 // 22: mezzo.allocator.v1.Agent
-	(*AgentCapabilities)(nil),     // 23: mezzo.allocator.v1.AgentCapabilities
-	(*Unavailability)(nil),        // 24: mezzo.allocator.v1.Unavailability
-	(*Use)(nil),                   // 25: mezzo.allocator.v1.Use
-	(*Framework)(nil),             // 26: mezzo.allocator.v1.Framework
-	(*FrameworkCapabilities)(nil), // 27: mezzo.allocator.v1.FrameworkCapabilities
-	(*MinAllocatable)(nil),        // 28: mezzo.allocator.v1.MinAllocatable
-	(*RoleConstraints)(nil),       // 29: mezzo.allocator.v1.RoleConstraints
-	(*ConstraintGroup)(nil),       // 30: mezzo.allocator.v1.ConstraintGroup
-	(*Constraint)(nil),            // 31: mezzo.allocator.v1.Constraint
-	(*Answers)(nil),               // 32: mezzo.allocator.v1.Answers
-	(*Answer)(nil),                // 33: mezzo.allocator.v1.Answer
-	(*RunResponse)(nil),           // 34: mezzo.allocator.v1.RunResponse
-	(*Allocations)(nil),           // 35: mezzo.allocator.v1.Allocations
-	(*Allocation)(nil),            // 36: mezzo.allocator.v1.Allocation
-	(*Rescissions)(nil),           // 37: mezzo.allocator.v1.Rescissions
-	(*Rescission)(nil),            // 38: mezzo.allocator.v1.Rescission
-	(*Progress)(nil),              // 39: mezzo.allocator.v1.Progress
-	(*SnapshotRequest)(nil),       // 40: mezzo.allocator.v1.SnapshotRequest
-	(*ExplainRequest)(nil),        // 41: mezzo.allocator.v1.ExplainRequest
-	(*ExplainResponse)(nil),       // 42: mezzo.allocator.v1.ExplainResponse
-	(*Reason)(nil),                // 43: mezzo.allocator.v1.Reason
-	nil,                           // 44: mezzo.allocator.v1.WeightsChanged.WeightsEntry
-	nil,                           // 45: mezzo.allocator.v1.QuotaChanged.QuotasEntry
-	nil,                           // 46: mezzo.allocator.v1.Framework.MinAllocatableEntry
-	nil,                           // 47: mezzo.allocator.v1.Framework.ConstraintsEntry
-	(*v1.Resources)(nil),          // 48: mezzo.resource.v1.Resources
-	(*durationpb.Duration)(nil),   // 49: google.protobuf.Duration
-	(*v1.Quantities)(nil),         // 50: mezzo.resource.v1.Quantities
-	(*v1.Limit)(nil),              // 51: mezzo.resource.v1.Limit
-	(*v1.Attribute)(nil),          // 52: mezzo.resource.v1.Attribute
-	(*timestamppb.Timestamp)(nil), // 53: google.protobuf.Timestamp
+	(Borrowing)(0),                // 0: mezzo.allocator.v1.Borrowing
+	(Selector)(0),                 // 1: mezzo.allocator.v1.Selector
+	(ConstraintPredicate)(0),      // 2: mezzo.allocator.v1.ConstraintPredicate
+	(*RunRequest)(nil),            // 3: mezzo.allocator.v1.RunRequest
+	(*SnapshotChunk)(nil),         // 4: mezzo.allocator.v1.SnapshotChunk
+	(*Updates)(nil),               // 5: mezzo.allocator.v1.Updates
+	(*Update)(nil),                // 6: mezzo.allocator.v1.Update
+	(*AgentAdded)(nil),            // 7: mezzo.allocator.v1.AgentAdded
+	(*AgentChanged)(nil),          // 8: mezzo.allocator.v1.AgentChanged
+	(*AgentRemoved)(nil),          // 9: mezzo.allocator.v1.AgentRemoved
+	(*AgentsExpected)(nil),        // 10: mezzo.allocator.v1.AgentsExpected
+	(*FrameworkAdded)(nil),        // 11: mezzo.allocator.v1.FrameworkAdded
+	(*FrameworkChanged)(nil),      // 12: mezzo.allocator.v1.FrameworkChanged
+	(*FrameworkRemoved)(nil),      // 13: mezzo.allocator.v1.FrameworkRemoved
+	(*Revived)(nil),               // 14: mezzo.allocator.v1.Revived
+	(*Allocated)(nil),             // 15: mezzo.allocator.v1.Allocated
+	(*Recovered)(nil),             // 16: mezzo.allocator.v1.Recovered
+	(*Filter)(nil),                // 17: mezzo.allocator.v1.Filter
+	(*Converted)(nil),             // 18: mezzo.allocator.v1.Converted
+	(*WeightsChanged)(nil),        // 19: mezzo.allocator.v1.WeightsChanged
+	(*QuotaChanged)(nil),          // 20: mezzo.allocator.v1.QuotaChanged
+	(*Quota)(nil),                 // 21: mezzo.allocator.v1.Quota
+	(*Requested)(nil),             // 22: mezzo.allocator.v1.Requested
+	(*Waiting)(nil),               // 23: mezzo.allocator.v1.Waiting
+	(*Request)(nil),               // 24: mezzo.allocator.v1.Request
+	(*Piece)(nil),                 // 25: mezzo.allocator.v1.Piece
+	(*InUse)(nil),                 // 26: mezzo.allocator.v1.InUse
+	(*Borrowed)(nil),              // 27: mezzo.allocator.v1.Borrowed
+	(*Returned)(nil),              // 28: mezzo.allocator.v1.Returned
+	(*BorrowedOffer)(nil),         // 29: mezzo.allocator.v1.BorrowedOffer
+	(*OfferSettled)(nil),          // 30: mezzo.allocator.v1.OfferSettled
+	(*Agent)(nil),                 // 31: mezzo.allocator.v1.Agent
+	(*AgentCapabilities)(nil),     // 32: mezzo.allocator.v1.AgentCapabilities
+	(*Unavailability)(nil),        // 33: mezzo.allocator.v1.Unavailability
+	(*Use)(nil),                   // 34: mezzo.allocator.v1.Use
+	(*Framework)(nil),             // 35: mezzo.allocator.v1.Framework
+	(*FrameworkCapabilities)(nil), // 36: mezzo.allocator.v1.FrameworkCapabilities
+	(*MinAllocatable)(nil),        // 37: mezzo.allocator.v1.MinAllocatable
+	(*RoleConstraints)(nil),       // 38: mezzo.allocator.v1.RoleConstraints
+	(*ConstraintGroup)(nil),       // 39: mezzo.allocator.v1.ConstraintGroup
+	(*Constraint)(nil),            // 40: mezzo.allocator.v1.Constraint
+	(*Answers)(nil),               // 41: mezzo.allocator.v1.Answers
+	(*Answer)(nil),                // 42: mezzo.allocator.v1.Answer
+	(*RunResponse)(nil),           // 43: mezzo.allocator.v1.RunResponse
+	(*Allocations)(nil),           // 44: mezzo.allocator.v1.Allocations
+	(*Allocation)(nil),            // 45: mezzo.allocator.v1.Allocation
+	(*Notices)(nil),               // 46: mezzo.allocator.v1.Notices
+	(*Notice)(nil),                // 47: mezzo.allocator.v1.Notice
+	(*Rescissions)(nil),           // 48: mezzo.allocator.v1.Rescissions
+	(*Rescission)(nil),            // 49: mezzo.allocator.v1.Rescission
+	(*Progress)(nil),              // 50: mezzo.allocator.v1.Progress
+	(*SnapshotRequest)(nil),       // 51: mezzo.allocator.v1.SnapshotRequest
+	(*ExplainRequest)(nil),        // 52: mezzo.allocator.v1.ExplainRequest
+	(*ExplainResponse)(nil),       // 53: mezzo.allocator.v1.ExplainResponse
+	(*Reason)(nil),                // 54: mezzo.allocator.v1.Reason
+	(*SharesRequest)(nil),         // 55: mezzo.allocator.v1.SharesRequest
+	(*SharesResponse)(nil),        // 56: mezzo.allocator.v1.SharesResponse
+	(*Share)(nil),                 // 57: mezzo.allocator.v1.Share
+	(*Waiter)(nil),                // 58: mezzo.allocator.v1.Waiter
+	(*UsageRequest)(nil),          // 59: mezzo.allocator.v1.UsageRequest
+	(*UsageResponse)(nil),         // 60: mezzo.allocator.v1.UsageResponse
+	(*UsageRecord)(nil),           // 61: mezzo.allocator.v1.UsageRecord
+	nil,                           // 62: mezzo.allocator.v1.WeightsChanged.WeightsEntry
+	nil,                           // 63: mezzo.allocator.v1.QuotaChanged.QuotasEntry
+	nil,                           // 64: mezzo.allocator.v1.Framework.MinAllocatableEntry
+	nil,                           // 65: mezzo.allocator.v1.Framework.ConstraintsEntry
+	nil,                           // 66: mezzo.allocator.v1.Share.FairEntry
+	nil,                           // 67: mezzo.allocator.v1.Share.LendableEntry
+	nil,                           // 68: mezzo.allocator.v1.Share.LentEntry
+	nil,                           // 69: mezzo.allocator.v1.Share.BorrowedEntry
+	nil,                           // 70: mezzo.allocator.v1.Waiter.WantsEntry
+	nil,                           // 71: mezzo.allocator.v1.Waiter.KeptEntry
+	nil,                           // 72: mezzo.allocator.v1.UsageResponse.PricesEntry
+	nil,                           // 73: mezzo.allocator.v1.UsageRecord.HoursEntry
+	(*v1.Resources)(nil),          // 74: mezzo.resource.v1.Resources
+	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
+	(*v1.Quantities)(nil),         // 76: mezzo.resource.v1.Quantities
+	(*v1.Limit)(nil),              // 77: mezzo.resource.v1.Limit
+	(*timestamppb.Timestamp)(nil), // 78: google.protobuf.Timestamp
+	(*v1.Attribute)(nil),          // 79: mezzo.resource.v1.Attribute
 }
 var file_mezzo_allocator_v1_allocator_proto_depIdxs = []int32{
-	3,  // 0: mezzo.allocator.v1.RunRequest.snapshot:type_name -> mezzo.allocator.v1.SnapshotChunk
-	4,  // 1: mezzo.allocator.v1.RunRequest.updates:type_name -> mezzo.allocator.v1.Updates
-	32, // 2: mezzo.allocator.v1.RunRequest.answers:type_name -> mezzo.allocator.v1.Answers
-	5,  // 3: mezzo.allocator.v1.SnapshotChunk.updates:type_name -> mezzo.allocator.v1.Update
-	5,  // 4: mezzo.allocator.v1.Updates.updates:type_name -> mezzo.allocator.v1.Update
-	6,  // 5: mezzo.allocator.v1.Update.agent_added:type_name -> mezzo.allocator.v1.AgentAdded
-	7,  // 6: mezzo.allocator.v1.Update.agent_changed:type_name -> mezzo.allocator.v1.AgentChanged
-	8,  // 7: mezzo.allocator.v1.Update.agent_removed:type_name -> mezzo.allocator.v1.AgentRemoved
-	10, // 8: mezzo.allocator.v1.Update.framework_added:type_name -> mezzo.allocator.v1.FrameworkAdded
-	11, // 9: mezzo.allocator.v1.Update.framework_changed:type_name -> mezzo.allocator.v1.FrameworkChanged
-	12, // 10: mezzo.allocator.v1.Update.framework_removed:type_name -> mezzo.allocator.v1.FrameworkRemoved
-	13, // 11: mezzo.allocator.v1.Update.revived:type_name -> mezzo.allocator.v1.Revived
-	14, // 12: mezzo.allocator.v1.Update.allocated:type_name -> mezzo.allocator.v1.Allocated
-	15, // 13: mezzo.allocator.v1.Update.recovered:type_name -> mezzo.allocator.v1.Recovered
-	17, // 14: mezzo.allocator.v1.Update.converted:type_name -> mezzo.allocator.v1.Converted
-	18, // 15: mezzo.allocator.v1.Update.weights_changed:type_name -> mezzo.allocator.v1.WeightsChanged
-	19, // 16: mezzo.allocator.v1.Update.quota_changed:type_name -> mezzo.allocator.v1.QuotaChanged
-	21, // 17: mezzo.allocator.v1.Update.requested:type_name -> mezzo.allocator.v1.Requested
-	9,  // 18: mezzo.allocator.v1.Update.agents_expected:type_name -> mezzo.allocator.v1.AgentsExpected
-	22, // 19: mezzo.allocator.v1.AgentAdded.agent:type_name -> mezzo.allocator.v1.Agent
-	25, // 20: mezzo.allocator.v1.AgentAdded.uses:type_name -> mezzo.allocator.v1.Use
-	22, // 21: mezzo.allocator.v1.AgentChanged.agent:type_name -> mezzo.allocator.v1.Agent
-	26, // 22: mezzo.allocator.v1.FrameworkAdded.framework:type_name -> mezzo.allocator.v1.Framework
-	26, // 23: mezzo.allocator.v1.FrameworkChanged.framework:type_name -> mezzo.allocator.v1.Framework
-	48, // 24: mezzo.allocator.v1.Allocated.resources:type_name -> mezzo.resource.v1.Resources
-	48, // 25: mezzo.allocator.v1.Recovered.resources:type_name -> mezzo.resource.v1.Resources
-	16, // 26: mezzo.allocator.v1.Recovered.filter:type_name -> mezzo.allocator.v1.Filter
-	49, // 27: mezzo.allocator.v1.Filter.refuse:type_name -> google.protobuf.Duration
-	48, // 28: mezzo.allocator.v1.Converted.from:type_name -> mezzo.resource.v1.Resources
-	48, // 29: mezzo.allocator.v1.Converted.to:type_name -> mezzo.resource.v1.Resources
-	44, // 30: mezzo.allocator.v1.WeightsChanged.weights:type_name -> mezzo.allocator.v1.WeightsChanged.WeightsEntry
-	45, // 31: mezzo.allocator.v1.QuotaChanged.quotas:type_name -> mezzo.allocator.v1.QuotaChanged.QuotasEntry
-	50, // 32: mezzo.allocator.v1.Quota.guarantees:type_name -> mezzo.resource.v1.Quantities
-	51, // 33: mezzo.allocator.v1.Quota.limits:type_name -> mezzo.resource.v1.Limit
-	48, // 34: mezzo.allocator.v1.Requested.resources:type_name -> mezzo.resource.v1.Resources
-	52, // 35: mezzo.allocator.v1.Agent.attributes:type_name -> mezzo.resource.v1.Attribute
-	23, // 36: mezzo.allocator.v1.Agent.capabilities:type_name -> mezzo.allocator.v1.AgentCapabilities
-	48, // 37: mezzo.allocator.v1.Agent.total:type_name -> mezzo.resource.v1.Resources
-	24, // 38: mezzo.allocator.v1.Agent.unavailability:type_name -> mezzo.allocator.v1.Unavailability
-	48, // 39: mezzo.allocator.v1.Agent.converting:type_name -> mezzo.resource.v1.Resources
-	53, // 40: mezzo.allocator.v1.Unavailability.start:type_name -> google.protobuf.Timestamp
-	49, // 41: mezzo.allocator.v1.Unavailability.duration:type_name -> google.protobuf.Duration
-	48, // 42: mezzo.allocator.v1.Use.resources:type_name -> mezzo.resource.v1.Resources
-	27, // 43: mezzo.allocator.v1.Framework.capabilities:type_name -> mezzo.allocator.v1.FrameworkCapabilities
-	46, // 44: mezzo.allocator.v1.Framework.min_allocatable:type_name -> mezzo.allocator.v1.Framework.MinAllocatableEntry
-	47, // 45: mezzo.allocator.v1.Framework.constraints:type_name -> mezzo.allocator.v1.Framework.ConstraintsEntry
-	50, // 46: mezzo.allocator.v1.MinAllocatable.any_of:type_name -> mezzo.resource.v1.Quantities
-	30, // 47: mezzo.allocator.v1.RoleConstraints.groups:type_name -> mezzo.allocator.v1.ConstraintGroup
-	31, // 48: mezzo.allocator.v1.ConstraintGroup.constraints:type_name -> mezzo.allocator.v1.Constraint
-	0,  // 49: mezzo.allocator.v1.Constraint.selector:type_name -> mezzo.allocator.v1.Selector
-	1,  // 50: mezzo.allocator.v1.Constraint.predicate:type_name -> mezzo.allocator.v1.ConstraintPredicate
-	33, // 51: mezzo.allocator.v1.Answers.answers:type_name -> mezzo.allocator.v1.Answer
-	35, // 52: mezzo.allocator.v1.RunResponse.allocations:type_name -> mezzo.allocator.v1.Allocations
-	39, // 53: mezzo.allocator.v1.RunResponse.progress:type_name -> mezzo.allocator.v1.Progress
-	40, // 54: mezzo.allocator.v1.RunResponse.snapshot_request:type_name -> mezzo.allocator.v1.SnapshotRequest
-	37, // 55: mezzo.allocator.v1.RunResponse.rescissions:type_name -> mezzo.allocator.v1.Rescissions
-	36, // 56: mezzo.allocator.v1.Allocations.allocations:type_name -> mezzo.allocator.v1.Allocation
-	48, // 57: mezzo.allocator.v1.Allocation.resources:type_name -> mezzo.resource.v1.Resources
-	38, // 58: mezzo.allocator.v1.Rescissions.rescissions:type_name -> mezzo.allocator.v1.Rescission
-	43, // 59: mezzo.allocator.v1.ExplainResponse.reasons:type_name -> mezzo.allocator.v1.Reason
-	53, // 60: mezzo.allocator.v1.Reason.until:type_name -> google.protobuf.Timestamp
-	20, // 61: mezzo.allocator.v1.QuotaChanged.QuotasEntry.value:type_name -> mezzo.allocator.v1.Quota
-	28, // 62: mezzo.allocator.v1.Framework.MinAllocatableEntry.value:type_name -> mezzo.allocator.v1.MinAllocatable
-	29, // 63: mezzo.allocator.v1.Framework.ConstraintsEntry.value:type_name -> mezzo.allocator.v1.RoleConstraints
-	2,  // 64: mezzo.allocator.v1.AllocatorService.Run:input_type -> mezzo.allocator.v1.RunRequest
-	41, // 65: mezzo.allocator.v1.AllocatorService.Explain:input_type -> mezzo.allocator.v1.ExplainRequest
-	34, // 66: mezzo.allocator.v1.AllocatorService.Run:output_type -> mezzo.allocator.v1.RunResponse
-	42, // 67: mezzo.allocator.v1.AllocatorService.Explain:output_type -> mezzo.allocator.v1.ExplainResponse
-	66, // [66:68] is the sub-list for method output_type
-	64, // [64:66] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	4,   // 0: mezzo.allocator.v1.RunRequest.snapshot:type_name -> mezzo.allocator.v1.SnapshotChunk
+	5,   // 1: mezzo.allocator.v1.RunRequest.updates:type_name -> mezzo.allocator.v1.Updates
+	41,  // 2: mezzo.allocator.v1.RunRequest.answers:type_name -> mezzo.allocator.v1.Answers
+	6,   // 3: mezzo.allocator.v1.SnapshotChunk.updates:type_name -> mezzo.allocator.v1.Update
+	6,   // 4: mezzo.allocator.v1.Updates.updates:type_name -> mezzo.allocator.v1.Update
+	7,   // 5: mezzo.allocator.v1.Update.agent_added:type_name -> mezzo.allocator.v1.AgentAdded
+	8,   // 6: mezzo.allocator.v1.Update.agent_changed:type_name -> mezzo.allocator.v1.AgentChanged
+	9,   // 7: mezzo.allocator.v1.Update.agent_removed:type_name -> mezzo.allocator.v1.AgentRemoved
+	11,  // 8: mezzo.allocator.v1.Update.framework_added:type_name -> mezzo.allocator.v1.FrameworkAdded
+	12,  // 9: mezzo.allocator.v1.Update.framework_changed:type_name -> mezzo.allocator.v1.FrameworkChanged
+	13,  // 10: mezzo.allocator.v1.Update.framework_removed:type_name -> mezzo.allocator.v1.FrameworkRemoved
+	14,  // 11: mezzo.allocator.v1.Update.revived:type_name -> mezzo.allocator.v1.Revived
+	15,  // 12: mezzo.allocator.v1.Update.allocated:type_name -> mezzo.allocator.v1.Allocated
+	16,  // 13: mezzo.allocator.v1.Update.recovered:type_name -> mezzo.allocator.v1.Recovered
+	18,  // 14: mezzo.allocator.v1.Update.converted:type_name -> mezzo.allocator.v1.Converted
+	19,  // 15: mezzo.allocator.v1.Update.weights_changed:type_name -> mezzo.allocator.v1.WeightsChanged
+	20,  // 16: mezzo.allocator.v1.Update.quota_changed:type_name -> mezzo.allocator.v1.QuotaChanged
+	22,  // 17: mezzo.allocator.v1.Update.requested:type_name -> mezzo.allocator.v1.Requested
+	10,  // 18: mezzo.allocator.v1.Update.agents_expected:type_name -> mezzo.allocator.v1.AgentsExpected
+	23,  // 19: mezzo.allocator.v1.Update.waiting:type_name -> mezzo.allocator.v1.Waiting
+	26,  // 20: mezzo.allocator.v1.Update.in_use:type_name -> mezzo.allocator.v1.InUse
+	27,  // 21: mezzo.allocator.v1.Update.borrowed:type_name -> mezzo.allocator.v1.Borrowed
+	28,  // 22: mezzo.allocator.v1.Update.returned:type_name -> mezzo.allocator.v1.Returned
+	29,  // 23: mezzo.allocator.v1.Update.borrowed_offer:type_name -> mezzo.allocator.v1.BorrowedOffer
+	30,  // 24: mezzo.allocator.v1.Update.offer_settled:type_name -> mezzo.allocator.v1.OfferSettled
+	47,  // 25: mezzo.allocator.v1.Update.noticed:type_name -> mezzo.allocator.v1.Notice
+	31,  // 26: mezzo.allocator.v1.AgentAdded.agent:type_name -> mezzo.allocator.v1.Agent
+	34,  // 27: mezzo.allocator.v1.AgentAdded.uses:type_name -> mezzo.allocator.v1.Use
+	31,  // 28: mezzo.allocator.v1.AgentChanged.agent:type_name -> mezzo.allocator.v1.Agent
+	35,  // 29: mezzo.allocator.v1.FrameworkAdded.framework:type_name -> mezzo.allocator.v1.Framework
+	35,  // 30: mezzo.allocator.v1.FrameworkChanged.framework:type_name -> mezzo.allocator.v1.Framework
+	74,  // 31: mezzo.allocator.v1.Allocated.resources:type_name -> mezzo.resource.v1.Resources
+	74,  // 32: mezzo.allocator.v1.Recovered.resources:type_name -> mezzo.resource.v1.Resources
+	17,  // 33: mezzo.allocator.v1.Recovered.filter:type_name -> mezzo.allocator.v1.Filter
+	75,  // 34: mezzo.allocator.v1.Filter.refuse:type_name -> google.protobuf.Duration
+	74,  // 35: mezzo.allocator.v1.Converted.from:type_name -> mezzo.resource.v1.Resources
+	74,  // 36: mezzo.allocator.v1.Converted.to:type_name -> mezzo.resource.v1.Resources
+	62,  // 37: mezzo.allocator.v1.WeightsChanged.weights:type_name -> mezzo.allocator.v1.WeightsChanged.WeightsEntry
+	63,  // 38: mezzo.allocator.v1.QuotaChanged.quotas:type_name -> mezzo.allocator.v1.QuotaChanged.QuotasEntry
+	76,  // 39: mezzo.allocator.v1.Quota.guarantees:type_name -> mezzo.resource.v1.Quantities
+	77,  // 40: mezzo.allocator.v1.Quota.limits:type_name -> mezzo.resource.v1.Limit
+	74,  // 41: mezzo.allocator.v1.Requested.resources:type_name -> mezzo.resource.v1.Resources
+	24,  // 42: mezzo.allocator.v1.Waiting.requests:type_name -> mezzo.allocator.v1.Request
+	25,  // 43: mezzo.allocator.v1.Request.pieces:type_name -> mezzo.allocator.v1.Piece
+	78,  // 44: mezzo.allocator.v1.Request.since:type_name -> google.protobuf.Timestamp
+	76,  // 45: mezzo.allocator.v1.Piece.amounts:type_name -> mezzo.resource.v1.Quantities
+	74,  // 46: mezzo.allocator.v1.InUse.resources:type_name -> mezzo.resource.v1.Resources
+	74,  // 47: mezzo.allocator.v1.Borrowed.resources:type_name -> mezzo.resource.v1.Resources
+	78,  // 48: mezzo.allocator.v1.Borrowed.since:type_name -> google.protobuf.Timestamp
+	74,  // 49: mezzo.allocator.v1.BorrowedOffer.resources:type_name -> mezzo.resource.v1.Resources
+	74,  // 50: mezzo.allocator.v1.OfferSettled.resources:type_name -> mezzo.resource.v1.Resources
+	79,  // 51: mezzo.allocator.v1.Agent.attributes:type_name -> mezzo.resource.v1.Attribute
+	32,  // 52: mezzo.allocator.v1.Agent.capabilities:type_name -> mezzo.allocator.v1.AgentCapabilities
+	74,  // 53: mezzo.allocator.v1.Agent.total:type_name -> mezzo.resource.v1.Resources
+	33,  // 54: mezzo.allocator.v1.Agent.unavailability:type_name -> mezzo.allocator.v1.Unavailability
+	74,  // 55: mezzo.allocator.v1.Agent.converting:type_name -> mezzo.resource.v1.Resources
+	78,  // 56: mezzo.allocator.v1.Unavailability.start:type_name -> google.protobuf.Timestamp
+	75,  // 57: mezzo.allocator.v1.Unavailability.duration:type_name -> google.protobuf.Duration
+	74,  // 58: mezzo.allocator.v1.Use.resources:type_name -> mezzo.resource.v1.Resources
+	36,  // 59: mezzo.allocator.v1.Framework.capabilities:type_name -> mezzo.allocator.v1.FrameworkCapabilities
+	64,  // 60: mezzo.allocator.v1.Framework.min_allocatable:type_name -> mezzo.allocator.v1.Framework.MinAllocatableEntry
+	65,  // 61: mezzo.allocator.v1.Framework.constraints:type_name -> mezzo.allocator.v1.Framework.ConstraintsEntry
+	0,   // 62: mezzo.allocator.v1.Framework.borrowing:type_name -> mezzo.allocator.v1.Borrowing
+	76,  // 63: mezzo.allocator.v1.MinAllocatable.any_of:type_name -> mezzo.resource.v1.Quantities
+	39,  // 64: mezzo.allocator.v1.RoleConstraints.groups:type_name -> mezzo.allocator.v1.ConstraintGroup
+	40,  // 65: mezzo.allocator.v1.ConstraintGroup.constraints:type_name -> mezzo.allocator.v1.Constraint
+	1,   // 66: mezzo.allocator.v1.Constraint.selector:type_name -> mezzo.allocator.v1.Selector
+	2,   // 67: mezzo.allocator.v1.Constraint.predicate:type_name -> mezzo.allocator.v1.ConstraintPredicate
+	42,  // 68: mezzo.allocator.v1.Answers.answers:type_name -> mezzo.allocator.v1.Answer
+	44,  // 69: mezzo.allocator.v1.RunResponse.allocations:type_name -> mezzo.allocator.v1.Allocations
+	50,  // 70: mezzo.allocator.v1.RunResponse.progress:type_name -> mezzo.allocator.v1.Progress
+	51,  // 71: mezzo.allocator.v1.RunResponse.snapshot_request:type_name -> mezzo.allocator.v1.SnapshotRequest
+	48,  // 72: mezzo.allocator.v1.RunResponse.rescissions:type_name -> mezzo.allocator.v1.Rescissions
+	46,  // 73: mezzo.allocator.v1.RunResponse.notices:type_name -> mezzo.allocator.v1.Notices
+	45,  // 74: mezzo.allocator.v1.Allocations.allocations:type_name -> mezzo.allocator.v1.Allocation
+	74,  // 75: mezzo.allocator.v1.Allocation.resources:type_name -> mezzo.resource.v1.Resources
+	74,  // 76: mezzo.allocator.v1.Allocation.borrowed:type_name -> mezzo.resource.v1.Resources
+	47,  // 77: mezzo.allocator.v1.Notices.notices:type_name -> mezzo.allocator.v1.Notice
+	74,  // 78: mezzo.allocator.v1.Notice.resources:type_name -> mezzo.resource.v1.Resources
+	78,  // 79: mezzo.allocator.v1.Notice.deadline:type_name -> google.protobuf.Timestamp
+	49,  // 80: mezzo.allocator.v1.Rescissions.rescissions:type_name -> mezzo.allocator.v1.Rescission
+	54,  // 81: mezzo.allocator.v1.ExplainResponse.reasons:type_name -> mezzo.allocator.v1.Reason
+	78,  // 82: mezzo.allocator.v1.Reason.until:type_name -> google.protobuf.Timestamp
+	57,  // 83: mezzo.allocator.v1.SharesResponse.shares:type_name -> mezzo.allocator.v1.Share
+	66,  // 84: mezzo.allocator.v1.Share.fair:type_name -> mezzo.allocator.v1.Share.FairEntry
+	67,  // 85: mezzo.allocator.v1.Share.lendable:type_name -> mezzo.allocator.v1.Share.LendableEntry
+	68,  // 86: mezzo.allocator.v1.Share.lent:type_name -> mezzo.allocator.v1.Share.LentEntry
+	69,  // 87: mezzo.allocator.v1.Share.borrowed:type_name -> mezzo.allocator.v1.Share.BorrowedEntry
+	58,  // 88: mezzo.allocator.v1.Share.waiters:type_name -> mezzo.allocator.v1.Waiter
+	78,  // 89: mezzo.allocator.v1.Waiter.since:type_name -> google.protobuf.Timestamp
+	70,  // 90: mezzo.allocator.v1.Waiter.wants:type_name -> mezzo.allocator.v1.Waiter.WantsEntry
+	71,  // 91: mezzo.allocator.v1.Waiter.kept:type_name -> mezzo.allocator.v1.Waiter.KeptEntry
+	78,  // 92: mezzo.allocator.v1.Waiter.until:type_name -> google.protobuf.Timestamp
+	78,  // 93: mezzo.allocator.v1.UsageRequest.since:type_name -> google.protobuf.Timestamp
+	78,  // 94: mezzo.allocator.v1.UsageRequest.until:type_name -> google.protobuf.Timestamp
+	75,  // 95: mezzo.allocator.v1.UsageRequest.step:type_name -> google.protobuf.Duration
+	78,  // 96: mezzo.allocator.v1.UsageResponse.since:type_name -> google.protobuf.Timestamp
+	78,  // 97: mezzo.allocator.v1.UsageResponse.until:type_name -> google.protobuf.Timestamp
+	61,  // 98: mezzo.allocator.v1.UsageResponse.records:type_name -> mezzo.allocator.v1.UsageRecord
+	72,  // 99: mezzo.allocator.v1.UsageResponse.prices:type_name -> mezzo.allocator.v1.UsageResponse.PricesEntry
+	78,  // 100: mezzo.allocator.v1.UsageRecord.start:type_name -> google.protobuf.Timestamp
+	78,  // 101: mezzo.allocator.v1.UsageRecord.end:type_name -> google.protobuf.Timestamp
+	73,  // 102: mezzo.allocator.v1.UsageRecord.hours:type_name -> mezzo.allocator.v1.UsageRecord.HoursEntry
+	21,  // 103: mezzo.allocator.v1.QuotaChanged.QuotasEntry.value:type_name -> mezzo.allocator.v1.Quota
+	37,  // 104: mezzo.allocator.v1.Framework.MinAllocatableEntry.value:type_name -> mezzo.allocator.v1.MinAllocatable
+	38,  // 105: mezzo.allocator.v1.Framework.ConstraintsEntry.value:type_name -> mezzo.allocator.v1.RoleConstraints
+	3,   // 106: mezzo.allocator.v1.AllocatorService.Run:input_type -> mezzo.allocator.v1.RunRequest
+	52,  // 107: mezzo.allocator.v1.AllocatorService.Explain:input_type -> mezzo.allocator.v1.ExplainRequest
+	55,  // 108: mezzo.allocator.v1.AllocatorService.Shares:input_type -> mezzo.allocator.v1.SharesRequest
+	59,  // 109: mezzo.allocator.v1.AllocatorService.Usage:input_type -> mezzo.allocator.v1.UsageRequest
+	43,  // 110: mezzo.allocator.v1.AllocatorService.Run:output_type -> mezzo.allocator.v1.RunResponse
+	53,  // 111: mezzo.allocator.v1.AllocatorService.Explain:output_type -> mezzo.allocator.v1.ExplainResponse
+	56,  // 112: mezzo.allocator.v1.AllocatorService.Shares:output_type -> mezzo.allocator.v1.SharesResponse
+	60,  // 113: mezzo.allocator.v1.AllocatorService.Usage:output_type -> mezzo.allocator.v1.UsageResponse
+	110, // [110:114] is the sub-list for method output_type
+	106, // [106:110] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_allocator_v1_allocator_proto_init() }
@@ -3391,24 +4943,32 @@ func file_mezzo_allocator_v1_allocator_proto_init() {
 		(*Update_QuotaChanged)(nil),
 		(*Update_Requested)(nil),
 		(*Update_AgentsExpected)(nil),
+		(*Update_Waiting)(nil),
+		(*Update_InUse)(nil),
+		(*Update_Borrowed)(nil),
+		(*Update_Returned)(nil),
+		(*Update_BorrowedOffer)(nil),
+		(*Update_OfferSettled)(nil),
+		(*Update_Noticed)(nil),
 	}
-	file_mezzo_allocator_v1_allocator_proto_msgTypes[31].OneofWrappers = []any{
+	file_mezzo_allocator_v1_allocator_proto_msgTypes[39].OneofWrappers = []any{
 		(*Answer_OfferId)(nil),
 		(*Answer_Refused)(nil),
 	}
-	file_mezzo_allocator_v1_allocator_proto_msgTypes[32].OneofWrappers = []any{
+	file_mezzo_allocator_v1_allocator_proto_msgTypes[40].OneofWrappers = []any{
 		(*RunResponse_Allocations)(nil),
 		(*RunResponse_Progress)(nil),
 		(*RunResponse_SnapshotRequest)(nil),
 		(*RunResponse_Rescissions)(nil),
+		(*RunResponse_Notices)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_allocator_v1_allocator_proto_rawDesc), len(file_mezzo_allocator_v1_allocator_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   46,
+			NumEnums:      3,
+			NumMessages:   71,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

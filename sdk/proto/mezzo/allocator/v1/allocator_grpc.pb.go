@@ -23,6 +23,8 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	AllocatorService_Run_FullMethodName     = "/mezzo.allocator.v1.AllocatorService/Run"
 	AllocatorService_Explain_FullMethodName = "/mezzo.allocator.v1.AllocatorService/Explain"
+	AllocatorService_Shares_FullMethodName  = "/mezzo.allocator.v1.AllocatorService/Shares"
+	AllocatorService_Usage_FullMethodName   = "/mezzo.allocator.v1.AllocatorService/Usage"
 )
 
 // AllocatorServiceClient is the client API for AllocatorService service.
@@ -39,6 +41,12 @@ type AllocatorServiceClient interface {
 	// Explain says why a framework isn't offered more. It returns UNAVAILABLE until the plugin has a
 	// snapshot.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
+	// Shares says who waits, who lends and who borrows. It's optional: a plugin without it returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Shares(ctx context.Context, in *SharesRequest, opts ...grpc.CallOption) (*SharesResponse, error)
+	// Usage says what frameworks have used. It's optional: a plugin that doesn't record usage returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error)
 }
 
 type allocatorServiceClient struct {
@@ -72,6 +80,26 @@ func (c *allocatorServiceClient) Explain(ctx context.Context, in *ExplainRequest
 	return out, nil
 }
 
+func (c *allocatorServiceClient) Shares(ctx context.Context, in *SharesRequest, opts ...grpc.CallOption) (*SharesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SharesResponse)
+	err := c.cc.Invoke(ctx, AllocatorService_Shares_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *allocatorServiceClient) Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UsageResponse)
+	err := c.cc.Invoke(ctx, AllocatorService_Usage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AllocatorServiceServer is the server API for AllocatorService service.
 // All implementations must embed UnimplementedAllocatorServiceServer
 // for forward compatibility.
@@ -86,6 +114,12 @@ type AllocatorServiceServer interface {
 	// Explain says why a framework isn't offered more. It returns UNAVAILABLE until the plugin has a
 	// snapshot.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
+	// Shares says who waits, who lends and who borrows. It's optional: a plugin without it returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Shares(context.Context, *SharesRequest) (*SharesResponse, error)
+	// Usage says what frameworks have used. It's optional: a plugin that doesn't record usage returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
 	mustEmbedUnimplementedAllocatorServiceServer()
 }
 
@@ -101,6 +135,12 @@ func (UnimplementedAllocatorServiceServer) Run(grpc.BidiStreamingServer[RunReque
 }
 func (UnimplementedAllocatorServiceServer) Explain(context.Context, *ExplainRequest) (*ExplainResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Explain not implemented")
+}
+func (UnimplementedAllocatorServiceServer) Shares(context.Context, *SharesRequest) (*SharesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Shares not implemented")
+}
+func (UnimplementedAllocatorServiceServer) Usage(context.Context, *UsageRequest) (*UsageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Usage not implemented")
 }
 func (UnimplementedAllocatorServiceServer) mustEmbedUnimplementedAllocatorServiceServer() {}
 func (UnimplementedAllocatorServiceServer) testEmbeddedByValue()                          {}
@@ -148,6 +188,42 @@ func _AllocatorService_Explain_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AllocatorService_Shares_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SharesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AllocatorServiceServer).Shares(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AllocatorService_Shares_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AllocatorServiceServer).Shares(ctx, req.(*SharesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AllocatorService_Usage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UsageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AllocatorServiceServer).Usage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AllocatorService_Usage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AllocatorServiceServer).Usage(ctx, req.(*UsageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AllocatorService_ServiceDesc is the grpc.ServiceDesc for AllocatorService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -158,6 +234,14 @@ var AllocatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Explain",
 			Handler:    _AllocatorService_Explain_Handler,
+		},
+		{
+			MethodName: "Shares",
+			Handler:    _AllocatorService_Shares_Handler,
+		},
+		{
+			MethodName: "Usage",
+			Handler:    _AllocatorService_Usage_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
