@@ -47,7 +47,7 @@ func (o *Options) changingAgent(cmd *cobra.Command, result string, call func(*me
 	return o.aboutAgent(cmd, func(c *client.Client, id string) error {
 		// What a killed drain has left in the schedule would make services leave the agent whenever it's deactivated.
 		if e, err := newEvacuation(cmd, c, id); err == nil {
-			e.withdraw(cmd.Context())
+			e.removeWindow(cmd.Context())
 		}
 		if _, err := c.Operator(cmd.Context(), call(&mesos.AgentID{Value: &id})); err != nil {
 			return fmt.Errorf("change agent %s: %w", id, err)

@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,9 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/maintenance"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
@@ -36,8 +32,10 @@ type evacuation struct {
 	cmd          *cobra.Command
 	client       *client.Client
 	id, host, ip string
-	window       *mesos.Unavailability
-	deactivated  bool
+	// deadline is when the time to move is over.
+	deadline time.Time
+	// deactivated is set once the drain is announced, and noticed once the master may have a notice.
+	deactivated, noticed bool
 	// movers has the IDs of the frameworks to wait for. One that was connected at any time is expected back.
 	movers map[string]bool
 	said   map[string]bool
@@ -70,46 +68,117 @@ func (e *evacuation) say(format string, args ...any) {
 	}
 }
 
+// evacuationState is what the master says about an evacuation at one moment.
+type evacuationState struct {
+	drainStatus
+
+	// NoticeDeadline is in Unix nanoseconds, or 0 without a notice. It's nil if the master doesn't know notices.
+	NoticeDeadline *int64 `json:"notice_deadline"`
+
+	// frameworks are those that take part, and have a task on the agent or a report about it.
+	frameworks []*operator.Response_GetFrameworks_Framework
+	// window is nil unless a drain has put one into the maintenance schedule. planned is set if the machine has other maintenance.
+	window  *mesos.Unavailability
+	planned bool
+}
+
+func (e *evacuation) state(ctx context.Context) (*evacuationState, error) {
+	s := &evacuationState{}
+	if err := e.client.GetJSON(ctx, nil, "/drain/status?agent="+url.QueryEscape(e.id), s); err != nil || s.State != "NONE" || !s.Connected {
+		return s, err
+	}
+	frameworks, _, err := e.client.Frameworks(ctx)
+	if err != nil {
+		return s, err
+	}
+	present := s.present()
+	for _, f := range frameworks {
+		reports, takesPart := evacuate.Reports(f.GetFrameworkInfo())
+		if _, reported := reports[e.id]; reported || takesPart && present[f.GetFrameworkInfo().GetId().GetValue()] {
+			s.frameworks = append(s.frameworks, f)
+		}
+	}
+	s.window, s.planned, err = e.scheduled(ctx)
+	return s, err
+}
+
+// present has the IDs of the frameworks that still run something on the agent.
+func (s *evacuationState) present() map[string]bool {
+	present := map[string]bool{}
+	for _, x := range s.Remaining {
+		present[x.FrameworkID] = present[x.FrameworkID] || !x.Ended
+	}
+	return present
+}
+
+// needsWindow reports whether a notice wouldn't reach all frameworks. A window in the schedule hides a notice.
+func (s *evacuationState) needsWindow() bool {
+	return s.NoticeDeadline == nil || s.window != nil || slices.ContainsFunc(s.frameworks, func(f *operator.Response_GetFrameworks_Framework) bool {
+		return f.GetConnected() && !evacuate.UnderstandsNotices(f.GetFrameworkInfo())
+	})
+}
+
+// start returns the start of the inverse offers that frameworks get now, in Unix nanoseconds. It's 0 if the drain has to be announced.
+func (s *evacuationState) start() int64 {
+	if s.needsWindow() {
+		return s.window.GetStart().GetNanoseconds()
+	}
+	return *s.NoticeDeadline
+}
+
 // run returns when the frameworks that take part have moved what they can, or their time is up.
 func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
-	var s drainStatus
-	if err := e.status(ctx, &s); refused(err) {
+	s, err := e.state(ctx)
+	if refused(err) {
 		e.say("nothing moves first: %v", err)
 		return nil
-	} else if err != nil || s.State != "NONE" || !s.Connected {
+	}
+	if err != nil || s.planned || len(e.waitingFor(s, 0)) == 0 { // with planned maintenance, the master refuses the drain, and says why
 		return err
 	}
-	e.window = evacuate.Window(time.Now(), timeout)
-	if waiting, err := e.waitingFor(ctx, &s); err != nil || len(waiting) == 0 {
-		return err
-	}
-	if _, planned, err := e.scheduled(ctx); err != nil || planned { // the master refuses the drain, and says why
-		return err
-	}
-	defer e.withdraw(ctx)
-	err := e.announce(ctx)
-	if err == nil {
-		_, err = e.client.Operator(ctx, &operator.Call{
-			Type: operator.Call_DEACTIVATE_AGENT.Enum(), DeactivateAgent: &operator.Call_DeactivateAgent{AgentId: &mesos.AgentID{Value: &e.id}},
-		})
-	}
-	if refused(err) {
-		e.say("nothing moves first, because that takes a change of the maintenance schedule and a deactivation: %v", err)
+	e.deadline = time.Now().Add(timeout)
+	defer e.removeWindow(ctx)
+	if err := e.announce(ctx, s); refused(err) {
+		if s.needsWindow() { // or else the master refuses the drain for the same reason
+			e.say("nothing moves first, because that takes a change of the maintenance schedule and a deactivation: %v", err)
+		}
 		return nil
 	} else if err != nil {
 		return err
 	}
 	e.say("services move first, for at most %s", timeout)
 	e.deactivated = true
-	return e.wait(ctx, time.Now().Add(timeout).Add(stopTime))
+	return e.wait(ctx, e.deadline.Add(stopTime))
+}
+
+// announce deactivates the agent, and asks the frameworks to leave it.
+func (e *evacuation) announce(ctx context.Context, s *evacuationState) error {
+	left := max(0, time.Until(e.deadline))
+	if s.needsWindow() {
+		return e.addWindow(ctx, left)
+	}
+	e.noticed = true
+	err := e.client.Post(ctx, "/drain/announce?"+url.Values{"agent": {e.id}, "timeout": {left.String()}}.Encode(), nil)
+	if refused(err) {
+		e.noticed = false
+	}
+	return err
+}
+
+// withdrawNotice takes back the notice of a drain that has failed or was interrupted, even if ctx has ended.
+func (e *evacuation) withdrawNotice(ctx context.Context) {
+	if !e.noticed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	if err := e.client.Post(ctx, "/drain/withdraw?agent="+url.QueryEscape(e.id), nil); err != nil {
+		e.say("cannot withdraw the drain's notice, so services still leave the agent until it's reactivated: %v", err)
+	}
 }
 
 func refused(err error) bool {
 	return leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusBadRequest)
-}
-
-func (e *evacuation) status(ctx context.Context, s *drainStatus) error {
-	return e.client.GetJSON(ctx, nil, "/drain/status?agent="+url.QueryEscape(e.id), s)
 }
 
 func (e *evacuation) wait(ctx context.Context, until time.Time) error {
@@ -136,51 +205,51 @@ func (e *evacuation) wait(ctx context.Context, until time.Time) error {
 	}
 }
 
-// look returns what there is to wait for, and keeps the window in the schedule. The drain of another agent on the machine may have
-// replaced or removed it.
+// look returns what there is to wait for, and keeps the drain announced. Another drain may have replaced or removed the announcement, and a
+// master or a scheduler that needs a window may have taken over.
 func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	a, err := e.agent(ctx)
-	var s drainStatus
-	if err == nil {
-		err = e.status(ctx, &s)
+	if err != nil {
+		return nil, err
 	}
+	s, err := e.state(ctx)
 	switch {
-	case err != nil || s.State != "NONE":
+	case err != nil || s.State != "NONE" || s.planned:
 		return nil, err
 	case a == nil || !s.Connected:
 		return []string{"the agent to connect"}, nil
 	case !a.GetDeactivated():
 		return nil, errReactivated
+	case s.start() == 0:
+		err = e.announceAgain(ctx, s)
 	}
-	window, planned, err := e.scheduled(ctx)
-	if e.window = cmp.Or(window, e.window); err == nil && window == nil && !planned {
-		err = e.announce(ctx)
-	}
-	if err != nil || planned {
-		return nil, err
-	}
-	return e.waitingFor(ctx, &s)
+	return e.waitingFor(s, s.start()), err
 }
 
-// waitingFor describes the frameworks that have yet to move tasks, and prints their notes.
-func (e *evacuation) waitingFor(ctx context.Context, s *drainStatus) ([]string, error) {
-	frameworks, _, err := e.client.Frameworks(ctx)
-	present, waiting := map[string]bool{}, map[string]bool{}
-	for _, x := range s.Remaining {
-		present[x.FrameworkID] = present[x.FrameworkID] || !x.Ended
+// announceAgain doesn't undo a reactivation that came while the state was read.
+func (e *evacuation) announceAgain(ctx context.Context, s *evacuationState) error {
+	a, err := e.agent(ctx)
+	if err != nil || !a.GetDeactivated() {
+		return err
 	}
-	for _, f := range frameworks {
+	return e.announce(ctx, s)
+}
+
+// waitingFor describes the frameworks that have yet to move tasks, and prints their notes. Only reports with the given start count.
+func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
+	present, waiting := s.present(), map[string]bool{}
+	for _, f := range s.frameworks {
 		id, name := f.GetFrameworkInfo().GetId().GetValue(), f.GetFrameworkInfo().GetName()
-		reports, takesPart := evacuate.Reports(f.GetFrameworkInfo())
-		r := reports[e.id]
-		current := r.Start.UnixNano() == e.window.GetStart().GetNanoseconds()
+		reports, _ := evacuate.Reports(f.GetFrameworkInfo())
+		r, reported := reports[e.id]
+		current := reported && r.Start.UnixNano() == start
 		for _, note := range r.Notes {
 			if current {
 				e.say("%s: %s", name, note)
 			}
 		}
 		switch {
-		case !takesPart || !present[id] || current && r.Left == 0:
+		case !present[id] || current && r.Left == 0:
 		case !f.GetConnected() && !e.movers[id]:
 			e.say("%s isn't connected, so its tasks can't move first", name)
 		case !f.GetConnected():
@@ -191,48 +260,7 @@ func (e *evacuation) waitingFor(ctx context.Context, s *drainStatus) ([]string, 
 			e.movers[id], waiting[name] = true, true
 		}
 	}
-	return slices.Sorted(maps.Keys(waiting)), err
-}
-
-// scheduled returns the window that a drain has put into the schedule for the agent's machine, and whether it has planned maintenance.
-func (e *evacuation) scheduled(ctx context.Context) (window *mesos.Unavailability, planned bool, _ error) {
-	r, err := e.client.Operator(ctx, &operator.Call{Type: operator.Call_GET_MAINTENANCE_SCHEDULE.Enum()})
-	for _, w := range r.GetGetMaintenanceSchedule().GetSchedule().GetWindows() {
-		for _, m := range w.GetMachineIds() {
-			switch named := strings.EqualFold(m.GetHostname(), e.host); {
-			case named && m.GetIp() == "" && evacuate.IsWindow(w.GetUnavailability()):
-				window = w.GetUnavailability()
-			case named && (m.GetIp() == "" || net.ParseIP(e.ip) == nil), (named || m.GetHostname() == "") && m.GetIp() == e.ip:
-				planned = true
-			}
-		}
-	}
-	return window, planned, err
-}
-
-func (e *evacuation) machines() []*mesos.MachineID { return []*mesos.MachineID{{Hostname: &e.host}} }
-
-func (e *evacuation) announce(ctx context.Context) error {
-	body, err := mesosjson.Marshal(&maintenance.Schedule{Windows: []*maintenance.Window{{MachineIds: e.machines(), Unavailability: e.window}}})
-	if err != nil {
-		return err
-	}
-	return e.client.Post(ctx, "/maintenance/add", body)
-}
-
-// withdraw removes a drain's window from the schedule, even if ctx has ended. It reports whether there was one.
-func (e *evacuation) withdraw(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-	defer cancel()
-	window, _, _ := e.scheduled(ctx) // the next drain or reactivation tries again
-	if window == nil {
-		return false
-	}
-	body, _ := json.Marshal(e.machines())
-	if err := e.client.Post(ctx, "/maintenance/cancel", body); err != nil && !leader.IsStatus(err, http.StatusBadRequest) { // or it's gone already
-		e.say("cannot remove the drain from the maintenance schedule (run `mezzo maintenance cancel %s`): %v", e.host, err)
-	}
-	return true
+	return slices.Sorted(maps.Keys(waiting))
 }
 
 // drain sends DRAIN_AGENT. The master refuses that while a drain that was killed, or another one on the machine, is in the schedule.
@@ -242,7 +270,7 @@ func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent)
 		if !leader.IsStatus(err, http.StatusBadRequest) || tries == 10 {
 			return err
 		}
-		if !e.withdraw(ctx) && tries > 1 { // the other drain may have just removed it
+		if !e.removeWindow(ctx) && tries > 1 { // the other drain may have just removed it
 			return err
 		}
 	}

@@ -1,13 +1,17 @@
 // Package evacuate has what `mezzo agent drain` and the job scheduler tell each other, so that services leave an agent before it kills
-// its tasks. Both talk only to the master, which knows nothing of this. It imports only the SDK's types.
+// its tasks. Both talk only to the master. It imports only the SDK's types.
 //
-// The command puts the agent's machine into the maintenance schedule with a Window, and deactivates the agent. It takes both, because a
-// machine can have several agents. A framework that has the Label gets the window as an inverse offer, moves its tasks, and keeps a
-// Report in that label. When no report has anything left, the command removes the window and sends DRAIN_AGENT.
+// The command announces the drain. The master then deactivates the agent, and sends its frameworks a notice: an inverse offer whose cause
+// is lending.Drain. A framework that has the Label moves its tasks, and keeps a Report in that label. When no report has anything left,
+// the command sends DRAIN_AGENT.
+//
+// Release 0.1.0 has no notices. If the master or a framework is that old, the command puts the agent's machine into the maintenance
+// schedule with a Window, and deactivates the agent. It takes both, because a machine can have several agents.
 package evacuate
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -21,7 +25,7 @@ const NoticeLabel = "mezzo.drain_notice"
 
 // Report is a framework's progress in moving its tasks off an agent.
 type Report struct {
-	// Start is that of the window.
+	// Start is that of the inverse offer's unavailability, which tells one drain from the next.
 	Start time.Time `json:"start"`
 	// Left is how many tasks the drain should still wait for.
 	Left int `json:"left"`
@@ -41,6 +45,11 @@ func Window(now time.Time, timeout time.Duration) *mesos.Unavailability {
 // IsWindow reports whether u, which may be nil, comes from Window.
 func IsWindow(u *mesos.Unavailability) bool {
 	return u.GetDuration() != nil && u.GetStart().GetNanoseconds()%int64(time.Second) == 1
+}
+
+// UnderstandsNotices reports whether a framework has the NoticeLabel.
+func UnderstandsNotices(info *mesos.FrameworkInfo) bool {
+	return slices.ContainsFunc(info.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == NoticeLabel && l.GetValue() == "true" })
 }
 
 // Reports returns a framework's reports by agent, and whether it takes part.

@@ -32,7 +32,7 @@ func (ev DeactivateAgent) handle(m *Master) {
 			m.reply(ev.Reply, ReplyOK, "")
 			return
 		}
-		m.deactivate(ev.Agent, nil, ev.Reply, "agent deactivated")
+		m.deactivate(ev.Agent, registry.Deactivation{}, ev.Reply, "agent deactivated")
 	})
 }
 
@@ -72,9 +72,8 @@ func (m *Master) inTurnIfKnown(agent string, reply ReplyID, do func(*Deactivatio
 	})
 }
 
-// deactivate commits a deactivation, logs a message, and replies. drain may be nil. It must be called in the agent's turn.
-func (m *Master) deactivate(agent string, drain *registry.Drain, reply ReplyID, message string) {
-	d := registry.Deactivation{Drain: drain}
+// deactivate commits a deactivation, logs a message, and replies. It must be called in the agent's turn.
+func (m *Master) deactivate(agent string, d registry.Deactivation, reply ReplyID, message string) {
 	m.changeAgent(agent, registry.DeactivateAgent{ID: agent, Deactivation: d}, func() {
 		if m.agents.get(agent) != nil || m.knownAgent(agent) { // it may have been pruned
 			m.info(message, slog.String("agent", agent))
@@ -114,4 +113,5 @@ func (m *Master) activate(a *Agent) {
 	if before.DrainInfo() != nil || a.Deactivation.DrainInfo() != nil {
 		m.tellDrain(a)
 	}
+	m.followDrainNotice(a, before)
 }

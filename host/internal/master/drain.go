@@ -40,7 +40,7 @@ func (ev DrainAgent) handle(m *Master) {
 		case a != nil && a.Maintenance != nil:
 			m.reply(ev.Reply, ReplyInvalid, "Agent is part of a maintenance schedule; take its machine down, or cancel the maintenance first")
 		default:
-			m.deactivate(ev.Agent, drain, ev.Reply, "draining agent")
+			m.deactivate(ev.Agent, registry.Deactivation{Drain: drain}, ev.Reply, "draining agent")
 		}
 	})
 }
@@ -105,5 +105,5 @@ func (m *Master) finishDrain(id string, drain registry.Drain) {
 		return
 	}
 	drain.Done = true
-	m.deactivate(id, &drain, 0, "agent drained")
+	m.deactivate(id, registry.Deactivation{Drain: &drain}, 0, "agent drained")
 }

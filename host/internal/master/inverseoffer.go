@@ -14,10 +14,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// InverseOffer asks a framework to leave an agent before planned maintenance. It never changes.
+// InverseOffer asks a framework to leave an agent before planned maintenance or a drain. It never changes.
 type InverseOffer struct {
 	ID, Framework, Agent string
-	Machine              *registry.Machine
+	// Machine is nil in the notice of a drain.
+	Machine *registry.Machine
 	// Outstanding is set until the framework has answered.
 	Outstanding bool
 	// Answer is the framework's latest answer about this agent and window, and At is its time. Before the first one, they are UNKNOWN
@@ -26,6 +27,7 @@ type InverseOffer struct {
 	At     time.Time
 
 	url    *mesos.URL
+	period *mesos.Unavailability
 	stream StreamID
 	again  time.Duration // when to ask again, on the monotonic clock
 }
@@ -34,7 +36,7 @@ type InverseOffer struct {
 func (o *InverseOffer) Message() *mesos.InverseOffer {
 	return &mesos.InverseOffer{
 		Id: &mesos.OfferID{Value: &o.ID}, Url: o.url, FrameworkId: &mesos.FrameworkID{Value: &o.Framework},
-		AgentId: &mesos.AgentID{Value: &o.Agent}, Unavailability: Unavailability(o.Machine),
+		AgentId: &mesos.AgentID{Value: &o.Agent}, Unavailability: o.period,
 	}
 }
 
@@ -62,11 +64,11 @@ func (m *Master) watchScheduled(agent string) {
 	}
 }
 
-// inverseTimer updates the inverse offers of all agents with planned maintenance. This way, offers and launches don't have to care.
+// inverseTimer updates the inverse offers of all agents that frameworks must leave. This way, offers and launches don't have to care.
 // The more there are, the longer the pause until the next round.
 func (m *Master) inverseTimer(string) {
 	m.scheduledAgents.each("", func(id *string) {
-		if a := m.agents.get(*id); a == nil || a.Maintenance == nil {
+		if a := m.agents.get(*id); !a.mustBeLeft() {
 			m.scheduledAgents.remove(*id)
 		} else {
 			loop.Each(m.budget, slices.Clone(a.Uses), func(u Use) { m.askToLeave(u.Framework, *id) })
@@ -89,7 +91,7 @@ func (m *Master) inverseTimer(string) {
 // askToLeave sends an inverse offer, unless the framework holds one or doesn't want another yet.
 func (m *Master) askToLeave(framework, agent string) {
 	f, a := m.frameworks.get(framework), m.agents.get(agent)
-	if f == nil || !f.Connected || a == nil || a.Maintenance == nil {
+	if f == nil || !f.Connected || !a.mustBeLeft() {
 		return
 	}
 	o := InverseOffer{Framework: framework, Agent: agent, Machine: a.Maintenance, Answer: allocatorv1.InverseOfferStatus_UNKNOWN, At: m.now.Wall}
@@ -101,7 +103,8 @@ func (m *Master) askToLeave(framework, agent string) {
 		m.dropInverseOffer(old)
 	}
 	o.ID, o.Outstanding = fmt.Sprintf("%s-O%d", m.cfg.ID, m.nextOffer), true
-	o.url, o.stream, o.again = a.offerParts.GetUrl(), f.Stream, m.now.Mono+cmp.Or(m.cfg.OfferTimeout, maxRefusal)
+	o.url, o.period = m.describeLeave(a)
+	o.stream, o.again = f.Stream, m.now.Mono+cmp.Or(m.cfg.OfferTimeout, maxRefusal)
 	m.nextOffer++
 	m.inverseOffers.put(&o)
 	m.send(f, &scheduler.Event{Type: scheduler.Event_INVERSE_OFFERS.Enum(), InverseOffers: &scheduler.Event_InverseOffers{
@@ -114,7 +117,7 @@ const keptInverseOffers = 16
 
 func (m *Master) isObsolete(o *InverseOffer) bool {
 	a := m.agents.get(o.Agent)
-	if a == nil || a.Maintenance != o.Machine || m.frameworks.get(o.Framework) == nil {
+	if !a.mustBeLeft() || a.Maintenance != o.Machine || m.frameworks.get(o.Framework) == nil {
 		return true
 	}
 	_, uses := slices.BinarySearchFunc(a.Uses, o.Framework, compareUse)

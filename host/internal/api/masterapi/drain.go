@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/document"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
@@ -22,6 +23,30 @@ var drainCalls = []call{
 	{kind: operator.Call_DEACTIVATE_AGENT, needs: "deactivate_agent", change: deactivateAgent},
 	{kind: operator.Call_REACTIVATE_AGENT, needs: "reactivate_agent", change: reactivateAgent},
 	{path: "/drain/status", method: http.MethodGet, document: writeDrain},
+	{path: "/drain/announce", form: announceDrain},
+	{path: "/drain/withdraw", form: withdrawDrainNotice},
+}
+
+// longestDrainNotice keeps a deadline within what nanoseconds can express.
+const longestDrainNotice = 100 * 365 * 24 * time.Hour
+
+// announceDrain deactivates the agent given by `agent`, and asks frameworks to leave it within `timeout`, such as 10m.
+func announceDrain(s *master.State, form url.Values) (*target, error) {
+	timeout, err := time.ParseDuration(form.Get("timeout"))
+	if err != nil || timeout < 0 {
+		return nil, endpoint.BadRequest("timeout %.100q is not a duration such as 10m", form.Get("timeout"))
+	}
+	id := form.Get("agent")
+	return agentTarget(s, id, func(_ string, reply master.ReplyID) master.Event {
+		return master.AnnounceDrain{Agent: id, Timeout: min(timeout, longestDrainNotice), Reply: reply}
+	}, authorizer.DrainAgent)
+}
+
+func withdrawDrainNotice(s *master.State, form url.Values) (*target, error) {
+	id := form.Get("agent")
+	return agentTarget(s, id, func(_ string, reply master.ReplyID) master.Event {
+		return master.WithdrawDrainNotice{Agent: id, Reply: reply}
+	}, authorizer.DrainAgent)
 }
 
 func drainAgent(s *master.State, c *operator.Call) (*target, error) {
@@ -83,6 +108,7 @@ func writeDrain(ctx context.Context, doc *document.Writer, v *view.Viewer, q url
 	doc.Str("state", state)
 	doc.Bool("connected", a != nil && a.Connected)
 	doc.Int("max_grace_period", info.GetConfig().GetMaxGracePeriod().GetNanoseconds())
+	doc.Int("notice_deadline", v.State.Deactivation(id).NoticeDeadline())
 	doc.BeginList("remaining")
 	for f := range v.Frameworks(ctx, v.State.Frameworks()) {
 		writeRemaining(ctx, doc, v, f, id)

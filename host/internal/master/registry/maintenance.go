@@ -10,6 +10,8 @@ import (
 type Deactivation struct {
 	// Drain is nil if the agent's tasks may keep running. It must not be modified.
 	Drain *Drain `json:"drain,omitempty"`
+	// LeaveBy is set while frameworks are asked to leave before a drain. It's their deadline, in Unix nanoseconds. Release 0.1.0 ignores it.
+	LeaveBy int64 `json:"leave_by,omitempty"`
 }
 
 // Drain is an operator's order to end all tasks of an agent.
