@@ -170,7 +170,7 @@ func TestOpenAPI(t *testing.T) {
 	}
 	c.call("offerUpload", sampleDigest, "", sampleOffer)
 	c.called["sendUpload"] = true // its request isn't JSON, and it answers like offerUpload
-	for _, id := range []string{"getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {
+	for _, id := range []string{"getRecordedUsage", "getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {
 		c.call(id, "", "", "")
 	}
 	c.called["abandonHost"] = true // it needs a volume or a lost machine, and answers like promoteJob

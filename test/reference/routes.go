@@ -61,6 +61,16 @@ var jobRoutes = []route{
 	},
 	{pattern: "GET /v1/history/{name...}", id: "getHistory", summary: "List a job's versions, and what each has changed", response: "[]api.Revision"},
 	{pattern: "GET /v1/file/{name...}", id: "getJobFile", summary: "Get a job's current version as a job file", response: "api.JobFile"},
+	{
+		pattern: "GET /v1/usage", id: "getRecordedUsage", response: "job.UsageReport", audience: signedIn,
+		summary: "Get the resource-hours of each job and person, for all jobs that you may view",
+		query: []parameter{
+			{name: "since", goType: "string", doc: "A time such as 2030-01-31T00:00:00Z. By default, the answer begins with the oldest record."},
+			{name: "until", goType: "string", doc: "A time like since. By default, it's now."},
+			{name: "step", goType: "string", doc: "A duration such as 24h. Shorter periods are joined to this length. By default, all are joined into one."},
+			{name: "team", goType: "string", doc: "The only team to report on, like the header Mezzo-Team."},
+		},
+	},
 	{pattern: "GET /v1/usage/{name...}", id: "getUsage", summary: "Measure the CPU time and the memory of a job's instances", response: "job.Measurement"},
 	{
 		pattern: "GET /v1/refusals/{name...}", id: "getRefusals", response: "map[string]string",

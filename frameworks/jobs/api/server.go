@@ -104,6 +104,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"GET /v1/backup":             s.forAdmins(access.Backup, s.onLeader(s.backup)),
 		"GET " + audit.SchedulerPath: s.forAdmins(access.Audit, s.searchAudit),
 		"GET /v1/teams":              handler(s.listTeams),
+		"GET /v1/usage":              handler(s.serveUsage),
 		upload.Pattern:               handler(s.serveUpload),
 		signin.SessionPath:           s.forStrangers(s.signIn.Serve),
 		"/":                          handler(s.serveTeam),

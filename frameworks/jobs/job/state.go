@@ -5,8 +5,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
 )
 
 // State is everything that the scheduler stores about a team. Neither it nor anything in it is ever modified.
@@ -32,6 +35,7 @@ type State struct {
 	names *iradix.Tree[string]
 	// aliases has the names of the jobs, by each of their aliasKeys.
 	aliases *iradix.Tree[string]
+	meter   meter
 }
 
 // Choice is a role and a user. Either can be empty.
@@ -59,6 +63,14 @@ type Change struct {
 	Removed []string           `json:"removed,omitempty"`
 	// Instances that have ended are removed.
 	Instances []*Instance `json:"instances,omitempty"`
+	// Time is when the Instances have changed. Without it, the usage of those that end isn't counted.
+	Time time.Time `json:"time,omitzero"`
+	// EndedAt has, by ID, when instances have ended, if that was before Time.
+	EndedAt map[string]time.Time `json:"ended_at,omitempty"`
+	// Metered adds what all instances have held until then to the ledger. The first change that has it begins the counting.
+	Metered time.Time `json:"metered,omitzero"`
+	// Ledger replaces the ledger with one that is complete until Metered.
+	Ledger ledger.Ledger[Consumer] `json:"ledger,omitempty"`
 }
 
 // History is a part of a job's Runs and of its Ended.
@@ -81,7 +93,7 @@ func extend[T any](old []T, s Span, more []T) []T {
 
 // IsEmpty reports whether nothing has changed.
 func (c Change) IsEmpty() bool {
-	return c.Framework == nil && c.Choice == nil && c.Owner == nil &&
+	return c.Framework == nil && c.Choice == nil && c.Owner == nil && c.Metered.IsZero() &&
 		len(c.Homes)+len(c.Clones)+len(c.Secrets)+len(c.Notes)+len(c.Jobs)+len(c.Removed)+len(c.Instances) == 0
 }
 
@@ -141,6 +153,7 @@ func values[T any](tree *iradix.Tree[T]) (all []T) {
 // Export returns the change that makes this state out of a new one.
 func (s *State) Export() Change {
 	c := Change{Framework: &s.Framework, Homes: s.Homes, Clones: s.Clones, Secrets: s.Secrets, Notes: s.Notes, Jobs: s.Jobs(), Instances: slices.Concat(values(s.instances)...)}
+	c.Metered, c.Ledger = s.meter.until, s.meter.ledger
 	if s.Choice != (Choice{}) {
 		c.Choice = &s.Choice
 	}
@@ -179,7 +192,7 @@ func (s *State) Apply(c Change) *State {
 	}
 	next := &State{
 		s.Framework, Merge(s.Secrets, c.Secrets), Merge(s.Notes, c.Notes), Merge(s.Homes, c.Homes), Merge(s.Clones, c.Clones), s.Choice, s.Owner,
-		jobs.Commit(), instances.Commit(), names.Commit(), s.indexAliases(c),
+		jobs.Commit(), instances.Commit(), names.Commit(), s.indexAliases(c), s.meterAfter(c),
 	}
 	if c.Choice != nil {
 		next.Choice = *c.Choice

@@ -55,6 +55,7 @@ func (t *Team) runSession(ctx context.Context, commit store.Commit) error {
 	}
 	t.makeDNSKey(commit)
 	t.makeUploadKey(commit)
+	t.startMeter(commit)
 	return newSession(t, commit).run(ctx)
 }
 

@@ -106,7 +106,7 @@ func (s *session) run(ctx context.Context) error {
 		return s.framework.Run(ctx, s.handlers())
 	}
 	parts := []func(context.Context) error{
-		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.loop,
+		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.meter, s.loop,
 	}
 	for _, part := range parts {
 		group.Go(func() (err error) {
@@ -184,7 +184,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 	}
 	if !out.Change.IsEmpty() {
 		s.team.added.Add(int64(out.Added))
-		if err := s.commit(s.team.Name, out.Change); err != nil {
+		if err := s.commit(s.team.Name, s.withTimes(out.Change)); err != nil {
 			return err
 		}
 	}

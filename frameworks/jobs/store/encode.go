@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// encode passes a record's JSON to write, one job, instance, secret or note at a time. Encoding it at once would take several times its
-// size in memory.
+// encode passes a record's JSON to write, one job, instance, secret, note or period of usage at a time. Encoding it at once would take
+// several times its size in memory.
 func (r record) encode(write func([]byte)) error {
 	e, teams := &encoder{write: write}, r.Teams
 	r.Teams = nil
@@ -16,7 +16,7 @@ func (r record) encode(write func([]byte)) error {
 	e.text(`"teams":{`)
 	for n, team := range slices.Sorted(maps.Keys(teams)) {
 		rest := teams[team]
-		rest.Jobs, rest.Instances, rest.Secrets, rest.Notes, rest.Homes = nil, nil, nil, nil, nil
+		rest.Jobs, rest.Instances, rest.Secrets, rest.Notes, rest.Homes, rest.Ledger = nil, nil, nil, nil, nil, nil
 		e.item(n, team)
 		e.text(":")
 		e.open(rest)
@@ -25,6 +25,9 @@ func (r record) encode(write func([]byte)) error {
 		encodeMap(e, `"notes":`, teams[team].Notes)
 		encodeList(e, `"jobs":`, teams[team].Jobs)
 		encodeList(e, `,"instances":`, teams[team].Instances)
+		if periods := teams[team].Ledger; len(periods) > 0 {
+			encodeList(e, `,"ledger":`, periods)
+		}
 		e.text("}")
 	}
 	e.text("}}")

@@ -81,3 +81,14 @@ func merge[K Key[K]](a, b []Row[K]) []Row[K] {
 	}
 	return append(append(sum, a...), b...)
 }
+
+// Filter returns a ledger with only some keys, and without the periods that have none of them.
+func (l Ledger[K]) Filter(keep func(K) bool) (kept Ledger[K]) {
+	for _, p := range l {
+		p.Rows = slices.DeleteFunc(slices.Clone(p.Rows), func(r Row[K]) bool { return !keep(r.Key) })
+		if len(p.Rows) > 0 {
+			kept = append(kept, p)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,135 @@
+package job
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+)
+
+// UsageReport is what jobs have used in some time.
+type UsageReport struct {
+	// Since and Until are the time that the records cover. It can be longer than what was asked for, because records aren't split.
+	Since   time.Time     `json:"since"`
+	Until   time.Time     `json:"until"`
+	Records []UsageRecord `json:"records"`
+}
+
+// UsageRecord is what the instances that one person has started for one job have held from Start to End.
+type UsageRecord struct {
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end"`
+	Team  string    `json:"team"`
+	// Job is the parameterized job for a dispatch. It's empty for the remaining jobs of a period that has too many.
+	Job string `json:"job"`
+	// Person is the principal that submitted the instances' version. It's empty if that was an anonymous client.
+	Person string `json:"person"`
+	// Hours has resource-hours by resource name. Memory and disk are in MB-hours.
+	Hours map[string]float64 `json:"hours"`
+}
+
+// Consumer is who a team's ledger counts usage for. Its fields are as in a UsageRecord.
+type Consumer struct {
+	Job    string `json:"job,omitempty"`
+	Person string `json:"person,omitempty"`
+}
+
+// Compare implements ledger.Key.
+func (c Consumer) Compare(other Consumer) int {
+	return cmp.Or(strings.Compare(c.Job, other.Job), strings.Compare(c.Person, other.Person))
+}
+
+// Overflow implements ledger.Key.
+func (c Consumer) Overflow() Consumer { return Consumer{Person: c.Person} }
+
+// meter counts what a team's instances hold. State.Apply updates it, so the end of an instance and its usage are stored together, and
+// no failover can lose one of them or count it twice.
+type meter struct {
+	// until is zero before counting has begun. The ledger has all usage before then, and that of the instances that have ended since.
+	until  time.Time
+	ledger ledger.Ledger[Consumer]
+}
+
+// Metered returns the time of the last Change.Metered. It's zero while usage isn't counted.
+func (s *State) Metered() time.Time { return s.meter.until }
+
+// Ledger returns what the team's jobs have used until now, including the instances that still run and the jobs that were purged.
+func (s *State) Ledger(now time.Time) ledger.Ledger[Consumer] {
+	if s.meter.until.IsZero() {
+		return nil
+	}
+	var uses []ledger.Use[Consumer]
+	for _, i := range slices.Concat(values(s.instances)...) {
+		uses = append(uses, s.useOf(i, now))
+	}
+	return s.meter.ledger.Add(now, uses...)
+}
+
+// meterAfter returns the meter after a change.
+func (s *State) meterAfter(c Change) meter {
+	switch {
+	case len(c.Ledger) > 0:
+		return meter{c.Metered, c.Ledger}
+	case c.Owner != nil && s.Owner != "" && *c.Owner != s.Owner: // another team has taken the name, and must not see the earlier team's usage
+		return meter{}
+	case c.Metered.After(s.meter.until):
+		return meter{c.Metered, s.Ledger(c.Metered)}
+	case c.Time.IsZero() || s.meter.until.IsZero():
+		return s.meter
+	}
+	var ended []ledger.Use[Consumer]
+	for _, i := range c.Instances {
+		switch old := s.instance(i.Job, i.ID); {
+		case old == nil:
+		case holds(old) && !holds(i):
+			ended = append(ended, s.useOf(old, cmp.Or(c.EndedAt[i.ID], c.Time)))
+		case !holds(old) && holds(i) && c.Time.After(s.meter.until): // it counts again from now on, not from its launch
+			return meter{c.Time, s.Ledger(c.Time)}
+		}
+	}
+	if len(ended) == 0 {
+		return s.meter
+	}
+	return meter{s.meter.until, s.meter.ledger.Add(c.Time, ended...)}
+}
+
+// instance returns an instance that hasn't ended, or nil.
+func (s *State) instance(job, id string) *Instance {
+	list, _ := s.instances.Get([]byte(job))
+	if at, found := slices.BinarySearchFunc(list, id, func(i *Instance, id string) int { return strings.Compare(i.ID, id) }); found {
+		return list[at]
+	}
+	return nil
+}
+
+// holds reports whether an instance has resources. Those of an unreachable agent don't count.
+func holds(i *Instance) bool { return i.Phase.Active() && i.Phase != Unreachable && !OutOfTouch(i) }
+
+// useOf returns what an instance holds until some time, without what the ledger has. That can be an empty use.
+func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
+	j := s.Job(i.Job)
+	if !holds(i) || j == nil || j.VersionOf(i) == nil {
+		return u
+	}
+	spec := &j.VersionOf(i).Spec
+	r := spec.Task.Request()
+	u.Key = Consumer{cmp.Or(spec.DispatchOf, j.Name), j.personOf(i)}
+	u.From, u.To = slices.MaxFunc([]time.Time{i.Launched, s.meter.until}, time.Time.Compare), until
+	u.Amounts = map[string]float64{"cpus": r.CPUs, "mem": r.Mem, "disk": r.Disk, "gpus": float64(r.GPUs)}
+	maps.Copy(u.Amounts, r.Custom)
+	return u
+}
+
+// personOf returns the author of the version that an instance was launched with. An automatic rollback has no author, so it counts for
+// that of the version before. If the history no longer has those, it's the author of the oldest version that it has.
+func (j *Job) personOf(i *Instance) (person string) {
+	for _, v := range j.Versions {
+		if v.Number <= i.Version || person == "" {
+			person = cmp.Or(v.Author, person)
+		}
+	}
+	return person
+}

@@ -1,0 +1,63 @@
+package scheduler
+
+import (
+	"context"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+)
+
+// meterInterval is how often running instances are added to the stored ledger. Reports include them in between, too.
+const meterInterval = time.Hour
+
+// startMeter begins to count the team's usage, unless an earlier leader has.
+func (t *Team) startMeter(commit store.Commit) {
+	if t.State().Metered().IsZero() {
+		_ = commit(t.Name, job.Change{Metered: time.Now().UTC()}) // if this fails, so does the session
+	}
+}
+
+// meter keeps adding running instances to the ledger. It doesn't at the start or without a master, because they may have ended long ago.
+func (s *session) meter(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(meterInterval):
+		}
+		if s.team.Problem() != "" {
+			continue
+		}
+		if err := s.commit(s.team.Name, job.Change{Metered: time.Now().UTC()}); err != nil {
+			return err
+		}
+	}
+}
+
+// withTimes adds to a step's change when it happened. If an instance has ended while the scheduler wasn't connected, the agent's clock
+// tells when, so that nobody pays for an outage.
+func (s *session) withTimes(c job.Change) job.Change {
+	if len(c.Instances) == 0 {
+		return c
+	}
+	c.Time, c.EndedAt = s.core.Now, map[string]time.Time{}
+	reported := map[string]time.Time{}
+	for _, status := range s.updates {
+		if seconds := status.GetTimestamp(); seconds > 0 {
+			reported[status.GetTaskId().GetValue()] = time.UnixMilli(int64(seconds * 1000)).UTC()
+		}
+	}
+	for _, i := range c.Instances {
+		var last time.Time
+		for _, id := range i.TaskIDs() {
+			if reported[id].After(last) {
+				last = reported[id]
+			}
+		}
+		if !i.Phase.Active() && !last.IsZero() && last.Before(s.core.Fleet.Connected) {
+			c.EndedAt[i.ID] = last
+		}
+	}
+	return c
+}
