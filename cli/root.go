@@ -78,6 +78,9 @@ func everyday() []func(*Options) *cobra.Command {
 		func(*Options) *cobra.Command {
 			return jobCommand("install", "Run a packaged job from a catalog", "  mezzo install hello")
 		},
+		func(*Options) *cobra.Command {
+			return jobCommand("queue", "List who waits for resources, and why", "  mezzo queue")
+		},
 	}
 }
 

@@ -115,6 +115,10 @@ var jobRoutes = []route{
 		stream: "The request of offerUpload in one line, followed by a tar archive that is compressed with gzip.",
 	},
 	{pattern: "GET /v1/secrets", id: "listSecrets", summary: "List the names of the team's secrets", response: "[]string"},
+	{
+		pattern: "GET /v1/queue", id: "listQueue", summary: "List the waiting jobs of all teams, as far as you may view them",
+		audience: signedIn, response: "[]api.QueuedJob",
+	},
 	{pattern: "GET /v1/teams", id: "listTeams", summary: "List the teams that you may use", audience: signedIn, response: "api.viewer"},
 	{pattern: "GET /v1/members", id: "listSchedulers", summary: "List the schedulers. Only admins may", audience: signedIn, response: "[]group.Member"},
 	{

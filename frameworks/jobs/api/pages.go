@@ -135,6 +135,10 @@ func demandOf(j *job.Job) *Demand {
 	if !j.Queued {
 		return nil
 	}
+	return needsOf(j)
+}
+
+func needsOf(j *job.Job) *Demand {
 	v := j.Current()
 	s, t := &v.Spec, v.Spec.Task.Request()
 	d := &Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, v.Time}

@@ -103,6 +103,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"GET /v1/members":            s.forAdmins(access.Members, s.members, team.Scheduler), // `mezzo cluster join` has only the cluster's key
 		"GET /v1/backup":             s.forAdmins(access.Backup, s.onLeader(s.backup)),
 		"GET " + audit.SchedulerPath: s.forAdmins(access.Audit, s.searchAudit),
+		"GET /v1/queue":              handler(s.listQueue),
 		"GET /v1/teams":              handler(s.listTeams),
 		"GET /v1/usage":              handler(s.serveUsage),
 		upload.Pattern:               handler(s.serveUpload),

@@ -2,6 +2,7 @@
 import { Frame, start, useRoute } from './frame.js';
 import { html } from './html.js';
 import { atMaster, refresh, useTrouble } from './jobs/data.js';
+import { Queue } from './jobs/queue.js';
 import { jobPages, outOfDate, useTeam } from './jobs/team.js';
 import { menu } from './menu.js';
 import { SignIn } from './signin.js';
@@ -14,7 +15,7 @@ function find() {
 function Scheduler({ trouble }) {
   const here = useRoute();
   const { session, chosen, instead, switcher } = useTeam(here.path[0]);
-  return html`<${Frame} ...${here} session=${session} pages=${menu(jobPages, name => atMaster(session, [name]))} instead=${instead}
+  return html`<${Frame} ...${here} session=${session} pages=${menu({ ...jobPages, queue: { all: Queue } }, name => atMaster(session, [name]))} instead=${here.path[0] !== 'queue' && instead}
     name=${chosen ? `Team ${chosen.name}` : 'Jobs'} live=${session.teams && !trouble} find=${find} signedOut=${refresh} lost=${outOfDate(trouble)}>
     ${switcher}
   <//>`;

@@ -1,4 +1,4 @@
-// Command mezzo-jobs is the job scheduler and its command line. `mezzo job` and `mezzo install` run it.
+// Command mezzo-jobs is the job scheduler and its command line. `mezzo job`, `mezzo install` and `mezzo queue` run it.
 package main
 
 import (
@@ -77,7 +77,7 @@ func (a *app) newRoot() *cobra.Command {
 	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(), a.newStatus(), a.newHistory(), a.newRollback(),
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newSecret(), a.newProxy(), a.newScheduler(), a.newTasks())
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
-	root.AddCommand(jobs, a.newInstall())
+	root.AddCommand(jobs, a.newInstall(), a.newQueue())
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))
 	return root
 }

@@ -13,6 +13,7 @@ import { Framework, Frameworks, Offers } from './pages/frameworks.js';
 import { Machine, Machines } from './pages/maintenance.js';
 import { Overview } from './pages/overview.js';
 import { Plugins } from './pages/plugins.js';
+import { Queue } from './pages/queue.js';
 import { Roles } from './pages/roles.js';
 import { Task, Tasks } from './pages/tasks.js';
 import { Topology } from './pages/topology.js';
@@ -23,6 +24,7 @@ import { SignIn } from './signin.js';
 
 const clusterPages = {
   overview: { all: Overview },
+  queue: { all: Queue },
   topology: { all: Topology },
   tasks: { all: Tasks, one: Task, ids: 2 },
   frameworks: { all: Frameworks, one: Framework, ids: 1 },

@@ -1,11 +1,11 @@
 // Lists of jobs.
 import { count, number } from '../format.js';
 import { html, useEffect } from '../html.js';
-import { Ago, Card, Choice, Head, Notice, Search, State, Waiting, chips } from '../parts.js';
+import { Ago, Card, Choice, Head, Notice, Search, State, Waiting } from '../parts.js';
 import { link, route } from '../route.js';
 import { Pager, Table, pageSize } from '../table.js';
 import { useData } from './data.js';
-import { Meter, brief, groupOf, isDeploying, jobLink, noteOf, progressOf, resourcesOf, stateOf } from './status.js';
+import { Meter, brief, groupOf, isDeploying, jobLink, noteOf, progressOf, stateOf } from './status.js';
 
 // Paged is a table that shows one page of its rows. arrange can add headings to those.
 export function Paged({ noun, rows, arrange = shown => shown, ...table }) {
@@ -81,12 +81,3 @@ export const Deployments = () => html`<${Head} title="Deployments" about="New ve
   ]} />`;
 
 export const traitsOf = ({ gang, preemptible }) => [gang && 'gang', preemptible && 'preemptible'].filter(Boolean);
-
-export const Queue = () => html`<${Head} title="Queue" about="Jobs that wait for room, in order." />
-  <${List} select=${all => all.filter(j => j.position).sort((a, b) => a.position - b.position)} empty="No job waits for room." columns=${[
-    { title: 'Job', cell: j => html`<small class="position">${j.position}</small> ${jobLink(j)}` },
-    { title: 'Priority', kind: 'number', from: 'medium', cell: j => j.demand.priority ?? 0 },
-    { title: 'Needs', from: 'medium', cell: j => html`${number(j.wanted)} × ${resourcesOf(j.demand)} ${chips(traitsOf(j.demand))}` },
-    { title: 'Since', from: 'wide', cell: j => html`<${Ago} at=${j.demand.since} />` },
-    { title: 'Waits for', kind: 'prose', cell: j => note(j.waiting) },
-  ]} />`;

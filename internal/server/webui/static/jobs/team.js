@@ -5,9 +5,9 @@ import { query } from '../route.js';
 import { Table } from '../table.js';
 import { team, useData } from './data.js';
 import { Job } from './job.js';
-import { Deployments, Jobs, Queue } from './jobs.js';
+import { Deployments, Jobs } from './jobs.js';
 
-export const jobPages = { jobs: { all: Jobs, one: Job, ids: 1 }, deployments: { all: Deployments }, queue: { all: Queue } };
+export const jobPages = { jobs: { all: Jobs, one: Job, ids: 1 }, deployments: { all: Deployments } };
 
 export const atTeam = (name, hash) => `/${query({ team: name })}${hash}`;
 

@@ -1,0 +1,52 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+)
+
+// forecastTime is how long a list of waiting jobs waits for one team's estimates.
+const forecastTime = time.Second
+
+// WaitingJob is a job that lacks instances.
+type WaitingJob struct {
+	*job.Job
+
+	Instances []*job.Instance
+	// Position is 0 if the job isn't in the queue, and Start is zero if there is no estimate.
+	Position int
+	Start    time.Time
+}
+
+// WaitingJobs returns the waiting jobs that the caller may view, those in the queue first. An outsider gets none instead of a refusal.
+func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
+	if t.team.CheckOwner() != nil || !slices.ContainsFunc(t.state().Jobs(), waits) {
+		return nil, nil //nolint:nilerr // the stored jobs aren't this team's
+	}
+	view, err := t.View(ctx)
+	if err != nil {
+		return nil, err
+	}
+	jobs := slices.DeleteFunc(view.Visible.Jobs(), func(j *job.Job) bool { return !waits(j) })
+	var starts map[string]time.Time
+	if slices.ContainsFunc(jobs, func(j *job.Job) bool { return j.Queued }) {
+		ctx, cancel := context.WithTimeout(ctx, forecastTime)
+		defer cancel()
+		starts, _ = scheduler.Forecast(ctx, t.team) // the list is useful without estimates
+	}
+	positions := view.Whole.Positions()
+	all := make([]WaitingJob, len(jobs))
+	for n, j := range jobs {
+		all[n] = WaitingJob{j, view.Visible.Instances(j.Name), positions[j.Name], starts[j.Name]}
+	}
+	last := len(positions) + 1
+	slices.SortStableFunc(all, func(a, b WaitingJob) int { return cmp.Or(a.Position, last) - cmp.Or(b.Position, last) })
+	return all, nil
+}
+
+func waits(j *job.Job) bool { return !j.Stopped && (j.Queued || j.Waiting != "" && j.Wanted > 0) }

@@ -1,0 +1,61 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+)
+
+// QueuedJob is a job that waits for instances.
+type QueuedJob struct {
+	Team string `json:"team"`
+	Name string `json:"name"`
+	// Position is the job's place in its team's queue, from 1. It's 0 for a job outside the queue, such as a service without a priority.
+	Position int `json:"position,omitempty"`
+	// Missing is how many instances wait, and Demand is what each of them asks for.
+	Missing int    `json:"missing"`
+	Demand  Demand `json:"demand"`
+	// Waiting says why they wait.
+	Waiting string `json:"waiting,omitempty"`
+	// Start estimates by when the next instance will have room, from the timeouts of the team's jobs. It's left out if those don't tell.
+	Start time.Time `json:"estimated_start,omitzero"`
+}
+
+// listQueue lists the waiting jobs of all teams, as far as the caller may view them.
+func (s *Server) listQueue(w http.ResponseWriter, r *http.Request) error {
+	who, err := s.authenticate(r)
+	if err != nil {
+		return err
+	}
+	if s.lacksTeams() {
+		return errNoTeams
+	}
+	return s.admitted(guest(who), s.onLeader(func(w http.ResponseWriter, r *http.Request) error {
+		all := []QueuedJob{}
+		for _, t := range s.guards(who, s.Roster()) {
+			jobs, err := t.WaitingJobs(r.Context())
+			if err != nil {
+				return err
+			}
+			for _, j := range jobs {
+				all = append(all, describeQueued(t, j))
+			}
+		}
+		slices.SortStableFunc(all, func(a, b QueuedJob) int { return cmp.Compare(a.Team, b.Team) })
+		return rest.Reply(w, rest.LongList{Length: len(all), Item: func(n int) any { return all[n] }}, nil)
+	}))(w, r)
+}
+
+func describeQueued(t *access.Team, j access.WaitingJob) QueuedJob {
+	revision := j.Current().Revision
+	present, _ := job.Split(j.Instances, func(i *job.Instance) bool { return job.Live(i) && i.Revision == revision })
+	return QueuedJob{
+		Team: t.Name(), Name: j.Name, Position: j.Position, Missing: max(0, j.Wanted-len(present)), Demand: *needsOf(j.Job),
+		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start,
+	}
+}

@@ -1,0 +1,132 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// forecastWork limits how many agents and instances one forecast looks at, because the team's launches wait for it.
+const forecastWork = 100_000
+
+// forecast plays the queue forward. Every instance runs until its timeout, the jobs start in order, and other frameworks keep what they use.
+type forecast struct {
+	*Queue
+
+	// at is how far the forecast has come.
+	at time.Time
+	// ending has the instances that are known to end, the soonest first, and staying has the others.
+	ending  []unit
+	staying []occupant
+	work    int
+}
+
+// Forecast estimates by when the next instance of each queued job will have room. It leaves out the jobs for which timeouts don't tell,
+// and those far back in a long queue. It changes nothing.
+func (q *Queue) Forecast() map[string]time.Time {
+	starts := map[string]time.Time{}
+	if !q.fleet.Listed {
+		return starts
+	}
+	defer func(budget int) { q.Budget = budget }(q.Budget)
+	f := &forecast{Queue: q, at: q.Now}
+	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
+		for _, o := range Occupants(e) {
+			f.add(o, endOf(o, q.Now))
+		}
+	}
+	for _, e := range q.waitingInOrder() {
+		if !e.Queued || !e.Spec().CanQueue() {
+			continue
+		}
+		start, complete := f.play(e)
+		if start.Equal(q.Now) { // something other than room holds it up, so there's no telling when the others get their turn
+			break
+		}
+		if !start.IsZero() {
+			starts[e.Name] = start
+		}
+		if f.work > forecastWork || !complete && q.keepsRoomFor(e) {
+			break
+		}
+	}
+	return starts
+}
+
+// keepsRoomFor reports whether a job would hold up those behind it for as long as it waits.
+func (q *Queue) keepsRoomFor(e *cache.Entry) bool { return q.ranked || e.Spec().Queues() }
+
+// endOf returns the latest time at which an instance's room is free, or zero if there is none. In an array, the next index takes the room.
+func endOf(o occupant, now time.Time) time.Time {
+	switch s := o.spec; {
+	case s.Type == job.Batch && s.AtOnce() < *s.Count:
+		return time.Time{}
+	case !job.Live(o.Instance):
+		return o.Since.Add(s.Task.KillTimeout.Value())
+	case s.Type != job.Batch || s.Restart.Timeout.Value() == 0:
+		return time.Time{}
+	default:
+		return latestEnd(s, cmp.Or(o.Started, now.Add(startTime)))
+	}
+}
+
+func (f *forecast) add(o occupant, ends time.Time) {
+	if ends.IsZero() {
+		f.staying = append(f.staying, o)
+		return
+	}
+	f.ending = append(f.ending, unit{occupants: []occupant{o}, ends: ends})
+}
+
+// play starts a job's missing instances as early as they fit. It returns when the first one starts, or zero, and whether all have started.
+func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
+	d := *e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
+	s := &d.Version.Spec
+	for len(d.Indexes) > 0 && f.work <= forecastWork {
+		fit, found := f.advance(&d)
+		if !found {
+			break
+		}
+		for agent, amounts := range fit.Taken() {
+			o := occupant{&job.Instance{Agent: agent, Phase: job.Starting}, s, &fleet.Need{Amounts: amounts, Ports: fleet.NeedOf(&s.Task).Ports}}
+			f.add(o, endOf(o, f.at))
+		}
+		first, d.Indexes = cmp.Or(first, f.at), fit.Missing
+	}
+	return first, len(d.Indexes) == 0
+}
+
+// advance goes to the first time at which a whole gang fits, or at least one instance of another job. If there is none, it stays.
+func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
+	slices.SortStableFunc(f.ending, func(a, b unit) int { return a.ends.Compare(b.ends) })
+	needed := d.Indexes
+	if !d.Version.Spec.Gang {
+		needed = needed[:1]
+	}
+	gone := sort.Search(len(f.ending)+1, func(n int) bool { return len(f.try(d, needed, n).Missing) == 0 })
+	if gone > len(f.ending) {
+		return placement.Fit{}, false
+	}
+	if gone > 0 && f.ending[gone-1].ends.After(f.at) {
+		f.at = f.ending[gone-1].ends
+	}
+	f.ending = slices.DeleteFunc(f.ending, func(u unit) bool { return !u.ends.After(f.at) })
+	return f.try(d, d.Indexes, 0), true
+}
+
+// try places some indexes as if the first of the ending instances were gone.
+func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.Fit {
+	left := slices.Clip(f.staying)
+	for _, u := range f.ending[gone:] {
+		left = append(left, u.occupants...)
+	}
+	sites, quota := f.project(left)
+	f.work += len(left) + len(sites) + len(indexes)
+	return f.placers.Try(d, indexes, sites, quota)
+}
