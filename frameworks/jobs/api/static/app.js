@@ -4,8 +4,12 @@ import { html } from './html.js';
 import { atMaster, refresh, useTrouble } from './jobs/data.js';
 import { Queue } from './jobs/queue.js';
 import { jobPages, outOfDate, useTeam } from './jobs/team.js';
+import { JobUsage } from './ledger.js';
 import { menu } from './menu.js';
 import { SignIn } from './signin.js';
+
+// These pages cover all teams, so the viewer needn't choose one.
+const acrossTeams = { queue: { all: Queue }, usage: { all: JobUsage } };
 
 function find() {
   location.hash = '#/jobs';
@@ -15,7 +19,8 @@ function find() {
 function Scheduler({ trouble }) {
   const here = useRoute();
   const { session, chosen, instead, switcher } = useTeam(here.path[0]);
-  return html`<${Frame} ...${here} session=${session} pages=${menu({ ...jobPages, queue: { all: Queue } }, name => atMaster(session, [name]))} instead=${here.path[0] !== 'queue' && instead}
+  return html`<${Frame} ...${here} session=${session} pages=${menu({ ...jobPages, ...acrossTeams }, name => atMaster(session, [name]))}
+    instead=${!Object.hasOwn(acrossTeams, here.path[0]) && instead}
     name=${chosen ? `Team ${chosen.name}` : 'Jobs'} live=${session.teams && !trouble} find=${find} signedOut=${refresh} lost=${outOfDate(trouble)}>
     ${switcher}
   <//>`;

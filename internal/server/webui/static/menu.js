@@ -3,7 +3,8 @@
 const entries = [
   ['overview', 'Overview', 'o'], ['jobs', 'Jobs', 'j'], ['deployments', 'Deployments', 'd'], ['queue', 'Queue', 'q'],
   ['topology', 'Topology', 'm'], ['tasks', 'Tasks', 't'], ['frameworks', 'Frameworks', 'f'], ['agents', 'Agents', 'a'],
-  ['maintenance', 'Maintenance', 'n'], ['roles', 'Roles', 'r'], ['offers', 'Offers', 'e'], ['why', 'Why?', 'w'], ['plugins', 'Plugins', 'p'],
+  ['maintenance', 'Maintenance', 'n'], ['roles', 'Roles', 'r'], ['usage', 'Usage', 'u'], ['offers', 'Offers', 'e'],
+  ['why', 'Why?', 'w'], ['plugins', 'Plugins', 'p'],
 ];
 
 // menu returns the pages for a Frame. own has, by name, those that this server shows. urlOf returns where another is, if that is known.

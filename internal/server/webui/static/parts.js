@@ -14,6 +14,7 @@ const icons = {
   agents: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01',
   maintenance: 'M4 6h16v14H4zM4 11h16M8 3v5M16 3v5',
   roles: 'M10 5a8 8 0 1 0 9 9h-9zM14 3v7h7a7 7 0 0 0-7-7',
+  usage: 'M4 20h16M7 16v-5M12 16V5M17 16V8',
   offers: 'M4 8h15M15 4l4 4l-4 4M20 16H5M9 12l-4 4l4 4',
   why: 'M12 3a9 9 0 1 0 .01 0M9.5 9.5a2.5 2.5 0 1 1 2.5 2.5v1.5M12 17h.01',
   plugins: 'M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4',

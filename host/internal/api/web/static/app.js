@@ -6,6 +6,7 @@ import { html, useEffect, useState } from './html.js';
 import { Jobs, atScheduler, enterFromScheduler, isJobPage } from './jobs.js';
 import { askThroughMaster, useTrouble } from './jobs/data.js';
 import { jobPages, outOfDate, useTeam } from './jobs/team.js';
+import { Usage, clusterGroups, jobGroups } from './ledger.js';
 import { findMaster, reconnect, useConnection, useLive } from './live.js';
 import { menu } from './menu.js';
 import { Agent, Agents } from './pages/agents.js';
@@ -31,6 +32,7 @@ const clusterPages = {
   agents: { all: Agents, one: Agent, ids: 1 },
   maintenance: { all: Machines, one: Machine, ids: 1 },
   roles: { all: Roles },
+  usage: { all: ({ params, session }) => html`<${Usage} params=${params} groups=${{ ...clusterGroups, ...session?.jobs && jobGroups }} />` },
   offers: { all: Offers },
   why: { all: Why },
   plugins: { all: Plugins },
