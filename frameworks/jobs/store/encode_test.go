@@ -6,8 +6,10 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	hours "github.com/mezzo-cluster/mezzo/internal/server/ledger"
 )
 
 func TestRecordsSurviveEncoding(t *testing.T) {
@@ -16,6 +18,7 @@ func TestRecordsSurviveEncoding(t *testing.T) {
 		Framework: new("f"), Secrets: map[string][]byte{"s": {1}}, Notes: map[string]string{"n": ""}, Kept: map[string][]int{"a": {1}},
 		Removed: []string{"c"}, Jobs: []*job.Job{{Name: "a"}, {Name: "b"}}, Instances: []*job.Instance{{ID: "1"}, {ID: "2"}},
 		History: map[string]job.History{"a": {Runs: job.Span{Skip: 1, Keep: 2}}},
+		Metered: time.Unix(9, 0), Ledger: []hours.Period[job.Consumer]{{Rows: []hours.Row[job.Consumer]{{Key: job.Consumer{Job: "a"}}}}, {}},
 	}
 	for _, r := range []record{{Format: format}, {format, 3, leader{"id", "api"}, map[string]job.Change{`"`: {}, "full": full}}} {
 		var data []byte
