@@ -16,6 +16,8 @@ type Allocator struct {
 	random   *rand.Rand
 
 	documents documents
+	terms     terms
+	lending   lendingState
 
 	names      *names
 	tree       *tree
@@ -87,7 +89,7 @@ func (a *Allocator) Reset() {
 	a.tree = newTree(excluded)
 	a.tree.random, a.tree.randomRoles, a.tree.randomFrameworks = a.random, a.config.RoleSorter == "random", a.config.FrameworkSorter == "random"
 	a.prompt, a.sweep, a.recovery = nil, sweep{}, recovery{}
-	a.quotas = &quotas{}
+	a.quotas, a.lending = &quotas{}, newLendingState()
 	a.frameworks = make(map[string]*framework)
 	a.agents = make(map[string]*agent)
 	a.constrained, a.efforts = make(map[*client]bool), make(map[string]*effort)
@@ -105,6 +107,7 @@ func (a *Allocator) Answer(r allocator.AnswerRequest) error {
 			continue
 		}
 		delete(a.proposed, answer.ID)
+		a.answerBorrowed(answer)
 		if p.uncounted {
 			if err := a.answerUncounted(p, answer); err != nil {
 				return err

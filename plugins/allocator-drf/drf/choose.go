@@ -22,13 +22,14 @@ type search struct {
 
 	reduced reduction
 
-	client *client
-	offer  resource.Resources
+	client   *client
+	offer    resource.Resources
+	borrowed bool
 }
 
 // choose returns the next client that can be offered something on the agent, and what. Those that have passed come
 // after all others. first is set unless this visit has already made an offer.
-func (a *Allocator) choose(now time.Time, ag *agent, first bool) (*client, resource.Resources) {
+func (a *Allocator) choose(now time.Time, ag *agent, first bool) (c *client, offer resource.Resources, borrowed bool) {
 	s, free := search{Allocator: a, now: now, agent: ag}, ag.available()
 	s.plain = !a.quotas.isEmpty() && ordinary(free) && free.Amount("cpus") > 0 && free.Amount("mem") > 0
 	switch s.runInOrder(); {
@@ -44,10 +45,10 @@ func (a *Allocator) choose(now time.Time, ag *agent, first bool) (*client, resou
 	if s.askedAll && first { // later in a visit, only leftovers were refused, which doesn't count
 		ag.forgive(now)
 	}
-	return s.client, s.offer
+	return s.client, s.offer, s.borrowed
 }
 
-// run asks the roles whose guarantee isn't met, and then all others.
+// run asks the roles whose guarantee isn't met, then all others, and then those that can borrow.
 func (s *search) run() {
 	if s.guarantees {
 		s.guarantees = false // unless it finds such a client
@@ -65,6 +66,9 @@ func (s *search) run() {
 		s.hold(s.agent)
 	default:
 		s.tree.walk(s.tree.root, s.hasRoom, s.ask)
+	}
+	if s.client == nil && s.quotas.lends {
+		s.runBorrowed()
 	}
 }
 

@@ -20,6 +20,7 @@ type agent struct {
 	expired uint64             // the last call of expire that removed its filters
 	refused *refusal           // of the latest filter
 	charges []*charge          // for refused, one for each principal
+	loans   []*loan            // the parts of the uses that are borrowed
 	spare   vector             // unreserved total minus use, if there are guarantees
 	// passed has the slots of the clients that have declined some of the resources since all others were asked.
 	passed   bits
@@ -158,6 +159,7 @@ type client struct {
 	slot         int    // in agent.passed, or 0
 	generation   uint64 // filters of earlier generations are no longer in effect
 	visit        uint64 // the last visit (see Allocator.visit) that considered the client
+	borrowVisit  uint64 // the last one that considered it for a borrowed offer
 }
 
 // wants reports whether the client takes offers at all.

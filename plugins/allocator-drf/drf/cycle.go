@@ -19,6 +19,7 @@ const checkEvery = 256
 
 // Allocate implements allocator.Allocator.
 func (a *Allocator) Allocate(ctx context.Context, r allocator.AllocateRequest) ([]allocator.Allocation, time.Time, error) {
+	a.readTerms(r.Now)
 	if a.paused(r.Now) {
 		return nil, a.recovery.until, nil
 	}
@@ -133,7 +134,7 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 		if len(out) >= most {
 			return out, false, nil
 		}
-		c, offer := a.choose(now, ag, first)
+		c, offer, borrowed := a.choose(now, ag, first)
 		if c == nil {
 			if len(a.waiting) > 0 { // they weren't asked
 				a.mark(ag)
@@ -149,8 +150,11 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 		a.lastID++
 		a.proposed[a.lastID] = proposal{agent: ag, client: c, resources: offer}
 		out = append(out, allocator.Allocation{
-			ID: a.lastID, Framework: c.framework.ID, Role: c.role, Agent: ag.ID, Resources: offer,
+			ID: a.lastID, Framework: c.framework.ID, Role: c.role, Agent: ag.ID, Resources: offer, Borrowed: borrowed,
 		})
+		if borrowed {
+			a.proposeBorrowed(ag, c, offer)
+		}
 		if ag.available().IsEmpty() || ag.onlySparePortsFree() { // hardly anybody wants those alone, and asking everybody takes long
 			return out, true, nil
 		}

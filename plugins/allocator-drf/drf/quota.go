@@ -16,8 +16,12 @@ import (
 // don't count. The guarantees of subroles are part of their parent's.
 type quotas struct {
 	roles    map[string]*quota // also has the ancestors of roles with a quota
-	required vector            // what has to stay free to meet all guarantees
+	required vector            // what has to stay free to meet all guarantees, unless it's lent
 	headroom vector            // what is free and unreserved on active agents
+
+	source map[string]allocator.Quota // what the host has sent
+	lends  bool                       // a role lends, or something has been borrowed; until then, all balances are zero
+	pool   balance                    // of the whole cluster
 }
 
 // quota is a role's quota. Nil stands for a role that no quota applies to.
@@ -28,6 +32,11 @@ type quota struct {
 	limits    []limit
 	consumed  vector
 	below     vector // what is missing for the guarantees of its descendants
+
+	lend   vector  // the most that it lends
+	needed vector  // how much less than that it lends for now, because it's waiting for resources itself
+	pool   balance // of its descendants, and of what its own frameworks have borrowed
+	passed balance // its part of the parent's pool
 }
 
 type limit struct {
@@ -37,7 +46,7 @@ type limit struct {
 
 // newQuotas converts the quotas. The caller has to count what roles consume.
 func newQuotas(n *names, in map[string]allocator.Quota) *quotas {
-	q := &quotas{roles: make(map[string]*quota)}
+	q := &quotas{roles: make(map[string]*quota), source: in}
 	for _, path := range slices.Sorted(maps.Keys(in)) {
 		one := q.add(path)
 		for text, amount := range in[path].Guarantees.All() {
@@ -99,10 +108,13 @@ func (q *quotas) passUp(one *quota, name int, before int64) {
 // consume adds an amount to what a role and its ancestors consume. If it's reserved, the owner of the reservation and
 // the owner's ancestors are left out, because they consume it all the time.
 func (q *quotas) consume(one *quota, owner string, name int, amount int64) {
-	for ; one != nil && len(one.path) > len(owner); one = one.parent {
-		before := one.missing(name)
-		one.consumed.add(name, amount)
-		q.passUp(one, name, before)
+	for at := one; at != nil && len(at.path) > len(owner); at = at.parent {
+		before := at.missing(name)
+		at.consumed.add(name, amount)
+		q.passUp(at, name, before)
+	}
+	if q.lends {
+		q.rebalance(one, name)
 	}
 }
 
@@ -145,6 +157,9 @@ func (q *quotas) countTotal(n *names, ag *agent, sign int64) {
 	for x := range ag.Converting.All() {
 		q.consume(q.of(ownerOf(&x)), "", n.of(x.Name), sign*int64(x.Scalar))
 	}
+	for _, l := range ag.loans {
+		q.countLoan(ag, l, sign)
+	}
 }
 
 // spare changes how much of a resource is free and unreserved on an agent.
@@ -185,12 +200,23 @@ func (q *quotas) surplus(name int) int64 {
 	if q.required.get(name) == 0 {
 		return math.MaxInt64 / 2
 	}
+	if q.lends {
+		return q.pool.surplus(name, q.headroom.get(name)-q.required.get(name))
+	}
 	return q.headroom.get(name) - q.required.get(name)
 }
 
 // room returns how much more of a resource a role can get, and what keeps it from getting more. Both the cluster and
 // each limit must have enough left for the guarantees of others.
 func (q *quotas) room(one *quota, owner string, name int) (int64, allocator.ReasonCode) {
+	return q.roomFor(one, owner, name, false)
+}
+
+// roomFor implements room. With borrow, it includes what others lend.
+func (q *quotas) roomFor(one *quota, owner string, name int, borrow bool) (int64, allocator.ReasonCode) {
+	if q.lends {
+		return q.roomWithLending(one, owner, name, borrow)
+	}
 	room, wanted := int64(math.MaxInt64), int64(0)
 	for ; one != nil && len(one.path) > len(owner); one = one.parent {
 		for _, l := range one.limits {
@@ -220,6 +246,11 @@ func (q *quota) exhausted() bool {
 // fit returns the part of the resources that a role can get. It reduces scalars to the room there is, and leaves out
 // indivisible resources that don't fit. The reason is that of the first resource that didn't fit, or "".
 func (q *quotas) fit(n *names, one *quota, r resource.Resources) (resource.Resources, allocator.ReasonCode, error) {
+	return q.reduce(n, one, r, false)
+}
+
+// reduce implements fit. With borrow, the role also gets what others lend.
+func (q *quotas) reduce(n *names, one *quota, r resource.Resources, borrow bool) (resource.Resources, allocator.ReasonCode, error) {
 	if q.isEmpty() {
 		return r, "", nil
 	}
@@ -233,7 +264,7 @@ func (q *quotas) fit(n *names, one *quota, r resource.Resources) (resource.Resou
 		if x.Name != last {
 			last, given = x.Name, 0
 		}
-		if room, why := q.room(one, ownerOf(&x), n.of(x.Name)); counted(&x) && room < math.MaxInt64 {
+		if room, why := q.roomFor(one, ownerOf(&x), n.of(x.Name), borrow); counted(&x) && room < math.MaxInt64 {
 			kept := x.Scalar
 			if room -= given; int64(kept) > room {
 				kept, reason = part(&x, room), cmp.Or(reason, why)

@@ -36,10 +36,16 @@ var _ allocator.Rescinder = (*Allocator)(nil)
 
 // Rescind implements allocator.Rescinder.
 func (a *Allocator) Rescind(_ context.Context, r allocator.RescindRequest) ([]allocator.Rescission, error) {
-	n := min(r.Max, len(a.sweep.rest))
-	out := a.sweep.rest[:n:n]
-	a.sweep.rest = a.sweep.rest[n:]
-	return out, nil
+	out := shift(&a.lending.rescissions, r.Max)
+	return append(out, shift(&a.sweep.rest, r.Max-len(out))...), nil
+}
+
+// shift removes up to n items from the front of a queue, and returns them.
+func shift[T any](queue *[]T, n int) []T {
+	n = min(n, len(*queue))
+	out := (*queue)[:n:n]
+	*queue = (*queue)[n:]
+	return out
 }
 
 // reclaim decides which offers to rescind, if it's time for another round.
@@ -51,7 +57,10 @@ func (a *Allocator) reclaim(now time.Time) {
 	s.next = now.Add(a.settings.interval)
 	lacking := make([]float64, len(a.quotas.required))
 	for name := range lacking {
-		lacking[name] = -float64(a.quotas.surplus(name)) * s.factor
+		beyond := a.quotas.headroom.get(name) - a.quotas.required.get(name)
+		if a.quotas.required[name] > 0 {
+			lacking[name] = -float64(a.quotas.pool.covered(name, beyond)) * s.factor
+		}
 	}
 	if s.active = slices.ContainsFunc(lacking, func(x float64) bool { return x > 0 }) || a.quotas.overLimit(); !s.active {
 		s.restart(time.Time{})
@@ -84,7 +93,10 @@ func (q *quotas) overLimit() bool {
 	return false
 }
 
-func (q *quota) exceeds(l limit) bool { return q.consumed.get(l.name)+q.below.get(l.name) > l.amount }
+func (q *quota) exceeds(l limit) bool {
+	left := l.amount - q.consumed.get(l.name)
+	return left < 0 || q.pool.covered(l.name, left-q.below.get(l.name)) < 0
+}
 
 // inTheWay reports whether a use has something that is over a limit or lacking, and that no guarantee entitles it
 // to. It subtracts that from what is lacking.

@@ -48,6 +48,8 @@ func (a *Allocator) apply(now time.Time, u allocator.Update) error {
 		a.setQuotas(now, u.Quotas)
 	case allocator.AgentsExpected:
 		a.recovery.expected = u.Count
+	case allocator.Borrowed, allocator.Returned, allocator.BorrowedOffer, allocator.OfferSettled, allocator.Noticed:
+		a.applyLending(u)
 	default:
 		// Requested doesn't matter here. Nor do kinds of updates that newer hosts send:
 		// an error would make the host send everything again, over and over.
@@ -68,6 +70,7 @@ func (a *Allocator) setWeights(weights map[string]float64) error {
 // setQuotas replaces all quotas and recounts what roles consume.
 func (a *Allocator) setQuotas(now time.Time, in map[string]allocator.Quota) {
 	a.quotas = newQuotas(a.names, in)
+	a.applyTerms()
 	for _, f := range a.frameworks {
 		for _, c := range f.clients {
 			c.findQuotas(a.quotas)
@@ -153,6 +156,7 @@ func (a *Allocator) removeAgent(id string) {
 	}
 	a.orphan(ag)
 	a.countTotal(ag, -1)
+	a.lending.forgetLoans(ag)
 	ag.gone, ag.filters = true, nil // expiries keep the agent in memory
 	delete(a.agents, id)
 	last := a.list[len(a.list)-1]
