@@ -8,8 +8,8 @@ import (
 )
 
 // Waiting says what a framework is waiting for. It comes from the framework's latest REQUEST call, and replaces the one before.
-// Without Requests, the framework waits for nothing. A snapshot has a Waiting for each framework that has sent a REQUEST
-// since it subscribed.
+// Without Requests, the framework waits for nothing. The host withdraws the requests when the framework's stream ends, and those in
+// roles that it gives up. A snapshot has a Waiting for each framework that has ever sent a REQUEST to this master.
 type Waiting struct {
 	Framework string
 	// Requests has at most one entry for each role.
@@ -27,7 +27,8 @@ type Request struct {
 // Piece is what one task needs on one agent. Several pieces may share an agent.
 type Piece struct {
 	// Agent is empty if any agent will do.
-	Agent   string
+	Agent string
+	// Amounts count ranges and sets, such as ports, by their members. The framework chooses the names, so no agent may have them.
 	Amounts resource.Quantities
 	// Count is how many such pieces the request has. It's at least 1.
 	Count int
@@ -35,14 +36,18 @@ type Piece struct {
 
 // InUse has all that a framework's tasks and executors occupy on an agent, without offers. It replaces the one before, and is empty when
 // the last of them has ended. It changes nothing about what is allocated: Answer, Allocated and Recovered still say that.
+//
+// It follows the AgentAdded, Allocated or Recovered that it belongs to, so it can exceed the framework's Use for a moment. A removed
+// framework is in use until its tasks have ended. A removed agent gets no InUse. If the resources take more than 16 KiB, the host sends
+// only the amounts of scalars, without reservations and volumes.
 type InUse struct {
 	Framework string
 	Agent     string
 	Resources resource.Resources // with the role they're allocated to
 }
 
-// Borrowed means that a task runs on borrowed resources, so a Notice may name it. For a task group, there is one update for the
-// whole group and its executor, with the ID of its first task.
+// Borrowed means that a task runs on borrowed resources, so a Notice may name it. An executor and all its tasks, such as a task
+// group, count as one task, whose name isn't a task ID. A Borrowed for a task that is already known replaces the earlier one.
 type Borrowed struct {
 	Framework string
 	Agent     string
@@ -53,7 +58,7 @@ type Borrowed struct {
 }
 
 // Returned means that a task that was Borrowed has ended. Recovered releases its resources, as for any other task. When an agent is
-// removed, its tasks get no Returned.
+// removed, its tasks get no Returned. Ignore a Returned for an unknown task.
 type Returned struct {
 	Framework string
 	Agent     string
@@ -69,7 +74,8 @@ type BorrowedOffer struct {
 }
 
 // OfferSettled means that a borrowed offer is no longer outstanding, for whatever reason. It has all of the offer's resources. Before
-// it come a Borrowed for each task that was launched on them, and a Recovered for the rest.
+// it come a Borrowed for each task that was launched on them, and a Recovered for the rest. One ACCEPT of several
+// borrowed offers has one OfferSettled for their sum.
 type OfferSettled struct {
 	Framework string
 	Agent     string

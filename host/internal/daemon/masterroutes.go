@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/signin"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
@@ -57,7 +58,7 @@ func (m *masterDaemon) routes() error {
 			Log: m.Log, LogFile: m.logs.File, Level: &m.logs.Level,
 			Extra: append(slices.Concat(plugins.Routes(), m.members.Routes(), machines.Routes(), shared.Routes(), m.joinRoutes(), m.issuer.Routes(), signIn.Routes()), endpoint.Route{
 				Path: "/explain", Exact: true, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, m.explain),
-			}, m.members.AuditRoute(), endpoint.Route{
+			}, m.reportRoute("/shares", masterapi.Shares), m.reportRoute("/usage", masterapi.Usage), m.members.AuditRoute(), endpoint.Route{
 				Path: transport.ListenerPath, Exact: true, Methods: []string{http.MethodGet}, Handler: endpoint.LeaderOnly(m, m.agentListener),
 			}),
 		},
@@ -88,6 +89,27 @@ func (m *masterDaemon) explain(w http.ResponseWriter, r *http.Request, who auth.
 		return masterapi.Explain(w, r, who, m.control, e.loop.State, nil)
 	}
 	return masterapi.Explain(w, r, who, m.control, e.loop.State, e.driver.Explain)
+}
+
+// reportRoute returns a route that answers from the current epoch's allocator.
+func (m *masterDaemon) reportRoute(path string, serve func(http.ResponseWriter, *http.Request, *view.Viewer, masterapi.Reporter) error) endpoint.Route {
+	handler := func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
+		e := m.epoch.Load()
+		switch {
+		case e == nil:
+			return members.ErrNotLeading
+		case e.driver == nil:
+			return endpoint.Errorf(http.StatusNotImplemented, "no allocator is configured")
+		}
+		v, err := view.New(r.Context(), m.control, who, e.loop.State())
+		if err != nil {
+			return endpoint.AccessError(err)
+		}
+		return serve(w, r, v, e.driver)
+	}
+	return endpoint.Route{
+		Path: path, Exact: true, Methods: []string{http.MethodGet}, Realm: masterapi.RealmRead, Apart: " (explain)", Handler: endpoint.LeaderOnly(m, handler),
+	}
 }
 
 func (m *masterDaemon) newUI() *web.UI {

@@ -40,7 +40,7 @@ func (m *Master) admit(id string, r *registration) {
 		a.joining = false
 		m.activate(a)
 		m.release(r.from)
-		m.updateAllocator(allocator.AgentAdded{Agent: a.forAllocator(m.region), Uses: a.usesForAllocator()})
+		m.agentAdded(a)
 		if expected {
 			m.expectOneLess()
 		}
@@ -251,6 +251,7 @@ func (m *Master) adoptUsed(a *Agent, framework string, r resource.Resources) res
 	r = a.adopt(framework, r)
 	if !a.joining && !r.IsEmpty() {
 		m.updateAllocator(allocator.Allocated{Framework: framework, Agent: a.ID, Resources: r})
+		m.usedChanged(framework, a.ID)
 	}
 	return r
 }

@@ -10,13 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
-	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
-	"google.golang.org/protobuf/proto"
 )
 
 // Call is any call of a subscribed scheduler except SUBSCRIBE. Its type must be set, and so must the field that
@@ -244,20 +241,4 @@ func (m *Master) message(f *Framework, call *scheduler.Call_Message) {
 	m.tell(a, &linkv1.ToAgent{Body: &linkv1.ToAgent_Message{Message: &linkv1.FrameworkMessage{
 		FrameworkId: f.ID, ExecutorId: call.GetExecutorId().GetValue(), Data: call.GetData(),
 	}}})
-}
-
-// request forwards a framework's resource requests to the allocator.
-func (m *Master) request(f *Framework, requests []*mesos.Request) {
-	m.count(countResourceRequest)
-	loop.Each(m.budget, requests, func(r *mesos.Request) {
-		parts := conversion.Parts(r.GetResources())
-		m.weighParts(parts)
-		if parts > conversion.MaxParts || proto.Size(r) > linkv1.MaxOrder { // it has to fit into a message to the allocator
-			m.count(countDroppedMessages)
-		} else if resources, err := wire.FromMesos(r.GetResources()); err == nil {
-			m.updateAllocator(allocator.Requested{
-				Framework: f.ID, Agent: r.GetAgentId().GetValue(), Resources: resources,
-			})
-		}
-	})
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"google.golang.org/protobuf/proto"
@@ -89,6 +90,9 @@ type Framework struct {
 	sent        *sentDescription // for Encoded
 	// strayUpdates counts the updates of unknown tasks that agents have sent, and that the framework hasn't acknowledged.
 	strayUpdates int
+	// requests are what the framework is waiting for, sorted by role. hasRequested reports whether it has ever sent REQUEST to this master.
+	requests     []allocator.Request
+	hasRequested bool
 }
 
 // Info decodes the FrameworkInfo.

@@ -236,7 +236,7 @@ func (r *rig) checkAccounts(s *State) {
 		if f.Recovered != (f.account.kind == aPeer) {
 			r.t.Fatalf("framework %s is paid for by %v", f.ID, f.account.holder)
 		}
-		add(f.account, sizeOf(f.Info(), f.Constraints), 0)
+		add(f.account, sizeOf(f.Info(), f.Constraints)+requestsSize(f.requests), 0)
 	}
 	for t := range s.Tasks("") {
 		addTask(t)
@@ -311,6 +311,7 @@ func mustAdd(t failer, a, b resource.Resources) resource.Resources {
 
 // mirror is what an allocator knows from a snapshot and the updates after it.
 type mirror struct {
+	demand     demandMirror
 	seq        uint64
 	expected   int           // agents
 	offered    time.Duration // of the latest Recovered
@@ -352,6 +353,7 @@ func (m *mirror) answer(t failer, e AllocatorAnswer) {
 }
 
 func (m *mirror) apply(t failer, u allocator.Update) {
+	m.demand.apply(t, m, u)
 	switch u := u.(type) {
 	case allocator.AgentAdded:
 		m.agents[u.Agent.ID] = u.Agent
@@ -422,6 +424,7 @@ func (m *mirror) check(t failer, s *State) {
 	if now.seq != m.seq {
 		t.Fatalf("the snapshot has sequence %d after update %d", now.seq, m.seq)
 	}
+	m.demand.check(t, &now.demand, s)
 	if now.expected != m.expected {
 		t.Fatalf("the updates expect %d agents, a snapshot %d", m.expected, now.expected)
 	}

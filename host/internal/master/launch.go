@@ -119,6 +119,7 @@ func (x *acceptance) use(r resource.Resources) {
 	x.share(r.Shared())
 	x.left = subtract(x.left, r)
 	x.agent.launch(x.f.ID, r)
+	x.m.usedChanged(x.f.ID, x.agent.ID)
 }
 
 // launchGroup is what is left to do about a LAUNCH_GROUP once it has begun. Either it's launched, or all its tasks fail for the

@@ -18,9 +18,10 @@ import (
 // Master is the state machine. Step feeds it events, and State returns snapshots of its state. It isn't safe
 // for concurrent use.
 type Master struct {
-	cfg Config
-	now loop.Time
-	out []Effect
+	cfg         Config
+	now         loop.Time
+	out         []Effect
+	changedUses []useRef // in the current step
 	// stopped is set once the epoch has ended. The master then ignores all events.
 	stopped bool
 	// fresh is set until the first step, which starts the timers.
@@ -163,6 +164,7 @@ func (m *Master) Step(t loop.Time, ev Event) []Effect {
 		m.begin()
 	}
 	m.dispatch(ev)
+	m.reportUses()
 	out := m.out
 	m.out = nil
 	return out

@@ -42,6 +42,7 @@ func (m *Master) disconnectFramework(f *Framework) {
 		m.emit(CloseStream{Stream: f.Stream})
 		m.cancelTimer(TimerHeartbeat, f.ID)
 		f.Connected, f.Active, f.Stream = false, false, ""
+		m.dropRequests(f)
 		f.UnregisteredTime = m.now.Wall
 		m.updateAllocator(allocator.FrameworkChanged{Framework: f.forAllocator()})
 	}

@@ -44,8 +44,8 @@ func TestReportedRolesAreValid(t *testing.T) {
 		r.say(r.connect("i"), registering(agentInfo("S1", "h1"), tasks, good, bad))
 		r.settle()
 		got := r.m.State().AllocatorSnapshot().Updates
-		a, _ := got[len(got)-1].(allocator.AgentAdded)
-		if len(got) != 2 || len(a.Uses) != 2 || a.Uses[0].Resources.String() != "cpus(allocated: *):1" || !a.Uses[1].Resources.Equal(a.Uses[0].Resources) {
+		a, _ := got[1].(allocator.AgentAdded) // between the framework and two InUse
+		if len(got) != 4 || len(a.Uses) != 2 || a.Uses[0].Resources.String() != "cpus(allocated: *):1" || !a.Uses[1].Resources.Equal(a.Uses[0].Resources) {
 			t.Errorf("role %q: the allocator gets %+v", role, got)
 		}
 	}

@@ -23,10 +23,14 @@ func (s *State) AllocatorSnapshot() allocator.Snapshot {
 	}
 	for f := range s.Frameworks() {
 		updates = append(updates, allocator.FrameworkAdded{Framework: f.forAllocator()})
+		if f.hasRequested {
+			updates = append(updates, allocator.Waiting{Framework: f.ID, Requests: f.requests})
+		}
 	}
 	for a := range s.Agents() {
 		if !a.joining {
 			updates = append(updates, allocator.AgentAdded{Agent: a.forAllocator(s.region), Uses: a.usesForAllocator()})
+			updates = a.appendInUse(updates)
 		}
 	}
 	return allocator.Snapshot{Sequence: s.sequence, Updates: updates}

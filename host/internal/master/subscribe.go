@@ -59,6 +59,7 @@ func (m *Master) join(s subscription) {
 		m.info("framework failed over", slog.String("framework", f.ID))
 		m.send(f, errorEvent("Framework failed over"))
 		m.emit(CloseStream{Stream: f.Stream})
+		m.dropRequests(f)
 		f.ReregisteredTime = m.now.Wall
 	default:
 		m.info("framework resubscribed", slog.String("framework", f.ID))
@@ -251,6 +252,7 @@ func (ev StreamClosed) handle(m *Master) {
 	}
 	m.info("framework disconnected", slog.String("framework", f.ID))
 	f.Connected, f.Active, f.Stream = false, false, ""
+	m.dropRequests(f)
 	f.UnregisteredTime = m.now.Wall
 	m.cancelTimer(TimerHeartbeat, f.ID)
 	m.updateAllocator(allocator.FrameworkChanged{Framework: f.forAllocator()})
@@ -296,6 +298,7 @@ func (m *Master) updateFramework(f *Framework, call *scheduler.Call_UpdateFramew
 		changed.FailoverTimeout = f.FailoverTimeout
 		m.recordOwner(f.ID, changed, nil)
 	}
+	m.dropRequestsOfOldRoles(f)
 	m.updateAllocator(allocator.FrameworkChanged{Framework: f.forAllocator()})
 	m.rescindOldRoles(f)
 	m.tellAgents(f, false)

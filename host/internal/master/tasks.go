@@ -84,6 +84,7 @@ func (m *Master) freeUsed(framework, agent string, r resource.Resources) {
 	a.free(framework, r)
 	if !r.IsEmpty() && !a.joining {
 		m.updateAllocator(allocator.Recovered{Framework: framework, Agent: agent, Resources: r})
+		m.usedChanged(framework, agent)
 	}
 }
 

@@ -43,7 +43,7 @@ const maxRequests = 1000
 
 func checkRequests(call *scheduler.Call) error {
 	if n := len(call.GetRequest().GetRequests()); n > maxRequests {
-		return endpoint.Invalid(call, "request has %d requests; the limit is %d, so use several calls", n, maxRequests)
+		return endpoint.Invalid(call, "request has %d requests; the limit is %d", n, maxRequests)
 	}
 	return nil
 }

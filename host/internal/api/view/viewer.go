@@ -88,6 +88,12 @@ func (v *Viewer) Frameworks(ctx context.Context, all iter.Seq[*master.Framework]
 	return auth.Select(ctx, v.frameworks, all, func(f *master.Framework) auth.Object { return FrameworkObject(f) })
 }
 
+// Framework reports whether a framework exists, and the caller may see it.
+func (v *Viewer) Framework(ctx context.Context, id string) bool {
+	f := v.State.Framework(id)
+	return f != nil && v.frameworks.Allows(ctx, FrameworkObject(f))
+}
+
 // TaskList returns a framework's tasks, or those of all frameworks if the ID is empty.
 type TaskList func(framework string) iter.Seq[*master.Task]
 

@@ -47,7 +47,7 @@ type Driver struct {
 	queue   *queue
 	filters filters
 	conn    *plugin.Conn
-	explain allocatorv1.AllocatorServiceClient
+	client  allocatorv1.AllocatorServiceClient
 
 	mu         sync.Mutex
 	generation uint64 // the current one; 0 while the plugin isn't connected
@@ -90,12 +90,12 @@ type Stats struct {
 // New returns a driver for a plugin of kind allocator. Call Run to connect it.
 func New(p *plugin.Plugin, m Master, logger *slog.Logger) *Driver {
 	return &Driver{
-		plugin:  p,
-		master:  m,
-		logger:  logger.With("kind", "allocator", "plugin", p.Spec().Name),
-		queue:   newQueue(maxQueued),
-		conn:    p.WaitingConn(),
-		explain: allocatorv1.NewAllocatorServiceClient(p.Conn()),
+		plugin: p,
+		master: m,
+		logger: logger.With("kind", "allocator", "plugin", p.Spec().Name),
+		queue:  newQueue(maxQueued),
+		conn:   p.WaitingConn(),
+		client: allocatorv1.NewAllocatorServiceClient(p.Conn()),
 
 		progress: make(chan struct{}),
 
@@ -186,7 +186,7 @@ const (
 
 // Explain asks the plugin why a framework isn't offered more. Texts that are too long are cut off.
 func (d *Driver) Explain(ctx context.Context, framework string) (contract.Explanation, error) {
-	response, err := d.explain.Explain(ctx, &allocatorv1.ExplainRequest{FrameworkId: framework})
+	response, err := d.client.Explain(ctx, &allocatorv1.ExplainRequest{FrameworkId: framework})
 	if err != nil {
 		return contract.Explanation{}, d.plugin.Wrap(err)
 	}
@@ -198,6 +198,21 @@ func (d *Driver) Explain(ctx context.Context, framework string) (contract.Explan
 	}
 	return allocatorconv.ExplanationFromProto(framework, response), nil
 }
+
+// Shares asks the plugin who waits, lends and borrows. If the plugin can't tell, the error's code is sdk.Unimplemented.
+func (d *Driver) Shares(ctx context.Context) ([]contract.Share, error) {
+	response, err := d.client.Shares(ctx, &allocatorv1.SharesRequest{})
+	return allocatorconv.SharesFromProto(response), d.plugin.Wrap(err)
+}
+
+// Usage asks the plugin what frameworks have used. If the plugin doesn't record that, the error's code is sdk.Unimplemented.
+func (d *Driver) Usage(ctx context.Context, r contract.UsageRequest) (contract.Usage, error) {
+	response, err := d.client.Usage(ctx, allocatorconv.UsageRequestToProto(r))
+	return allocatorconv.UsageFromProto(response), d.plugin.Wrap(err)
+}
+
+// Name returns the plugin's name in the configuration, which owns its shared documents.
+func (d *Driver) Name() string { return d.plugin.Spec().Name }
 
 // Run keeps the plugin connected until ctx ends or the master fails. It returns the context's or the master's error.
 func (d *Driver) Run(ctx context.Context) error {

@@ -16,6 +16,12 @@ type entry struct {
 	answers []contract.Answer
 }
 
+// lane is the updates for one agent that may be merged with each other. InUse has its own, because it alternates with Recovered.
+type lane struct {
+	agent string
+	inUse bool
+}
+
 // queue holds what the plugin hasn't been sent yet. Consecutive updates for one agent are merged where the result means
 // the same. A queue that overflows is emptied, and the plugin needs a new snapshot.
 type queue struct {
@@ -28,9 +34,9 @@ type queue struct {
 	floor   uint64 // the snapshot includes updates up to this sequence
 	merging bool   // the floor is known, so updates below and above it can't be merged by mistake
 	entries []entry
-	oldest  time.Time      // when the first entry was added
-	latest  map[string]int // by agent, the index of its latest entry, if others may be merged into it
-	wake    chan struct{}  // has capacity 1
+	oldest  time.Time     // when the first entry was added
+	latest  map[lane]int  // the index of the latest entry, if others may be merged into it
+	wake    chan struct{} // has capacity 1
 }
 
 func newQueue(limit int) *queue {
@@ -42,7 +48,7 @@ func (q *queue) open() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.live, q.lost, q.floor, q.merging = true, false, 0, false
-	q.entries, q.latest = nil, map[string]int{}
+	q.entries, q.latest = nil, map[lane]int{}
 }
 
 // skipTo drops updates up to the sequence of a snapshot, including later arrivals: the master takes a snapshot of its
@@ -69,7 +75,8 @@ func (q *queue) update(seq uint64, u contract.Update) {
 		return
 	}
 	agent, mergeable := agentOf(u)
-	if at, ok := q.latest[agent]; ok && mergeable && q.merging {
+	_, inUse := u.(contract.InUse)
+	if at, ok := q.latest[lane{agent, inUse}]; ok && mergeable && q.merging {
 		if merged, ok := merge(q.entries[at].update, u); ok {
 			q.entries[at] = entry{seq: q.entries[at].seq, update: merged}
 			q.advance(seq)
@@ -79,7 +86,8 @@ func (q *queue) update(seq uint64, u contract.Update) {
 	}
 	q.push(entry{seq: seq, update: u})
 	if agent != "" && q.latest != nil {
-		q.latest[agent] = len(q.entries) - 1
+		delete(q.latest, lane{agent, true}) // a later InUse must not overtake this entry
+		q.latest[lane{agent, inUse}] = len(q.entries) - 1
 	}
 }
 
@@ -153,6 +161,8 @@ func agentOf(u contract.Update) (agent string, mergeable bool) {
 		return u.Agent, false
 	case contract.Recovered:
 		return u.Agent, true
+	case contract.InUse:
+		return u.Agent, true
 	case contract.Converted:
 		return u.Agent, false
 	case contract.Borrowed:
@@ -174,6 +184,9 @@ func merge(first, second contract.Update) (contract.Update, bool) {
 			b.ClearFilters = b.ClearFilters || a.ClearFilters
 			return b, true
 		}
+	case contract.InUse:
+		a, ok := first.(contract.InUse)
+		return b, ok && a.Framework == b.Framework
 	case contract.Recovered:
 		a, ok := first.(contract.Recovered)
 		if !ok || a.Framework != b.Framework || a.Filter != nil || b.Filter != nil || a.Offered != 0 || b.Offered != 0 {

@@ -1687,8 +1687,8 @@ func (x *Requested) GetResources() *v1.Resources {
 }
 
 // Waiting says what a framework is waiting for. It comes from the framework's latest REQUEST call, and replaces the one before.
-// Without requests, the framework waits for nothing. A snapshot has one for each framework that has sent a REQUEST since it
-// subscribed.
+// Without requests, the framework waits for nothing. The host withdraws the requests when the framework's stream ends, and those
+// in roles that it gives up. A snapshot has one for each framework that has ever sent a REQUEST to this master.
 type Waiting struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
@@ -1808,7 +1808,8 @@ func (x *Request) GetSince() *timestamppb.Timestamp {
 type Piece struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty if any agent will do.
-	AgentId string         `protobuf:"bytes,1,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	AgentId string `protobuf:"bytes,1,opt,name=agent_id,json=agentId,proto3" json:"agent_id,omitempty"`
+	// Ranges and sets, such as ports, count by their members. The framework chooses the names.
 	Amounts *v1.Quantities `protobuf:"bytes,2,opt,name=amounts,proto3" json:"amounts,omitempty"`
 	// How many such pieces the request has. At least 1.
 	Count         uint32 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
@@ -1869,6 +1870,10 @@ func (x *Piece) GetCount() uint32 {
 
 // InUse has all that a framework's tasks and executors occupy on an agent, without offers. It replaces the one before, and is
 // empty when the last of them has ended. It changes nothing about what is allocated.
+//
+// It follows the AgentAdded, Allocated or Recovered that it belongs to. A removed framework is in use until its tasks have ended.
+// A removed agent gets no InUse. If the resources take more than 16 KiB, the host sends only the amounts of scalars, without
+// reservations and volumes.
 type InUse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
@@ -1930,8 +1935,8 @@ func (x *InUse) GetResources() *v1.Resources {
 	return nil
 }
 
-// Borrowed means that a task runs on borrowed resources, so a Notice may name it. For a task group, there is one update for the
-// whole group and its executor, with the ID of its first task.
+// Borrowed means that a task runs on borrowed resources, so a Notice may name it. An executor and all its tasks, such as a task
+// group, count as one task, whose name isn't a task ID. A Borrowed for a task that is already known replaces the earlier one.
 type Borrowed struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
@@ -2011,7 +2016,7 @@ func (x *Borrowed) GetSince() *timestamppb.Timestamp {
 }
 
 // Returned means that a task that was Borrowed has ended. Recovered releases its resources. When an agent is removed, its tasks
-// get no Returned.
+// get no Returned. Ignore a Returned for an unknown task.
 type Returned struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId   string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
@@ -2135,7 +2140,8 @@ func (x *BorrowedOffer) GetResources() *v1.Resources {
 }
 
 // OfferSettled means that a borrowed offer is no longer outstanding, for whatever reason. Before it come a Borrowed for each task
-// that was launched on the offer, and a Recovered for the rest.
+// that was launched on the offer, and a Recovered for the rest. One ACCEPT of several borrowed offers has one OfferSettled for
+// their sum.
 type OfferSettled struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`

@@ -1,0 +1,77 @@
+package master
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// useRef names a framework's Use on an agent.
+type useRef struct{ framework, agent string }
+
+// usedChanged notes that a framework's tasks on an agent occupy more or less than before. The allocator is told at the end of the
+// step, so an ACCEPT with many tasks causes only one update.
+func (m *Master) usedChanged(framework, agent string) {
+	ref := useRef{framework, agent}
+	if n := len(m.changedUses); n == 0 || m.changedUses[n-1] != ref {
+		m.changedUses = append(m.changedUses, ref)
+	}
+}
+
+// agentAdded tells the allocator about a new agent, and what runs there.
+func (m *Master) agentAdded(a *Agent) {
+	m.updateAllocator(allocator.AgentAdded{Agent: a.forAllocator(m.region), Uses: a.usesForAllocator()})
+	for i := range a.Uses {
+		m.usedChanged(a.Uses[i].Framework, a.ID)
+	}
+}
+
+// reportUses tells the allocator about the uses that have changed in this step. It doesn't draw on the step's budget, which may be used
+// up: each of the changes has been counted already.
+func (m *Master) reportUses() {
+	for _, ref := range m.changedUses {
+		a := m.agents.tree.get(ref.agent)
+		if a == nil || a.joining {
+			continue
+		}
+		update := allocator.InUse{Framework: ref.framework, Agent: ref.agent}
+		if i, found := slices.BinarySearchFunc(a.Uses, ref.framework, compareUse); found {
+			update.Resources = shortened(a.Uses[i].Used)
+		}
+		m.changed()
+		m.sequence++
+		m.out = append(m.out, AllocatorUpdate{Seq: m.sequence, Update: update})
+	}
+	m.changedUses = m.changedUses[:0]
+}
+
+// appendInUse adds what runs on an agent to a snapshot.
+func (a *Agent) appendInUse(updates []allocator.Update) []allocator.Update {
+	for i := range a.Uses {
+		if u := &a.Uses[i]; !u.Used.IsEmpty() {
+			updates = append(updates, allocator.InUse{Framework: u.Framework, Agent: a.ID, Resources: shortened(u.Used)})
+		}
+	}
+	return updates
+}
+
+// shortened returns used resources as they are, or only their amounts by role if they're large. A tenant's volumes can take megabytes,
+// which would be sent again whenever one of its tasks starts or ends.
+func shortened(used resource.Resources) resource.Resources {
+	if used.Size() <= largeUse {
+		return used
+	}
+	var all []resource.Resource
+	add := func(role string, r resource.Resources, revocable bool) {
+		for name, amount := range r.Scalars().All() {
+			all = append(all, resource.Resource{Name: name, Kind: resource.KindScalar, Scalar: amount, Role: role, Revocable: revocable})
+		}
+	}
+	for role, r := range used.ByAllocationRole {
+		add(role, r.NonRevocable(), false)
+		add(role, r.Revocable(), true)
+	}
+	amounts, _ := resource.New(all...) // empty if an agent has reported amounts that no machine has
+	return amounts
+}
