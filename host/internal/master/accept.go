@@ -41,6 +41,8 @@ type acceptance struct {
 	agent *Agent
 	role  string
 	left  resource.Resources // allocated to role
+	// borrowed is the sum of the borrowed offers, and borrowedLeft is their part of left.
+	borrowed, borrowedLeft resource.Resources
 	// held is the id of the offer that holds what is left between steps.
 	held string
 	// offered is when the latest of the offers was made.
@@ -106,6 +108,8 @@ func (x *acceptance) takeOffers() {
 		x.offered, x.since = max(x.offered, o.Made), min(x.since, o.since)
 	}
 	x.left = resource.Sum(offers, func(o **Offer) resource.Resources { return (*o).Resources })
+	x.borrowed = resource.Sum(offers, func(o **Offer) resource.Resources { return (*o).borrowed })
+	x.borrowedLeft = x.borrowed
 }
 
 // checkOffers returns the offers in the list, or an error if the list is invalid.
@@ -188,6 +192,9 @@ func (x *acceptance) operate() (done bool) {
 			Offered: x.m.offeredFor(x.since),
 		})
 	}
+	if x.wrong == "" { // otherwise, the offers are settled when they're taken back
+		x.m.settleBorrowed(x.f.ID, x.agent.ID, x.borrowed)
+	}
 	return true
 }
 
@@ -200,7 +207,9 @@ func (x *acceptance) nextFits() bool {
 // pause turns what is left into an offer until the next step.
 func (x *acceptance) pause() {
 	if x.wrong == "" {
-		x.m.offers.put(&Offer{ID: x.held, Framework: x.f.ID, Agent: x.agent.ID, Role: x.role, Resources: x.left, since: x.since, accepted: true})
+		x.m.offers.put(&Offer{
+			ID: x.held, Framework: x.f.ID, Agent: x.agent.ID, Role: x.role, Resources: x.left, borrowed: x.borrowed, since: x.since, accepted: true,
+		})
 		x.left, x.agent = resource.Resources{}, nil
 	}
 }

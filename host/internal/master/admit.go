@@ -44,6 +44,7 @@ func (m *Master) admit(id string, r *registration) {
 		if expected {
 			m.expectOneLess()
 		}
+		m.loans.each(taskPrefix(id), func(l *loan) { m.storeLoan(*l) }) // tells the allocator
 		m.followSchedule(id)
 		m.sendReturned(back)
 	})
@@ -238,6 +239,7 @@ func (m *Master) adoptTask(a *Agent, f *Framework, rt *reportedTask) *Task {
 		t.Resources = m.adoptUsed(a, t.Framework, t.Resources)
 	}
 	m.takeStatuses(f, t, rt)
+	m.adoptBorrowingTask(t)
 	m.addTask(t)
 	return t
 }

@@ -85,6 +85,9 @@ func (x *acceptance) checkConversion(op *mesos.Offer_Operation) (c conversion.Co
 	if err != nil {
 		return c, err
 	}
+	if !x.fitsOrdinary(c.From) {
+		return c, mesosErrorf("Borrowed resources can only be used by tasks, not by a %s operation", op.GetType())
+	}
 	return c, x.agent.checkVolumes(c.Unallocate())
 }
 

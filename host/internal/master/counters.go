@@ -59,6 +59,7 @@ const (
 	countTasksGoneByOperator
 	countTasksKilled
 	countTasksLost
+	countTasksTakenBack
 	countValidExecutorMessages
 	countValidFrameworkMessages
 	countValidOperationAcks
@@ -116,6 +117,7 @@ var counterNames = [counters]string{
 	countTasksGoneByOperator:      "tasks_gone_by_operator",
 	countTasksKilled:              "tasks_killed",
 	countTasksLost:                "tasks_lost",
+	countTasksTakenBack:           "tasks_taken_back",
 	countValidExecutorMessages:    "valid_executor_to_framework_messages",
 	countValidFrameworkMessages:   "valid_framework_to_executor_messages",
 	countValidOperationAcks:       "valid_operation_status_update_acknowledgements",

@@ -113,5 +113,5 @@ func (m *Master) activate(a *Agent) {
 	if before.DrainInfo() != nil || a.Deactivation.DrainInfo() != nil {
 		m.tellDrain(a)
 	}
-	m.followDrainNotice(a, before)
+	m.followDrainNotice(a)
 }

@@ -3,11 +3,8 @@ package master
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/lending"
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // AnnounceDrain is an operator's request to deactivate an agent, and to ask frameworks to leave it before a drain. It replaces an earlier
@@ -54,31 +51,12 @@ func (d *Deactivation) NoticeDeadline() int64 {
 	return d.LeaveBy
 }
 
-// mustBeLeft reports whether frameworks are asked to leave the agent. a may be nil.
-func (a *Agent) mustBeLeft() bool {
-	return a != nil && (a.Maintenance != nil || a.Deactivation.NoticeDeadline() != 0)
-}
-
-// followDrainNotice starts, replaces or ends the inverse offers for an agent's notice. before is the agent's previous deactivation.
-func (m *Master) followDrainNotice(a *Agent, before *Deactivation) {
-	if a.Maintenance == nil && before.NoticeDeadline() != a.Deactivation.NoticeDeadline() {
-		m.inverseOffersOn.each(a.ID, m.dropInverseOffer)
-	}
-	if a.Deactivation.NoticeDeadline() != 0 {
-		m.watchScheduled(a.ID)
-	}
-}
-
-// describeLeave returns the URL and the time for an inverse offer of an agent that mustBeLeft. The maintenance schedule comes before a
-// drain's notice, because that is where a drain announces itself to frameworks that don't understand notices.
-func (m *Master) describeLeave(a *Agent) (*mesos.URL, *mesos.Unavailability) {
-	if a.Maintenance != nil {
-		return a.offerParts.GetUrl(), Unavailability(a.Maintenance)
-	}
-	url, deadline := proto.CloneOf(a.offerParts.GetUrl()), a.Deactivation.NoticeDeadline()
-	url.Query = append(url.Query, &mesos.Parameter{Key: new(lending.CauseParameter), Value: new(string(lending.Drain))})
-	return url, &mesos.Unavailability{
-		Start:    &mesos.TimeInfo{Nanoseconds: &deadline},
-		Duration: &mesos.DurationInfo{Nanoseconds: new(max(0, deadline-m.now.Wall.UnixNano()))},
+// followDrainNotice gives, replaces or withdraws an agent's notice to match its deactivation.
+func (m *Master) followDrainNotice(a *Agent) {
+	key, deadline := noticeKey(a.ID, lending.Drain, ""), a.Deactivation.NoticeDeadline()
+	if deadline == 0 {
+		m.withdrawNotice(key)
+	} else if old := m.notices.get(key); old == nil || old.deadline.UnixNano() != deadline {
+		m.giveNotice(&notice{cause: lending.Drain, agent: a.ID, deadline: time.Unix(0, deadline)})
 	}
 }

@@ -78,6 +78,8 @@ const (
 	TimerInverse
 	// TimerHistory forgets completed tasks for which a principal no longer has room. Key: the principal.
 	TimerHistory
+	// TimerTakeBack ends the borrowing tasks of a notice. Key: the notice's key.
+	TimerTakeBack
 )
 
 // timerKinds says what each kind of timer does.
@@ -99,6 +101,7 @@ var timerKinds = [...]struct {
 	TimerDrain:      {"drain", agentSubject, (*Master).drainTimer},
 	TimerInverse:    {"inverse_offers", noSubject, (*Master).inverseTimer},
 	TimerHistory:    {"history", noSubject, (*Master).historyTimer},
+	TimerTakeBack:   {"take_back", noSubject, (*Master).takeBackTimer},
 }
 
 // String returns the kind's name in metrics.

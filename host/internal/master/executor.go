@@ -28,6 +28,8 @@ type Executor struct {
 	// inheritedBy and proven are as in Task.
 	inheritedBy tenancy
 	proven      bool
+	// borrows is set if the executor has the mark of a borrower. Then so do all its tasks.
+	borrows bool
 }
 
 // reportedExecutor is an executor that an agent has.
@@ -118,6 +120,7 @@ func (m *Master) hasExecutor(agent, framework, id string) bool {
 // dropExecutor removes an executor and releases its resources.
 func (m *Master) dropExecutor(e *Executor) {
 	m.executors.remove(e.key())
+	m.repayExecutor(e)
 	m.freeUsed(e.Framework, e.Agent, e.Resources)
 }
 
@@ -125,6 +128,7 @@ func (m *Master) dropExecutor(e *Executor) {
 func (m *Master) orphanExecutors(framework string) {
 	m.executorsOf.each(framework, func(e *Executor) {
 		m.executors.remove(e.key())
+		m.repayExecutor(e)
 		m.leaveOrphan(executorRef(framework, e.ID), e.Agent, orphan{ending: e.Resources, foreign: true, executor: e})
 	})
 }
@@ -201,6 +205,7 @@ func (m *Master) reconcileExecutors(agent string, r *registration) {
 			a := m.editAgent(agent)
 			e.account, e.Resources = m.agentAccount(a), m.adoptUsed(a, e.Framework, e.Resources)
 			e.inheritedBy, e.proven = inheritedBy(f, a), re.proof != nil && hmac.Equal(re.proof, m.executorProof(f.Principal, &e))
+			m.adoptBorrowingExecutor(&e)
 			if m.executors.put(&e); e.proven {
 				m.inheritFramework(f)
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -61,6 +62,8 @@ type Framework struct {
 	// FailoverTimeout is how long the framework may be disconnected before it is removed. It is never negative.
 	FailoverTimeout time.Duration
 	Checkpoint      bool
+	// Borrowing is what the framework says about borrowed offers.
+	Borrowing allocator.Borrowing
 
 	// Connected reports whether the framework has an open stream, whose id is Stream.
 	Connected bool
@@ -100,6 +103,11 @@ func (f *Framework) Info() *mesos.FrameworkInfo {
 	info := &mesos.FrameworkInfo{}
 	mustDecode(f.Encoded, info)
 	return info
+}
+
+// format returns the form of resources that the framework understands.
+func (f *Framework) format() wire.Format {
+	return wire.Format{RefinedReservations: f.Capabilities.RefinedReservations(), AllocationInfo: f.Capabilities.MultiRole()}
 }
 
 // HasRole reports whether the framework subscribes to a role.

@@ -319,6 +319,7 @@ type mirror struct {
 	frameworks map[string]allocator.Framework
 	uses       map[string]resource.Resources // by agent and framework
 	proposed   map[uint64]allocator.Allocation
+	lending    lendingMirror
 }
 
 func newMirror(s allocator.Snapshot) *mirror {
@@ -347,6 +348,7 @@ func (m *mirror) answer(t failer, e AllocatorAnswer) {
 		if p := m.proposed[a.ID]; a.Accepted() {
 			key := p.Agent + "/" + p.Framework
 			m.uses[key] = mustAdd(t, m.uses[key], p.Resources.Allocate(p.Role))
+			m.lending.accepted(p)
 		}
 		delete(m.proposed, a.ID)
 	}
@@ -354,6 +356,7 @@ func (m *mirror) answer(t failer, e AllocatorAnswer) {
 
 func (m *mirror) apply(t failer, u allocator.Update) {
 	m.demand.apply(t, m, u)
+	m.lending.apply(u)
 	switch u := u.(type) {
 	case allocator.AgentAdded:
 		m.agents[u.Agent.ID] = u.Agent
@@ -425,6 +428,7 @@ func (m *mirror) check(t failer, s *State) {
 		t.Fatalf("the snapshot has sequence %d after update %d", now.seq, m.seq)
 	}
 	m.demand.check(t, &now.demand, s)
+	m.lending.check(t, &now.lending)
 	if now.expected != m.expected {
 		t.Fatalf("the updates expect %d agents, a snapshot %d", m.expected, now.expected)
 	}

@@ -7,17 +7,21 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/internal/loop"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	allocatorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// InverseOffer asks a framework to leave an agent before planned maintenance or a drain. It never changes.
+// InverseOffer asks a framework to leave an agent before planned maintenance, or tells it of a notice. It never changes.
 type InverseOffer struct {
 	ID, Framework, Agent string
-	// Machine is nil in the notice of a drain.
+	// Machine is nil unless the cause is maintenance.
 	Machine *registry.Machine
 	// Outstanding is set until the framework has answered.
 	Outstanding bool
@@ -26,31 +30,55 @@ type InverseOffer struct {
 	Answer allocatorv1.InverseOfferStatus_Status
 	At     time.Time
 
+	notice *notice       // nil for maintenance
+	left   time.Duration // until the notice's deadline, when the inverse offer was sent
 	url    *mesos.URL
-	period *mesos.Unavailability
+	format wire.Format
 	stream StreamID
 	again  time.Duration // when to ask again, on the monotonic clock
 }
 
 // Message returns the inverse offer as it was sent.
 func (o *InverseOffer) Message() *mesos.InverseOffer {
-	return &mesos.InverseOffer{
+	msg := &mesos.InverseOffer{
 		Id: &mesos.OfferID{Value: &o.ID}, Url: o.url, FrameworkId: &mesos.FrameworkID{Value: &o.Framework},
-		AgentId: &mesos.AgentID{Value: &o.Agent}, Unavailability: o.period,
+		AgentId: &mesos.AgentID{Value: &o.Agent}, Unavailability: Unavailability(o.Machine),
 	}
+	if n := o.notice; n != nil {
+		msg.Unavailability = &mesos.Unavailability{
+			Start: &mesos.TimeInfo{Nanoseconds: new(n.deadline.UnixNano())}, Duration: &mesos.DurationInfo{Nanoseconds: new(int64(o.left))},
+		}
+		msg.Resources = wire.ToMesos(n.resources, o.format)
+		msg.Url = proto.CloneOf(o.url)
+		msg.Url.Query = []*mesos.Parameter{{Key: new(lending.CauseParameter), Value: new(string(n.cause))}}
+	}
+	return msg
 }
 
-// InverseOffers returns the latest inverse offer of a framework for each agent. An empty id means all frameworks.
+// Cause returns why the framework is asked.
+func (o *InverseOffer) Cause() lending.Cause {
+	if o.notice == nil {
+		return lending.Maintenance
+	}
+	return o.notice.cause
+}
+
+// InverseOffers returns the latest inverse offer of a framework for each agent and cause. An empty id means all frameworks.
 func (s *State) InverseOffers(framework string) iter.Seq[*InverseOffer] {
 	return s.inverseOffers.below(taskPrefix(framework))
 }
 
-func (o *InverseOffer) key() string { return taskKey(o.Framework, o.Agent) }
+func inverseOfferKey(framework, agent string, cause lending.Cause) string {
+	return taskPrefix(framework) + taskKey(agent, string(cause))
+}
+
+func (o *InverseOffer) key() string { return inverseOfferKey(o.Framework, o.Agent, o.Cause()) }
 
 func (t *tables) initMaintenance(m *Master) {
 	t.deactivations = newTable(m, func(d *Deactivation) string { return d.Agent })
 	t.machines = newTable(m, (*registry.Machine).Key)
 	t.scheduledAgents = newTable(m, func(id *string) string { return *id })
+	t.notices = newTable(m, (*notice).key)
 	t.inverseOffers = newTable(m, (*InverseOffer).key)
 	t.inverseOffersOn = newIndex(&t.inverseOffers, func(o *InverseOffer) place { return place{group: o.Agent} })
 	t.inverseOffersOf = newIndex(&t.inverseOffers, func(o *InverseOffer) place { return place{o.Framework, o.ID} })
@@ -64,20 +92,17 @@ func (m *Master) watchScheduled(agent string) {
 	}
 }
 
-// inverseTimer updates the inverse offers of all agents that frameworks must leave. This way, offers and launches don't have to care.
+// inverseTimer updates the inverse offers of all agents with planned maintenance or notices. This way, offers and launches don't have to care.
 // The more there are, the longer the pause until the next round.
 func (m *Master) inverseTimer(string) {
 	m.scheduledAgents.each("", func(id *string) {
-		if a := m.agents.get(*id); !a.mustBeLeft() {
+		if a := m.agents.get(*id); a != nil && a.Maintenance != nil {
+			loop.Each(m.budget, slices.Clone(a.Uses), func(u Use) { m.askToLeave(u.Framework, *id, nil) })
+		} else if m.notices.first(taskPrefix(*id)) == nil {
 			m.scheduledAgents.remove(*id)
-		} else {
-			loop.Each(m.budget, slices.Clone(a.Uses), func(u Use) { m.askToLeave(u.Framework, *id) })
 		}
-		m.inverseOffersOn.each(*id, func(o *InverseOffer) {
-			if m.isObsolete(o) {
-				m.dropInverseOffer(o)
-			}
-		})
+		m.notices.each(taskPrefix(*id), m.repeatNotice)
+		m.dropObsolete(*id)
 	})
 	m.budget.Then(func() {
 		if m.scheduledAgents.len() == 0 {
@@ -88,23 +113,27 @@ func (m *Master) inverseTimer(string) {
 	})
 }
 
-// askToLeave sends an inverse offer, unless the framework holds one or doesn't want another yet.
-func (m *Master) askToLeave(framework, agent string) {
+// askToLeave sends an inverse offer, unless the framework holds one or doesn't want another yet. n is nil for maintenance.
+func (m *Master) askToLeave(framework, agent string, n *notice) {
 	f, a := m.frameworks.get(framework), m.agents.get(agent)
-	if f == nil || !f.Connected || !a.mustBeLeft() {
+	if f == nil || !f.Connected || a == nil || !a.sends(n) {
 		return
 	}
 	o := InverseOffer{Framework: framework, Agent: agent, Machine: a.Maintenance, Answer: allocatorv1.InverseOfferStatus_UNKNOWN, At: m.now.Wall}
+	if n != nil {
+		o.Machine, o.notice, o.left, o.format = nil, n, max(n.due-m.now.Mono, 0), f.format()
+	}
 	if old := m.inverseOffers.get(o.key()); old != nil {
-		if old.stream == f.Stream && m.now.Mono < old.again {
-			return
+		if old.notice == n {
+			if old.stream == f.Stream && m.now.Mono < old.again {
+				return
+			}
+			o.Answer, o.At = old.Answer, old.At
 		}
-		o.Answer, o.At = old.Answer, old.At
 		m.dropInverseOffer(old)
 	}
 	o.ID, o.Outstanding = fmt.Sprintf("%s-O%d", m.cfg.ID, m.nextOffer), true
-	o.url, o.period = m.describeLeave(a)
-	o.stream, o.again = f.Stream, m.now.Mono+cmp.Or(m.cfg.OfferTimeout, maxRefusal)
+	o.url, o.stream, o.again = a.offerParts.GetUrl(), f.Stream, m.now.Mono+cmp.Or(m.cfg.OfferTimeout, maxRefusal)
 	m.nextOffer++
 	m.inverseOffers.put(&o)
 	m.send(f, &scheduler.Event{Type: scheduler.Event_INVERSE_OFFERS.Enum(), InverseOffers: &scheduler.Event_InverseOffers{
@@ -112,12 +141,35 @@ func (m *Master) askToLeave(framework, agent string) {
 	}})
 }
 
+// sends reports whether the agent's frameworks get inverse offers for a notice, or for maintenance if n is nil. The maintenance schedule
+// replaces a drain's notice, because that is where a drain announces itself to frameworks that don't understand notices.
+func (a *Agent) sends(n *notice) bool {
+	if n == nil {
+		return a.Maintenance != nil
+	}
+	return n.cause != lending.Drain || a.Maintenance == nil
+}
+
 // keptInverseOffers is how many inverse offers an agent can have before the master drops those of frameworks that have left it.
 const keptInverseOffers = 16
 
+// dropObsolete drops an agent's inverse offers that have lost their reason. It may continue in later steps.
+func (m *Master) dropObsolete(agent string) {
+	m.inverseOffersOn.each(agent, func(o *InverseOffer) {
+		if m.isObsolete(o) {
+			m.dropInverseOffer(o)
+		}
+	})
+}
+
 func (m *Master) isObsolete(o *InverseOffer) bool {
 	a := m.agents.get(o.Agent)
-	if !a.mustBeLeft() || a.Maintenance != o.Machine || m.frameworks.get(o.Framework) == nil {
+	switch {
+	case a == nil || !a.sends(o.notice) || m.frameworks.get(o.Framework) == nil:
+		return true
+	case o.notice == nil && a.Maintenance != o.Machine:
+		return true
+	case o.notice != nil && m.notices.get(o.notice.key()) != o.notice:
 		return true
 	}
 	_, uses := slices.BinarySearchFunc(a.Uses, o.Framework, compareUse)

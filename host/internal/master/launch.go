@@ -56,9 +56,10 @@ const launchCost = 16
 
 // launching is a valid task or task group that isn't in the books yet.
 type launching struct {
-	executor *Executor // nil unless it's new
-	tasks    []*Task
-	runs     []*linkv1.RunTask // for each task
+	executor  *Executor // nil unless it's new
+	tasks     []*Task
+	runs      []*linkv1.RunTask // for each task
+	borrowing borrowingState    // of all tasks
 }
 
 // stored is the format of resources in the descriptions of tasks and executors.
@@ -70,7 +71,7 @@ func (l *launching) add(x *acceptance, info *mesos.TaskInfo, need resource.Resou
 	secrets := taskinfo.TakeSecrets(info)
 	t := &Task{
 		Framework: x.f.ID, ID: info.GetTaskId().GetValue(), Agent: x.agent.ID, Encoded: encode(info), account: x.f.account,
-		Offered: x.offered, Launched: x.m.now.Wall.UnixMilli(), sent: x.f.sent,
+		Offered: x.offered, Launched: x.m.now.Wall.UnixMilli(), sent: x.f.sent, borrowing: l.borrowing,
 		extra:     int32(taskinfo.SecretsSize(secrets) + len(x.caller)), //nolint:gosec // a call's size is limited
 		Resources: x.m.intern(need), State: mesos.TaskState_TASK_STAGING, UpdateState: mesos.TaskState_TASK_STAGING,
 		acknowledged: true, // there's nothing to acknowledge yet, and an executor could choose the zero UUID
@@ -100,7 +101,11 @@ func (x *acceptance) launch(l *launching) error {
 	if err != nil {
 		return err
 	}
-	x.use(resource.Sum(parts, func(r *resource.Resources) resource.Resources { return *r })) // at once, because it copies all that is in use
+	total := resource.Sum(parts, func(r *resource.Resources) resource.Resources { return *r })
+	x.use(total) // at once, because it copies all that is in use
+	if l.borrowing != notBorrowing {
+		x.borrow(l, total)
+	}
 	if l.executor != nil {
 		x.m.executors.put(l.executor)
 		l.runs[0].ExecutorProof = x.m.executorProof(x.f.Principal, l.executor)

@@ -175,7 +175,7 @@ func (m *Master) followSchedule(id string) {
 	a.Maintenance = x
 	m.updateAllocator(allocator.AgentChanged{Agent: a.forAllocator(m.region), ClearFilters: true})
 	m.returnOffers(m.offersOn, id, true)
-	m.inverseOffersOn.each(id, m.dropInverseOffer)
+	m.dropObsolete(id)
 	switch {
 	case x == nil:
 	case x.Down:

@@ -55,7 +55,7 @@ type Master struct {
 	// inheritedAgents is how many agents the registry had at the start of the epoch.
 	inheritedAgents int
 
-	nextFramework, nextAgent, nextOffer, nextLaunch, nextOperation, nextCommit, nextPast uint64
+	nextFramework, nextAgent, nextOffer, nextLaunch, nextOperation, nextCommit, nextPast, nextLoan uint64
 
 	conns map[ConnID]*conn
 	// incoming has the size of the registrations that the master hasn't answered yet, by peer.
@@ -186,6 +186,7 @@ func (m *Master) State() *State {
 			frameworks: m.frameworks.tree.view(), completedFrameworks: m.completedFrameworks.tree.view(),
 			agents: m.agents.tree.view(), recoveredAgents: m.recoveredAgents.tree.view(),
 			deactivations: m.deactivations.tree.view(), machines: m.machines.tree.view(), inverseOffers: m.inverseOffers.tree.view(),
+			notices: m.notices.tree.view(), loans: m.loans.tree.view(),
 			unreachableAgents: m.unreachableAgents.tree.view(), goneAgents: m.goneAgents.tree.view(),
 			executors: m.executors.tree.view(), tasks: m.tasks.tree.view(), completedTasks: m.completedTasks.tree.view(),
 			unreachableTasks: m.unreachableTasks.tree.view(), offers: m.offers.tree.view(),

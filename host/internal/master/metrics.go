@@ -26,6 +26,7 @@ func (s *State) Metrics(now time.Time) map[string]float64 {
 	m["master/elected"] = 1
 	m["master/uptime_secs"] = now.Sub(s.leader.Started).Seconds()
 	m["master/outstanding_offers"] = float64(s.offers.len())
+	m["master/tasks_borrowing"] = float64(s.borrowingTasks())
 	s.operationMetrics(m)
 	s.frameworkMetrics(m)
 	s.agentMetrics(m)
@@ -38,7 +39,7 @@ func ZeroMetrics() map[string]float64 {
 	for _, name := range slices.Concat(externalMetrics, counterNames[:], []string{
 		"outstanding_offers", "frameworks_connected", "frameworks_disconnected", "frameworks_active", "frameworks_inactive",
 		"slaves_connected", "slaves_disconnected", "slaves_active", "slaves_inactive", "slaves_refusing", "slaves_unreachable",
-		"tasks_staging", "tasks_starting", "tasks_running", "tasks_killing", "tasks_unreachable",
+		"tasks_staging", "tasks_starting", "tasks_running", "tasks_killing", "tasks_unreachable", "tasks_borrowing",
 	}) {
 		m["master/"+name] = 0
 	}

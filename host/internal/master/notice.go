@@ -1,15 +1,79 @@
 package master
 
-import "github.com/mezzo-cluster/mezzo/sdk/allocator"
+import (
+	"slices"
+	"time"
 
-// Notices are the allocator's requests to take back borrowed resources. The master ignores tasks that don't borrow, and batches from
-// other generations than that of the latest AllocatorReady.
-type Notices struct {
-	Generation uint64
-	Batch      []allocator.Notice
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// notice is a reason for inverse offers that has a deadline, such as a drain. Only the leader knows it. It never changes.
+type notice struct {
+	cause lending.Cause
+	agent string
+	// framework is empty if the notice is for all frameworks that use the agent.
+	framework string
+	deadline  time.Time
+	// resources is what the framework should give back. It's empty if the framework should leave the agent.
+	resources resource.Resources
+
+	// loans are what the master takes back at the deadline: each loan's number, by its name. owner is the role that needs them.
+	loans map[string]uint64
+	owner string
+
+	due time.Duration // the deadline on the monotonic clock; giveNotice sets it
 }
 
-// subject keeps them in order with each other, so that a withdrawal never overtakes its notice.
-func (Notices) subject(*Master) subject { return subject{kind: subjectAllocator} }
+func noticeKey(agent string, cause lending.Cause, framework string) string {
+	return taskPrefix(agent) + taskKey(string(cause), framework)
+}
 
-func (ev Notices) handle(*Master) {}
+func (n *notice) key() string { return noticeKey(n.agent, n.cause, n.framework) }
+
+// giveNotice sends the inverse offers for a notice, and repeats them until it's withdrawn or its agent is removed. It replaces the notice
+// with the same key.
+func (m *Master) giveNotice(n *notice) {
+	n.due = m.now.Mono + min(max(n.deadline.Sub(m.now.Wall), 0), maxRefusal)
+	m.notices.put(n)
+	m.watchScheduled(n.agent)
+	m.announce(n)
+}
+
+// withdrawNotice forgets a notice, if there is one, and rescinds its inverse offers.
+func (m *Master) withdrawNotice(key string) {
+	n := m.notices.remove(key)
+	if n == nil {
+		return
+	}
+	m.cancelTimer(TimerTakeBack, key)
+	if n.framework == "" {
+		m.dropObsolete(n.agent)
+	} else if o := m.inverseOffers.get(inverseOfferKey(n.framework, n.agent, n.cause)); o != nil {
+		m.dropInverseOffer(o)
+	}
+}
+
+// announce sends a notice's inverse offers to the frameworks that lack them.
+func (m *Master) announce(n *notice) {
+	ask := func(framework string) {
+		if m.notices.get(n.key()) == n { // it may have been withdrawn between two steps
+			m.askToLeave(framework, n.agent, n)
+		}
+	}
+	if n.framework != "" {
+		ask(n.framework)
+	} else if a := m.agents.get(n.agent); a != nil {
+		loop.Each(m.budget, slices.Clone(a.Uses), func(u Use) { ask(u.Framework) })
+	}
+}
+
+// repeatNotice announces a notice again, or withdraws it if its agent or its loans are gone.
+func (m *Master) repeatNotice(n *notice) {
+	if m.agents.get(n.agent) == nil || n.cause == lending.TakeBack && !m.hasLoans(n) {
+		m.withdrawNotice(n.key())
+		return
+	}
+	m.announce(n)
+}

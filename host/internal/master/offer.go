@@ -17,6 +17,8 @@ type Offer struct {
 	// Made is when the offer was made, in Unix milliseconds.
 	Made int64
 
+	// borrowed equals Resources in a borrowed offer, and is empty in an ordinary one. If accepted is set, it's the sum of the borrowed offers.
+	borrowed resource.Resources
 	// since is the same on the monotonic clock.
 	since time.Duration
 	// accepted is set if the offer holds what is left between the steps of an ACCEPT.

@@ -81,6 +81,9 @@ func (m *Master) accept(p *allocator.Allocation) (o *Offer, refused string) {
 		ID: m.cfg.ID + "-O" + strconv.FormatUint(m.nextOffer, 10), Framework: f.ID, Agent: agent.ID, Role: p.Role,
 		Resources: free.Allocate(p.Role), Made: m.now.Wall.UnixMilli(), since: m.now.Mono, principal: f.Principal,
 	}
+	if p.Borrowed {
+		o.borrowed = o.Resources
+	}
 	m.nextOffer++
 	agent.offerAs(o.Framework, free, o.Resources)
 	agent.lastOffer = o.ID
@@ -117,6 +120,8 @@ func (m *Master) refusal(f *Framework, a *Agent, p *allocator.Allocation) string
 		return "The framework is not known"
 	case !f.HasRole(p.Role):
 		return "The framework is not subscribed to the role"
+	case p.Borrowed && f.Borrowing == allocator.BorrowingUnwanted:
+		return "The framework does not want borrowed offers"
 	case a == nil:
 		return "The agent is not registered"
 	case a.leaving:
@@ -154,15 +159,16 @@ func offerMessage(f *Framework, a *Agent, o *Offer, executors *rows[Executor]) *
 	parts.id.Value, parts.framework.Value, parts.allocation.Role = &o.ID, &o.Framework, &o.Role
 	msg := &parts.offer
 	msg.Id, msg.FrameworkId, msg.ExecutorIds = &parts.id, &parts.framework, executorIDs(executors, o)
-	msg.Resources = wire.ToMesos(o.Resources, wire.Format{
-		RefinedReservations: f.Capabilities.RefinedReservations(), AllocationInfo: f.Capabilities.MultiRole(),
-	})
+	msg.Resources = wire.ToMesos(o.Resources, f.format())
 	if f.Capabilities.MultiRole() {
 		msg.AllocationInfo = &parts.allocation
 	}
 	common := a.offerParts
 	msg.AgentId, msg.Hostname, msg.Url = common.GetAgentId(), common.Hostname, common.GetUrl()
 	msg.Attributes, msg.Domain = common.GetAttributes(), common.GetDomain()
+	if !o.borrowed.IsEmpty() {
+		msg.Attributes = withBorrowedAttribute(msg.GetAttributes())
+	}
 	msg.Unavailability = Unavailability(a.Maintenance)
 	return msg
 }
@@ -232,6 +238,7 @@ func (m *Master) takeBack(o *Offer, rescind bool, filter *allocator.Filter) {
 			Framework: o.Framework, Agent: o.Agent, Resources: o.Resources, Filter: filter, Offered: m.offeredFor(o.since),
 		})
 	}
+	m.settleBorrowed(o.Framework, o.Agent, o.borrowed)
 	if !rescind {
 		return
 	}

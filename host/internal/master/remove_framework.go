@@ -70,6 +70,7 @@ func (m *Master) killForRemoval(t *Task) {
 			"Framework "+t.Framework+" removed")
 		t.appendStatus(s)
 		m.countState(t, mesos.TaskState_TASK_KILLED, s)
+		m.repayTask(t)
 		t.freed = true // the orphan has them now
 	}
 	m.completeTask(t)

@@ -33,6 +33,7 @@ func (s *State) AllocatorSnapshot() allocator.Snapshot {
 			updates = a.appendInUse(updates)
 		}
 	}
+	updates = append(updates, s.lendingSnapshot()...)
 	return allocator.Snapshot{Sequence: s.sequence, Updates: updates}
 }
 
@@ -46,6 +47,7 @@ func (m *Master) expectOneLess() {
 func (f *Framework) forAllocator() allocator.Framework {
 	return allocator.Framework{
 		ID: f.ID, Name: f.Name, Roles: f.Roles, Suppressed: f.Suppressed, Active: f.Active, Principal: f.Principal,
+		Borrowing:      f.Borrowing,
 		MinAllocatable: f.constraints.least,
 		Constraints:    f.constraints.constraints,
 		Capabilities: allocator.Capabilities{

@@ -22,6 +22,8 @@ type State struct {
 	deactivations       *rows[Deactivation]
 	machines            *rows[registry.Machine]
 	inverseOffers       *rows[InverseOffer]
+	notices             *rows[notice]
+	loans               *rows[loan]
 	goneAgents          *rows[lostAgent]
 	tasks               *rows[Task]
 	completedTasks      *rows[Task]

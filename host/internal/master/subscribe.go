@@ -133,7 +133,7 @@ func (m *Master) describe(f *Framework, info *mesos.FrameworkInfo, suppressed []
 	f.Encoded = encode(info)
 	f.sent = &sentDescription{size: len(f.Encoded)}
 	f.Name, f.Principal = info.GetName(), info.GetPrincipal()
-	f.Capabilities = capabilitiesOf(info)
+	f.Capabilities, f.Borrowing = capabilitiesOf(info), borrowingOf(info)
 	f.Roles, f.Suppressed = rolesOf(info), sortedCopy(suppressed)
 	f.FailoverTimeout = failoverTimeout(info)
 	f.Constraints, f.constraints = constraints, parts

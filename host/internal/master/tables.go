@@ -31,6 +31,7 @@ type tables struct {
 	deactivations   table[Deactivation]
 	machines        table[registry.Machine] // the maintenance schedule
 	scheduledAgents table[string]           // the ids of the agents that may have or need inverse offers
+	notices         table[notice]           // by agent, cause and framework
 	inverseOffers   table[InverseOffer]
 	inverseOffersOn *index[InverseOffer] // by agent
 	inverseOffersOf *index[InverseOffer] // by framework and id
@@ -45,6 +46,8 @@ type tables struct {
 	unreachableTasks     table[Task]
 	unreachableTasksOn   *index[Task] // by agent
 	unreachableTasksOf   *index[Task] // by framework and age
+
+	loans table[loan] // by agent, framework and name
 
 	executors   table[Executor]
 	executorsOn *index[Executor] // by agent
@@ -81,6 +84,7 @@ func (t *tables) init(m *Master) {
 	t.initExecutors(m)
 	t.initOperations(m)
 	t.initOffers(m)
+	t.loans = newTable(m, (*loan).key)
 }
 
 func (t *tables) initFrameworks(m *Master) {

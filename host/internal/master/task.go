@@ -47,6 +47,8 @@ type Task struct {
 	statuses []byte
 	// freed is set once the task has ended and its resources have been released.
 	freed bool
+	// borrowing says whether the task has the mark of a borrower.
+	borrowing borrowingState
 	// acknowledged is set when the master forwards an acknowledgement, and cleared when the agent sends an update. Readers don't use it,
 	// so it's set without editTask, which would tell them that the task has changed.
 	acknowledged bool

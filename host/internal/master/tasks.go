@@ -29,7 +29,10 @@ func (m *Master) addTask(t *Task) {
 
 // dropTask removes a task from those that are neither completed nor unreachable. Its resources must already be
 // released.
-func (m *Master) dropTask(t *Task) { m.tasks.remove(taskKey(t.Framework, t.ID)) }
+func (m *Master) dropTask(t *Task) {
+	m.repayTask(t)
+	m.tasks.remove(taskKey(t.Framework, t.ID))
+}
 
 // setState changes a task's state because of a status. The caller must be allowed to modify the task. A task that
 // has ended keeps its state. When a task ends, its resources are released at once, whether or not the framework
@@ -70,6 +73,7 @@ func (m *Master) freeTask(t *Task) {
 	if t.freed {
 		return
 	}
+	m.repayTask(t)
 	t.freed = true
 	m.freeUsed(t.Framework, t.Agent, t.Resources)
 }

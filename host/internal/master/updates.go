@@ -50,6 +50,7 @@ func (m *Master) statusUpdate(a *Agent, u *linkv1.StatusUpdate, ev AgentMessage)
 		return
 	}
 	m.count(countValidUpdates)
+	explainTakeBack(t, status)
 	m.takeUpdate(f, t, status, stateOf(u.GetLatestState()))
 	if !m.mayBeElsewhere(t) {
 		m.sendStatus(f, status)

@@ -31,14 +31,15 @@ func (x *acceptance) checkExecutor(e *mesos.ExecutorInfo, need resource.Resource
 		return nil, need, err
 	}
 	e.FrameworkId, e.Resources = &mesos.FrameworkID{Value: proto.String(x.f.ID)}, wire.ToMesos(own, stored)
-	public := proto.CloneOf(e)
-	taskinfo.TakeSecrets(&mesos.TaskInfo{Executor: public})
-	next := &Executor{
-		Framework: x.f.ID, Agent: x.agent.ID, ID: e.GetExecutorId().GetValue(), Encoded: encode(public), Resources: own, account: x.f.account,
+	next := &Executor{Framework: x.f.ID, Agent: x.agent.ID, ID: e.GetExecutorId().GetValue(), Resources: own, account: x.f.account}
+	old := x.m.executors.get(next.key())
+	if old != nil && old.borrows {
+		e.Labels = withMark(e.GetLabels())
 	}
+	next.Encoded = encodeExecutor(e)
 	parts, _ := protofield.Check(next.Encoded, e.ProtoReflect().Descriptor()) // it has just been encoded
 	x.m.weighParts(parts)
-	switch old := x.m.executors.get(next.key()); {
+	switch {
 	case old != nil && bytes.Equal(old.Encoded, next.Encoded):
 		return nil, need, nil
 	case old != nil:
@@ -48,6 +49,13 @@ func (x *acceptance) checkExecutor(e *mesos.ExecutorInfo, need resource.Resource
 	}
 	total, err = together(need, own)
 	return next, total, err
+}
+
+// encodeExecutor encodes an executor without the values of its secrets.
+func encodeExecutor(e *mesos.ExecutorInfo) []byte {
+	public := proto.CloneOf(e)
+	taskinfo.TakeSecrets(&mesos.TaskInfo{Executor: public})
+	return encode(public)
 }
 
 // checkRevocable checks that a container doesn't get a resource both as a revocable and as a normal one.
@@ -204,6 +212,9 @@ func (x *acceptance) checkGroup(op *mesos.Offer_Operation) (*launching, error) {
 		return nil, mesosErrorf("Total resources %s required by task group and its executor are more than available %s", total, x.left)
 	}
 	l := &launching{executor: next}
+	if err := x.borrowIfNeeded(l, e, total, tasks...); err != nil {
+		return nil, err
+	}
 	for i, t := range tasks {
 		t.Executor = e
 		l.add(x, t, needs[i])

@@ -48,6 +48,9 @@ func (x *acceptance) checkTask(op *mesos.Offer_Operation, info *mesos.TaskInfo) 
 	if !x.left.Covers(all) {
 		return nil, mesosErrorf("Total resources %s required by task and its executor is more than available %s", all, x.left)
 	}
+	if err := x.borrowIfNeeded(l, info.GetExecutor(), all, info); err != nil {
+		return nil, err
+	}
 	l.add(x, info, need)
 	return l, nil
 }
@@ -66,7 +69,7 @@ func (x *acceptance) checkAnyTask(info *mesos.TaskInfo, grouped bool) error {
 	if agent := info.GetAgentId().GetValue(); agent != x.agent.ID {
 		return mesosErrorf("Task uses invalid agent %s while agent %s is expected", agent, x.agent.ID)
 	}
-	if err := cmp.Or(checkTaskParts(info), x.checkUser(info)); err != nil {
+	if err := cmp.Or(checkTaskParts(info), x.checkUser(info), checkUnmarked(info)); err != nil {
 		return err
 	}
 	return x.checkLimits(info, grouped)

@@ -86,7 +86,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 // counterName matches the names of the metrics that only grow. A test compares it with meanings.txt.
 var counterName = regexp.MustCompile(strings.Join([]string{
 	`/(messages|valid|invalid|slave|recovery_slave|task)_`,
-	`[/_](finished|succeeded|failed|error|errors|killed|lost|dropped|gone|gone_by_operator|cancelled|terminated|preempted)$`,
+	`[/_](finished|succeeded|failed|error|errors|killed|lost|dropped|gone|gone_by_operator|cancelled|terminated|preempted|taken_back)$`,
 	`/(dropped_messages|http_cache_hits|allocation_runs|writes)$`,
 	`^resource_provider_manager/events/`,
 }, "|"))

@@ -1,0 +1,179 @@
+package master
+
+import (
+	"log/slog"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/internal/loop"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/protofield"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Notices are the allocator's requests to take back borrowed resources. The master ignores tasks that don't borrow, and batches from
+// other generations than that of the latest AllocatorReady.
+type Notices struct {
+	Generation uint64
+	Batch      []allocator.Notice
+}
+
+// subject keeps them in order with each other, so that a withdrawal never overtakes its notice.
+func (Notices) subject(*Master) subject { return subject{kind: subjectAllocator} }
+
+func (ev Notices) handle(m *Master) {
+	loop.Each(m.budget, ev.Batch, func(from allocator.Notice) {
+		n := &notice{
+			cause: lending.TakeBack, agent: from.Agent, framework: from.Framework, deadline: from.Deadline, resources: from.Resources,
+			loans: map[string]uint64{}, owner: from.Owner,
+		}
+		loop.Each(m.budget, from.Tasks, func(name string) {
+			if l := m.loans.get(loanKey(n.agent, n.framework, name)); l != nil {
+				n.loans[name] = l.number
+			}
+		})
+		m.budget.Then(func() {
+			if m.allocator.Ready && ev.Generation == m.allocator.Generation {
+				m.askBack(n)
+			}
+		})
+	})
+}
+
+// askBack gives a notice and starts its timer. If the notice has no loans, it only withdraws the earlier one.
+func (m *Master) askBack(n *notice) {
+	if len(n.loans) == 0 {
+		m.withdrawNotice(n.key())
+		return
+	}
+	m.info("borrowed resources asked back", slog.String("framework", n.framework), slog.String("agent", n.agent), slog.String("owner", n.owner),
+		slog.Time("deadline", n.deadline))
+	m.budget.Weigh(n.resources.Size())
+	m.giveNotice(n)
+	m.setTimer(TimerTakeBack, n.key(), n.due-m.now.Mono)
+}
+
+// covers reports whether the notice is about a loan, rather than an earlier one with the same name. l may be nil.
+func (n *notice) covers(l *loan) bool { return l != nil && n.loans[l.name] == l.number }
+
+// hasLoans reports whether any of a notice's loans still exists.
+func (m *Master) hasLoans(n *notice) bool {
+	const perLoan = 256 // bytes that take as long to copy as a loan takes to find
+	m.budget.Weigh(perLoan * len(n.loans))
+	for name := range n.loans {
+		if n.covers(m.loans.tree.get(loanKey(n.agent, n.framework, name))) {
+			return true
+		}
+	}
+	return false
+}
+
+// overdueNotice returns the notice about a loan if its deadline has passed, and otherwise nil. l may be nil.
+func (m *Master) overdueNotice(l *loan) *notice {
+	if l == nil {
+		return nil
+	}
+	n := m.notices.get(noticeKey(l.agent, lending.TakeBack, l.framework))
+	if n == nil || !n.covers(l) || m.now.Mono < n.due {
+		return nil
+	}
+	return n
+}
+
+// takeBackInterval is how often the master repeats takeBackTimer while an overdue notice has loans.
+const takeBackInterval = time.Second
+
+// takeBackTimer kills the tasks of a notice's loans, and shuts down their executors once the tasks have ended. This may take several
+// steps, and the notice can change in between, so each kill checks it again.
+func (m *Master) takeBackTimer(key string) {
+	n := m.notices.get(key)
+	m.setTimer(TimerTakeBack, key, takeBackInterval)
+	var ending resource.Resources
+	m.eachBorrower(n, func(t *Task) {
+		if t.kill != nil {
+			ending = addOrKeep(ending, t.Resources)
+			m.budget.Weigh(ending.Size())
+		}
+	})
+	m.eachBorrower(n, func(t *Task) {
+		// A framework that is already killing enough other tasks mustn't lose the named ones as well, unless that takes too long.
+		spared := t.kill == nil && !n.resources.IsEmpty() && ending.Covers(n.resources) && m.now.Mono-n.due < m.cfg.DrainGrace
+		if !spared && t.kill.GetKilledBy() != lender {
+			m.killIfOverdue(t)
+		}
+	})
+	m.loans.each(loanKey(n.agent, n.framework, executorPrefix), func(l *loan) {
+		if l.tasks == 0 && m.overdueNotice(l) != nil {
+			m.shutDownBorrower(l)
+		}
+	})
+}
+
+// eachBorrower calls do for each borrowing task of a notice's framework and agent that hasn't ended. It may continue in later steps.
+func (m *Master) eachBorrower(n *notice, do func(*Task)) {
+	m.tasksOn.each(n.agent, func(t *Task) {
+		if t.Framework == n.framework && t.borrowing != notBorrowing && !t.freed {
+			do(t)
+		}
+	})
+}
+
+// lender is who kills the tasks that are taken back. Agents put it into a task's last status.
+const lender = "the master, to take back borrowed resources"
+
+// killIfOverdue kills a borrowing task if its deadline has passed. The task gets its grace period, but no more than in a drain.
+// Otherwise, a borrower could keep the owner waiting for as long as it likes.
+func (m *Master) killIfOverdue(t *Task) {
+	const killPolicyField = 12
+	m.budget.Weigh(len(t.Encoded))
+	n := m.overdueNotice(m.loans.get(loanKey(t.Agent, t.Framework, t.loanName())))
+	if n == nil {
+		return
+	}
+	var own mesos.KillPolicy
+	var limit *mesos.KillPolicy
+	if proto.Unmarshal(protofield.Find(t.Encoded, killPolicyField), &own) != nil || own.GetGracePeriod().GetNanoseconds() > int64(m.cfg.DrainGrace) {
+		limit = &mesos.KillPolicy{GracePeriod: &mesos.DurationInfo{Nanoseconds: new(int64(m.cfg.DrainGrace))}}
+	}
+	if t.borrowing != takenBack {
+		m.count(countTasksTakenBack)
+		m.info("taking back task", slog.String("framework", t.Framework), slog.String("task", t.ID), slog.String("owner", n.owner))
+		m.editTask(t.ref()).borrowing = takenBack
+	}
+	m.tellKill(t, limit, lender)
+}
+
+// shutDownBorrower shuts down the executor of a loan that has no more tasks.
+func (m *Master) shutDownBorrower(l *loan) {
+	id := strings.TrimPrefix(l.name, executorPrefix)
+	if t := m.tasks.get(taskKey(l.framework, id)); t != nil && t.Agent == l.agent && t.borrowing == notBorrowing && !t.freed {
+		return // on the agent, a command task is its own executor, so the order could hit that task instead
+	}
+	if a := m.agents.get(l.agent); a != nil && a.ready {
+		m.tell(a, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{
+			FrameworkId: l.framework, ExecutorId: id,
+		}}})
+	}
+}
+
+// explainTakeBack gives the last status of a task that was taken back its reason. If an earlier leader has killed the task, only the
+// agent's message tells.
+func explainTakeBack(t *Task, s *mesos.TaskStatus) {
+	const killed = "Killed by " + lender
+	if t.borrowing == notBorrowing || !Terminal(s.GetState()) || s.GetState() == mesos.TaskState_TASK_FINISHED {
+		return
+	}
+	switch {
+	case strings.HasPrefix(s.GetMessage(), killed):
+	case t.borrowing == takenBack:
+		s.Message = new(strings.TrimSuffix(killed+": "+s.GetMessage(), ": "))
+	default:
+		return
+	}
+	s.Reason = mesos.TaskStatus_REASON_CONTAINER_PREEMPTED.Enum()
+}
