@@ -31,6 +31,9 @@ type Output struct {
 	Answers []placement.Answer
 	// Wanting is set while offers are needed.
 	Wanting bool
+	// Request is what the team waits for, and Borrowing is set while it has a use for borrowed offers.
+	Request   []queue.Piece
+	Borrowing bool
 }
 
 // Core is the state machine. It's not safe for concurrent use.
@@ -92,9 +95,9 @@ func (c *Core) Step() Output {
 		c.review(c.cache.Next())
 	}
 	answers, done := c.Queue.Schedule()
-	wanting := c.volumes.WantsOffers() || c.Queue.Delivering()
+	request, wanting, borrowing := c.Queue.Pieces(), c.volumes.WantsOffers() || c.Queue.Delivering(), false
 	for _, e := range c.cache.Jobs {
-		wanting = wanting || e.Wanting()
+		wanting, borrowing = wanting || e.Wanting(), borrowing || mayBorrow(e)
 		c.WakeAt(e.Wake)
 	}
 	if c.cache.Backlog() > 0 || !done {
@@ -102,7 +105,7 @@ func (c *Core) Step() Output {
 	}
 	c.cache.Collect()
 	c.Out.Added += recordSize * (len(c.Out.Change.Jobs) + len(c.Out.Change.Instances))
-	out := Output{c.Out, answers, wanting}
+	out := Output{c.Out, answers, wanting, request, borrowing}
 	c.Out = step.Effects{}
 	return out
 }
@@ -122,11 +125,13 @@ func (c *Core) review(e *cache.Entry) {
 	c.Scalers.KeepCount(e)
 	c.Rollouts.ReviewReplacements(e)
 	c.Queue.ExplainPreemption(e)
+	c.Queue.ExplainRequest(e)
 	c.cache.WatchInstances(e)
 	c.Fleet.ChargeMatches()
 	c.Budget -= 1 + len(e.Instances)/step.LooksPerChange
 	c.Out.Revive = c.Out.Revive || e.Wanting() && !e.Revived
 	e.Revived = e.Wanting()
+	c.Queue.NoteReviewed(e)
 }
 
 func (c *Core) reviewStopped(e *cache.Entry) {

@@ -66,7 +66,7 @@ func (c *Core) plan(v *job.Version, sites []*placement.Site) job.Plan {
 		if batch.Resumes(e, v) {
 			plan.Notes = append(plan.Notes, fmt.Sprintf("the %d indexes that have succeeded don't run again", e.LastRun().Succeeded))
 		}
-		if s.Type == job.Batch && has(e, v) || batch.Resumes(e, v) && e.LastRun().Phase == job.Running {
+		if s.Type == job.Batch && has(e, v) || batch.Reprioritizes(e, v) || batch.Resumes(e, v) && e.LastRun().Phase == job.Running {
 			plan.Keep = len(alive)
 			return plan
 		}

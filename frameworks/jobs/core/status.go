@@ -17,6 +17,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	if reason := refusalIn(s); reason != "" {
 		c.Fleet.Refuse(s.GetAgentId().GetValue(), reason)
 	}
+	c.noteTakeBack(s)
 	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
 		c.updateContainer(pod, n, s)
 		return

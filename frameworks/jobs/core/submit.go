@@ -46,7 +46,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	for n, v := range versions {
 		e := cmp.Or(c.cache.Jobs[v.Spec.Name], &cache.Entry{Job: job.Job{Name: v.Spec.Name}})
 		if s.Restart || !has(e, v) {
-			resumes := !s.Restart && n < len(s.Jobs) && batch.Resumes(e, v)
+			resumes := !s.Restart && n < len(s.Jobs) && (batch.Resumes(e, v) || batch.Reprioritizes(e, v))
 			c.Rollouts.ScaleStable(e, v)
 			c.Rollouts.Deploy(e, v, r.Deployment)
 			// Those after s.Jobs are here for their secrets, which can wait for the next run.

@@ -239,6 +239,8 @@ type Instance struct {
 	Templated Templated `json:"templated,omitzero"`
 	// Unrouted is when the front doors had dropped a draining instance.
 	Unrouted time.Time `json:"unrouted,omitzero"`
+	// Borrowed is set if the instance runs on room that another role has lent, and can take back.
+	Borrowed bool `json:"borrowed,omitempty"`
 	// Dismissed means that the scheduler has ended the instance, or given up on it. Its end isn't a failure. It's never unset,
 	// and such an instance is never Starting or Running again.
 	Dismissed bool `json:"dismissed,omitempty"`

@@ -53,7 +53,7 @@ type Spec struct {
 	// Priority orders the team's queue, from -1000 to 1000. The highest comes first.
 	Priority int `json:"priority,omitempty" hcl:"priority,optional"`
 	// Preemptible lets jobs with a higher priority stop the instances of this batch job. They have `kill_timeout` to save their work, and
-	// return to the queue without using a retry.
+	// return to the queue without using a retry. The job may also borrow room that other teams lend, until they need it.
 	Preemptible bool `json:"preemptible,omitempty" hcl:"preemptible,optional"`
 	// Meta has your own notes. Changing it restarts nothing. The key "marathon" is reserved.
 	Meta map[string]string `json:"meta,omitempty" hcl:"meta,optional"`

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"regexp"
+	"strconv"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/internal/evacuate"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
@@ -14,10 +17,11 @@ import (
 // noReports is the JSON of no reports.
 const noReports = "{}"
 
-// drainLabel is the framework's label for drains.
-type drainLabel struct {
-	// sent is the value that the master has, or will have.
-	sent string
+// frameworkLabels has the framework's labels that change.
+type frameworkLabels struct {
+	// drains and borrowing are the values that the master has, or will have.
+	drains    string
+	borrowing bool
 	// user is the framework's first one, if the team has another now. The master refuses updates without it.
 	user string
 }
@@ -25,7 +29,12 @@ type drainLabel struct {
 // announce passes an inverse offer to the core.
 func (s *session) announce(o *mesos.InverseOffer) {
 	id, agent, u := o.GetId().GetValue(), o.GetAgentId().GetValue(), o.GetUnavailability()
-	if evacuate.IsWindow(u) {
+	cause := lending.CauseOf(o)
+	if cause == lending.TakeBack {
+		s.core.Queue.GiveBack(id, agent, fleet.NewRoom(usable(o.GetResources())).Amounts, lending.Deadline(o))
+		return
+	}
+	if cause == lending.Drain || evacuate.IsWindow(u) {
 		s.core.Rollouts.AnnounceDrain(id, agent, time.Unix(0, u.GetStart().GetNanoseconds()).UTC(), time.Duration(u.GetDuration().GetNanoseconds()))
 		return
 	}
@@ -33,42 +42,50 @@ func (s *session) announce(o *mesos.InverseOffer) {
 	s.core.Fleet.Announce(id, agent, start, end)
 }
 
-// reportDrains tells `mezzo agent drain` how far the team has come, if that has changed.
-func (s *session) reportDrains() {
+// sendLabels tells `mezzo agent drain` how far the team has come, and the master whether it wants borrowed offers, if either has changed.
+func (s *session) sendLabels(borrowing bool) {
 	reports := map[string]evacuate.Report{}
 	for agent, r := range s.core.Rollouts.DrainReports() {
 		reports[agent] = evacuate.Report(r)
 	}
 	text, _ := json.Marshal(reports) // its times fit into nanoseconds
-	if string(text) == cmp.Or(s.drains.sent, noReports) || s.backlog.full() {
+	if string(text) == cmp.Or(s.labels.drains, noReports) && borrowing == s.labels.borrowing || s.backlog.full() {
 		return
 	}
-	s.drains.sent = string(text)
+	begins := borrowing && !s.labels.borrowing
+	s.labels.drains, s.labels.borrowing = string(text), borrowing
 	info := s.team.frameworkInfo()
-	info.Roles, info.User = append(info.Roles, s.roles...), new(cmp.Or(s.drains.user, info.GetUser()))
-	info.Labels = labelsOf(map[string]string{evacuate.Label: s.drains.sent})
+	info.Roles, info.User = append(info.Roles, s.roles...), new(cmp.Or(s.labels.user, info.GetUser()))
+	info.Labels = s.labels.message()
 	update := &calls.Call_UpdateFramework{FrameworkInfo: info}
 	if s.suppressed {
 		update.SuppressedRoles = info.Roles
 	}
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})
+	if begins && !s.suppressed {
+		s.framework.Revive() // a borrowed offer may be of no use without the ordinary one that was declined
+	}
+}
+
+func (l frameworkLabels) message() *mesos.Labels {
+	return labelsOf(map[string]string{evacuate.Label: l.drains, evacuate.NoticeLabel: "true", lending.FrameworkLabel: strconv.FormatBool(l.borrowing)})
 }
 
 var firstUser = regexp.MustCompile(`'FrameworkInfo.user' .* from '(.+)' to '`)
 
-// reportRejected reports whether a rejected call came from reportDrains, and repeats it if it only had the wrong user.
+// reportRejected reports whether a rejected call came from sendLabels, and repeats it if it only had the wrong user.
 func (s *session) reportRejected(call *calls.Call, err error) bool {
 	if reports, _ := evacuate.Reports(call.GetUpdateFramework().GetFrameworkInfo()); reports == nil {
 		return false
 	}
 	if match := firstUser.FindStringSubmatch(err.Error()); match != nil {
 		s.post(func() {
-			if s.drains.user != match[1] {
-				s.drains = drainLabel{user: match[1]}
+			if s.labels.user != match[1] {
+				s.labels = frameworkLabels{user: match[1]}
 			}
 		})
 	} else {
-		s.team.Log.Warn("cannot report the progress of a drain", "error", err)
+		s.team.Log.Warn("cannot update the framework's labels for drains and borrowing", "error", err)
 	}
 	return true
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
-	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -78,7 +77,7 @@ func (t *Team) frameworkInfo() *mesos.FrameworkInfo {
 	info := framework.Info("jobs-"+t.Name, t.FrameworkRole())
 	info.User, info.Principal, info.FailoverTimeout = new(t.DefaultUser()), optional(t.Principal), new(failoverTimeout.Seconds())
 	info.WebuiUrl = optional(t.WebUI)
-	info.Labels = labelsOf(map[string]string{evacuate.Label: ""})
+	info.Labels = frameworkLabels{}.message()
 	if id := t.State().Framework; id != "" {
 		info.Id = &mesos.FrameworkID{Value: &id}
 	}

@@ -2,16 +2,10 @@ package scheduler
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"net/http"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // roleLimits returns the lowest quota limits of the team's role and its ancestors, and the least that is unused of them. It doesn't ask
@@ -22,30 +16,9 @@ func (t *Team) roleLimits(ctx context.Context, agents []*fleet.Agent) (limits, u
 	}) {
 		return nil, nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	response, err := t.Masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: "/roles"})
-	if err != nil {
-		return nil, nil, fmt.Errorf("list roles: %w", err)
-	}
-	var all struct {
-		Roles []struct {
-			Name  string `json:"name"`
-			Quota struct {
-				Limit    map[string]float64 `json:"limit"`
-				Consumed map[string]float64 `json:"consumed"`
-			} `json:"quota"`
-		} `json:"roles"`
-	}
-	data, err := leader.Read(response)
-	if err == nil {
-		err = json.Unmarshal(data, &all)
-	}
+	roles, err := t.ownRoles(ctx)
 	limits, unused = map[string]float64{}, map[string]float64{}
-	for _, role := range all.Roles {
-		if !strings.HasPrefix(t.FrameworkRole()+"/", role.Name+"/") {
-			continue
-		}
+	for _, role := range roles {
 		for name, limit := range role.Quota.Limit {
 			lower(limits, name, limit)
 			lower(unused, name, limit-role.Quota.Consumed[name])

@@ -151,7 +151,7 @@ func (s *session) setRoles(roles []string) {
 	}
 	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.frameworkInfo()}
 	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
-	if s.drains.sent = ""; s.suppressed { // the update has no reports
+	if s.labels.drains, s.labels.borrowing = "", false; s.suppressed { // as in the update
 		update.SuppressedRoles = update.FrameworkInfo.Roles
 	}
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})

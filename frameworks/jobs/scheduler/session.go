@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -57,7 +58,8 @@ type session struct {
 	// mustRevive is set while a REVIVE is due, but too many calls are waiting.
 	mustRevive bool
 	backlog    backlog
-	drains     drainLabel
+	labels     frameworkLabels
+	request    request
 	// unwanted has the offers that haven't been declined yet, because too many calls are waiting.
 	unwanted map[string]bool
 	// updates and askers wait for the next commit.
@@ -106,7 +108,7 @@ func (s *session) run(ctx context.Context) error {
 		return s.framework.Run(ctx, s.handlers())
 	}
 	parts := []func(context.Context) error{
-		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.meter, s.loop,
+		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.watchRequest, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.meter, s.loop,
 	}
 	for _, part := range parts {
 		group.Go(func() (err error) {
@@ -191,6 +193,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 	if suppress {
 		f.Suppress()
 	}
+	s.sendRequest(out.Request) // first, or the allocator could take back room for instances that have just been launched
 	s.answer(out.Answers)
 	s.decline()
 	if revive && answering {
@@ -204,7 +207,7 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 			Type: calls.Call_ACCEPT_INVERSE_OFFERS.Enum(), AcceptInverseOffers: &calls.Call_AcceptInverseOffers{InverseOfferIds: []*mesos.OfferID{{Value: &id}}},
 		})
 	}
-	s.reportDrains()
+	s.sendLabels(out.Borrowing)
 	for _, ev := range out.Events {
 		s.team.publish(ev)
 		s.prober.probeStartup(ctx, ev)
@@ -229,40 +232,6 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 	revive, suppress = s.mustRevive, !out.Wanting && !s.suppressed
 	s.mustRevive, s.suppressed = false, !out.Wanting
 	return revive, suppress
-}
-
-func (s *session) answer(answers []placement.Answer) {
-	for _, a := range answers {
-		left := s.offers[a.Offer]
-		delete(s.offers, a.Offer)
-		var tasks []*mesos.TaskInfo
-		var ops []*mesos.Offer_Operation
-		for _, reservation := range a.Release {
-			ops = append(ops, giveUp(s.team.inPool(left, reservation))...)
-		}
-		for _, l := range a.Launches {
-			used, first, rest := s.team.take(left, l)
-			if ops, left = append(ops, first...), rest; len(l.Instance.Containers) > 0 {
-				ops = append(ops, s.team.launchGroups(l, used)...)
-			} else {
-				tasks = append(tasks, s.team.describeTask(s.team.withRank(l), used))
-			}
-			s.backlog.add(l)
-		}
-		if len(tasks) > 0 {
-			ops = append(ops, framework.Launch(tasks...))
-		}
-		switch offer := []*mesos.OfferID{{Value: &a.Offer}}; {
-		case len(ops) == 0 && a.Again:
-			s.framework.Accept(offer, 0)
-		case len(ops) == 0:
-			s.unwanted[a.Offer] = true
-		case len(a.Launches) == 0: // if the master denies the operations, don't repeat them at once
-			s.framework.Accept(offer, time.Second, ops...)
-		default:
-			s.framework.Accept(offer, 0, ops...)
-		}
-	}
 }
 
 // describeTask returns the task of a launch, with all that the team adds to it.
@@ -293,7 +262,10 @@ func (s *session) handlers() framework.Handlers {
 			s.team.problem.Store(nil)
 			s.team.Log.Info("subscribed", "framework", e.GetFrameworkId().GetValue())
 			region := e.GetMasterInfo().GetDomain().GetFaultDomain().GetRegion().GetName()
-			s.post(func() { s.core.Subscribed(e.GetFrameworkId().GetValue(), region) })
+			s.post(func() {
+				s.request.current = false
+				s.core.Subscribed(e.GetFrameworkId().GetValue(), region)
+			})
 		},
 		Disconnected: func(err error) {
 			s.team.report("not connected to a master: " + err.Error())
@@ -338,7 +310,7 @@ func (s *session) postOffers(messages []*mesos.Offer) {
 		resources[n] = usable(o.GetResources())
 		a.Free, a.HasPort53 = fleet.NewRoom(s.team.inPool(resources[n], fleet.Pool{})), hasPort53(o.GetResources())
 		start, end := period(o.GetUnavailability())
-		offers[n] = fleet.Offer{ID: id, Agent: a, Start: start, End: end}
+		offers[n] = fleet.Offer{ID: id, Agent: a, Start: start, End: end, Borrowed: lending.IsBorrowed(o)}
 	}
 	s.post(func() {
 		pools := s.core.WantedPools()

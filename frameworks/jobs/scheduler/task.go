@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/container/tokenfile"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -69,6 +70,9 @@ func (t task) labels() map[string]string {
 	}
 	if t.Image != "" {
 		added[job.ImageUserLabel] = strconv.FormatBool(t.version.UsesImageUser())
+	}
+	if t.version.Spec.Preemptible {
+		added[lending.PreemptibleLabel] = "true"
 	}
 	if t.FrontDoor != nil {
 		added[clusternet.FrontDoorLabel] = "true" // policies see only a container's ordinary labels when somebody enters it

@@ -94,7 +94,11 @@ func (a *app) printStatus(s api.Status) {
 		if len(i.Ports) > 0 {
 			address = net.JoinHostPort(i.Address, strconv.Itoa(i.Ports[0].Number))
 		}
-		return []any{i.ID, i.Index, i.Version, stateOf(i), address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
+		state := stateOf(i)
+		if i.Borrowed && i.Phase.Active() {
+			state += " (borrowing)"
+		}
+		return []any{i.ID, i.Index, i.Version, state, address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
 	})
 	printTasks(s)
 }

@@ -112,6 +112,17 @@ func interruptArray(e *cache.Entry) {
 	}
 }
 
+// Reprioritizes reports whether a new version changes nothing about the active run but its priority. The run then goes on.
+func Reprioritizes(e *cache.Entry, v *job.Version) bool {
+	run := e.LastRun()
+	if !run.Phase.Active() || v.Spec.Priority == e.Spec().Priority {
+		return false
+	}
+	before := *e.Version(run.Version)
+	before.Spec.Priority = v.Spec.Priority
+	return before.Revision == v.Revision && reflect.DeepEqual(before.Spec, v.Spec)
+}
+
 // Resumes reports whether a new version goes on with an array that hasn't succeeded. It must have the same work to do, but can have
 // other resources, secrets, constraints and limits: those are how users get the rest to succeed.
 func Resumes(e *cache.Entry, v *job.Version) bool {

@@ -42,6 +42,8 @@ type Offer struct {
 	Agent Agent
 	// The agent is unavailable from Start until End. Either can be zero.
 	Start, End time.Time
+	// Borrowed is set if another role lends the resources.
+	Borrowed bool
 }
 
 // Fleet is the cluster's agents, as far as the team knows them.

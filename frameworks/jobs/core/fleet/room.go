@@ -17,13 +17,21 @@ type Amounts [len(AmountNames)]resource.Scalar
 // AmountNames has the resources that jobs can use.
 var AmountNames = [...]string{"cpus", "mem", "disk", "gpus", "ports"}
 
-// GPUs is its place in AmountNames.
-const GPUs = 3
+// GPUs and Ports are their places in AmountNames.
+const GPUs, Ports = 3, 4
 
 // Plus returns the sum.
 func (a Amounts) Plus(b Amounts) Amounts {
 	for n := range a {
 		a[n] += b[n]
+	}
+	return a
+}
+
+// Times returns a multiple.
+func (a Amounts) Times(factor int) Amounts {
+	for n := range a {
+		a[n] *= resource.Scalar(factor)
 	}
 	return a
 }

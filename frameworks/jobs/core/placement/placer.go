@@ -32,7 +32,9 @@ type Placer struct {
 	listed bool
 	// gang fills the candidates in their order. tight fills those with the fewest GPUs left, which keeps whole agents free for gangs.
 	gang, tight bool
-	allowance   *Allowance
+	// mismatched is set if the job's rules exclude a site.
+	mismatched bool
+	allowance  *Allowance
 	// candidates are the sites that match. excluded counts the others, by the reason.
 	candidates []*Candidate
 	excluded   map[string]int
@@ -64,6 +66,8 @@ type Candidate struct {
 	// chosen is set once it has got an instance.
 	full, chosen bool
 	affinity     int
+	// taken counts the instances that the placer has put there.
+	taken int
 	// misses counts the preferred ports that it lacks.
 	misses int
 	// Suspicion is the agent's rank in demand.suspects, or 0.
@@ -119,6 +123,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 		case len(p.tallies)+len(claims) > 0 && !ps.fleet.Listed: // where the peers are isn't known yet
 		case (len(claims) > 0 || homes != nil) && at.Agent.Port == 0: // nor whose volumes this agent has
 		case why != "":
+			p.mismatched = true
 			p.reject(at.Agent, why, why)
 		case at.Agent.Closed || at.Agent.Draining || len(claims) == 0 && ps.fleet.Leaving(at.Agent.ID):
 			p.reject(at.Agent, closed, "that is "+closed)
@@ -181,7 +186,7 @@ func (p *Placer) Within(a *Allowance) *Placer {
 
 // Occupy notes that an instance has taken its room.
 func (p *Placer) Occupy(at *Candidate, i *job.Instance) {
-	at.chosen = true
+	at.chosen, at.taken = true, at.taken+1
 	p.allowance.Take(at.Agent.ID, p.need)
 	for _, cl := range p.claims {
 		cl.Take(i, at.Agent.Machine())

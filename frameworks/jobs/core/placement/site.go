@@ -52,8 +52,9 @@ const maxLaunchedPorts = 2000
 
 // Answer accepts an offer, or declines it if it has nothing to launch or release.
 type Answer struct {
-	Offer    string
-	Launches []Launch
+	// Offer is the ordinary offer, and LoanOffer the borrowed one. One of them can be empty.
+	Offer, LoanOffer string
+	Launches         []Launch
 	// Release has reservations to give back, with their volumes.
 	Release []fleet.Pool
 	// Again asks for a declined offer to be repeated at once.
@@ -80,6 +81,7 @@ type Site struct {
 
 	Agent *fleet.Agent
 	Room  fleet.Room
+	Loan  Loan
 	// Ports counts those of the launches.
 	Ports int
 	// Stock has the other pools, and rooms what is left of those that were looked at.
@@ -105,6 +107,7 @@ func (s *Site) Adopt(l Launch) bool {
 	if s.Room.Lacks(n) != "" {
 		return false
 	}
+	l.Instance.Borrowed = s.Borrow(n)
 	s.Room.Take(n, l.Instance.ID)
 	s.Launches = append(s.Launches, l)
 	return true

@@ -53,13 +53,17 @@ type Fit struct {
 	// Missing has the indexes that didn't fit, and placer can say why.
 	Missing []int
 	placer  *Placer
+	// excludes is set if the job's rules exclude one of the sites that were tried.
+	excludes bool
 }
 
 // Try places some indexes of a demand, as if the job's old instances had ended, except for d.present.
 func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowance) (best Fit) {
 	s, groups := &d.Version.Spec, [][]*Site{sites}
+	excludes := false
 	if s.Gang {
-		groups = ps.ForSpec(s, sites, nil).arrange(len(indexes), sites, allowed)
+		all := ps.ForSpec(s, sites, nil)
+		groups, excludes = all.arrange(len(indexes), sites, allowed), all.mismatched
 		if others := d.Ranked(sites, 0); len(others) < len(sites) {
 			groups = append(ps.ForSpec(s, others, nil).arrange(len(indexes), others, allowed), groups...)
 		}
@@ -71,7 +75,7 @@ func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowan
 			copies[at].Room.Taken = slices.Clip(original.Room.Taken)
 		}
 		p := ps.Alone(d.Version, copies, d.Peers, d.Present).Within(allowed.Clone())
-		f := Fit{group, p.Fill(s, indexes), p}
+		f := Fit{group, p.Fill(s, indexes), p, excludes || p.mismatched}
 		ps.Budget -= (len(indexes) - len(f.Missing)) * len(group) / (step.LooksPerChange * step.LooksPerChange)
 		if n == 0 || len(f.Missing) < len(best.Missing) {
 			best = f
@@ -107,6 +111,22 @@ func (f Fit) Spare() *Allowance {
 		}
 	}
 	return left
+}
+
+// Counts returns how many instances were placed on each agent.
+func (f Fit) Counts() map[string]int {
+	counts := map[string]int{}
+	for _, at := range f.placer.candidates {
+		counts[at.Agent.ID] += at.taken
+	}
+	return counts
+}
+
+// Choosy reports whether it takes more than free resources for an agent to suit the instances.
+func (f Fit) Choosy() bool {
+	p := f.placer
+	return f.excludes || !p.Uniform() || slices.ContainsFunc(p.tallies, func(t *tally) bool { return t.Same || t.MaxPer > 0 || t.GroupBy != 0 }) ||
+		slices.ContainsFunc(p.need.Ports, func(port job.Port) bool { return port.Static != 0 })
 }
 
 // LacksQuota reports whether the allowance has no room for another instance.

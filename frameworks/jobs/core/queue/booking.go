@@ -59,6 +59,7 @@ func (q *Queue) behind(e *cache.Entry) bool {
 
 // NoteLaunch notes that the room has changed. The head, a job before it or a service may have taken what was booked.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
+	q.request.noteLaunch(e, q.Now)
 	if q.presentSites = nil; q.booking != nil && !q.behind(e) {
 		q.validity = overtaken
 	}
@@ -163,7 +164,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 	if !q.fleet.Listed {
 		return &booking{head: e, spare: &placement.Allowance{}}
 	}
-	d := e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
+	d := firstDemand(e)
 	units, staying := q.units(e)
 	indexes := d.Indexes
 	after := func(gone int) placement.Fit {

@@ -72,12 +72,17 @@ func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 		return
 	}
 	g, s := &q.admission, &d.Version.Spec
-	switch launched := q.launchGang(e, d, d.Acceptable(q.offers)); {
+	launched := q.launchGang(e, d, d.Acceptable(q.offers))
+	if !launched && s.Preemptible {
+		placement.WithLoans(q.offers, func() { launched = q.launchGang(e, d, d.Acceptable(q.offers)) })
+	}
+	switch {
 	case e != g.next:
 	case launched:
 		g.admit(idle)
 	case g.state == holding:
-		useful := q.placers.ForSpec(s, q.offers, nil).Within(q.allowanceOf(e, s)).Unused()
+		var useful map[*placement.Site]bool
+		withLoans(s, q.offers, func() { useful = q.placers.ForSpec(s, q.offers, nil).Within(q.allowanceOf(e, s)).Unused() })
 		q.offers = slices.DeleteFunc(q.offers, func(at *placement.Site) bool {
 			if useful[at] {
 				g.offers = append(g.offers, at)
@@ -219,7 +224,8 @@ func (q *Queue) deliver() {
 		return
 	}
 	for _, s := range q.offers {
-		if g.launches[s.Agent.ID] = slices.DeleteFunc(g.launches[s.Agent.ID], s.Adopt); len(g.launches[s.Agent.ID]) == 0 {
+		adopted := func(l placement.Launch) bool { return q.adopt(s, l) }
+		if g.launches[s.Agent.ID] = slices.DeleteFunc(g.launches[s.Agent.ID], adopted); len(g.launches[s.Agent.ID]) == 0 {
 			delete(g.launches, s.Agent.ID)
 		}
 	}
@@ -227,6 +233,16 @@ func (q *Queue) deliver() {
 		g.enter(idle)
 		g.expired = 0
 	}
+}
+
+// adopt adds a launch that waits to an offer, if it fits.
+func (q *Queue) adopt(s *placement.Site, l placement.Launch) (fits bool) {
+	withLoans(&l.Version.Spec, []*placement.Site{s}, func() { fits = s.Adopt(l) })
+	if i := q.cache.Instances[l.Instance.ID]; fits && i != nil && s.Launches[len(s.Launches)-1].Instance.Borrowed {
+		q.cache.Edit(i)
+		i.Borrowed = true
+	}
+	return fits
 }
 
 // watchDelivery gives up launches whose offers don't come, or whose gang is ending. The gang then returns to the queue.
@@ -261,7 +277,7 @@ func (q *Queue) takeHeld() {
 			known[s.Agent.ID] = true
 		}
 		for _, s := range q.offers {
-			again[s.Agent.ID] = again[s.Agent.ID] || known[s.Agent.ID] && s.Room.Amounts != fleet.Amounts{} // not for another role
+			again[s.Agent.ID] = again[s.Agent.ID] || known[s.Agent.ID] && s.Room.Amounts.Plus(s.Loan.Room.Amounts) != fleet.Amounts{} // not for another role
 		}
 	}
 	q.offers, q.admission.offers = slices.DeleteFunc(append(q.admission.offers, q.offers...), func(s *placement.Site) bool {

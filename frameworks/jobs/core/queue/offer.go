@@ -20,7 +20,13 @@ const minLaunches = 100
 
 // Offered notes an offer. It's never kept for later.
 func (q *Queue) Offered(o fleet.Offer) {
-	q.offers = append(q.offers, &placement.Site{Answer: placement.Answer{Offer: o.ID}, Agent: q.fleet.NoteOffer(o), Room: o.Agent.Free, Stock: o.Agent.Pools})
+	s := &placement.Site{Agent: q.fleet.NoteOffer(o)}
+	if o.Borrowed {
+		s.LoanOffer, s.Loan.Room = o.ID, o.Agent.Free
+	} else {
+		s.Offer, s.Room, s.Stock = o.ID, o.Agent.Free, o.Agent.Pools
+	}
+	q.offers = append(q.offers, s)
 }
 
 // SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
@@ -29,14 +35,22 @@ func (q *Queue) SetUnsent(size int) { q.unsent = size }
 // Rescinded forgets an offer. If it has launches already, the next step answers it, and the master will report them as dropped.
 // It returns whether there will be such an answer.
 func (q *Queue) Rescinded(offer string) (answered bool) {
-	q.admission.offers = slices.DeleteFunc(q.admission.offers, func(s *placement.Site) bool { return s.Offer == offer })
-	if n := slices.IndexFunc(q.offers, func(s *placement.Site) bool { return s.Offer == offer }); n >= 0 {
-		if s := q.offers[n]; len(s.Launches) > 0 {
+	gone := func(s *placement.Site) bool {
+		switch {
+		case s.Offer != offer && s.LoanOffer != offer:
+			return false
+		case len(s.Launches) > 0:
 			q.answer(s)
+			return true
+		case s.Offer == offer:
+			s.Offer, s.Room, s.Stock = "", fleet.Room{}, nil
+		default:
+			s.LoanOffer, s.Loan = "", placement.Loan{}
 		}
-		q.offers = slices.Delete(q.offers, n, n+1)
+		return s.Offer == "" && s.LoanOffer == ""
 	}
-	return slices.ContainsFunc(q.answers, func(a placement.Answer) bool { return a.Offer == offer })
+	q.admission.offers, q.offers = slices.DeleteFunc(q.admission.offers, gone), slices.DeleteFunc(q.offers, gone)
+	return slices.ContainsFunc(q.answers, func(a placement.Answer) bool { return a.Offer == offer || a.LoanOffer == offer })
 }
 
 // Schedule lets the jobs choose from the offers, and returns the answers. done is false if that takes another step.
@@ -59,6 +73,7 @@ func (q *Queue) useOffers() {
 	}
 	if released := q.watchHold(); len(q.turns) == 0 && (len(q.offers) > 0 || len(q.admission.offers) > 0 && (replanned || released)) {
 		q.takeHeld()
+		q.joinLoans()
 		q.deliver()
 		q.turns = q.waitingInOrder()
 	}
@@ -70,11 +85,12 @@ func (q *Queue) useOffers() {
 		for _, d := range e.Demands {
 			if d.Version.Spec.Gang && q.Budget > 0 {
 				q.placeGang(e, d)
-			} else if !q.place(e, d) {
+			} else if !q.placeAll(e, d) {
 				return
 			}
 		}
 	}
+	q.collect()
 	for _, s := range q.offers {
 		q.answer(s)
 	}
@@ -86,6 +102,15 @@ func (q *Queue) answer(s *placement.Site) {
 	s.Launches = slices.DeleteFunc(s.Launches, func(l placement.Launch) bool { i := q.cache.Instances[l.Instance.ID]; return i == nil || !job.Live(i) })
 	s.Release = q.volumes.ReleasableIn(s.Stock)
 	q.answers = append(q.answers, s.Answer)
+}
+
+// placeAll is like place. What doesn't fit into ordinary room then gets borrowed room, if the job is preemptible.
+func (q *Queue) placeAll(e *cache.Entry, d *placement.Demand) bool {
+	done := q.place(e, d)
+	if done && d.Version.Spec.Preemptible && len(d.Indexes) > 0 {
+		placement.WithLoans(q.offers, func() { done = q.place(e, d) })
+	}
+	return done
 }
 
 // place launches what fits. It returns false if the budget ends first.

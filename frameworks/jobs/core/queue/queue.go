@@ -52,14 +52,23 @@ type Queue struct {
 	ranked bool
 
 	admission admission
+
+	// request is what the team has asked the allocator for, and standing what that does about it.
+	request  request
+	standing Standing
+	// guarantee is what other frameworks leave of the role's guarantee. It's unlimited for the resources that have none.
+	guarantee fleet.Amounts
+	// collectUntil is when a gang stops, or last stopped, holding offers beyond the fair share.
+	collectUntil time.Time
+	debts        map[string]debt // by agent
 }
 
 // New returns a queue without offers or a quota.
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, launch Launcher) *Queue {
 	return &Queue{
 		State: s, fleet: fl, volumes: vs, placers: ps, cache: c,
-		launch: launch,
-		limit:  fleet.Unlimited(), unused: fleet.Unlimited(), share: fleet.Unlimited(), others: map[string]fleet.Amounts{}, freed: map[string]fleet.Amounts{},
+		launch: launch, guarantee: fleet.Unlimited(), debts: map[string]debt{},
+		limit: fleet.Unlimited(), unused: fleet.Unlimited(), share: fleet.Unlimited(), others: map[string]fleet.Amounts{}, freed: map[string]fleet.Amounts{},
 	}
 }
 
@@ -78,6 +87,15 @@ const (
 func (q *Queue) NoteReview(e *cache.Entry) {
 	if q.ranked || e.Spec().Queues() || q.booking != nil && q.booking.head == e {
 		q.validity = max(q.validity, doubtful)
+	}
+}
+
+// NoteReviewed must be called after a job is reviewed.
+func (q *Queue) NoteReviewed(e *cache.Entry) {
+	if slices.Contains(q.request.jobs, e) && !e.Wanting() {
+		q.request.noteChange(q.Now)
+	} else if e.Wanting() {
+		q.request.noteChange(q.Now.Add(requestDelay))
 	}
 }
 

@@ -1,0 +1,36 @@
+package core
+
+import (
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// mayBorrow reports whether a job can use borrowed offers. That holds for all of its run, because each change is a call to the master.
+func mayBorrow(e *cache.Entry) bool {
+	return e.Spec().Preemptible && e.LastRun().Phase == job.Running
+}
+
+// noteTakeBack dismisses an instance if a status says that the master ends it to take back borrowed room. Its end then isn't a failure, and
+// not a success either: it may have exited with 0 after a checkpoint. An answer to a reconciliation has lost that reason, so there, any kill
+// of a borrower counts that the scheduler didn't start.
+func (c *Core) noteTakeBack(s *mesos.TaskStatus) {
+	reason, state := s.GetReason(), s.GetState()
+	preempted := reason == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED
+	if !preempted && (reason != mesos.TaskStatus_REASON_RECONCILIATION || state != mesos.TaskState_TASK_KILLED && state != mesos.TaskState_TASK_KILLING) {
+		return
+	}
+	i, _ := c.containerOf(s.GetTaskId().GetValue())
+	if i == nil {
+		i = c.cache.Instances[s.GetTaskId().GetValue()]
+	}
+	if i == nil || i.Dismissed {
+		return
+	}
+	if preempted && (i.Borrowed || c.cache.Jobs[i.Job].VersionOf(i).Spec.Preemptible) || i.Borrowed && job.Live(i) {
+		c.cache.Edit(i)
+		i.Dismissed, i.Message = true, queue.TakenBack
+		c.cache.Enter(i, job.Killing)
+	}
+}

@@ -1,0 +1,51 @@
+package placement
+
+import "github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+
+// Loan is an offer of room that another role lends. Only preemptible jobs may use it. It may have nothing but GPUs, so it's used together
+// with the agent's ordinary offer.
+type Loan struct {
+	// Room is what is left of the offer.
+	Room fleet.Room
+	// open is set while the site's Room includes the loan.
+	open bool
+}
+
+// Join moves another site's loan to this site, which must have none.
+func (s *Site) Join(other *Site) {
+	s.LoanOffer, s.Loan = other.LoanOffer, other.Loan
+	if s.Room.Amounts[fleet.Ports] > 0 { // a room has only one set of ports
+		s.Loan.Room.Amounts[fleet.Ports] = 0
+	}
+}
+
+// WithLoans calls place while the sites' rooms include their loans. It reports whether there were any; if not, it doesn't call place.
+func WithLoans(sites []*Site, place func()) bool {
+	var opened []*Site
+	for _, s := range sites {
+		if s.LoanOffer == "" {
+			continue
+		}
+		if s.Loan.Room.Amounts[fleet.Ports] > 0 {
+			s.Room.Ports = s.Loan.Room.Ports
+		}
+		s.Room.Amounts, s.Loan.open, opened = s.Room.Amounts.Plus(s.Loan.Room.Amounts), true, append(opened, s)
+	}
+	if len(opened) > 0 {
+		place()
+	}
+	for _, s := range opened {
+		s.Room.Amounts, s.Loan.open = s.Room.Amounts.Minus(s.Loan.Room.Amounts), false
+	}
+	return len(opened) > 0
+}
+
+// Borrow reports whether a task that is about to take its room needs the loan. If so, the task uses up the loan first. The master decides
+// in the same way: a task borrows if it doesn't fit into the ordinary offer.
+func (s *Site) Borrow(n *fleet.Need) bool {
+	if !s.Loan.open || s.Room.Amounts.Minus(s.Loan.Room.Amounts).Covers(n.Amounts) {
+		return false
+	}
+	s.Loan.Room.Amounts = s.Loan.Room.Amounts.Minus(n.Amounts)
+	return true
+}

@@ -1,0 +1,249 @@
+package queue
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// The team tells the master what it waits for, so that the allocator keeps room for it, and takes back what the team has lent. A request is
+// all or nothing. So it has the waiting instances that fit into the unmet guarantee, which all come back within one notice period. If there
+// are none, it has the least that lets a job go on: the first gang, or one instance.
+
+// requestDelay is how long a request may lag behind the queue. Most jobs start sooner, and need none.
+const requestDelay = 250 * time.Millisecond
+
+// maxRequested limits the instances of a divisible request, so that it fits into a call.
+const maxRequested = 400
+
+// Piece is instances of one size that the team waits for.
+type Piece struct {
+	// Agent is empty if any agent will do.
+	Agent   string
+	Amounts fleet.Amounts
+	Count   int
+}
+
+// request is what the team has asked for.
+type request struct {
+	pieces []Piece
+	// jobs has those whose instances are in the pieces.
+	jobs []*cache.Entry
+	// divisible is set if a part of the request could start, too.
+	divisible bool
+	// due is when to make it again. It's zero while the queue hasn't changed.
+	due time.Time
+	// since is when the pieces last changed, or room was last being taken back for them.
+	since time.Time
+	// most limits the instances of a divisible request, after a larger one has got nothing. 0 is no limit.
+	most int
+}
+
+func (r *request) size() (instances int) {
+	for _, p := range r.pieces {
+		instances += p.Count
+	}
+	return instances
+}
+
+// noteChange has the request made again, at the latest at a time.
+func (r *request) noteChange(latest time.Time) { r.due = step.Earlier(r.due, latest) }
+
+// noteLaunch keeps the allocator from taking back room for instances that have just started.
+func (r *request) noteLaunch(e *cache.Entry, now time.Time) {
+	if !slices.Contains(r.jobs, e) {
+		return
+	}
+	if r.size() > 1 || r.most > 0 || !e.Wanting() {
+		r.noteChange(now)
+	}
+	r.most = 0
+}
+
+// Pieces returns what the team waits for. Call it after Schedule. The caller must not modify the result.
+func (q *Queue) Pieces() []Piece {
+	r := &q.request
+	if r.due.IsZero() || r.due.After(q.Now) {
+		q.WakeAt(r.due)
+		return r.pieces
+	}
+	next := q.makeRequest()
+	if next.since, next.most = r.since, r.most; !slices.Equal(next.pieces, r.pieces) {
+		next.since = q.Now
+	}
+	if !slices.Equal(next.jobs, r.jobs) {
+		q.cache.TouchAll(func(e *cache.Entry) bool { return q.standing.explanation() != "" && e.Wanting() })
+	}
+	if len(next.pieces) == 0 {
+		next.most, q.standing = 0, Standing{}
+	}
+	*r = next
+	return r.pieces
+}
+
+func (q *Queue) makeRequest() request {
+	if q.Delivering() {
+		return q.undelivered()
+	}
+	waiting := slices.DeleteFunc(q.waitingInOrder(), func(e *cache.Entry) bool {
+		return !e.Spec().CanQueue() || e.Demands[0].Prospect == placement.Hopeless || e.Demands[0].Version.Spec.Gang && len(e.Instances) > 0
+	})
+	if len(waiting) == 0 || !q.fleet.Listed {
+		return request{}
+	}
+	waiting = waiting[:min(len(waiting), maxTried)]
+	all, lasting := q.ownOccupants()
+	if r := q.withinGuarantee(waiting, all); len(r.pieces) > 0 {
+		return r
+	}
+	present := q.roomBeside(all)
+	for _, e := range waiting {
+		room := present
+		if q.booking != nil && q.booking.head == e { // the team's batch instances make way for it
+			room = q.roomBeside(lasting)
+		} else if q.behind(e) {
+			continue
+		}
+		if pieces := q.fit(e, 1, room); len(pieces) > 0 {
+			return request{pieces: pieces, jobs: []*cache.Entry{e}}
+		}
+	}
+	return request{}
+}
+
+// undelivered returns a request for the launches of a gang that wait for the offers of their agents.
+func (q *Queue) undelivered() (r request) {
+	for _, launches := range step.Sorted(q.admission.launches) {
+		l := launches[0]
+		r.pieces = append(r.pieces, Piece{l.Instance.Agent, fleet.NeedOf(&l.Version.Spec.Task).Amounts, len(launches)})
+	}
+	r.due = q.Now // each offer can shorten it
+	return r
+}
+
+// withinGuarantee returns a request for the waiting instances that fit into what the team's own leave of its guarantee.
+func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r request) {
+	if q.guarantee == fleet.Unlimited() {
+		return r
+	}
+	unmet, room, left := q.guarantee, q.roomBeside(own), cmp.Or(q.request.most, maxRequested)
+	for _, o := range own {
+		unmet = unmet.Minus(o.need.Amounts)
+	}
+	for _, e := range waiting {
+		d := firstDemand(e)
+		need, gang := fleet.NeedOf(&d.Version.Spec.Task).Amounts, d.Version.Spec.Gang
+		n := min(q.timesGuaranteed(need, unmet), len(d.Indexes))
+		var pieces []Piece
+		if gang && n == len(d.Indexes) && (n <= left || len(r.jobs) == 0) || !gang && n > 0 {
+			pieces = q.fit(e, min(n, left), room)
+		}
+		for _, p := range pieces {
+			unmet, left = unmet.Minus(need.Times(p.Count)), left-p.Count
+		}
+		if len(pieces) > 0 {
+			r.pieces, r.jobs = append(r.pieces, pieces...), append(r.jobs, e)
+			r.divisible = len(r.jobs) > 1 || !gang && r.size() > 1
+		}
+		if left <= 0 || len(pieces) == 0 && q.booking != nil && q.booking.head == e { // later jobs must not pass the head
+			break
+		}
+	}
+	return r
+}
+
+// timesGuaranteed returns how often a need fits into the unmet guarantee. It's 0 for a need of nothing that is guaranteed.
+func (q *Queue) timesGuaranteed(need, unmet fleet.Amounts) int {
+	times, unlimited := math.MaxInt, fleet.Unlimited()
+	for n, amount := range need {
+		if amount > 0 && q.guarantee[n] != unlimited[n] {
+			times = min(times, int(unmet[n]/amount))
+		}
+	}
+	if times == math.MaxInt {
+		return 0
+	}
+	return times
+}
+
+func firstDemand(e *cache.Entry) *placement.Demand {
+	return e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
+}
+
+// ownOccupants returns the team's instances, and those of them that don't end by themselves.
+func (q *Queue) ownOccupants() (all, lasting []occupant) {
+	for _, e := range q.cache.Jobs {
+		own := Occupants(e)
+		if all = append(all, own...); e.Spec().Type != job.Batch {
+			lasting = append(lasting, own...)
+		}
+	}
+	return all, lasting
+}
+
+// prospects is the room that the team could have if the tasks of other teams ended.
+type prospects struct {
+	sites []*placement.Site
+	quota *placement.Allowance
+}
+
+func (q *Queue) roomBeside(staying []occupant) prospects {
+	sites, quota := q.project(staying)
+	for _, s := range sites {
+		s.Room.Amounts = s.Room.Amounts.Plus(q.others[s.Agent.ID])
+	}
+	return prospects{sites, quota}
+}
+
+// fit returns the pieces for a whole gang, or for up to n instances of another job, and takes their room.
+func (q *Queue) fit(e *cache.Entry, n int, room prospects) (pieces []Piece) {
+	d := firstDemand(e)
+	indexes, need := d.Indexes, fleet.NeedOf(&d.Version.Spec.Task)
+	if !d.Version.Spec.Gang {
+		indexes = indexes[:n]
+	}
+	f := q.placers.Try(d, indexes, room.sites, room.quota)
+	if len(f.Missing) == len(indexes) || d.Version.Spec.Gang && len(f.Missing) > 0 {
+		return nil
+	}
+	choosy := f.Choosy()
+	if choosy {
+		sites := q.emptiestFirst(room.sites, need.Amounts)
+		try := func(last int) placement.Fit { return q.placers.Try(d, indexes, sites[:last+1], room.quota) }
+		f = try(sort.Search(len(sites)-1, func(last int) bool { return len(try(last).Missing) <= len(f.Missing) }))
+	}
+	counts, total := f.Counts(), 0
+	for _, s := range room.sites {
+		if count := counts[s.Agent.ID]; count > 0 {
+			s.Room.Amounts, total = s.Room.Amounts.Minus(need.Amounts.Times(count)), total+count
+			pieces = append(pieces, Piece{s.Agent.ID, need.Amounts, count})
+		}
+	}
+	if room.quota.Total = room.quota.Total.Minus(need.Amounts.Times(total)); !choosy {
+		return []Piece{{"", need.Amounts, total}}
+	}
+	return pieces
+}
+
+// emptiestFirst orders sites by how near they are to having room for a need. Room that the allocator keeps counts as free, so a request
+// stays with its agents unless others get ahead of them.
+func (q *Queue) emptiestFirst(sites []*placement.Site, need fleet.Amounts) []*placement.Site {
+	times := make(map[*placement.Site]float64, len(sites))
+	for _, s := range sites {
+		times[s] = math.MaxFloat64
+		for n, free := range s.Room.Amounts.Minus(q.others[s.Agent.ID]) {
+			if need[n] > 0 {
+				times[s] = min(times[s], free.Float()/need[n].Float())
+			}
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(sites), func(a, b *placement.Site) int { return cmp.Compare(times[b], times[a]) })
+}

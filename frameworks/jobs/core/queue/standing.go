@@ -1,0 +1,120 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+const (
+	// requestPatience is how long a divisible request may go without a take-back before it's halved. Other teams' tasks that don't borrow
+	// can leave gaps that are too small for some of its instances, and the allocator then takes back nothing at all.
+	requestPatience = 4 * time.Second
+	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
+	collectTime = 20 * time.Second
+)
+
+// Standing is what the allocator does for the team's request.
+type Standing struct {
+	// Keeping is set while it keeps room for the request, and TakingBack while borrowers have to make room for it.
+	Keeping, TakingBack bool
+	// BeyondShare is set if the request is larger than the team's fair share, which is the most that the allocator keeps.
+	BeyondShare bool
+}
+
+func (s Standing) explanation() string {
+	switch {
+	case s.TakingBack:
+		return "room that the team has lent is being taken back"
+	case s.Keeping:
+		return "the cluster keeps room for it as other tasks end"
+	}
+	return ""
+}
+
+// SetGuarantee notes how much of the guarantee of the team's role is unmet, by the names of resources.
+func (q *Queue) SetGuarantee(unmet map[string]float64) {
+	before, unlimited := q.guarantee, fleet.Unlimited()
+	q.guarantee = fleet.LimitOf(unmet)
+	own, _ := q.ownOccupants()
+	for _, o := range own {
+		for n, amount := range o.need.Amounts {
+			q.guarantee[n] = min(q.guarantee[n]+amount, unlimited[n])
+		}
+	}
+	if q.guarantee != before {
+		q.request.noteChange(q.Now)
+	}
+}
+
+// SetStanding notes what the allocator has said about the request.
+func (q *Queue) SetStanding(s Standing) {
+	r := &q.request
+	switch {
+	case len(r.pieces) == 0:
+		return
+	case s.TakingBack:
+		r.since = q.Now
+	case r.divisible && q.Now.Sub(r.since) >= requestPatience:
+		r.most, r.since = r.size()/2, q.Now
+		r.noteChange(q.Now)
+	}
+	if s != q.standing {
+		q.standing = s
+		q.cache.TouchAll(func(e *cache.Entry) bool { return slices.Contains(r.jobs, e) })
+	}
+}
+
+// ExplainRequest adds to why a job waits what the allocator does for it.
+func (q *Queue) ExplainRequest(e *cache.Entry) {
+	switch why := q.standing.explanation(); {
+	case why == "" || !e.Wanting() || !slices.Contains(q.request.jobs, e):
+	case e.Waiting == "" || e.Waiting == job.WaitingForOffers:
+		e.Waiting = why
+	default:
+		e.Waiting += "; " + why
+	}
+}
+
+// collect holds the unused offers for a gang that needs more than the team's fair share. The allocator keeps only that share, and offers it
+// once the held offers make up the rest. So unlike in placeGang, even an offer that is too small for an instance is worth holding.
+func (q *Queue) collect() {
+	e := q.collector()
+	if e == nil {
+		return
+	}
+	spec := &firstDemand(e).Version.Spec
+	rules, missing := q.fleet.RulesOf(spec), fleet.NeedOf(&spec.Task).Amounts.Times(q.request.size())
+	named := map[string]bool{}
+	for _, p := range q.request.pieces {
+		named[p.Agent] = true
+	}
+	q.offers = slices.DeleteFunc(q.offers, func(s *placement.Site) bool {
+		suits := named[s.Agent.ID] || named[""] && fleet.Mismatch(rules, s.Agent) == ""
+		if len(s.Launches) > 0 || !suits || missing.Minus(s.Room.Amounts) == missing {
+			return false
+		}
+		missing, q.admission.offers = missing.Minus(s.Room.Amounts), append(q.admission.offers, s)
+		return true
+	})
+}
+
+// collector returns the gang that may collect offers now, or nil.
+func (q *Queue) collector() *cache.Entry {
+	r := &q.request
+	if !q.standing.Keeping || !q.standing.BeyondShare || len(r.jobs) != 1 || !r.jobs[0].Wanting() || !firstDemand(r.jobs[0]).Version.Spec.Gang {
+		return nil
+	}
+	if !q.Now.Before(q.collectUntil.Add(collectTime)) {
+		q.collectUntil, q.Out.Revive = q.Now.Add(collectTime), true
+	}
+	if !q.Now.Before(q.collectUntil) {
+		return nil
+	}
+	q.WakeAt(q.collectUntil)
+	return r.jobs[0]
+}

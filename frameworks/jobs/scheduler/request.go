@@ -1,0 +1,162 @@
+package scheduler
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/framework"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
+)
+
+// The master takes a REQUEST call of at most 1,000 entries and 64 KiB. A larger gang asks for only a part of its room.
+const maxRequestEntries, maxRequestSize = 1000, 63 << 10
+
+// request is the framework's latest REQUEST call.
+type request struct {
+	pieces []queue.Piece
+	// current is false until the call has been made for this subscription.
+	current bool
+	// waiting is set while there are pieces. Unlike the rest, it's read outside of the loop.
+	waiting atomic.Bool
+}
+
+// sendRequest tells the master what the team waits for, if that has changed. Even an empty request matters: without any, the allocator
+// assumes that the team wants all of its guarantee.
+func (s *session) sendRequest(pieces []queue.Piece) {
+	r := &s.request
+	if r.current && slices.Equal(pieces, r.pieces) || s.backlog.full() {
+		return
+	}
+	r.pieces, r.current = pieces, true
+	r.waiting.Store(len(pieces) > 0)
+	call, role := &calls.Call_Request{}, &mesos.Resource_AllocationInfo{Role: new(s.team.FrameworkRole())}
+	for _, p := range pieces {
+		entry := &mesos.Request{}
+		if p.Agent != "" {
+			entry.AgentId = &mesos.AgentID{Value: &p.Agent}
+		}
+		for n, amount := range p.Amounts[:fleet.Ports] { // the offer has the agent's free ports anyway
+			if amount > 0 {
+				scalar := framework.Scalar(fleet.AmountNames[n], amount.Float())
+				scalar.AllocationInfo, entry.Resources = role, append(entry.Resources, scalar)
+			}
+		}
+		call.Requests = append(call.Requests, slices.Repeat([]*mesos.Request{entry}, p.Count)...)
+	}
+	call.Requests = call.Requests[:min(len(call.Requests), maxRequestEntries)]
+	for proto.Size(call) > maxRequestSize {
+		call.Requests = call.Requests[:len(call.Requests)*9/10]
+	}
+	s.framework.Send(&calls.Call{Type: calls.Call_REQUEST.Enum(), Request: call})
+}
+
+// watchRequest asks for the role's guarantee, and what the allocator does for the request, while the team waits for something. Older masters
+// and other allocators don't answer the second question. Jobs start without the answers, too.
+func (s *session) watchRequest(ctx context.Context) error {
+	for {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+		if !s.request.waiting.Load() {
+			continue
+		}
+		if roles, err := s.team.ownRoles(ctx); err == nil {
+			s.post(func() { s.core.Queue.SetGuarantee(unmetGuarantee(roles)) })
+		}
+		standing, _ := s.team.standing(ctx)
+		s.post(func() { s.core.Queue.SetStanding(standing) })
+	}
+}
+
+// unmetGuarantee returns what is unused of the guarantee of the lowest role that has one.
+func unmetGuarantee(roles []roleQuota) map[string]float64 {
+	var lowest roleQuota
+	for _, role := range roles {
+		if len(role.Quota.Guarantee) > 0 && len(role.Name) > len(lowest.Name) {
+			lowest = role
+		}
+	}
+	unmet := map[string]float64{}
+	for name, amount := range lowest.Quota.Guarantee {
+		unmet[name] = amount - lowest.Quota.Consumed[name]
+	}
+	return unmet
+}
+
+// standing returns what the allocator does for the team's request.
+func (t *Team) standing(ctx context.Context) (s queue.Standing, _ error) {
+	var shares struct {
+		Roles []struct {
+			Role    string             `json:"role"`
+			Fair    map[string]float64 `json:"fair"`
+			Waiters []struct {
+				Framework string             `json:"framework_id"`
+				Wants     map[string]float64 `json:"wants"`
+				Kept      map[string]float64 `json:"kept"`
+				Until     time.Time          `json:"until"`
+			} `json:"waiters"`
+		} `json:"roles"`
+	}
+	if err := t.getJSON(ctx, "/shares", &shares); err != nil {
+		return s, err
+	}
+	for _, share := range shares.Roles {
+		for _, w := range share.Waiters {
+			if share.Role != t.FrameworkRole() || w.Framework != t.State().Framework {
+				continue
+			}
+			s.Keeping, s.TakingBack = len(w.Kept) > 0, !w.Until.IsZero()
+			for name, amount := range w.Wants {
+				s.BeyondShare = s.BeyondShare || amount > share.Fair[name]
+			}
+		}
+	}
+	return s, nil
+}
+
+// roleQuota is an entry of the master's list of roles.
+type roleQuota struct {
+	Name  string `json:"name"`
+	Quota struct {
+		Guarantee map[string]float64 `json:"guarantee"`
+		Limit     map[string]float64 `json:"limit"`
+		Consumed  map[string]float64 `json:"consumed"`
+	} `json:"quota"`
+}
+
+// ownRoles returns the team's role and its ancestors.
+func (t *Team) ownRoles(ctx context.Context) ([]roleQuota, error) {
+	var all struct {
+		Roles []roleQuota `json:"roles"`
+	}
+	err := t.getJSON(ctx, "/roles", &all)
+	return slices.DeleteFunc(all.Roles, func(role roleQuota) bool { return !strings.HasPrefix(t.FrameworkRole()+"/", role.Name+"/") }), err
+}
+
+// getJSON decodes the master's answer to a GET request.
+func (t *Team) getJSON(ctx context.Context, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	response, err := t.Masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: path})
+	if err != nil {
+		return fmt.Errorf("get %s: %w", path, err)
+	}
+	data, err := leader.Read(response)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	return json.Unmarshal(data, into)
+}
