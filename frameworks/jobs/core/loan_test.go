@@ -175,6 +175,19 @@ func TestGangsBorrow(t *testing.T) {
 	c.expect([]any{c.state.Job("train").LastRun().Failures, c.state.Job("train").Queued}, "[0 true]")
 }
 
+func TestInitStepsBorrowOnlyFromTheStart(t *testing.T) {
+	c := newCounter(t)
+	c.submit(batchJob("loose", 1, 4, 1, preemptible, func(s *job.Spec) {
+		s.Task.Containers = []job.Container{{Name: "fetch", Lifecycle: job.Init, Task: job.Task{Command: "true"}}}
+	}))
+	c.offer(0, "cpus:2;mem:100000;disk:1000;gpus:8", "cpus:8")
+	c.expect(c.borrowing("loose"), "[]")
+	c.offer(0, "cpus:8;mem:100000;disk:1000", "gpus:8")
+	c.expect(c.borrowing("loose"), "[true]")
+	c.report("loose", mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_CONTAINER_PREEMPTED.Enum())
+	c.expect([]any{c.borrowing("loose"), c.state.Job("loose").LastRun().Attempts}, "[[] [0]]")
+}
+
 func TestRescindedLoanIsNotUsed(t *testing.T) {
 	c := newCounter(t)
 	c.submit(batchJob("loose", 1, 1, 1, preemptible))
@@ -282,7 +295,7 @@ func TestRequestHasTheUnmetGuarantee(t *testing.T) {
 
 func TestRequestNamesAgentsForConstraints(t *testing.T) {
 	c := newCounter(t)
-	c.agents[1].Free, c.agents[2].Free = roomOf("cpus:64;mem:100000;gpus:1"), roomOf("cpus:64;mem:100000;gpus:2")
+	c.agents[1].Free, c.agents[2].Free = roomOf("cpus:64;mem:100000;gpus:1;ports:[1-9]"), roomOf("cpus:64;mem:100000;gpus:2;ports:[1-9]")
 	c.submit(batchJob("train", 2, 4, 1, ganged, onePerAgent))
 	c.expect(c.request(), "1x4a1 1x4a2")
 }

@@ -115,8 +115,8 @@ func TestPutOffReviveNeedsNoEvent(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second) // on synctest's fake clock
-		if waiting, _ := drained.Unsent(); waiting != 1 {
-			t.Errorf("%d calls were made, want one REVIVE", waiting)
+		if waiting, _ := drained.Unsent(); waiting != 2 {
+			t.Errorf("%d calls were made, want one REVIVE and one REQUEST", waiting)
 		}
 	})
 }

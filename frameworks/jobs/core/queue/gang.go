@@ -73,8 +73,8 @@ func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 	}
 	g, s := &q.admission, &d.Version.Spec
 	launched := q.launchGang(e, d, d.Acceptable(q.offers))
-	if !launched && s.Preemptible {
-		placement.WithLoans(q.offers, func() { launched = q.launchGang(e, d, d.Acceptable(q.offers)) })
+	if !launched {
+		placement.WithLoans(loansFor(s, q.offers), func() { launched = q.launchGang(e, d, d.Acceptable(q.offers)) })
 	}
 	switch {
 	case e != g.next:

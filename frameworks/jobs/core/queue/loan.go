@@ -39,9 +39,23 @@ func onlyLoan(s *placement.Site) bool { return s.Offer == "" && s.LoanOffer != "
 
 // withLoans calls place for the room that a job may use. For a preemptible job, that includes borrowed room.
 func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
-	if !s.Preemptible || !placement.WithLoans(sites, place) {
+	if !placement.WithLoans(loansFor(s, sites), place) {
 		place()
 	}
+}
+
+// loansFor returns the sites whose loans a job may use. The master decides with an instance's first init step whether all of its tasks
+// borrow. That step comes with the instance's GPUs, so it surely borrows if the ordinary offer has too few of those, or no CPUs at all.
+func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
+	if !s.Preemptible {
+		return nil
+	}
+	for _, at := range sites {
+		if room := at.Room.Amounts; at.LoanOffer != "" && (s.Task.InitSteps() == 0 || room[0] == 0 || room[fleet.GPUs].Float() < float64(s.Task.GPUs)) {
+			usable = append(usable, at)
+		}
+	}
+	return usable
 }
 
 // debt is the latest notice for an agent that the team has answered.

@@ -107,8 +107,8 @@ func (q *Queue) answer(s *placement.Site) {
 // placeAll is like place. What doesn't fit into ordinary room then gets borrowed room, if the job is preemptible.
 func (q *Queue) placeAll(e *cache.Entry, d *placement.Demand) bool {
 	done := q.place(e, d)
-	if done && d.Version.Spec.Preemptible && len(d.Indexes) > 0 {
-		placement.WithLoans(q.offers, func() { done = q.place(e, d) })
+	if done && len(d.Indexes) > 0 {
+		placement.WithLoans(loansFor(&d.Version.Spec, q.offers), func() { done = q.place(e, d) })
 	}
 	return done
 }
