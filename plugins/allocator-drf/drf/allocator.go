@@ -41,6 +41,7 @@ type Allocator struct {
 	guarantees bool      // a client that wants offers may have less than its guarantee
 	sweep      sweep
 	recovery   recovery
+	requests   requests
 	cycle      *cycle // in progress, or nil
 	expiries   expiries
 	compactAt  int       // number of expiries at which to call compact
@@ -74,6 +75,7 @@ func NewAllocator(c Config) (*Allocator, error) {
 		return nil, err
 	}
 	a := &Allocator{config: c, settings: s, random: rand.New(rand.NewPCG(c.Seed, c.Seed))} // needn't be secure
+	a.requests.pauses = make(map[tenant]time.Time)
 	a.Reset()
 	return a, nil
 }
@@ -90,6 +92,7 @@ func (a *Allocator) Reset() {
 	a.tree.random, a.tree.randomRoles, a.tree.randomFrameworks = a.random, a.config.RoleSorter == "random", a.config.FrameworkSorter == "random"
 	a.prompt, a.sweep, a.recovery = nil, sweep{}, recovery{}
 	a.quotas, a.lending = &quotas{}, newLendingState()
+	a.requests = requests{changed: make(map[*agent]resource.Resources), pauses: a.requests.pauses}
 	a.frameworks = make(map[string]*framework)
 	a.agents = make(map[string]*agent)
 	a.constrained, a.efforts = make(map[*client]bool), make(map[string]*effort)
@@ -120,6 +123,7 @@ func (a *Allocator) Answer(r allocator.AnswerRequest) error {
 		if err := a.free(p.agent, p.client, p.resources); err != nil {
 			return fmt.Errorf("undo allocation %d: %w", answer.ID, err)
 		}
+		a.requests.stale = true
 		// An update with the cause of the refusal is on its way. Without the filter, the same proposal
 		// would be made, and refused, again until it arrives.
 		if p.client.subscribed { // a filter that holds must have a client in the tree

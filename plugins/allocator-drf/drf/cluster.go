@@ -3,6 +3,7 @@ package drf
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -14,6 +15,7 @@ type agent struct {
 	uses    []use
 	used    resource.Resources // sum of all uses, without allocation role
 	free    resource.Resources // cached result of available
+	kept    resource.Resources // for requests
 	fresh   bool               // whether free is up to date
 	bytes   int                // cached result of availableBytes, or 0
 	filters []filter           // sorted by the number of their client
@@ -27,6 +29,9 @@ type agent struct {
 	restarts int              // how often passed was cleared before all had been asked
 	index    int              // in Allocator.list
 	wastes   map[string]waste // by principal
+
+	occupants []occupant
+	ended     time.Time // when a task last ended
 
 	ports map[string]uint64 // cached results of portsOf, or nil
 	// longest is the length of the longest text that constraints compare.
@@ -49,7 +54,7 @@ func (a *Allocator) Available(agent string) (free resource.Resources, known bool
 	if ag == nil {
 		return free, false
 	}
-	return ag.available(), true
+	return ag.Total.NonShared().Minus(ag.used), true
 }
 
 // use is what one framework occupies on an agent in one role.
@@ -72,10 +77,13 @@ func (a *agent) set(agent allocator.Agent) {
 	a.fresh, a.weight = false, 1+agent.Total.Len()/fitResources
 }
 
-// available returns what isn't in use, without shared volumes.
+// available returns what is neither in use nor kept, without shared volumes.
 func (a *agent) available() resource.Resources {
 	if !a.fresh {
 		a.free = a.Total.NonShared().Minus(a.used)
+		if !a.kept.IsEmpty() {
+			a.free = a.free.Minus(a.kept)
+		}
 		a.fresh, a.bytes, a.ports = true, 0, nil
 	}
 	return a.free
@@ -139,6 +147,7 @@ func (a *agent) useOf(c *client) int {
 type framework struct {
 	allocator.Framework      // without constraints, which the clients have
 	known               bool // has subscribed
+	requested           bool // has said what it waits for, even if that was nothing
 	clients             []*client
 	byRole              map[string]*client
 	effort              *effort // shared with the other frameworks of the principal; nil if there is no limit
@@ -159,7 +168,11 @@ type client struct {
 	slot         int    // in agent.passed, or 0
 	generation   uint64 // filters of earlier generations are no longer in effect
 	visit        uint64 // the last visit (see Allocator.visit) that considered the client
-	borrowVisit  uint64 // the last one that considered it for a borrowed offer
+
+	request     *request // or nil
+	occupied    vector   // by its tasks and executors
+	launched    vector   // the sum of all increases of occupied
+	borrowVisit uint64   // the last one that considered it for a borrowed offer
 }
 
 // wants reports whether the client takes offers at all.

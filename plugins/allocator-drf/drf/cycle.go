@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // cycle is one pass over the marked agents.
@@ -32,15 +33,17 @@ func (a *Allocator) Allocate(ctx context.Context, r allocator.AllocateRequest) (
 	if a.cycle == nil {
 		a.begin(r.Now)
 	}
-	var out []allocator.Allocation
 	a.asked, a.guarantees = 0, len(a.quotas.required) > 0
+	out, err := a.serveIfDue(r.Now, r.Max)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
 	for a.cycle != nil && len(out) < r.Max && a.asked < maxAsked && ctx.Err() == nil {
-		var err error
 		if out, err = a.work(r.Now, out, r.Max); err != nil {
 			return nil, time.Time{}, err
 		}
 	}
-	return out, a.next(r.Now), nil
+	return out, a.nextServe(r.Now, a.next(r.Now)), nil
 }
 
 // due reports whether it's time for a full cycle and there are agents to look at.
@@ -141,17 +144,12 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 			}
 			return out, true, nil
 		}
-		if err := a.grant(ag, c, offer); err != nil {
+		proposed, err := a.propose(ag, c, offer)
+		if err != nil {
 			return nil, false, err
 		}
-		if ag.remember(c, offer); a.mustGoAround(ag) {
-			a.slots.pass(ag, c)
-		}
-		a.lastID++
-		a.proposed[a.lastID] = proposal{agent: ag, client: c, resources: offer}
-		out = append(out, allocator.Allocation{
-			ID: a.lastID, Framework: c.framework.ID, Role: c.role, Agent: ag.ID, Resources: offer, Borrowed: borrowed,
-		})
+		proposed.Borrowed = borrowed
+		out = append(out, proposed)
 		if borrowed {
 			a.proposeBorrowed(ag, c, offer)
 		}
@@ -159,4 +157,17 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 			return out, true, nil
 		}
 	}
+}
+
+// propose counts an offer as allocated until the host answers.
+func (a *Allocator) propose(ag *agent, c *client, offer resource.Resources) (allocator.Allocation, error) {
+	if err := a.grant(ag, c, offer); err != nil {
+		return allocator.Allocation{}, err
+	}
+	if ag.remember(c, offer); a.mustGoAround(ag) {
+		a.slots.pass(ag, c)
+	}
+	a.lastID++
+	a.proposed[a.lastID] = proposal{agent: ag, client: c, resources: offer}
+	return allocator.Allocation{ID: a.lastID, Framework: c.framework.ID, Role: c.role, Agent: ag.ID, Resources: offer}, nil
 }

@@ -102,12 +102,19 @@ func (a *Allocator) explainRole(now time.Time, c *client) []allocator.Reason {
 			Text: fmt.Sprintf("The framework has suppressed offers in role %s. It gets none until it revives the role.", c.role),
 		})
 	}
+	if c.request != nil {
+		code, text := a.whyWaiting(now, c.request)
+		out = append(out, allocator.Reason{Code: code, Role: c.role, Text: text})
+	}
 	tallies := make(map[allocator.ReasonCode]*tally)
 	for _, ag := range a.list {
 		v := a.fit(now, c, ag, &reduction{})
 		code := v.reason
 		if code == "" {
 			code = allocator.ReasonShare // it could be offered, but others come first or the next cycle hasn't started
+		}
+		if !ag.kept.IsEmpty() && (code == allocator.ReasonNothingFree || code == allocator.ReasonTooSmall) {
+			code = allocator.ReasonKept
 		}
 		t := tallies[code]
 		if t == nil {
@@ -151,6 +158,8 @@ func (a *Allocator) words(code allocator.ReasonCode, c *client) string {
 		return "Ruled out by the framework's offer constraints."
 	case allocator.ReasonNothingFree:
 		return "Everything is in use or offered."
+	case allocator.ReasonKept:
+		return "What's free is kept for a request that doesn't fit yet."
 	case allocator.ReasonReserved:
 		return fmt.Sprintf("What's free, or nearly all of it, is reserved for roles other than %s and its ancestors.", c.role)
 	case allocator.ReasonTooSmall:

@@ -110,6 +110,7 @@ func (a *Allocator) unsubscribe(f *framework, except map[string]bool) {
 		if c.subscribed && !except[c.role] {
 			c.subscribed, c.constraints = false, constraints{} // tasks can keep the client, but don't pay for its constraints
 			delete(a.constrained, c)
+			a.withdraw(a.requests.updated, c)
 			c.generation++
 			left = append(left, c)
 		}

@@ -46,6 +46,11 @@ type node struct {
 	lot    float64 // replaces the share in a random order
 	active bool    // whether it's in the parent's order
 
+	// Only requests need these. They cover the node and those below it.
+	occupied vector // alloc without offers
+	kept     vector
+	fair     vector // see fairshare.go
+
 	kids   map[string]*node
 	order  []*node // the active children, the smallest share first
 	most   int     // number of kids since the map was made

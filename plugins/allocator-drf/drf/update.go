@@ -3,6 +3,7 @@ package drf
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -11,6 +12,7 @@ import (
 
 // Update implements allocator.Allocator.
 func (a *Allocator) Update(r allocator.UpdateRequest) error {
+	a.requests.stale, a.requests.updated = true, r.Now
 	for _, u := range r.Updates {
 		if err := a.apply(r.Now, u); err != nil {
 			return fmt.Errorf("apply %T: %w", u, err)
@@ -46,6 +48,10 @@ func (a *Allocator) apply(now time.Time, u allocator.Update) error {
 		return a.setWeights(u.Weights)
 	case allocator.QuotaChanged:
 		a.setQuotas(now, u.Quotas)
+	case allocator.Waiting:
+		a.setWaiting(now, u)
+	case allocator.InUse:
+		a.setInUse(now, u)
 	case allocator.AgentsExpected:
 		a.recovery.expected = u.Count
 	case allocator.Borrowed, allocator.Returned, allocator.BorrowedOffer, allocator.OfferSettled, allocator.Noticed:
@@ -64,11 +70,14 @@ func (a *Allocator) setWeights(weights map[string]float64) error {
 		}
 	}
 	a.tree.setWeights(weights)
+	a.requests.divided = time.Time{}
 	return nil
 }
 
 // setQuotas replaces all quotas and recounts what roles consume.
 func (a *Allocator) setQuotas(now time.Time, in map[string]allocator.Quota) {
+	a.unkeepAll() // the old quotas count it
+	a.requests.divided = time.Time{}
 	a.quotas = newQuotas(a.names, in)
 	a.applyTerms()
 	for _, f := range a.frameworks {
@@ -147,6 +156,9 @@ func (a *Allocator) removeAgent(id string) {
 	if ag == nil {
 		return
 	}
+	for _, o := range slices.Backward(ag.occupants) {
+		ag.occupy(ag.ended, o.client, nil)
+	}
 	uses := ag.uses
 	ag.uses = nil
 	for _, u := range uses {
@@ -210,6 +222,7 @@ func (a *Allocator) recovered(now time.Time, u allocator.Recovered) error {
 		if err := a.free(ag, c, part); err != nil {
 			return err
 		}
+		ag.vacate(now, c)
 		if declined && c.subscribed {
 			a.slots.pass(ag, c)
 		}

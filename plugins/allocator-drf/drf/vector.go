@@ -1,6 +1,7 @@
 package drf
 
 import (
+	"math"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -80,4 +81,60 @@ func (v *vector) scalars(n *names, r resource.Resources) {
 			v.add(n.of(x.Name), int64(x.Scalar))
 		}
 	}
+}
+
+// unlimited is more than any cluster has. The sum of a few such amounts doesn't overflow.
+const unlimited = math.MaxInt64 / 8
+
+// isZero reports whether no amount is positive.
+func (v vector) isZero() bool {
+	return !slices.ContainsFunc(v, func(amount int64) bool { return amount > 0 })
+}
+
+// plus returns the sum as a new vector.
+func (v vector) plus(o vector) vector {
+	sum := slices.Clone(v)
+	sum.addAll(o, 1)
+	return sum
+}
+
+// beyond returns by how much each amount exceeds that in o, or 0.
+func (v vector) beyond(o vector) vector {
+	out := make(vector, len(v))
+	for i, amount := range v {
+		out[i] = max(amount-o.get(i), 0)
+	}
+	return out
+}
+
+// atMost returns the smaller of each pair of amounts.
+func (v vector) atMost(o vector) vector {
+	out := make(vector, len(v))
+	for i, amount := range v {
+		out[i] = min(amount, o.get(i))
+	}
+	return out
+}
+
+// fractionOf returns the largest fraction that an amount is of that in whole. It ignores the resources that whole doesn't have.
+func (v vector) fractionOf(whole vector) (fraction float64) {
+	for i, amount := range whole {
+		if amount > 0 {
+			fraction = max(fraction, float64(v.get(i))/float64(amount))
+		}
+	}
+	return fraction
+}
+
+// byName returns the positive amounts in whole units, or nil if there are none.
+func (v vector) byName(n *names) (out map[string]float64) {
+	for i, amount := range v {
+		if amount > 0 {
+			if out == nil {
+				out = make(map[string]float64)
+			}
+			out[n.list[i]] = resource.Scalar(amount).Float()
+		}
+	}
+	return out
 }

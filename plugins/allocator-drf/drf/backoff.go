@@ -1,0 +1,128 @@
+package drf
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Kept room is idle. If it was kept for nothing, the tenant's requests keep nothing for twice as long. They still get ordinary offers.
+
+const (
+	// useWithin is how long a framework has to launch tasks on the room that it was offered.
+	useWithin = 10 * time.Second
+	// leastAtShare is how long a request may stay at its fair share without getting more, unless it took longer to get there.
+	leastAtShare = time.Minute
+	// maxPause is the longest back-off.
+	maxPause = 10 * time.Minute
+)
+
+// tenant is who backs off. A new request, framework or subrole doesn't make a new tenant. It has a role because one principal may
+// schedule for several teams, and because there are no principals without authentication.
+type tenant struct{ principal, role string }
+
+func (c *client) tenant() tenant {
+	top, _, _ := strings.Cut(c.role, "/")
+	return tenant{c.framework.Principal, top}
+}
+
+// attempt is the progress of a request since it got in line.
+type attempt struct {
+	began    time.Time
+	launched vector    // client.launched at that time
+	first    time.Time // when something was first kept, or zero
+	most     vector    // the most that has been kept
+	grew     time.Time // when that last grew
+	full     time.Time // since when it has been at its share without growing, or zero
+}
+
+// keptFor returns for how long room has been kept.
+func (t *attempt) keptFor(now time.Time) time.Duration {
+	if t.first.IsZero() {
+		return 0
+	}
+	return now.Sub(t.first)
+}
+
+// trial waits for a framework to use the room that it was given.
+type trial struct {
+	client   *client
+	tenant   tenant
+	room     vector
+	launched vector // client.launched before
+	deadline time.Time
+	keptFor  time.Duration
+}
+
+// passed reports whether the framework has launched tasks on at least half of the room.
+func (t *trial) passed() bool { return t.client.launched.beyond(t.launched).fractionOf(t.room) >= 0.5 }
+
+// watch notes how much is kept for a request, and gives up on one that has been at its share for too long.
+func (a *Allocator) watch(now time.Time, r *request, kept vector) {
+	t := &r.attempt
+	if more := kept.beyond(t.most); !more.isZero() {
+		t.most, t.grew, t.full = t.most.plus(more), now, time.Time{}
+		if t.first.IsZero() {
+			t.first = now
+		}
+	}
+	switch {
+	case r.state != requestAtShare:
+		t.full = time.Time{}
+	case t.full.IsZero():
+		t.full = now
+	case now.Sub(t.full) >= max(leastAtShare, t.grew.Sub(t.began)):
+		a.pause(now, r.client.tenant(), t.keptFor(now))
+		a.dismiss(r, requestBackingOff)
+	}
+}
+
+// awaitUse begins the trial of a request that has been offered its room.
+func (a *Allocator) awaitUse(now time.Time, r *request) {
+	a.try(now, r, r.sum, slices.Clone(r.client.launched))
+	a.dismiss(r, requestOffered)
+}
+
+// abandon releases the room of a request that its framework no longer waits for. The work may have started on ordinary offers.
+func (a *Allocator) abandon(now time.Time, r *request) {
+	if r.attempt.keptFor(now) >= a.settings.interval {
+		a.try(now, r, r.attempt.most, r.attempt.launched)
+	}
+	a.dismiss(r, requestNew)
+}
+
+func (a *Allocator) try(now time.Time, r *request, room, launched vector) {
+	a.requests.trials = append(a.requests.trials, &trial{
+		client: r.client, tenant: r.client.tenant(), room: room, launched: launched, deadline: now.Add(useWithin), keptFor: r.attempt.keptFor(now),
+	})
+}
+
+// judge ends the trials that are decided, and the pauses that are over.
+func (a *Allocator) judge(now time.Time) {
+	q := &a.requests
+	maps.DeleteFunc(q.pauses, func(_ tenant, until time.Time) bool { return !now.Before(until) })
+	q.trials = slices.DeleteFunc(q.trials, func(t *trial) bool {
+		passed := t.passed()
+		if !passed && now.Before(t.deadline) {
+			return false
+		}
+		if r := t.client.request; r != nil && r.state == requestOffered {
+			if r.state = requestNew; !r.retryAt.IsZero() { // the pieces haven't changed, but the framework may be about to withdraw them
+				r.retryAt = now.Add(a.settings.interval)
+			}
+			t.keptFor += useWithin
+		}
+		if !passed {
+			a.pause(now, t.tenant, t.keptFor)
+		}
+		return true
+	})
+}
+
+// pause makes a tenant back off, because room was kept for so long in vain.
+func (a *Allocator) pause(now time.Time, t tenant, keptFor time.Duration) {
+	if until := now.Add(min(2*keptFor, maxPause)); until.After(a.requests.pauses[t]) {
+		a.requests.pauses[t] = until
+	}
+}

@@ -1,0 +1,76 @@
+package drf
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// offerRoom proposes a request's room on all of its agents at once, whatever its framework has declined there.
+func (a *Allocator) offerRoom(now time.Time, r *request, stakes []*stake) error {
+	for _, s := range stakes {
+		from, to := s.agent.filtersOf(r.client)
+		s.agent.filters = slices.Delete(s.agent.filters, from, to)
+		if _, err := a.handOver(now, r, s); err != nil {
+			return err
+		}
+	}
+	a.awaitUse(now, r)
+	return nil
+}
+
+// isGuaranteed reports whether the request lies within the unmet guarantee of its role.
+func (r *request) isGuaranteed() bool {
+	for name, amount := range r.sum {
+		if amount > 0 && amount <= r.client.node.quota.wanted(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// holdsPiece reports whether a stake has taken enough for one of the request's pieces.
+func (s *stake) holdsPiece(r *request) bool {
+	return slices.ContainsFunc(r.pieces, func(p piece) bool {
+		return (p.agent == "" || p.agent == s.agent.ID) && p.amounts.beyond(s.taken).isZero()
+	})
+}
+
+// handOver proposes what a stake has taken, unless the framework has declined that. It reports whether it did.
+func (a *Allocator) handOver(now time.Time, r *request, s *stake) (bool, error) {
+	offer, err := a.roomOn(now, r, s)
+	if err != nil {
+		return false, fmt.Errorf("offer kept resources on agent %s: %w", s.agent.ID, err)
+	}
+	if _, filtered := s.agent.filtered(now, r.client, offer); filtered || offer.IsEmpty() {
+		return false, nil
+	}
+	proposed, err := a.propose(s.agent, r.client, offer)
+	if err != nil {
+		return false, err
+	}
+	a.requests.ready = append(a.requests.ready, proposed)
+	return true, nil
+}
+
+// roomOn returns the offer for a stake: what it has taken, and what an ordinary offer would have of reservations and of resources
+// that the request doesn't name. It's empty if the framework has all of the room in offers already.
+func (a *Allocator) roomOn(now time.Time, r *request, s *stake) (resource.Resources, error) {
+	if s.taken.isZero() && s.need.beyond(s.offered).isZero() {
+		return resource.Resources{}, nil
+	}
+	free := s.agent.available()
+	room, err := a.cut(free.Unreserved(), s.taken)
+	if err != nil {
+		return room, err
+	}
+	ordinary := a.fit(now, r.client, s.agent, &reduction{}).resources
+	if ordinary.IsEmpty() { // it's below the minimum, which doesn't apply to what a framework has asked for
+		ordinary = r.client.framework.Capabilities.Usable(free.Reserved().AllocatableTo(r.client.role))
+	}
+	return room.Add(ordinary.Filter(func(x resource.Resource) bool {
+		return !fungible(x) || ownerOf(&x) != "" || r.sum.get(a.names.of(x.Name)) == 0
+	}))
+}
