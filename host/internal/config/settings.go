@@ -84,7 +84,7 @@ type Master struct {
 	Zone string
 	// RequireAgentDomain refuses agents without a fault domain.
 	RequireAgentDomain bool
-	// DrainMaxGracePeriod is the longest grace period of a task in a drain that sets no limit.
+	// DrainMaxGracePeriod is the longest grace period of a task in a drain that sets no limit, and of a task whose borrowed resources are taken back.
 	DrainMaxGracePeriod time.Duration
 	// DrainAcknowledgementTimeout is how long a drain waits for frameworks to acknowledge that their tasks have ended.
 	DrainAcknowledgementTimeout time.Duration

@@ -34,7 +34,7 @@ type Config struct {
 	MinReturningPercent int
 	// RemovalInterval is the shortest time between two agents becoming unreachable. 0 means no limit.
 	RemovalInterval time.Duration
-	// DrainGrace limits the grace periods of tasks in a drain that has no limit of its own.
+	// DrainGrace limits the grace periods of tasks in a drain that has no limit of its own, and of tasks that are taken back.
 	DrainGrace time.Duration
 	// DrainAcknowledgementTimeout is how long a drain waits for frameworks to acknowledge that their tasks have ended.
 	DrainAcknowledgementTimeout time.Duration
