@@ -45,6 +45,7 @@ type bookkeeper interface {
 
 func newAllocator(r *report, bin *string) *cobra.Command {
 	agents, frameworks, roles := 1000, 100, 20
+	var lending bool
 	cmd := &cobra.Command{
 		Use: "allocator", Short: "Compare the DRF allocator as a plugin and in-process",
 		Long: `Gives the DRF allocator an idle cluster and measures how long it takes until all resources are
@@ -58,6 +59,9 @@ those tasks and on the proposals, up to encoding the offers for the frameworks.`
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Minute)
 			defer cancel()
+			if lending {
+				return compareLending(ctx, r, *bin, agents, frameworks, roles)
+			}
 			c, err := compareAllocators(ctx, *bin, agents, frameworks, roles)
 			if err != nil {
 				return err
@@ -79,11 +83,15 @@ those tasks and on the proposals, up to encoding the offers for the frameworks.`
 	cmd.Flags().IntVar(&agents, "agents", agents, "how many agents the cluster has")
 	cmd.Flags().IntVar(&frameworks, "frameworks", frameworks, "how many frameworks")
 	cmd.Flags().IntVar(&roles, "roles", roles, "how many roles the frameworks are in")
+	cmd.Flags().BoolVar(&lending, "lending", false, "compare the allocator alone with and without lending instead")
 	return cmd
 }
 
 // comparison is what compareAllocators has measured.
 type comparison struct {
+	// lending is set if half of the cluster is lent. It applies only to the allocator alone.
+	lending bool
+
 	inProcess, plugin             allocatorFigures
 	masterInProcess, masterPlugin allocatorFigures
 	// roundTrip is, in milliseconds, the least that anything costs the plugin: a call that has nothing to do.
@@ -112,6 +120,9 @@ func (c *comparison) alone(ctx context.Context, process *pluginProcess, agents, 
 	driven := newPluginAllocator(process)
 	ways := []bookkeeper{called, driven}
 	all, snapshot, err := benchCluster(agents, frameworks, roles)
+	if err == nil && c.lending {
+		err = lendHalf(ctx, &snapshot, all, process, called)
+	}
 	if err != nil {
 		return err
 	}

@@ -13,14 +13,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginallocator "github.com/mezzo-cluster/mezzo/host/internal/plugin/allocator"
+	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
 // pluginProcess is a shipped plugin in a process of its own.
 type pluginProcess struct {
-	dir  string
-	host *plugin.Host
-	log  *slog.Logger
+	dir       string
+	host      *plugin.Host
+	log       *slog.Logger
+	documents *replica.Replica
 }
 
 func newAllocatorProcess(ctx context.Context, bin string) (*pluginProcess, error) {
@@ -42,7 +44,12 @@ func newPluginProcess(ctx context.Context, bin, block string) (_ *pluginProcess,
 	if err != nil {
 		return nil, err
 	}
-	p.host = plugin.New(plugin.Options{RuntimeDir: filepath.Join(p.dir, "run"), DataDir: filepath.Join(p.dir, "data"), Logger: p.log})
+	if p.documents, err = replica.Open(""); err != nil {
+		return nil, err
+	}
+	p.host = plugin.New(plugin.Options{
+		RuntimeDir: filepath.Join(p.dir, "run"), DataDir: filepath.Join(p.dir, "data"), Logger: p.log, Documents: p.documents,
+	})
 	return p, p.host.Start(ctx, []plugin.Spec{spec}, plugin.Strict)
 }
 
