@@ -91,7 +91,7 @@ func (a *Allocator) Reset() {
 	a.tree = newTree(excluded)
 	a.tree.random, a.tree.randomRoles, a.tree.randomFrameworks = a.random, a.config.RoleSorter == "random", a.config.FrameworkSorter == "random"
 	a.prompt, a.sweep, a.recovery = nil, sweep{}, recovery{}
-	a.quotas, a.lending = &quotas{}, newLendingState()
+	a.quotas, a.lending = &quotas{}, newLendingState(a.lending.pauses)
 	a.requests = requests{changed: make(map[*agent]resource.Resources), pauses: a.requests.pauses}
 	a.frameworks = make(map[string]*framework)
 	a.agents = make(map[string]*agent)

@@ -53,6 +53,7 @@ type trial struct {
 	launched vector // client.launched before
 	deadline time.Time
 	keptFor  time.Duration
+	recalled bool // the room was offered to an owner
 }
 
 // passed reports whether the framework has launched tasks on at least half of the room.
@@ -81,6 +82,7 @@ func (a *Allocator) watch(now time.Time, r *request, kept vector) {
 // awaitUse begins the trial of a request that has been offered its room.
 func (a *Allocator) awaitUse(now time.Time, r *request) {
 	a.try(now, r, r.sum, slices.Clone(r.client.launched))
+	a.requests.trials[len(a.requests.trials)-1].recalled = r.pinned
 	a.dismiss(r, requestOffered)
 }
 
@@ -112,6 +114,9 @@ func (a *Allocator) judge(now time.Time) {
 				r.retryAt = now.Add(a.settings.interval)
 			}
 			t.keptFor += useWithin
+		}
+		if t.recalled {
+			a.judgeRecall(now, t.tenant, passed)
 		}
 		if !passed {
 			a.pause(now, t.tenant, t.keptFor)

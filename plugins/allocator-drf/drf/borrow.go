@@ -9,7 +9,7 @@ import (
 
 // runBorrowed looks for a client that can borrow on the agent. It's called when nobody can get an ordinary offer there.
 func (s *search) runBorrowed() {
-	if s.agent.held && anyPositive(s.quotas.pool.lendable) { // unless a quota holds something back, there is nothing to borrow
+	if s.agent.held && !s.quotas.pool.lendable.isZero() { // unless a quota holds something back, there is nothing to borrow
 		s.tree.walk(s.tree.root, s.hasRoom, s.askToBorrow)
 		s.borrowed = s.client != nil
 	}
@@ -49,7 +49,7 @@ func (s *search) askToBorrow(c *client) bool {
 // resources, because a task can't run on GPUs alone. It never has reserved or revocable resources.
 func (a *Allocator) fitBorrowed(now time.Time, c *client, ag *agent) verdict {
 	free := ag.available().Unreserved().NonRevocable()
-	if !a.usable(c, ag, free) || allocator.AgentObstacle(&c.framework.Framework, c.role, &ag.Agent) != "" {
+	if !a.worthBorrowing(c, ag, free) || allocator.AgentObstacle(&c.framework.Framework, c.role, &ag.Agent) != "" {
 		return verdict{}
 	}
 	if satisfied, known := a.satisfies(now, c, ag); !satisfied || !known {
@@ -59,7 +59,7 @@ func (a *Allocator) fitBorrowed(now time.Time, c *client, ag *agent) verdict {
 		return verdict{}
 	}
 	cut, reason, err := a.quotas.reduce(a.names, c.node.quota, free, true)
-	if err != nil || !a.exceedsRoom(c, cut) || !a.usable(c, ag, cut) {
+	if err != nil || !a.exceedsRoom(c, cut) || !a.worthBorrowing(c, ag, cut) {
 		return verdict{}
 	}
 	v := verdict{capped: reason != "", reused: true, readRanges: c.countsRanges}
@@ -88,11 +88,11 @@ func (a *Allocator) exceedsRoom(c *client, r resource.Resources) bool {
 	return false
 }
 
-// usable reports whether a borrowed offer of the resources is of use to the client. A framework that knows about lending combines it with
+// worthBorrowing reports whether a borrowed offer of the resources is of use to the client. A framework that knows about lending combines it with
 // its ordinary offer of the same agent. Other frameworks, such as Spark, look at one offer at a time. They get everything in one
 // borrowed offer after they have declined the ordinary one.
-func (a *Allocator) usable(c *client, ag *agent, r resource.Resources) bool {
-	if i := ag.useOf(c); i >= 0 && len(ag.uses[i].offers) > 0 && c.framework.Borrowing == allocator.BorrowingWanted {
+func (a *Allocator) worthBorrowing(c *client, ag *agent, r resource.Resources) bool {
+	if c.framework.Borrowing == allocator.BorrowingWanted && !a.offeredTo(c, ag).isZero() {
 		return !r.IsEmpty()
 	}
 	has := func(name string) bool { return r.Amount(name) > 0 || ag.Total.Amount(name) == 0 }

@@ -173,6 +173,7 @@ type client struct {
 	occupied    vector   // by its tasks and executors
 	launched    vector   // the sum of all increases of occupied
 	borrowVisit uint64   // the last one that considered it for a borrowed offer
+	content     contentment
 }
 
 // wants reports whether the client takes offers at all.

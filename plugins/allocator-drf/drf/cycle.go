@@ -29,6 +29,7 @@ func (a *Allocator) Allocate(ctx context.Context, r allocator.AllocateRequest) (
 	}
 	a.resume(r.Now)
 	a.expire(r.Now)
+	a.takeBack(r.Now)
 	a.reclaim(r.Now)
 	if a.cycle == nil {
 		a.begin(r.Now)
@@ -43,7 +44,7 @@ func (a *Allocator) Allocate(ctx context.Context, r allocator.AllocateRequest) (
 			return nil, time.Time{}, err
 		}
 	}
-	return out, a.nextServe(r.Now, a.next(r.Now)), nil
+	return out, a.nextWithLending(a.nextServe(r.Now, a.next(r.Now))), nil
 }
 
 // due reports whether it's time for a full cycle and there are agents to look at.

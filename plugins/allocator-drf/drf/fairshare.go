@@ -131,7 +131,7 @@ func (r *request) shareLeft() vector {
 	left := make(vector, len(r.sum))
 	for name := range left {
 		amount := int64(unlimited)
-		for n := r.client.node.parent; n.parent != nil; n = n.parent {
+		for n := r.client.node.parent; n.parent != nil && !r.pinned; n = n.parent { // an owner also needs the CPUs beside its GPUs
 			amount = min(amount, n.fair.get(name)-n.occupied.get(name)-n.kept.get(name))
 		}
 		if q := r.client.node.quota; q != nil && q.path == r.client.role {

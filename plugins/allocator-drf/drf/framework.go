@@ -94,6 +94,7 @@ func (a *Allocator) setFramework(in allocator.Framework) {
 			c.generation++
 		}
 		c.subscribed, c.suppressed, c.effort = true, suppressed[role], effortOf(in.MinAllocatable[role])
+		c.content.known = c.content.known && in.Active
 		c.countsRanges = countsRanges(in.MinAllocatable[role])
 		changed = c.constrain(in.Constraints[role]) || changed
 	}

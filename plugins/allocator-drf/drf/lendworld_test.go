@@ -149,7 +149,9 @@ func (w *lendWorld) takeBack() {
 			delete(w.notices, key)
 		}
 		for _, id := range n.Tasks {
-			if !slices.ContainsFunc(w.tasks, func(t *lendTask) bool { return t.id == id && t.borrowed && t.team.ID == n.Framework && t.agent == n.Agent }) {
+			if !slices.ContainsFunc(w.tasks, func(t *lendTask) bool {
+				return t.id == id && t.borrowed && t.team.ID == n.Framework && t.agent == n.Agent
+			}) {
 				w.Fatalf("notice %+v names a task that doesn't borrow", n)
 			}
 		}

@@ -14,17 +14,23 @@ type lendingState struct {
 	tasks    int                         // number of loans that are tasks
 	borrowed vector                      // what these tasks use
 
-	changed     bool      // something has happened since the last plan
-	planned     time.Time // when it was last decided what to take back
-	wake        time.Time // when to decide again even if nothing happens, or zero
-	named       []*loan   // the tasks that are being taken back
+	changed     bool          // something has happened since the last plan
+	planned     time.Time     // when it was last decided what to take back
+	wake        time.Time     // when to decide again even if nothing happens, or zero
+	pause       time.Duration // until the next plan, at least
+	owners      []*owner      // of that plan
+	pauses      map[tenant]recallPause
+	named       []*loan // the tasks that are being taken back
 	sent        map[noticeKey]allocator.Notice
 	notices     []allocator.Notice // for the next calls of TakeBack
 	rescissions []allocator.Rescission
 }
 
-func newLendingState() lendingState {
-	return lendingState{proposed: map[uint64]borrowedProposal{}, sent: map[noticeKey]allocator.Notice{}}
+func newLendingState(pauses map[tenant]recallPause) lendingState {
+	if pauses == nil {
+		pauses = map[tenant]recallPause{}
+	}
+	return lendingState{pauses: pauses, proposed: map[uint64]borrowedProposal{}, sent: map[noticeKey]allocator.Notice{}}
 }
 
 // loan is a task that borrows, or all borrowed offers that a framework has on an agent in one role. It's part of the framework's use.
@@ -154,13 +160,9 @@ func (a *Allocator) changeOffers(ag *agent, key loanKey, r resource.Resources, s
 		}
 	}
 	a.quotas.countLoan(ag, l, 1)
-	if !anyPositive(l.amounts) {
+	if l.amounts.isZero() {
 		ag.loans = slices.Delete(ag.loans, i, i+1)
 	}
-}
-
-func anyPositive(v vector) bool {
-	return slices.ContainsFunc(v, func(amount int64) bool { return amount > 0 })
 }
 
 // proposeBorrowed counts the latest proposal as a borrowed offer.

@@ -22,6 +22,7 @@ type quotas struct {
 	source map[string]allocator.Quota // what the host has sent
 	lends  bool                       // a role lends, or something has been borrowed; until then, all balances are zero
 	pool   balance                    // of the whole cluster
+	needs  []need                     // the entries of all roles' needed
 }
 
 // quota is a role's quota. Nil stands for a role that no quota applies to.

@@ -96,10 +96,10 @@ func (a *Allocator) admit(now time.Time, r *request) bool {
 	case r.pieces == nil || r.exceedsLimit():
 		a.dismiss(r, requestImpossible)
 		r.retryAt = now.Add(a.settings.interval)
+	case r.pinned: // taking back has its own pauses; see judgeRecall
+		return true
 	case now.Before(a.requests.pauses[c.tenant()]):
 		a.dismiss(r, requestBackingOff)
-	case r.pinned:
-		return true
 	case a.tree.root.each(func(other *client) bool { return other.framework == c.framework }):
 		a.dismiss(r, requestUnopposed)
 	case r.hasItsShare():

@@ -33,10 +33,14 @@ func (a *Allocator) Shares(r allocator.SharesRequest) ([]allocator.Share, error)
 			roles[role] = true
 		}
 	}
+	for role := range a.terms.roles {
+		roles[role] = true
+	}
 	var out []allocator.Share
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
 		out = append(out, a.shareOf(role, waiters[role]))
 	}
+	a.describeLending(out)
 	return out, nil
 }
 
@@ -61,6 +65,7 @@ func (a *Allocator) waiter(now time.Time, r *request) allocator.Waiter {
 		}
 	}
 	w.Code, w.Text = a.whyWaiting(now, r)
+	a.describeRecall(now, r, &w)
 	return w
 }
 

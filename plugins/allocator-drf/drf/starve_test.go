@@ -17,7 +17,7 @@ const (
 	rivalStep = 250 * time.Millisecond
 	// hoardingTimeout is how long the master lets a principal have more ports in offers than it may use.
 	hoardingTimeout = 15 * time.Second
-	// longestWait is how long the victim may have to wait for an offer that it can use. Its own filters last up to half of that.
+	// longestWait is how long the bystander may have to wait for an offer that it can use. Its own filters last up to half of that.
 	longestWait = 10 * time.Second
 )
 
@@ -25,14 +25,14 @@ const (
 type tactic struct {
 	AnySize bool          // it takes offers without cpus and mem
 	Hold    time.Duration // before it answers
-	Timed   bool          // it then also waits until the victim has an offer, and so can't take another
+	Timed   bool          // it then also waits until the bystander has an offer, and so can't take another
 	Ports   uint64        // for a tiny task; it declines if this is 0
 	Runs    time.Duration // how long the task runs
 }
 
-// victim is an ordinary framework. Its tasks need everything in one offer, and end at once. It refuses what it declines for at least a
+// bystander is an ordinary framework. Its tasks need everything in one offer, and end at once. It refuses what it declines for at least a
 // second, so that the pieces of an agent can come together again.
-type victim struct {
+type bystander struct {
 	Latency, Refuse time.Duration
 	Ports           uint64
 }
@@ -43,13 +43,13 @@ type lease struct {
 	since time.Time
 }
 
-// rivalry is a hostile tenant and a victim who share an agent.
+// rivalry is a hostile tenant and a bystander who share an agent.
 type rivalry struct {
 	*world
-	victim        victim
+	bystander     bystander
 	tactics       map[string]tactic // by framework
 	offers, tasks []lease
-	launched      time.Time // by the victim
+	launched      time.Time // by the bystander
 	mostPorts     uint64    // that the master lets the tenant use
 }
 
@@ -60,7 +60,7 @@ func TestLimitedTenantStarvesNobody(t *testing.T) {
 		r := drawRivalry(rt, newWorld(t))
 		for r.now.Sub(start) < 90*time.Second {
 			if r.step(); r.now.Sub(r.launched) > longestWait {
-				rt.Fatalf("the victim has had no usable offer since %v", r.launched.Sub(start))
+				rt.Fatalf("the bystander has had no usable offer since %v", r.launched.Sub(start))
 			}
 		}
 	})
@@ -70,15 +70,15 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 	steps := func(name string, most time.Duration) time.Duration {
 		return time.Duration(rapid.IntRange(0, int(most/rivalStep)).Draw(rt, name)) * rivalStep
 	}
-	w.frameworkOf("victim", "victim", "a")
+	w.frameworkOf("bystander", "bystander", "a")
 	w.agent("elsewhere", "cpus:40;mem:40000")
-	w.one() // so the victim always has the larger share
+	w.one() // so the bystander always has the larger share
 	quotas := map[string]allocator.Quota{"b": quotaOf(w, "", rapid.SampledFrom([]string{"cpus:0.1;mem:32", "cpus:2;mem:2000"}).Draw(rt, "limit"))}
-	if limit := rapid.SampledFrom([]string{"", "cpus:100;mem:100000", "cpus:41.5;mem:40500"}).Draw(rt, "victim's limit"); limit != "" {
+	if limit := rapid.SampledFrom([]string{"", "cpus:100;mem:100000", "cpus:41.5;mem:40500"}).Draw(rt, "bystander's limit"); limit != "" {
 		quotas["a"] = quotaOf(w, "", limit)
 	}
 	w.update(allocator.QuotaChanged{Quotas: quotas})
-	r := &rivalry{world: w, tactics: map[string]tactic{}, launched: start, victim: victim{
+	r := &rivalry{world: w, tactics: map[string]tactic{}, launched: start, bystander: bystander{
 		Latency: steps("latency", time.Second), Refuse: time.Second + steps("refuse", 4*time.Second), Ports: rapid.Uint64Range(0, maxSparePorts).Draw(rt, "ports"),
 	}}
 	for i := range rapid.IntRange(1, 3).Draw(rt, "frameworks") {
@@ -93,9 +93,9 @@ func drawRivalry(rt *rapid.T, w *world) *rivalry {
 		w.update(allocator.FrameworkAdded{Framework: f})
 	}
 	w.agent("shared", "cpus:4;mem:4000;ports:[31001-32000]")
-	running := sum(w, parse(w, "cpus:0.01"), highestPorts(portsIn(w.total["shared"]), rapid.Uint64Range(0, 200).Draw(rt, "victim's running ports")))
+	running := sum(w, parse(w, "cpus:0.01"), highestPorts(portsIn(w.total["shared"]), rapid.Uint64Range(0, 200).Draw(rt, "bystander's running ports")))
 	w.used["shared"] = running
-	w.update(allocator.Allocated{Framework: "victim", Agent: "shared", Resources: running.Allocate("a")})
+	w.update(allocator.Allocated{Framework: "bystander", Agent: "shared", Resources: running.Allocate("a")})
 	r.mostPorts = (1000 - countPorts(running)) * 3 / 4
 	return r
 }
@@ -128,16 +128,16 @@ func (r *rivalry) end(task lease) bool {
 func (r *rivalry) answer(o lease) bool {
 	age, x := r.now.Sub(o.since), r.tactics[o.Framework]
 	switch {
-	case o.Framework == "victim":
-		if age < r.victim.Latency {
+	case o.Framework == "bystander":
+		if age < r.bystander.Latency {
 			return false
 		}
-		if r.launch(o, "cpus:1;mem:100", r.victim.Ports, r.victim.Refuse) {
+		if r.launch(o, "cpus:1;mem:100", r.bystander.Ports, r.bystander.Refuse) {
 			r.launched = r.now
 		}
 	case age >= hoardingTimeout && hostilePorts(r.offers)+hostilePorts(r.tasks) > r.mostPorts:
 		r.returnRest(o, o.Resources, 0)
-	case age < x.Hold || x.Timed && !slices.ContainsFunc(r.offers, func(o lease) bool { return o.Framework == "victim" }):
+	case age < x.Hold || x.Timed && !slices.ContainsFunc(r.offers, func(o lease) bool { return o.Framework == "bystander" }):
 		return false
 	case x.Ports == 0:
 		r.returnRest(o, o.Resources, 0)
@@ -169,7 +169,7 @@ func (r *rivalry) returnRest(o lease, rest resource.Resources, refuse time.Durat
 
 func hostilePorts(leases []lease) (n uint64) {
 	for _, l := range leases {
-		if l.Framework != "victim" {
+		if l.Framework != "bystander" {
 			n += countPorts(l.Resources)
 		}
 	}

@@ -49,6 +49,9 @@ func checkTerms(role string, t lending.RoleTerms) error {
 		if _, err := resource.ParseScalar(t.Lend[name]); err != nil {
 			return fmt.Errorf("amount of %s to lend: %w", name, err)
 		}
+		if t.Lend[name] < 0 {
+			return fmt.Errorf("amount of %s to lend: %v is negative", name, t.Lend[name])
+		}
 	}
 	if s := t.NoticeSeconds; s != nil && !(*s >= 0 && *s <= maxNoticeSeconds) {
 		return fmt.Errorf("the notice must be between 0 seconds and a year, not %v seconds", *s)
@@ -85,7 +88,7 @@ func (a *Allocator) applyTerms() {
 			amount, _ := resource.ParseScalar(lend[text]) // checkTerms has checked it
 			if name := a.names.of(text); amount > 0 && one.guarantee.get(name) > 0 {
 				q.lends = true
-				one.lend.add(name, int64(amount))
+				one.lend.add(name, min(int64(amount), one.guarantee.get(name)))
 				q.rebalance(one, name)
 			}
 		}

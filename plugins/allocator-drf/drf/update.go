@@ -18,6 +18,7 @@ func (a *Allocator) Update(r allocator.UpdateRequest) error {
 			return fmt.Errorf("apply %T: %w", u, err)
 		}
 	}
+	a.lending.changed = true
 	a.sweep.active = !a.quotas.isEmpty()
 	return nil
 }
@@ -225,6 +226,7 @@ func (a *Allocator) recovered(now time.Time, u allocator.Recovered) error {
 		ag.vacate(now, c)
 		if declined && c.subscribed {
 			a.slots.pass(ag, c)
+			a.noteDeclined(c, part)
 		}
 		if u.Filter != nil && u.Filter.Refuse > 0 && c.subscribed {
 			a.filterFor(now, ag, c, part, u.Filter.Refuse)

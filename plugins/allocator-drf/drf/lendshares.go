@@ -1,0 +1,68 @@
+package drf
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
+
+// reasonTakingBack means that borrowers have been asked to give back what a request needs.
+const reasonTakingBack allocator.ReasonCode = "taking_back"
+
+// describeLending adds to the shares what their roles lend and borrow.
+func (a *Allocator) describeLending(shares []allocator.Share) {
+	borrowed := map[string]vector{}
+	for _, ag := range a.list {
+		for _, l := range ag.loans {
+			if l.task != "" {
+				borrowed[l.role] = borrowed[l.role].plus(l.amounts)
+			}
+		}
+	}
+	for i := range shares {
+		s := &shares[i]
+		s.Borrow, s.Borrowed = a.terms.roles[s.Role].Borrow, borrowed[s.Role].byName(a.names)
+		if one := a.quotas.roles[s.Role]; one != nil {
+			s.Lendable, s.Lent = one.lend.byName(a.names), a.quotas.lent(one).byName(a.names)
+		}
+	}
+}
+
+// lent returns how much of a role's guarantee others use. A loan has no certain lender, so all lenders have lent the same fraction.
+func (q *quotas) lent(one *quota) (lent vector) {
+	for name := range one.lend {
+		fraction := q.pool.lentFraction(name, q.headroom.get(name)-q.required.get(name))
+		for top := one.parent; top != nil; top = top.parent {
+			for _, l := range top.limits {
+				if l.name == name {
+					fraction = max(fraction, top.pool.lentFraction(name, l.amount-top.consumed.get(name)-top.below.get(name)))
+				}
+			}
+		}
+		lendable, _ := one.lendable(name)
+		lent.add(name, int64(fraction*float64(lendable)+0.5))
+	}
+	return lent
+}
+
+// lentFraction returns how much of what is lendable is in use. beyond is what is free minus the unmet guarantees.
+func (b *balance) lentFraction(name int, beyond int64) float64 {
+	lent := min(-beyond, b.lendable.get(name), b.reclaimable.get(name))
+	if lent <= 0 {
+		return 0
+	}
+	return float64(lent) / float64(b.lendable.get(name))
+}
+
+// describeRecall says what is being taken back for a request, or why nothing is.
+func (a *Allocator) describeRecall(now time.Time, r *request, w *allocator.Waiter) {
+	i := slices.IndexFunc(a.lending.owners, func(o *owner) bool { return o.request == r })
+	if i >= 0 && !a.lending.owners[i].until.IsZero() {
+		w.Code, w.Until = reasonTakingBack, a.lending.owners[i].until
+		w.Text = "Borrowed resources are being taken back for the request."
+	} else if left := a.lending.pauses[r.client.tenant()].until.Sub(now); left > 0 {
+		w.Text += fmt.Sprintf(" An earlier request didn't use its resources, so nothing is taken back for another %s.", left.Round(time.Second))
+	}
+}
