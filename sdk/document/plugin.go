@@ -7,7 +7,7 @@ import (
 )
 
 // Reader is an optional interface for plugins of every kind. A Reader gets the documents whose owner is the plugin's name in the
-// configuration, sdk.Host.Instance. An authorizer also gets Teams.
+// configuration, sdk.Host.Instance. An authorizer also gets Teams, and on a master MonthlyUsage.
 //
 // A host that has no documents, such as Mezzo 0.1, never calls a Reader. The plugin's constructor can tell, because sdk.Host.Documents
 // is then nil.
@@ -32,6 +32,10 @@ type Author interface {
 
 // Teams returns the key of the cluster's administrators and teams, which authorizers can read.
 func Teams() Key { return Key{Owner: Host, Name: "teams"} }
+
+// MonthlyUsage is the name of the one document of an allocator that authorizers can read. It has the resource-hours of each role in the
+// current month, including the roles below it: {"month": "2026-05", "roles": {"eng": {"cpus": 1.5}}}.
+const MonthlyUsage = "usage/month"
 
 // AgentEntry returns the name of the one document that a plugin on an agent may write.
 func AgentEntry(agentID string) string { return "agents/" + agentID }

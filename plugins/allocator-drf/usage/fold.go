@@ -1,0 +1,106 @@
+package usage
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// fit joins rows until their JSON has at most maxBytes.
+func fit(rows []row) []row {
+	for size := len(encode(rows)); size > maxBytes && len(rows) > 1; size = len(encode(rows)) {
+		rows = fold(rows, max(1, len(rows)*maxBytes/size*9/10))
+	}
+	return rows
+}
+
+// fold joins rows until at most limit are left. No hours are lost.
+//
+// It shares the limit fairly among the principals, then among each principal's roles, level by level, and then among a role's frameworks.
+// So a tenant with endless names loses only its own details. Rows are joined into the nearest role that has them all, so they still count
+// toward its budget.
+func fold(rows []row, limit int) []row {
+	if len(rows) <= limit {
+		return rows
+	}
+	principals := groupBy(rows, func(k key) string { return k.Principal })
+	if named := limit / 2; len(principals) > named {
+		rest := slices.Concat(principals[named:]...)
+		for i := range rest {
+			rest[i].Key.Principal, rest[i].Key.Framework = Other, Other
+		}
+		principals = append(principals[:named], joined(rest))
+	}
+	return joined(share(principals, limit, func(group []row, limit int) []row { return foldBelow("", group, limit) }))
+}
+
+// foldBelow folds one principal's rows in a role and its subroles. The role "" is above all others.
+func foldBelow(role string, rows []row, limit int) []row {
+	if len(rows) <= limit {
+		return rows
+	}
+	groups := groupBy(rows, func(k key) string { return toward(role, k.Role) })
+	if len(groups) > limit {
+		return keepLargest(cmp.Or(role, Other), groups, limit, func(group []row) []row { return foldGroup(role, group, 1) })
+	}
+	return share(groups, limit, func(group []row, limit int) []row { return foldGroup(role, group, limit) })
+}
+
+// foldGroup folds rows that are all in a role itself, or all under the same one of its children.
+func foldGroup(role string, rows []row, limit int) []row {
+	if child := toward(role, rows[0].Key.Role); child != role {
+		return foldBelow(child, rows, limit)
+	}
+	if len(rows) <= limit {
+		return rows
+	}
+	return keepLargest(role, groupBy(rows, func(k key) string { return k.Framework }), limit, func(one []row) []row { return one })
+}
+
+// toward returns the child of role that leads to target, or role if that is the target.
+func toward(role, target string) string {
+	if role == target {
+		return role
+	}
+	if i := strings.IndexByte(target[len(role)+1:], '/'); i >= 0 {
+		return target[:len(role)+1+i]
+	}
+	return target
+}
+
+// keepLargest returns limit rows: one for each of the first groups, and one in a role for all other groups.
+func keepLargest(role string, groups [][]row, limit int, toOne func([]row) []row) (out []row) {
+	for _, group := range groups[:limit-1] {
+		out = append(out, toOne(group)...)
+	}
+	rest := row{Key: key{role, groups[0][0].Key.Principal, Other}, Hours: amounts{}}
+	for _, r := range slices.Concat(groups[limit-1:]...) {
+		add(rest.Hours, r.Hours, 1)
+	}
+	return append(out, rest)
+}
+
+// share gives each group an equal part of the limit. What a group doesn't need goes to the longer ones.
+func share(groups [][]row, limit int, shrink func([]row, int) []row) (out []row) {
+	slices.SortStableFunc(groups, func(a, b []row) int { return cmp.Compare(len(a), len(b)) })
+	for i, group := range groups {
+		out = append(out, shrink(group, (limit-len(out))/(len(groups)-i))...)
+	}
+	return out
+}
+
+// groupBy returns groups of the rows that have the same name. Groups that have used more come first.
+func groupBy(rows []row, name func(key) string) [][]row {
+	var groups [][]row
+	index, weights := map[string]int{}, map[string]float64{}
+	for _, r := range rows {
+		n := name(r.Key)
+		if _, found := index[n]; !found {
+			index[n], groups = len(groups), append(groups, nil)
+		}
+		groups[index[n]] = append(groups[index[n]], r)
+		weights[n] += r.Hours["cpus"] + 10*r.Hours["gpus"] + r.Hours["mem"]/4096 // roughly their prices
+	}
+	slices.SortStableFunc(groups, func(a, b []row) int { return cmp.Compare(weights[name(b[0].Key)], weights[name(a[0].Key)]) })
+	return groups
+}

@@ -1,0 +1,185 @@
+package usage
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// Options are a Recorder's settings.
+type Options struct {
+	// Owner is the plugin's name, which owns the documents.
+	Owner string
+	// PolicyInterval is the least time between two changes of the month's totals.
+	PolicyInterval time.Duration
+	Prices         map[string]float64
+	Currency       string
+}
+
+// Recorder measures usage, and says what to write. It isn't safe for concurrent use.
+type Recorder struct {
+	options Options
+	store   store
+	meter   meter
+	// recovery is nil once the gaps have been closed.
+	recovery *recovery
+	term     term
+	// latest is the latest time that was passed in.
+	latest time.Time
+}
+
+// term is the time since the recorder last took over from a checkpoint that it hadn't written.
+type term struct {
+	// start is zero until the first call that has a time.
+	start time.Time
+	// version is that of the last checkpoint that was written in this term, or 0.
+	version uint64
+	// unsaved is what no write has yet, besides what the meter still holds.
+	unsaved entries
+	// pending is the write that hasn't arrived in the documents yet, or nil.
+	pending *write
+	// written is when the last write was prepared, and size is its number of bytes. published is when the month's totals were last computed.
+	written, published time.Time
+	size               int
+	// changed is set if something else is in use than at the last write. unpublished is set if the month's totals may be outdated.
+	changed, unpublished bool
+}
+
+// entries are measurements that have to be added to the documents.
+type entries struct {
+	periods periods
+	// reports are what agents had when they returned, from the start of the term until then.
+	reports []use
+}
+
+// maxMeasured is how many single measurements are kept before they are added up.
+const maxMeasured = 1024
+
+// NewRecorder returns a recorder that knows no documents yet.
+func NewRecorder(o Options) *Recorder {
+	r := &Recorder{options: o}
+	r.Reset()
+	return r
+}
+
+// Reset forgets the cluster, and what hasn't been written. The time since the last write becomes a gap, which the updates that follow fill.
+func (r *Recorder) Reset() {
+	r.meter, r.term, r.recovery = newMeter(), term{}, &recovery{unreported: map[placement]bool{}}
+}
+
+// SnapshotComplete says that all updates that describe the cluster after a Reset have arrived.
+func (r *Recorder) SnapshotComplete() {
+	if r.recovery != nil {
+		r.recovery.complete = true
+	}
+}
+
+// TakeOver must be called when the plugin gets the right to write. Somebody else may have recorded the time before, so it forgets that time.
+func (r *Recorder) TakeOver() { r.term = term{} }
+
+// advance returns the time to work with, which goes back only if the clock was set back. It starts a term if there is none.
+func (r *Recorder) advance(now time.Time) time.Time {
+	if now = now.UTC(); now.Before(r.latest) && r.latest.Sub(now) < time.Second { // callers in two goroutines read the clock at different times
+		now = r.latest
+	}
+	if r.latest = now; r.term.start.IsZero() {
+		r.meter.restart(now)
+		r.term = term{start: now, changed: true, unpublished: true, unsaved: entries{reports: r.meter.running(now)}}
+	}
+	return now
+}
+
+// Update follows the cluster's updates.
+func (r *Recorder) Update(now time.Time, updates []allocator.Update) {
+	now = r.advance(now)
+	for _, u := range updates {
+		switch u := u.(type) {
+		case allocator.FrameworkAdded:
+			r.meter.name(u.Framework)
+		case allocator.FrameworkChanged:
+			r.meter.name(u.Framework)
+		case allocator.FrameworkRemoved:
+			delete(r.meter.frameworks, u.ID)
+		case allocator.AgentAdded:
+			r.addAgent(now, u)
+		case allocator.AgentRemoved:
+			r.meter.removeAgent(now, u.ID)
+			r.term.changed = true
+		case allocator.InUse:
+			r.occupy(now, u)
+		case allocator.AgentsExpected:
+			if r.recovery != nil {
+				r.recovery.expected = u.Count
+			}
+		}
+	}
+	if len(r.meter.measured) > maxMeasured {
+		r.addUp(now, nil)
+	}
+}
+
+func (r *Recorder) addAgent(now time.Time, u allocator.AgentAdded) {
+	r.meter.removeAgent(now, u.Agent.ID)
+	if r.recovery == nil {
+		return
+	}
+	for _, one := range u.Uses {
+		r.recovery.unreported[placement{u.Agent.ID, one.Framework}], r.recovery.latest = true, now
+	}
+}
+
+func (r *Recorder) occupy(now time.Time, u allocator.InUse) {
+	o, at := r.meter.occupy(now, u), placement{u.Agent, u.Framework}
+	if r.term.changed = true; r.recovery == nil || !r.recovery.unreported[at] {
+		return
+	}
+	delete(r.recovery.unreported, at)
+	reports := &r.term.unsaved.reports
+	o.each(func(k key, name string, amount resource.Scalar) {
+		if n := len(*reports); n == 0 || (*reports)[n-1].Key != k || !(*reports)[n-1].To.Equal(now) {
+			*reports = append(*reports, use{Key: k, From: r.term.start, To: now, Amounts: amounts{}})
+		}
+		(*reports)[len(*reports)-1].Amounts[name] += amount.Float()
+	})
+}
+
+// addUp moves the meter's measurements, and some more, to the unsaved periods.
+func (r *Recorder) addUp(now time.Time, more []use) {
+	all := r.term.unsaved.periods.Add(now, append(r.meter.measured, more...)...)
+	for i := range all {
+		all[i].Rows = fold(all[i].Rows, maxMeasured)
+	}
+	r.term.unsaved.periods, r.meter.measured = all, nil
+}
+
+// uses returns the periods as uses that another ledger can add.
+func (e entries) uses() (uses []use) {
+	for _, p := range e.periods {
+		for _, one := range p.Rows {
+			average := amounts{}
+			add(average, one.Hours, 1/p.End.Sub(p.Start).Hours())
+			uses = append(uses, use{Key: one.Key, From: p.Start, To: p.End, Amounts: average})
+		}
+	}
+	return uses
+}
+
+// project returns the stored periods with all that was measured until now, and the gaps that are still open. It changes nothing.
+func (r *Recorder) project(now time.Time) (periods, []gap) {
+	saved, unsaved := r.store.checkpoint, r.term.unsaved
+	uses := slices.Concat(unsaved.uses(), r.meter.measured, r.meter.running(now))
+	if w := r.term.pending; w != nil {
+		uses, unsaved.reports = append(uses, w.entries.uses()...), slices.Concat(w.entries.reports, unsaved.reports)
+	}
+	gaps := saved.Gaps
+	if r.term.version == 0 && len(saved.InUse) > 0 {
+		gaps = append(slices.Clip(gaps), gap{From: saved.Time, To: r.term.start, Missing: saved.InUse})
+	}
+	filled, gaps := fill(gaps, unsaved.reports)
+	for len(gaps) > maxGaps || len(gaps) > 0 && r.recovery.over(now) {
+		filled, gaps = append(filled, gaps[0].guess()...), gaps[1:]
+	}
+	return r.store.periods.Add(now, append(uses, filled...)...), gaps
+}
