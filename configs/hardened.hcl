@@ -37,6 +37,11 @@ agent {
 
 plugin "allocator" "drf" {
   user = "dynamic"
+
+  config {
+    # Keeps the figures for `mezzo usage`.
+    record_usage = true
+  }
 }
 
 plugin "authorizer" "opa" {

@@ -17,7 +17,12 @@ agent {
 }
 
 # Divides the agents' resources among the frameworks.
-plugin "allocator" "drf" {}
+plugin "allocator" "drf" {
+  config {
+    # Keeps the figures for `mezzo usage`.
+    record_usage = true
+  }
+}
 
 # Decides who may do and see what. Changed policies take effect at once.
 plugin "authorizer" "opa" {

@@ -6,6 +6,11 @@ master {
 # Divides the agents' resources among the frameworks.
 plugin "allocator" "drf" {
   user = "dynamic"
+
+  config {
+    # Keeps the figures for `mezzo usage`.
+    record_usage = true
+  }
 }
 
 # Decides who may do and see what. Changed policies take effect at once.

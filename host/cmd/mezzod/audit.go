@@ -66,7 +66,7 @@ func (f *auditFlags) params(now time.Time) (url.Values, error) {
 		if text == "" {
 			continue
 		}
-		at, ok := parseMoment(text, now)
+		at, ok := cli.ParseMoment(text, now)
 		if !ok {
 			return nil, fmt.Errorf(`--%s %q isn't a time; write it like 90m, 7d, 2030-01-31 or "2030-01-31 14:00"`, name, text)
 		}
@@ -77,23 +77,6 @@ func (f *auditFlags) params(now time.Time) (url.Values, error) {
 		err = fmt.Errorf("--since %s isn't before --until %s", f.since, f.until)
 	}
 	return params, err
-}
-
-// parseMoment reads a time, or how long ago it was.
-func parseMoment(text string, now time.Time) (_ time.Time, ok bool) {
-	if ago, err := time.ParseDuration(text); err == nil {
-		return now.Add(-ago), ago >= 0
-	}
-	if last := len(text) - 1; text[last] == 'd' {
-		days, err := strconv.ParseUint(text[:last], 10, 16)
-		return now.AddDate(0, 0, -int(days)), err == nil
-	}
-	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		if at, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return at, true
-		}
-	}
-	return time.Time{}, false
 }
 
 func (a *auditAnswer) rows() cli.Rows {

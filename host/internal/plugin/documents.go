@@ -64,7 +64,7 @@ func (f *documentFeed) update(ctx context.Context, rights document.Rights) (<-ch
 }
 
 func (f *documentFeed) reads(key document.Key) bool {
-	return key.Owner == f.owner || key == document.Teams() && f.kind.Name == kind.Authorizer
+	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 
 // forAgents hides the documents that stay on the masters. An agent's copy has them only if it's shared with a master.

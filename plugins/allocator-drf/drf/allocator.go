@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/usage"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
@@ -15,9 +16,10 @@ type Allocator struct {
 	settings settings
 	random   *rand.Rand
 
-	documents documents
-	terms     terms
-	lending   lendingState
+	documents  documents
+	accounting accounting
+	terms      terms
+	lending    lendingState
 
 	names      *names
 	tree       *tree
@@ -76,6 +78,7 @@ func NewAllocator(c Config) (*Allocator, error) {
 	}
 	a := &Allocator{config: c, settings: s, random: rand.New(rand.NewPCG(c.Seed, c.Seed))} // needn't be secure
 	a.requests.pauses = make(map[tenant]time.Time)
+	a.accounting.recorder = newRecorder(c, "")
 	a.Reset()
 	return a, nil
 }
@@ -83,6 +86,7 @@ func NewAllocator(c Config) (*Allocator, error) {
 // Reset implements allocator.Allocator. Answers to earlier proposals are ignored from now on. If the host
 // accepted one of them, it reports that as Allocated.
 func (a *Allocator) Reset() {
+	a.record((*usage.Recorder).Reset)
 	a.names = newNames()
 	excluded := make(map[int]bool)
 	for _, name := range a.config.FairnessExclude {

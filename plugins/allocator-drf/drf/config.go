@@ -3,6 +3,7 @@ package drf
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -22,13 +23,19 @@ type Config struct {
 	AgentRecoveryFactor float64       `config:"agent_recovery_factor" default:"0.8" min:"0" max:"1" doc:"If there are quotas, a new master makes no offers until this fraction of the agents is back."`
 	RecoveryTimeout     time.Duration `config:"recovery_timeout" default:"10m" doc:"The longest time to wait for agent_recovery_factor."`
 	Seed                uint64        `config:"seed" default:"0" min:"0" doc:"Seed for the random order in which agents are offered. 0 chooses a new seed at each start."`
+
+	RecordUsage         bool               `config:"record_usage" doc:"Records the resource-hours of roles, principals and frameworks in the masters, for 'mezzo usage' and for budgets. The masters can't go back to release 0.1.0 after the first record."`
+	UsageHalfLife       time.Duration      `config:"usage_half_life" doc:"If set, what a role has used in the past counts toward its share, and counts half as much after this long. It must be at least 1h, and needs record_usage."`
+	UsagePolicyInterval time.Duration      `config:"usage_policy_interval" default:"1m" doc:"How often policies get the current month's usage. A role can start tasks for this long after it has spent its budget."`
+	Prices              map[string]float64 `config:"prices" doc:"What an hour of each resource costs, such as { cpus = 0.03, gpus = 2 }. The prices of mem and disk are for one MB. Reports use the current prices, also for the past."`
+	Currency            string             `config:"currency" doc:"The unit of the prices, such as USD."`
 }
 
 // DefaultConfig returns the configuration for an empty block.
 func DefaultConfig() Config {
 	return Config{
 		AllocationInterval: time.Second, MinAllocatable: "cpus:0.01|mem:32", FilterGPUResources: true,
-		RoleSorter: "drf", FrameworkSorter: "drf", AgentRecoveryFactor: 0.8, RecoveryTimeout: 10 * time.Minute,
+		RoleSorter: "drf", FrameworkSorter: "drf", AgentRecoveryFactor: 0.8, RecoveryTimeout: 10 * time.Minute, UsagePolicyInterval: time.Minute,
 	}
 }
 
@@ -53,7 +60,29 @@ func (c Config) settings() (settings, error) {
 	if s.minAllocatable, err = parseMinimum(c.MinAllocatable); err != nil {
 		return s, sdk.ConfigError(err, "min_allocatable")
 	}
-	return s, nil
+	return s, c.checkUsage()
+}
+
+func (c Config) checkUsage() error {
+	switch {
+	case c.UsageHalfLife != 0 && c.UsageHalfLife < time.Hour:
+		return sdk.ConfigError(fmt.Errorf("must be at least 1h, because usage is recorded by the hour, not %s", c.UsageHalfLife), "usage_half_life")
+	case c.UsageHalfLife != 0 && !c.RecordUsage:
+		return sdk.ConfigError(errors.New("needs record_usage = true"), "usage_half_life")
+	case len(c.Prices) > 0 && !c.RecordUsage:
+		return sdk.ConfigError(errors.New("needs record_usage = true"), "prices")
+	case c.RecordUsage && c.UsagePolicyInterval < time.Second:
+		return sdk.ConfigError(fmt.Errorf("must be at least 1s, not %s", c.UsagePolicyInterval), "usage_policy_interval")
+	}
+	for name, price := range c.Prices {
+		if !(price >= 0) || math.IsInf(price, 0) {
+			return sdk.ConfigError(fmt.Errorf("must be a number of at least 0, not %v", price), "prices", name)
+		}
+		if slices.Contains([]string{"cpu", "gpu", "memory"}, name) {
+			return sdk.ConfigError(fmt.Errorf("the resources are called cpus, gpus and mem, not %s", name), "prices", name)
+		}
+	}
+	return nil
 }
 
 // parseMinimum parses sets of quantities: cpus:0.01|mem:32.

@@ -20,6 +20,7 @@ const checkEvery = 256
 
 // Allocate implements allocator.Allocator.
 func (a *Allocator) Allocate(ctx context.Context, r allocator.AllocateRequest) ([]allocator.Allocation, time.Time, error) {
+	a.followUsage(r.Now)
 	a.readTerms(r.Now)
 	if a.paused(r.Now) {
 		return nil, a.recovery.until, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/usage"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -15,8 +16,9 @@ type documents struct {
 	byName map[string]document.Document
 }
 
-// UpdateDocuments implements document.Reader. It only stores the documents, so it may be called at any time.
+// UpdateDocuments implements document.Reader. It may be called at any time.
 func (a *Allocator) UpdateDocuments(_ context.Context, u document.Update) error {
+	a.record(func(r *usage.Recorder) { r.UpdateDocuments(u) })
 	d := &a.documents
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,7 +1,10 @@
 package drf
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"log/slog"
 	"math/rand/v2"
 
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -15,6 +18,10 @@ func New(_ context.Context, host sdk.Host, c Config) (*Allocator, error) {
 	a, err := NewAllocator(c)
 	if err != nil {
 		return nil, err
+	}
+	a.accounting = accounting{writer: host.Documents, log: cmp.Or(host.Logger, slog.Default()), recorder: newRecorder(c, host.Instance)}
+	if c.RecordUsage && host.Documents == nil && !host.ToolsOnly {
+		host.Warn(errors.New("this daemon has no shared documents for the plugin, so usage is lost when the plugin ends"), "record_usage")
 	}
 	if host.Logger != nil {
 		host.Logger.Debug("allocator configured", "allocation_interval", c.AllocationInterval, "seed", c.Seed)

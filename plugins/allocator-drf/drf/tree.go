@@ -27,6 +27,7 @@ type tree struct {
 	excluded map[int]bool // names that don't count towards shares
 	weights  map[string]float64
 	stale    bool // all shares have to be recomputed, because the total or weights changed
+	past     pastUse
 
 	random                        *rand.Rand
 	randomRoles, randomFrameworks bool // ignore their shares
@@ -43,6 +44,7 @@ type node struct {
 	peak   int            // the most entries that shared has had since it was made
 	count  uint64         // number of allocations so far; breaks ties between equal shares
 	share  float64
+	past   vector  // average use, if that counts toward shares
 	lot    float64 // replaces the share in a random order
 	active bool    // whether it's in the parent's order
 
@@ -89,6 +91,7 @@ func (t *tree) role(path string) *node {
 	n := &node{name: name, parent: parent, weight: t.weight(path), kids: make(map[string]*node)}
 	parent.kids[name] = n
 	t.roles[path] = n
+	t.recall(n, path)
 	return n
 }
 
@@ -106,6 +109,7 @@ func (t *tree) add(path, framework string, c *client) *node {
 	if self == nil {
 		self = &node{name: selfName, parent: role, weight: 1, kids: make(map[string]*node)}
 		role.kids[selfName] = self
+		t.recall(self, path)
 	}
 	n := &node{name: framework, parent: self, weight: 1, client: c}
 	self.kids[framework] = n
@@ -187,6 +191,9 @@ func (t *tree) refresh(n *node) {
 			continue
 		}
 		share = max(share, float64(amount)/float64(total))
+	}
+	if n.past != nil {
+		share = max(share, t.dominantWithPast(n, n.alloc))
 	}
 	n.share = share / n.weight
 }

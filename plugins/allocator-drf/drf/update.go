@@ -13,6 +13,7 @@ import (
 // Update implements allocator.Allocator.
 func (a *Allocator) Update(r allocator.UpdateRequest) error {
 	a.requests.stale, a.requests.updated = true, r.Now
+	a.recordUpdates(r)
 	for _, u := range r.Updates {
 		if err := a.apply(r.Now, u); err != nil {
 			return fmt.Errorf("apply %T: %w", u, err)

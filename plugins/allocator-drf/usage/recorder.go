@@ -77,7 +77,13 @@ func (r *Recorder) SnapshotComplete() {
 }
 
 // TakeOver must be called when the plugin gets the right to write. Somebody else may have recorded the time before, so it forgets that time.
-func (r *Recorder) TakeOver() { r.term = term{} }
+// What it knows of the cluster may be from an earlier leadership, so it writes nothing until the next SnapshotComplete.
+func (r *Recorder) TakeOver() {
+	if r.term = (term{}); r.recovery == nil {
+		r.recovery = &recovery{unreported: map[placement]bool{}}
+	}
+	r.recovery.complete = false
+}
 
 // advance returns the time to work with, which goes back only if the clock was set back. It starts a term if there is none.
 func (r *Recorder) advance(now time.Time) time.Time {

@@ -44,7 +44,7 @@ func (a *Authorizer) activate(ctx context.Context) {
 	if err = cmp.Or(err, c.problem); ctx.Err() != nil {
 		return
 	}
-	previous := a.current.Load()
+	previous, teams := a.current.Load(), a.documents[document.Teams()].Revision()
 	if !a.publish(next, errorText(err)) {
 		return
 	}
@@ -53,20 +53,25 @@ func (a *Authorizer) activate(ctx context.Context) {
 		a.log.Warn("no policies; refusing all decisions", "error", err)
 	case err != nil:
 		a.log.Error("new policies rejected; still using the previous ones", "error", err, "revision", next.revision)
-	case next != previous:
+	case next != previous && (previous == nil || next.revision != previous.revision || teams != a.loggedTeams): // not for each new usage
 		for _, w := range next.warnings() {
 			a.log.Warn("warning about the policies", "warning", w)
 		}
-		a.log.Info("policies reloaded", "revision", next.revision, "pushed", a.pushed != nil, "teams", a.documents[document.Teams()].Revision())
+		a.loggedTeams = teams
+		a.log.Info("policies reloaded", "revision", next.revision, "pushed", a.pushed != nil, "teams", teams)
 	}
 }
 
 // complete lays the shared teams over a policy. It returns the active policy if that is the same, or if the teams are invalid.
 func (a *Authorizer) complete(ctx context.Context, p *policy) (*policy, error) {
-	active, t := a.current.Load(), a.documents[document.Teams()].Data
-	switch {
-	case p == nil:
+	if p == nil {
 		return nil, nil
+	}
+	active := a.current.Load()
+	t, err := a.sharedData(p)
+	switch {
+	case err != nil:
+		return active, err
 	case active != nil && active.revision == p.revision && bytes.Equal(active.teams, t):
 		return active, nil
 	}

@@ -59,6 +59,8 @@ type Authorizer struct {
 	pushed *candidate
 	// documents is nil until the first update.
 	documents document.Set
+	// loggedTeams is the revision of the teams that the log has named last.
+	loggedTeams string
 
 	mu sync.Mutex
 	// problem is why the newest version of the policies isn't active.

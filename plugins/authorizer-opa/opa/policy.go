@@ -50,6 +50,8 @@ type policy struct {
 	launchFields []string
 	// readsAccess is set if the rules may read input.access.
 	readsAccess bool
+	// readsUsage is set if they read the month's usage.
+	readsUsage bool
 }
 
 // load reads and compiles the policies and data in the given files and directories.
@@ -98,7 +100,7 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	if p.deterministic && p.inexact == nil {
 		p.launchFields = launchFields(compiler, p.entry)
 	}
-	p.readsAccess = readsAccess(compiler)
+	p.readsAccess, p.readsUsage = readsAccess(compiler), readsUsage(compiler)
 	p.findings = p.markerFindings(compiler)
 	p.lint(ctx, compiler)
 	p.compiler = compiler

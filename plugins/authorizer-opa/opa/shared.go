@@ -26,9 +26,6 @@ func (c Config) takesPushes() bool { return c.Shared && c.Bundle == nil }
 
 // UpdateDocuments implements document.Reader.
 func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) error {
-	if !a.config.Shared {
-		return nil
-	}
 	a.switching.Lock()
 	defer a.switching.Unlock()
 	key := document.Key{Owner: a.name, Name: policyset.Document}
@@ -62,11 +59,15 @@ func (a *Authorizer) unpack(data []byte) error {
 	return errors.Join(os.RemoveAll(folder), set.Write(folder))
 }
 
-// sharedTeams returns the teams that the host has passed last.
-func (a *Authorizer) sharedTeams() teams {
+// withSharedData returns a policy with the teams and the usage that the host has passed last.
+func (a *Authorizer) withSharedData(ctx context.Context, p *policy) (*policy, error) {
 	a.switching.Lock()
-	defer a.switching.Unlock()
-	return a.documents[document.Teams()].Data
+	t, err := a.sharedData(p)
+	a.switching.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return p.withTeams(ctx, t)
 }
 
 // compilePushed compiles the policies in a document.

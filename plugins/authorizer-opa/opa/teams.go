@@ -12,7 +12,7 @@ import (
 	"github.com/open-policy-agent/opa/v1/util"
 )
 
-// teams is the JSON of the shared administrators and teams. It's empty if there are none.
+// teams is the JSON of the shared administrators and teams, and of the month's usage if the policies read it. It's empty if there is neither.
 type teams []byte
 
 // decode returns the teams as data for policies.

@@ -43,7 +43,7 @@ func (a *Authorizer) policyAt(ctx context.Context, given []string) (*policy, err
 	}
 	p, err := load(ctx, paths, a.config.Package, time.Now())
 	if err == nil {
-		p, err = p.withTeams(ctx, a.sharedTeams())
+		p, err = a.withSharedData(ctx, p)
 	}
 	return p, failedPrecondition(err)
 }

@@ -75,7 +75,7 @@ func (a *app) newRoot() *cobra.Command {
 	f.StringVar(&a.team, "team", os.Getenv("MEZZO_TEAM"), "`NAME` of your team, if you have several (env MEZZO_TEAM)")
 	f.StringVarP(&a.output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide or json (env MEZZO_OUTPUT)")
 	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(), a.newStatus(), a.newHistory(), a.newRollback(),
-		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newSecret(), a.newProxy(), a.newScheduler(), a.newTasks())
+		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newSecret(), a.newProxy(), a.newScheduler(), a.newTasks(), a.newUsageRecords())
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
 	root.AddCommand(jobs, a.newInstall(), a.newQueue())
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))

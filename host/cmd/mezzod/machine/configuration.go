@@ -51,6 +51,11 @@ master {
 # Divides the agents' resources among the frameworks.
 plugin "allocator" "drf" {
   $PLUGIN_USER
+
+  config {
+    # Keeps the figures for 'mezzo usage'.
+    record_usage = true
+  }
 }
 ` + authorizerBlock
 

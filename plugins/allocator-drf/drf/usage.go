@@ -1,0 +1,120 @@
+package drf
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/usage"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+const (
+	// writeTick is how often the leader's plugin looks for usage to write, and writeTimeout is how long a write may take.
+	writeTick, writeTimeout = 200 * time.Millisecond, 30 * time.Second
+	// writeRetry is the longest pause after a write has failed.
+	writeRetry = 5 * time.Second
+)
+
+var (
+	_ allocator.Accountant = (*Allocator)(nil)
+	_ document.Author      = (*Allocator)(nil)
+)
+
+// accounting shares the recorder among the allocator's methods, the documents' updates, and the goroutine that writes.
+type accounting struct {
+	// writer is nil in a simulation, which calls UsageChanges instead.
+	writer document.Writer
+	log    *slog.Logger
+	stop   context.CancelFunc // nil unless the goroutine runs
+
+	mu       sync.Mutex
+	recorder *usage.Recorder // nil unless usage is recorded
+}
+
+func newRecorder(c Config, owner string) *usage.Recorder {
+	if !c.RecordUsage {
+		return nil
+	}
+	return usage.NewRecorder(usage.Options{Owner: cmp.Or(owner, "drf"), PolicyInterval: c.UsagePolicyInterval, Prices: c.Prices, Currency: c.Currency})
+}
+
+// record calls use with the recorder, if usage is recorded.
+func (a *Allocator) record(use func(*usage.Recorder)) {
+	if a.accounting.recorder != nil {
+		a.accounting.mu.Lock()
+		defer a.accounting.mu.Unlock()
+		use(a.accounting.recorder)
+	}
+}
+
+// recordUpdates passes the cluster's updates on to the recorder.
+func (a *Allocator) recordUpdates(r allocator.UpdateRequest) {
+	a.record(func(recorder *usage.Recorder) { recorder.Update(r.Now, r.Updates) })
+}
+
+// Usage implements allocator.Accountant.
+func (a *Allocator) Usage(q allocator.UsageRequest) (u allocator.Usage, err error) {
+	err = fmt.Errorf(`%w; set record_usage = true in the config block of its plugin, on all masters`, allocator.ErrNoUsage)
+	a.record(func(r *usage.Recorder) { u, err = r.Usage(q) })
+	return u, err
+}
+
+// UsageChanges returns the changes of the shared documents that are due, or nil. They must be written all at once, and come back through
+// UpdateDocuments. An allocator from New does that by itself. Call it about once a second to simulate that; the documents' owner is then drf.
+func (a *Allocator) UsageChanges(now time.Time) (changes []document.Change, err error) {
+	if d := a.documents.get(document.MonthlyUsage); !a.config.RecordUsage && d.Version != 0 { // or a spent budget would never be renewed
+		return []document.Change{{Key: d.Key, Replaces: d.Version, Delete: true}}, nil
+	}
+	a.record(func(r *usage.Recorder) { changes, err = r.Changes(now) })
+	return changes, err
+}
+
+// UpdateRights implements document.Author.
+func (a *Allocator) UpdateRights(r document.Rights) {
+	if a.accounting.stop != nil {
+		a.accounting.stop()
+		a.accounting.stop = nil
+	}
+	if !r.Leading {
+		return
+	}
+	a.record((*usage.Recorder).TakeOver)
+	if a.accounting.writer != nil && (a.config.RecordUsage || a.documents.get(document.MonthlyUsage).Version != 0) {
+		var ctx context.Context
+		ctx, a.accounting.stop = context.WithCancel(context.Background())
+		go a.keepWriting(ctx)
+	}
+}
+
+// keepWriting writes what is due until ctx ends.
+func (a *Allocator) keepWriting(ctx context.Context) {
+	pause, logged := backoff.Backoff{First: writeTick, Last: writeRetry}, ""
+	for pause.Wait(ctx) == nil {
+		switch err := a.writeUsage(ctx); {
+		case err == nil || errors.Is(err, document.ErrConflict): // the newer documents are on their way
+			pause.Reset()
+			logged = ""
+		case ctx.Err() == nil && err.Error() != logged:
+			logged = err.Error()
+			a.accounting.log.Warn("could not store the usage; trying again", "error", err)
+		}
+	}
+}
+
+func (a *Allocator) writeUsage(ctx context.Context) error {
+	changes, err := a.UsageChanges(time.Now())
+	if len(changes) == 0 {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	_, err = a.accounting.writer.Write(ctx, changes...)
+	return err
+}

@@ -1,0 +1,58 @@
+package opa
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/open-policy-agent/opa/v1/ast"
+
+	"github.com/mezzo-cluster/mezzo/sdk/document"
+)
+
+// usageKey is where the data has the resource-hours of each role in the current month.
+const usageKey = "monthly_usage"
+
+// readsUsage reports whether compiled policies name the month's usage.
+func readsUsage(c *ast.Compiler) (found bool) {
+	prefix := ast.DefaultRootRef.Append(ast.StringTerm(usageKey))
+	for _, m := range c.Modules {
+		ast.WalkRefs(m, func(ref ast.Ref) bool {
+			found = found || ref.HasPrefix(prefix)
+			return found
+		})
+	}
+	return found
+}
+
+// sharedData returns what is laid over a policy's own data: the shared teams, and the month's usage. The usage changes every minute, which
+// empties the host's caches, so only policies that read it get it. The caller holds switching.
+func (a *Authorizer) sharedData(p *policy) (teams, error) {
+	var t teams
+	if a.config.Shared {
+		t = a.documents[document.Teams()].Data
+	}
+	var newest document.Document // an allocator that was renamed has left its document behind
+	for _, d := range a.documents {
+		if d.Name == document.MonthlyUsage && d.Version > newest.Version {
+			newest = d
+		}
+	}
+	if newest.Version == 0 || !p.readsUsage && a.config.ShadowPolicies == "" {
+		return t, nil
+	}
+	var month struct {
+		Roles json.RawMessage `json:"roles"`
+	}
+	if err := json.Unmarshal(newest.Data, &month); err != nil {
+		return nil, fmt.Errorf("decode the shared document %s: %w", newest.Key, err)
+	}
+	data, err := t.decode()
+	if err != nil {
+		return nil, err
+	}
+	if data == nil {
+		data = map[string]any{}
+	}
+	data[usageKey] = month.Roles
+	return json.Marshal(data)
+}
