@@ -33,9 +33,12 @@ type sharedSite struct {
 	documents replica.Client
 }
 
-func startSharedSite(t *testing.T) *sharedSite {
+func startSharedSite(t *testing.T) *sharedSite { return startSharedSiteWith(t, "") }
+
+// startSharedSiteWith takes more attributes for the allocator's block.
+func startSharedSiteWith(t *testing.T, allocator string) *sharedSite {
 	s := &sharedSite{}
-	s.Cluster = newCluster(t, cluster.Site{Master: s.writeLogins(t), SharedPolicies: true})
+	s.Cluster = newCluster(t, cluster.Site{Master: s.writeLogins(t), SharedPolicies: true, Allocator: allocator})
 	t.Cleanup(func() {
 		s.Agents[0].End(syscall.SIGUSR1)
 		s.Master.End(syscall.SIGTERM)

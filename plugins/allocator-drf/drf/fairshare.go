@@ -18,9 +18,6 @@ type portion struct {
 	kids        []*portion
 }
 
-// fairWeight returns the weight of a node in the division of its parent's share.
-func fairWeight(n *node) float64 { return n.weight }
-
 // divide computes the fair shares, unless they are from this interval.
 func (a *Allocator) divide(now time.Time) {
 	if now.Sub(a.requests.divided).Abs() < a.settings.interval {
@@ -45,7 +42,7 @@ func (a *Allocator) divide(now time.Time) {
 
 // portionOf determines the least and the most that a node and those below it get.
 func (t *tree) portionOf(n *node, own map[*node]*quota, aside map[*node]vector) *portion {
-	p := &portion{node: n, weight: fairWeight(n), aside: aside[n], least: slices.Clone(aside[n]), most: slices.Clone(aside[n])}
+	p := &portion{node: n, weight: n.weight, aside: aside[n], least: slices.Clone(aside[n]), most: slices.Clone(aside[n])}
 	for _, kid := range n.kids {
 		if kid.client != nil {
 			kid.client.addDemand(&p.most, t.total)
@@ -56,6 +53,7 @@ func (t *tree) portionOf(n *node, own map[*node]*quota, aside map[*node]vector) 
 		p.most.addAll(k.most, 1)
 		p.kids = append(p.kids, k)
 	}
+	t.discountPast(p.kids)
 	p.most = p.most.atMost(t.total)
 	if q := own[n]; q != nil {
 		p.least.addAll(q.guarantee.beyond(p.least), 1)

@@ -1,6 +1,7 @@
 package drf
 
 import (
+	"math"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/usage"
@@ -54,8 +55,8 @@ func (t *tree) setPast(past pastUse) {
 	}
 }
 
-// recall gives a new node its past use, so that a role doesn't get rid of that by leaving.
-func (t *tree) recall(n *node, role string) {
+// restorePast gives a new node its past use, so that a role doesn't get rid of that by leaving.
+func (t *tree) restorePast(n *node, role string) {
 	if len(t.past.byPath) == 0 {
 		return
 	}
@@ -64,6 +65,21 @@ func (t *tree) recall(n *node, role string) {
 	}
 	n.past = t.past.byPath[role]
 	t.refresh(n)
+}
+
+// leastDiscount is the smallest factor for a weight, so that no past takes all of a role's fair share away.
+const leastDiscount = 1.0 / 64
+
+// discountPast lowers the weights with which siblings divide their parent's fair share, or their requests would undo the effect of past
+// use. As in Slurm, a weight is halved each time that the past use reaches the part that the weight stands for.
+func (t *tree) discountPast(siblings []*portion) {
+	sum := 0.0
+	for _, p := range siblings {
+		sum += p.weight
+	}
+	for _, p := range siblings {
+		p.weight *= max(math.Exp2(-t.dominantWithPast(p.node, nil)*sum/p.weight), leastDiscount)
+	}
 }
 
 // dominantWithPast returns the largest fraction of a resource that a node's past use and some more amounts make up together.

@@ -3,6 +3,7 @@ package drf
 import (
 	"errors"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -69,6 +70,20 @@ func TestPastUseCountsTowardShares(t *testing.T) {
 		if got < c.want || got > c.want+1 {
 			t.Errorf("with a half-life of %s, %s after its use, the role gets %d of 20 agents, want %d", c.halfLife, c.ago, got, c.want)
 		}
+	}
+}
+
+func TestPastUseLowersTheFairShare(t *testing.T) {
+	t.Parallel()
+	w := afterLongUse(t, 24*time.Hour, time.Minute)
+	for _, role := range []string{"heavy", "light"} {
+		w.framework(role, role)
+		piece := allocator.Piece{Amounts: parse(t, "cpus:1").Scalars(), Count: 20}
+		w.update(allocator.Waiting{Framework: role, Requests: []allocator.Request{{Role: role, Pieces: []allocator.Piece{piece}, Since: w.now}}})
+	}
+	shares, err := w.a.Shares(allocator.SharesRequest{Now: w.now.Add(time.Second)})
+	if err != nil || len(shares) != 2 || math.Round(shares[0].Fair["cpus"]) != 4 || math.Round(shares[1].Fair["cpus"]) != 16 {
+		t.Errorf("got %+v and %v, want fair shares of 4 and 16 CPUs", shares, err)
 	}
 }
 

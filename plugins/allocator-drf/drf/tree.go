@@ -91,7 +91,7 @@ func (t *tree) role(path string) *node {
 	n := &node{name: name, parent: parent, weight: t.weight(path), kids: make(map[string]*node)}
 	parent.kids[name] = n
 	t.roles[path] = n
-	t.recall(n, path)
+	t.restorePast(n, path)
 	return n
 }
 
@@ -109,7 +109,7 @@ func (t *tree) add(path, framework string, c *client) *node {
 	if self == nil {
 		self = &node{name: selfName, parent: role, weight: 1, kids: make(map[string]*node)}
 		role.kids[selfName] = self
-		t.recall(self, path)
+		t.restorePast(self, path)
 	}
 	n := &node{name: framework, parent: self, weight: 1, client: c}
 	self.kids[framework] = n
