@@ -13,7 +13,9 @@
 //   - An Allocator receives the updates themselves and keeps whatever state it likes. Choose it if you need
 //     speed on large clusters.
 //
-// Package serve runs either of them as a plugin.
+// An Allocator can have more abilities: see Rescinder, Lender, ShareReporter and Accountant.
+//
+// Package serve runs a Cycler or an Allocator as a plugin.
 //
 // Names are those of Mesos. All times are wall-clock times that the caller passes in; nothing in this
 // package reads a clock. The package imports only the standard library and sdk/resource.

@@ -158,6 +158,8 @@ func (a *allocatorPlugin) take(r *allocatorv1.RunResponse) {
 		if _, err := allocatorconv.RescissionsFromProto(m.Rescissions); err != nil {
 			b.fatalf("%v", err)
 		}
+	case *allocatorv1.RunResponse_Notices:
+		a.checkNotices(m.Notices)
 	case *allocatorv1.RunResponse_Progress:
 		if n := m.Progress.GetSequence(); n > a.seq || n < a.considers {
 			b.errorf("Progress is for update %d, but the previous one was for update %d, and the last update was %d", n, a.considers, a.seq)
@@ -445,6 +447,9 @@ func checkNonsense(b *bench) {
 		{Update: &allocatorv1.Update_FrameworkRemoved{FrameworkRemoved: &allocatorv1.FrameworkRemoved{FrameworkId: "nobody"}}},
 		{Update: &allocatorv1.Update_Recovered{Recovered: &allocatorv1.Recovered{FrameworkId: "nobody", AgentId: "nowhere"}}},
 		{Update: &allocatorv1.Update_Revived{Revived: &allocatorv1.Revived{FrameworkId: "nobody"}}},
+		allocatorconv.UpdateToProto(allocator.InUse{Framework: "nobody", Agent: "nowhere"}),
+		allocatorconv.UpdateToProto(allocator.Returned{Framework: "nobody", Agent: "nowhere", Task: "nothing"}),
+		allocatorconv.UpdateToProto(allocator.Waiting{Framework: "nobody"}),
 		{Update: &allocatorv1.Update_AgentAdded{}},
 	} {
 		a.tell(u)

@@ -59,6 +59,12 @@ func proposalChecks() []check {
 			read: "docs/reference/wire.md#the-allocators-stream",
 		},
 		{
+			name: "requests", run: checkRequests,
+			says: "A plugin may ignore requests. If it keeps resources for one, it proposes them again once the request is withdrawn. A " +
+				"request that can never fit keeps nothing, and a notice names only tasks that are borrowing.",
+			read: "docs/reference/wire.md#requests-and-lending",
+		},
+		{
 			name: "respect suppression", run: checkSuppression,
 			says: "A framework gets no proposals in a role that it has suppressed, until it revives the role.",
 			read: "docs/reference/wire.md#the-allocators-stream",
@@ -101,6 +107,12 @@ func streamChecks() []check {
 			says: "Explain returns at least one reason, with a code and a text, if a framework gets no proposals. An unknown framework " +
 				"isn't an error.",
 			read: "docs/reference/wire.md#the-allocators-stream",
+		},
+		{
+			name: "shares and usage", run: checkReports,
+			says: "Shares and Usage are optional. A plugin that has them answers even if nothing has been used yet. Shares lists each role " +
+				"once, and gives a code and a text for each waiting framework.",
+			read: "docs/reference/wire.md#shares-and-usage",
 		},
 		{
 			name: "close the stream", run: checkStreamEnd,

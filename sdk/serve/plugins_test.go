@@ -24,6 +24,8 @@ func servePlugin(kind string) {
 		serve.Allocator("cycler", "1.2.3", newCycler, serve.Doc("Offers everything."))
 	case "follower":
 		serve.EventAllocator("follower", "1.0.0", newFollower)
+	case "lender":
+		serve.EventAllocator("lender", "1.0.0", newLender)
 	case "authorizer":
 		serve.Authorizer("users", "1.0.0", newUsers)
 	case "isolator":

@@ -18,8 +18,8 @@ import (
 // ready says whether the allocator knows the cluster.
 type question func(ready bool)
 
-// ask calls f in the loop of the active Run. The result is a copy, because it's encoded while the allocator goes on.
-func ask[M proto.Message](ctx context.Context, s *allocatorServer, f func() (M, error)) (M, error) {
+// askAllocator calls f in the loop of the active Run. The result is a copy, because it's encoded while the allocator goes on.
+func askAllocator[M proto.Message](ctx context.Context, s *allocatorServer, f func() (M, error)) (M, error) {
 	var none, answer M
 	s.mu.Lock()
 	run := s.current
@@ -51,7 +51,7 @@ func ask[M proto.Message](ctx context.Context, s *allocatorServer, f func() (M, 
 
 // Explain implements allocatorv1.AllocatorServiceServer.
 func (s *allocatorServer) Explain(ctx context.Context, r *allocatorv1.ExplainRequest) (*allocatorv1.ExplainResponse, error) {
-	return ask(ctx, s, func() (*allocatorv1.ExplainResponse, error) {
+	return askAllocator(ctx, s, func() (*allocatorv1.ExplainResponse, error) {
 		e, err := s.allocator.Explain(allocator.ExplainRequest{Now: clock(), Framework: r.GetFrameworkId()})
 		return allocatorconv.ExplanationToProto(e), err
 	})
@@ -63,7 +63,7 @@ func (s *allocatorServer) Shares(ctx context.Context, _ *allocatorv1.SharesReque
 	if !ok {
 		return nil, status.Error(codes.Unimplemented, "the allocator doesn't report shares")
 	}
-	return ask(ctx, s, func() (*allocatorv1.SharesResponse, error) {
+	return askAllocator(ctx, s, func() (*allocatorv1.SharesResponse, error) {
 		shares, err := reporter.Shares(allocator.SharesRequest{Now: clock()})
 		return allocatorconv.SharesToProto(shares), err
 	})
@@ -75,7 +75,7 @@ func (s *allocatorServer) Usage(ctx context.Context, p *allocatorv1.UsageRequest
 	if !ok {
 		return nil, status.Error(codes.Unimplemented, allocator.ErrNoUsage.Error())
 	}
-	response, err := ask(ctx, s, func() (*allocatorv1.UsageResponse, error) {
+	response, err := askAllocator(ctx, s, func() (*allocatorv1.UsageResponse, error) {
 		r := allocatorconv.UsageRequestFromProto(p)
 		r.Now = clock()
 		usage, err := accountant.Usage(r)

@@ -5,6 +5,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -43,4 +44,9 @@ func TestAllocatorWaitsAndRescinds(t *testing.T) {
 		Requests: []*mesos.Request{{Resources: []*mesos.Resource{cluster.Scalar("cpus", 1)}}},
 	}})
 	awaitRescinded(newcomer, o)
+	for _, path := range []string{"/shares", "/usage"} {
+		if r := cluster.Ask(t, http.MethodGet, c.Address, path, "", nil); r.Status != http.StatusNotImplemented {
+			t.Errorf("%s, which this allocator lacks: got %d %s", path, r.Status, r.Body)
+		}
+	}
 }

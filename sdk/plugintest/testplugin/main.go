@@ -53,6 +53,8 @@
 //	fragile      exits when an agent is removed
 //	rescinds     rescinds its offers when a framework is added, which is allowed
 //	vague        rescinds its offers at once, without saying on which agents
+//	withholds    proposes nothing more after a request, and doesn't say why a framework waits
+//	seizes       takes back a task that isn't borrowing
 //
 // Authorizers:
 //
@@ -168,6 +170,10 @@ func main() {
 	case "allocator":
 		if mode == "rescinds" || mode == "vague" {
 			serve.EventAllocator("test", version, newRescinder(mode))
+			return
+		}
+		if mode == "withholds" || mode == "seizes" {
+			serve.EventAllocator("test", version, newSharer(mode))
 			return
 		}
 		if deafModes[mode] {

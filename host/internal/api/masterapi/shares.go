@@ -51,11 +51,44 @@ func Usage(w http.ResponseWriter, r *http.Request, v *view.Viewer, from Reporter
 	if err != nil {
 		return reportError(err, "the allocator doesn't record usage; docs/usage.md says how to turn that on")
 	}
-	usage.Records = slices.DeleteFunc(usage.Records, func(x allocator.UsageRecord) bool { return !v.Role(r.Context(), x.Role) })
-	if usage.Records == nil {
-		usage.Records = []allocator.UsageRecord{}
-	}
+	usage.Records = visibleUsage(r.Context(), v, usage.Records)
 	return writeReport(w, v, usage)
+}
+
+// hidden stands for the principals and frameworks that a caller may not see.
+const hidden = "(hidden)"
+
+// visibleUsage returns the records of the roles that the caller may see. Those of hidden frameworks are added up for each role and
+// period, so that a role's sum is the same for everybody.
+func visibleUsage(ctx context.Context, v *view.Viewer, all []allocator.UsageRecord) []allocator.UsageRecord {
+	type framework struct{ name, principal, role string }
+	type period struct {
+		role       string
+		start, end int64
+	}
+	records, seen, sums := []allocator.UsageRecord{}, map[framework]bool{}, map[period]map[string]float64{}
+	for _, r := range all {
+		if !v.Role(ctx, r.Role) {
+			continue
+		}
+		f := framework{r.Framework, r.Principal, r.Role}
+		if _, decided := seen[f]; !decided {
+			seen[f] = v.PastFramework(ctx, f.name, f.principal, f.role)
+		}
+		if seen[f] {
+			records = append(records, r)
+			continue
+		}
+		p := period{r.Role, r.Start.UnixNano(), r.End.UnixNano()}
+		if sums[p] == nil {
+			sums[p] = map[string]float64{}
+			records = append(records, allocator.UsageRecord{Start: r.Start, End: r.End, Role: r.Role, Principal: hidden, Framework: hidden, Hours: sums[p]})
+		}
+		for name, hours := range r.Hours {
+			sums[p][name] += hours
+		}
+	}
+	return records
 }
 
 // usageRequest reads the parameters of /usage. Without them, it asks for the sum of all that has been recorded.

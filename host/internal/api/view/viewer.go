@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -92,6 +93,11 @@ func (v *Viewer) Frameworks(ctx context.Context, all iter.Seq[*master.Framework]
 func (v *Viewer) Framework(ctx context.Context, id string) bool {
 	f := v.State.Framework(id)
 	return f != nil && v.frameworks.Allows(ctx, FrameworkObject(f))
+}
+
+// PastFramework reports whether the caller may see a framework of which only the name, the principal and one role are known.
+func (v *Viewer) PastFramework(ctx context.Context, name, principal, role string) bool {
+	return v.frameworks.Allows(ctx, &auth.Framework{Name: name, Principal: principal, Roles: []string{role}, Labels: func() *mesos.Labels { return nil }})
 }
 
 // TaskList returns a framework's tasks, or those of all frameworks if the ID is empty.

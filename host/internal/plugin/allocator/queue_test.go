@@ -17,12 +17,13 @@ type mirror struct {
 	total    map[string]string
 	returned map[string]resource.Resources // by agent and framework
 	cleared  map[string]bool
+	inUse    map[string]string // by agent and framework
 	filters  int
 	answers  []uint64
 }
 
 func newMirror() *mirror {
-	return &mirror{total: map[string]string{}, returned: map[string]resource.Resources{}, cleared: map[string]bool{}}
+	return &mirror{total: map[string]string{}, returned: map[string]resource.Resources{}, cleared: map[string]bool{}, inUse: map[string]string{}}
 }
 
 func (m *mirror) apply(t *rapid.T, e entry) {
@@ -38,6 +39,10 @@ func (m *mirror) apply(t *rapid.T, e entry) {
 	case contract.AgentRemoved:
 		delete(m.total, u.ID)
 		delete(m.cleared, u.ID)
+		delete(m.inUse, u.ID+"/f")
+		delete(m.inUse, u.ID+"/g")
+	case contract.InUse:
+		m.inUse[u.Agent+"/"+u.Framework] = u.Resources.String()
 	case contract.Converted:
 		m.total[u.Agent] += "+"
 	case contract.Recovered:
@@ -56,7 +61,9 @@ func (m *mirror) apply(t *rapid.T, e entry) {
 func drawUpdate(t *rapid.T, n int) contract.Update {
 	agent := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "agent")
 	framework := rapid.SampledFrom([]string{"f", "g"}).Draw(t, "framework")
-	switch rapid.IntRange(0, 6).Draw(t, "kind") {
+	switch rapid.IntRange(0, 9).Draw(t, "kind") {
+	case 7, 8, 9:
+		return contract.InUse{Framework: framework, Agent: agent, Resources: cpus(1 + n)}
 	case 0:
 		return contract.AgentAdded{Agent: contract.Agent{ID: agent, Hostname: fmt.Sprint(n)}}
 	case 1:
@@ -71,6 +78,26 @@ func drawUpdate(t *rapid.T, n int) contract.Update {
 			u.Filter = &contract.Filter{}
 		}
 		return u
+	}
+}
+
+// When a framework's tasks end faster than the plugin reads, the queue doesn't grow with each of them.
+func TestEndingTasksAreMerged(t *testing.T) {
+	t.Parallel()
+	q := newQueue(10)
+	q.open()
+	q.skipTo(0)
+	for n := range 100 {
+		q.update(uint64(2*n+1), contract.Recovered{Framework: "f", Agent: "a", Resources: cpus(1)})
+		q.update(uint64(2*n+2), contract.InUse{Framework: "f", Agent: "a", Resources: cpus(100 - n)})
+	}
+	want := []entry{
+		{seq: 1, update: contract.Recovered{Framework: "f", Agent: "a", Resources: cpus(100)}},
+		{seq: 200, update: contract.InUse{Framework: "f", Agent: "a", Resources: cpus(1)}},
+	}
+	got, _ := q.take()
+	if len(got) != 2 || got[1].seq != 200 || fmt.Sprint(got[0].update, got[1].update) != fmt.Sprint(want[0].update, want[1].update) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

@@ -53,6 +53,7 @@ func drawAgent(t *rapid.T) allocator.Agent {
 func drawFramework(t *rapid.T) allocator.Framework {
 	f := allocator.Framework{
 		ID: "f", Name: "n", Principal: "p", Roles: []string{"a", "b"}, Active: rapid.Bool().Draw(t, "active"),
+		Borrowing: allocator.Borrowing(rapid.IntRange(0, 2).Draw(t, "borrowing")),
 		Capabilities: allocator.Capabilities{
 			RevocableResources: rapid.Bool().Draw(t, "c1"), GPUResources: rapid.Bool().Draw(t, "c2"), SharedResources: rapid.Bool().Draw(t, "c3"),
 			RegionAware: rapid.Bool().Draw(t, "c4"), ReservationRefinement: rapid.Bool().Draw(t, "c5"), MultiRole: rapid.Bool().Draw(t, "c6"),
@@ -83,7 +84,9 @@ func drawFilter(t *rapid.T) *allocator.Filter {
 }
 
 func drawUpdate(t *rapid.T) allocator.Update {
-	switch rapid.IntRange(0, 14).Draw(t, "kind") {
+	switch rapid.IntRange(0, 20).Draw(t, "kind") {
+	case 15, 16, 17, 18, 19, 20:
+		return drawSharingUpdate(t)
 	case 0:
 		u := allocator.AgentAdded{Agent: drawAgent(t)}
 		for i := range rapid.IntRange(0, 3).Draw(t, "uses") {
@@ -268,6 +271,7 @@ func TestAllocations(t *testing.T) {
 		ok bool
 	}{
 		"valid":        {good, true},
+		"borrowed":     {with(func(a *allocator.Allocation) { a.Borrowed = true }), true},
 		"no framework": {with(func(a *allocator.Allocation) { a.Framework = "" }), false},
 		"no agent":     {with(func(a *allocator.Allocation) { a.Agent = "" }), false},
 		"invalid role": {with(func(a *allocator.Allocation) { a.Role = "/x" }), false},
