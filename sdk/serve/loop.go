@@ -41,6 +41,7 @@ type loop struct {
 	sequence   uint64 // of the last update that the allocator got
 	reported   uint64 // sequence of the last progress report
 	unreported bool   // no progress report since the snapshot
+	noticed    bool   // notices have been sent, and no request for a snapshot after them
 	next       time.Time
 	pending    pending
 }
@@ -121,6 +122,9 @@ func (l *loop) take(ctx context.Context, r received, open bool) (ended bool, err
 		return true, r.err
 	case r.Kind == allocatorconv.SnapshotRequestChunk:
 		err := l.takeChunk(&r.Request)
+		if l.ready && l.noticed { // the host may have made the snapshot before they arrived, and then nobody would withdraw them
+			l.lostIf(ctx, errors.New("the snapshot may lack the latest notices"))
+		}
 		return err != nil, err
 	case !l.ready:
 		return false, nil // useless until the requested snapshot arrives
@@ -183,7 +187,7 @@ func (l *loop) lostIf(ctx context.Context, err error) {
 		return
 	}
 	l.log.Error("allocator lost track of the cluster; requesting a snapshot", "error", err)
-	l.ready = false
+	l.ready, l.noticed = false, false
 	l.emit(ctx, &outgoing{lost: err.Error()})
 }
 
@@ -272,6 +276,7 @@ func (l *loop) takeBack(ctx context.Context) error {
 		return bug("it returned %d notices, more than %d", len(batch), handshake.MaxBatch)
 	case len(batch) > 0:
 		l.due = l.due || len(batch) == handshake.MaxBatch // there may be more
+		l.noticed = true
 		l.emit(ctx, &outgoing{notices: batch})
 	}
 	return nil
