@@ -42,7 +42,9 @@ func TestJobUsageSurvivesFailovers(t *testing.T) {
 	u := newUser(t, leader.Login{}, all...)
 	u.leader()
 	says(t, u.run("a", `count = 2;  task {;  command = "exec sleep 1000";  cpus = 1;  };  `+quick), 0)
-	for range 10 {
+	instances := u.serving("a", 2).Instances
+	for round := range 10 {
+		says(t, u.run(fmt.Sprint("idle", round), "count = 0;  "+sleeper), 0) // so that each leader has begun its work
 		n := u.leader()
 		all[n].Kill()
 		all[n].Start()
@@ -56,15 +58,16 @@ func TestJobUsageSurvivesFailovers(t *testing.T) {
 	})
 	cluster.Eventually(t, "the job is purged", func() error {
 		var list []api.Status
-		if err := u.client.Get(t.Context(), "/v1/jobs", &list); err != nil || len(list) > 0 {
+		if err := u.client.Get(t.Context(), "/v1/jobs", &list); err != nil || len(list) > 10 {
 			return fmt.Errorf("%v: %v", list, err)
 		}
 		return nil
 	})
+	most := (time.Since(instances[0].Launched) + time.Since(instances[1].Launched)).Seconds()
 	got, _ := u.cpuSeconds("a")
 	t.Logf("recorded %.2f CPU-seconds; the tasks ran for %.2f s", got, want)
-	if got < want || got > 1.1*want { // the scheduler also counts the time of the launch
-		t.Errorf("recorded %.2f CPU-seconds, want %.2f", got, want)
+	if got < want || got > most { // the scheduler also counts the time of the launch
+		t.Errorf("recorded %.2f CPU-seconds, want between %.2f and %.2f", got, want, most)
 	}
 
 	backup, restored := filepath.Join(t.TempDir(), "backup"), c.NewJobs(rootTeam)

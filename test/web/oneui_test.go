@@ -67,7 +67,7 @@ func newListedScene(t *testing.T) *listedScene {
 	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [{"principal": "operator", "secret": "one"},
 		{"principal": "alice", "secret": "two"}, {"principal": "vera", "secret": "three"}]}`)
 	s := &listedScene{Cluster: cluster.Start(t, cluster.Site{
-		TLS: true, SharedPolicies: true, Operator: operator, Agent: `hostname = "node-1"`,
+		TLS: true, SharedPolicies: true, Operator: operator, Agent: `hostname = "node-1"`, Allocator: priced,
 		Master: fmt.Sprintf("authentication \"basic\" { credentials_file = %q }\nauthentication \"shared\" { scheduler_key_file = %q }", credentials, key),
 	})}
 	raft, certificates := cluster.FreeAddress(t), filepath.Join(s.Dir, "tls", "here")
@@ -132,6 +132,7 @@ func TestOneUI(t *testing.T) {
 	p := startBrowser(t).open(t, "https://"+strings.Replace(s.scheduler.Address, "127.0.0.1", otherHost, 1)+"/#/jobs/store%2Fweb")
 	p.run("sign in once", s.signInOnce)
 	p.run("usage, routes and file", s.jobPage)
+	p.run("recorded usage", s.recordedUsage)
 	p.run("failures", s.failures)
 	p.run("a viewer", s.viewer)
 	p.run("stop", s.stop)
