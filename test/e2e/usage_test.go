@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"syscall"
@@ -71,7 +72,7 @@ func (f *meteredFramework) compare(c *cluster.Cluster) {
 		got := report.Records[0].Hours["cpus"] * 3600
 		result := fmt.Sprintf("recorded %.1f CPU-seconds, and the tasks ran for %.1f: %+.2f%%", got, want, 100*(got/want-1))
 		if math.Abs(got/want-1) > 0.01 {
-			return fmt.Errorf("%s", result)
+			return errors.New(result)
 		}
 		f.T.Log(result)
 		return nil

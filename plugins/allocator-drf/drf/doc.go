@@ -8,5 +8,7 @@
 // results. It works incrementally. An update marks the agents it affects, a cycle only looks at marked
 // agents, and roles and frameworks are kept in order as their shares change.
 //
-// The package imports only the standard library and the SDK.
+// Only an allocator from New has one goroutine, which writes the recorded usage to the shared documents.
+//
+// The package imports only the standard library, the SDK and package usage.
 package drf

@@ -89,6 +89,9 @@ func share(groups [][]row, limit int, shrink func([]row, int) []row) (out []row)
 	return out
 }
 
+// worth returns one number for amounts, roughly by their usual prices. It only decides which details are dropped first.
+func worth(a amounts) float64 { return a["cpus"] + 10*a["gpus"] + a["mem"]/4096 }
+
 // groupBy returns groups of the rows that have the same name. Groups that have used more come first.
 func groupBy(rows []row, name func(key) string) [][]row {
 	var groups [][]row
@@ -99,7 +102,7 @@ func groupBy(rows []row, name func(key) string) [][]row {
 			index[n], groups = len(groups), append(groups, nil)
 		}
 		groups[index[n]] = append(groups[index[n]], r)
-		weights[n] += r.Hours["cpus"] + 10*r.Hours["gpus"] + r.Hours["mem"]/4096 // roughly their prices
+		weights[n] += worth(r.Hours)
 	}
 	slices.SortStableFunc(groups, func(a, b []row) int { return cmp.Compare(weights[name(b[0].Key)], weights[name(a[0].Key)]) })
 	return groups

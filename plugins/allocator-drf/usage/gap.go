@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// maxGaps is how many failovers can wait for their agents at the same time.
-	maxGaps = 4
+	// maxGaps is how many failovers can wait for their agents at the same time. Beyond that, the smallest gap is closed.
+	maxGaps = 8
 	// maxGuess is the longest that a task is charged for after it was last seen. Its machine may have failed together with the master.
 	maxGuess = time.Minute
 	// negligible is less than the smallest amount of a resource.
@@ -72,6 +72,17 @@ func subtract(from amounts, name string, amount float64) {
 	if from[name] -= amount; from[name] < negligible {
 		delete(from, name)
 	}
+}
+
+// smallest returns the index of the gap with the least usage at stake.
+func smallest(gaps []gap, now time.Time) int {
+	stakes := make([]float64, len(gaps))
+	for i, g := range gaps {
+		for _, r := range g.Missing {
+			stakes[i] += worth(r.Hours) * now.Sub(g.From).Hours()
+		}
+	}
+	return slices.Index(stakes, slices.Min(stakes))
 }
 
 // guess returns the uses of the tasks that no agent has reported. They have ended at some time in the gap, so they count for half of it.

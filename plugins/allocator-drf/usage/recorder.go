@@ -185,7 +185,9 @@ func (r *Recorder) project(now time.Time) (periods, []gap) {
 	}
 	filled, gaps := fill(gaps, unsaved.reports)
 	for len(gaps) > maxGaps || len(gaps) > 0 && r.recovery.over(now) {
-		filled, gaps = append(filled, gaps[0].guess()...), gaps[1:]
+		i := smallest(gaps, now)
+		filled = append(filled, gaps[i].guess()...)
+		gaps = slices.Delete(gaps, i, i+1)
 	}
 	return r.store.periods.Add(now, append(uses, filled...)...), gaps
 }

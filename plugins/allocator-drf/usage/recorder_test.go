@@ -60,8 +60,14 @@ func TestNewLeaderFillsTheGap(t *testing.T) {
 func TestLeadersDieWhileAgentsReturn(t *testing.T) {
 	t.Parallel()
 	c := busyCluster(t)
-	for range 10 {
-		c.wait(20 * time.Second)
+	c.subscribe("brief", "ci", "ci")
+	for range 2 * maxGaps {
+		c.run("b", "brief", 1) // each failover leaves a gap open for this task, which must not displace the one for agent a
+		c.pass(2, time.Second)
+		c.leader = nil
+		c.wait(10 * time.Second)
+		c.run("b", "brief", 0)
+		c.wait(10 * time.Second)
 		c.elect()
 		c.pass(3, time.Second)
 		c.comeBack("b")
@@ -69,6 +75,7 @@ func TestLeadersDieWhileAgentsReturn(t *testing.T) {
 	}
 	c.comeBack("a")
 	c.pass(5, time.Second)
+	delete(c.used, "ci")
 	c.check(0)
 }
 
