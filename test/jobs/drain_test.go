@@ -152,6 +152,7 @@ func TestDrainIsInterruptedOrSkipsTheMove(t *testing.T) {
 	says(t, c.Mezzo("agent", "drain", "agent0", "--move-timeout", "1s"), 0, "is drained")
 	back()
 
+	// A notice needs no right to change the schedule.
 	cluster.Write(t, c.Site.Policies, "more.rego", "package mezzo.authz\ndeny contains \"no schedules\" if input.action == \"update_maintenance_schedule\"")
 	cluster.Eventually(t, "the new policy", func() error {
 		if r := c.Mezzo("maintenance", "cancel", "spare"); !strings.Contains(r.Stderr, "no schedules") {
@@ -159,7 +160,7 @@ func TestDrainIsInterruptedOrSkipsTheMove(t *testing.T) {
 		}
 		return nil
 	})
-	says(t, c.Mezzo("agent", "drain", "agent0"), 0, "nothing moves first", "no schedules", "is drained")
+	says(t, c.Mezzo("agent", "drain", "agent0", "--move-timeout", "1s"), 0, "services move first", "is drained")
 	back()
 
 	s.Kill()
@@ -177,7 +178,7 @@ func TestDrainIsInterruptedOrSkipsTheMove(t *testing.T) {
 func TestDrainAtTheQuotaLimitAndRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Agents: 2})
-	cluster.Write(t, c.Site.Policies, "more.rego", "package mezzo.authz\ndeny contains \"no drains\" if input.action == \"drain_agent\"")
+	cluster.Write(t, c.Site.Policies, "more.rego", "package mezzo.authz\ndeny contains \"no removals\" if input.action == \"mark_agent_gone\"")
 	c.Start()
 	says(t, c.Mezzo("agent", "deactivate", "agent1"), 0)
 	u := newUser(t, leader.Login{}, c.StartJobs())
@@ -185,14 +186,14 @@ func TestDrainAtTheQuotaLimitAndRefused(t *testing.T) {
 	says(t, c.Mezzo("quota", "set", "*", "--limit", "cpus:0.5", "--force"), 0)
 	says(t, c.Mezzo("agent", "reactivate", "agent1"), 0)
 
-	if r := c.Mezzo("agent", "drain", "agent0", "--detach"); !strings.Contains(r.Stderr, "no drains") || strings.Contains(r.Stderr, "move") || strings.Contains(r.Stderr, "reactivate") {
+	if r := c.Mezzo("agent", "drain", "agent0", "--gone", "--detach"); !strings.Contains(r.Stderr, "no removals") ||
+		strings.Contains(r.Stderr, "move first") || strings.Contains(r.Stderr, "reactivate") {
 		t.Fatal(r)
 	}
-	says(t, c.Mezzo("agent", "drain", "agent0"), 1, "web stops before it's replaced: the team's quota", "no drains", "run `mezzo agent reactivate")
+	says(t, c.Mezzo("agent", "drain", "agent0", "--gone"), 1, "web stops before it's replaced: the team's quota", "no removals", "run `mezzo agent reactivate")
 	u.servesOn("web", 2, "agent1")
 }
 
-// Agents on one machine share its place in the maintenance schedule.
 func TestDrainOfTwoAgentsOnOneMachine(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, cluster.Site{Agents: 3})

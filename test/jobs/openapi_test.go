@@ -168,6 +168,9 @@ func TestOpenAPI(t *testing.T) {
 	for _, id := range []string{"getHistory", "getJobFile", "getUsage", "getRefusals"} {
 		c.call(id, "shop/web", "", "")
 	}
+	says(t, u.run("huge", `type = "batch";  task {;  command = "true";  cpus = 64;  }`, "-d"), 0)
+	u.await("huge", "a place in the queue", func(s api.Status) bool { return s.Queued })
+	c.call("listQueue", "", "", "")
 	c.call("offerUpload", sampleDigest, "", sampleOffer)
 	c.called["sendUpload"] = true // its request isn't JSON, and it answers like offerUpload
 	for _, id := range []string{"getRecordedUsage", "getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {

@@ -200,7 +200,7 @@ func (s *jobScene) changesOfOthers(p *page) {
 func (s *jobScene) queue(p *page) {
 	s.submit(p, `{"name": "nightly", "type": "batch", "preemptible": true, `+never+`}`,
 		`{"name": "train/large", "type": "batch", "count": 2, "gang": true, "priority": 10, "task": {"command": "true", "cpus": 4, "mem": 512}}`)
-	p.visit("/queue", "1 train/large 10 2 × 4 CPUs · 512 MB gang", "2 nightly 0 1 × 64 CPUs · 2 GB preemptible")
+	p.visit("/queue", "default 1 train/large 10 2 × 4 CPUs · 512 MB gang", "2 nightly 0 1 × 64 CPUs · 2 GB preemptible")
 	p.until("[...document.querySelectorAll('td.prose')].every(e => e.innerText)")
 	p.inspect("queue")
 	p.click("train/large")

@@ -25,24 +25,21 @@ type WaitingJob struct {
 
 // WaitingJobs returns the waiting jobs that the caller may view, those in the queue first. An outsider gets none instead of a refusal.
 func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
-	if t.team.CheckOwner() != nil || !slices.ContainsFunc(t.state().Jobs(), waits) {
-		return nil, nil //nolint:nilerr // the stored jobs aren't this team's
-	}
-	view, err := t.View(ctx)
-	if err != nil {
+	state := t.state()
+	jobs, err := t.visibleOf(ctx, slices.DeleteFunc(state.Jobs(), func(j *job.Job) bool { return !waits(j) }))
+	if err != nil || len(jobs) == 0 || t.team.CheckOwner() != nil { // then the stored jobs aren't this team's
 		return nil, err
 	}
-	jobs := slices.DeleteFunc(view.Visible.Jobs(), func(j *job.Job) bool { return !waits(j) })
 	var starts map[string]time.Time
 	if slices.ContainsFunc(jobs, func(j *job.Job) bool { return j.Queued }) {
 		ctx, cancel := context.WithTimeout(ctx, forecastTime)
 		defer cancel()
 		starts, _ = scheduler.Forecast(ctx, t.team) // the list is useful without estimates
 	}
-	positions := view.Whole.Positions()
+	positions := state.Positions()
 	all := make([]WaitingJob, len(jobs))
 	for n, j := range jobs {
-		all[n] = WaitingJob{j, view.Visible.Instances(j.Name), positions[j.Name], starts[j.Name]}
+		all[n] = WaitingJob{j, state.Instances(j.Name), positions[j.Name], starts[j.Name]}
 	}
 	last := len(positions) + 1
 	slices.SortStableFunc(all, func(a, b WaitingJob) int { return cmp.Or(a.Position, last) - cmp.Or(b.Position, last) })
@@ -50,3 +47,18 @@ func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 }
 
 func waits(j *job.Job) bool { return !j.Stopped && (j.Queued || j.Waiting != "" && j.Wanted > 0) }
+
+// visibleOf returns those of some jobs that the caller may view.
+func (t *Team) visibleOf(ctx context.Context, jobs []*job.Job) (visible []*job.Job, _ error) {
+	objects := make([]object, len(jobs))
+	for n, j := range jobs {
+		objects[n] = t.stored(j)
+	}
+	seen, err := t.sees(ctx, objects...)
+	for n, v := range seen {
+		if v.allowed {
+			visible = append(visible, jobs[n])
+		}
+	}
+	return visible, err
+}
