@@ -49,7 +49,7 @@ func (m *mover) asked() *mesos.InverseOffer {
 // reportDone tells the drain of an inverse offer that nothing is left to move.
 func (m *mover) reportDone(o *mesos.InverseOffer) {
 	text, _ := json.Marshal(map[string]evacuate.Report{m.agent: {Start: lending.Deadline(o)}})
-	m.Info.Labels.Labels[0].Value = new(string(text))
+	m.Info.Id, m.Info.Labels.Labels[0].Value = o.GetFrameworkId(), new(string(text))
 	m.MustSend(&scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: m.Info}})
 }
 

@@ -92,13 +92,13 @@ func (a *app) waitingFrameworks(ctx context.Context) (all []waitingFramework, _ 
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	response, err := masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: "/shares"})
-	if leader.IsStatus(err, http.StatusNotFound) {
-		return nil, errors.New("the master is too old to list them, or its endpoint /shares is disabled")
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	data, err := leader.Read(response)
-	if err != nil {
+	if leader.IsStatus(err, http.StatusNotFound) {
+		return nil, errors.New("the master is too old to list them; upgrade it")
+	} else if err != nil {
 		return nil, err
 	}
 	var shares struct {
