@@ -134,6 +134,7 @@ func TestOneUI(t *testing.T) {
 	p.run("usage, routes and file", s.jobPage)
 	p.run("recorded usage", s.recordedUsage)
 	p.run("failures", s.failures)
+	p.run("queue", s.queue)
 	p.run("a viewer", s.viewer)
 	p.run("stop", s.stop)
 	t.Run("strangers", s.strangers)
