@@ -22,6 +22,7 @@ import (
 type mover struct {
 	*cluster.Framework
 
+	t     *testing.T
 	agent string
 	// seen has the IDs of the inverse offers that asked has returned.
 	seen map[string]bool
@@ -33,7 +34,7 @@ func startMover(t *testing.T, c *cluster.Cluster, labels ...*mesos.Label) *mover
 		info.Labels = &mesos.Labels{Labels: append([]*mesos.Label{{Key: new(evacuate.Label), Value: new("")}}, labels...)}
 	}))
 	f.Run(cluster.Sleeper("task"))
-	return &mover{f, f.Latest("task").GetAgentId().GetValue(), map[string]bool{}}
+	return &mover{f, t, f.Latest("task").GetAgentId().GetValue(), map[string]bool{}}
 }
 
 // asked waits for the next inverse offer.
@@ -50,7 +51,10 @@ func (m *mover) asked() *mesos.InverseOffer {
 func (m *mover) reportDone(o *mesos.InverseOffer) {
 	text, _ := json.Marshal(map[string]evacuate.Report{m.agent: {Start: lending.Deadline(o)}})
 	m.Info.Id, m.Info.Labels.Labels[0].Value = o.GetFrameworkId(), new(string(text))
-	m.MustSend(&scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: m.Info}})
+	err := m.Send(&scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{FrameworkInfo: m.Info}})
+	if answer, ok := errors.AsType[*cluster.RefusalError](err); !ok || answer.Status != http.StatusOK { // other calls get 202
+		m.t.Fatalf("report the progress: %v", err)
+	}
 }
 
 func understandsNotices() *mesos.Label {
