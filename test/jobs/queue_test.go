@@ -51,6 +51,7 @@ func TestQueueAcrossTeams(t *testing.T) {
 	run("bob", "discovery", large)
 
 	awaitOutput(t, queue("operator"), "lab - discovery 0 1 x cpus:3;mem:64", "shop 1 second 0 1 x cpus:3;mem:64", "in 2h0m")
+	awaitOutput(t, queue("operator"), "lab jobs-lab cpus:3;mem:64")
 	for who, hidden := range map[string][]string{"alice": {"discovery", "lab"}, "bob": {"second", "shop"}, "vera": {"discovery", "lab", "second", "shop"}} {
 		for _, format := range []string{"table", "json"} {
 			out := says(t, queue(who, "-o", format)(), 0)
