@@ -1,6 +1,8 @@
 package drf
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -97,4 +99,67 @@ func (a *Allocator) worthBorrowing(c *client, ag *agent, r resource.Resources) b
 	}
 	has := func(name string) bool { return r.Amount(name) > 0 || ag.Total.Amount(name) == 0 }
 	return has("cpus") && has("mem") && enough(a.minimum(c), r)
+}
+
+// lendRoom offers a request its room at once if it fits with what the client can borrow, and reports whether it did. Otherwise, the CPUs
+// that are kept for the request would be missing from each borrowed offer of GPUs. The work may be unable to borrow, so filters apply,
+// and the request stays in line. allowed is how much the client can get without borrowing.
+func (a *Allocator) lendRoom(now time.Time, r *request, stakes []*stake, allowed vector) (bool, error) {
+	c := r.client
+	if !a.quotas.lends || r.pinned || !a.mayBorrow(c) {
+		return false, nil
+	}
+	room := make(vector, len(r.sum))
+	for name := range room {
+		room[name], _ = a.quotas.roomFor(c.node.quota, "", name, true)
+	}
+	if !a.distribute(stakes, room).isZero() || slices.ContainsFunc(stakes, func(s *stake) bool { return s.declined(now, a, c) }) {
+		return false, nil
+	}
+	var borrowing []*stake
+	for _, s := range stakes {
+		if !s.taken.beyond(allowed).isZero() {
+			borrowing = append(borrowing, s)
+			continue
+		}
+		allowed = allowed.beyond(s.taken)
+		if _, err := a.handOver(now, r, s); err != nil {
+			return false, err
+		}
+	}
+	for _, s := range borrowing {
+		if err := a.lendStake(now, r, s); err != nil {
+			return false, fmt.Errorf("lend resources on agent %s: %w", s.agent.ID, err)
+		}
+	}
+	return true, nil
+}
+
+// declined reports whether the client has declined what the stake has taken, or still has a borrowed offer of its agent.
+func (s *stake) declined(now time.Time, a *Allocator, c *client) bool {
+	taken, err := a.cut(s.agent.available().Unreserved(), s.taken)
+	_, filtered := s.agent.filtered(now, c, taken)
+	return err != nil || filtered && !taken.IsEmpty() || !s.agent.borrowedOffersOf(c).isZero()
+}
+
+// lendStake proposes what a stake has taken as a borrowed offer, with the resources that the request doesn't name.
+func (a *Allocator) lendStake(now time.Time, r *request, s *stake) error {
+	offer, err := a.cut(s.agent.available().Unreserved(), s.taken)
+	if err != nil {
+		return err
+	}
+	offer, err = offer.Add(a.fitBorrowed(now, r.client, s.agent).resources.Filter(func(x resource.Resource) bool {
+		return !fungible(x) || r.sum.get(a.names.of(x.Name)) == 0
+	}))
+	if err != nil {
+		return err
+	}
+	proposed, err := a.propose(s.agent, r.client, offer)
+	if err != nil {
+		return err
+	}
+	proposed.Borrowed = true
+	a.proposeBorrowed(s.agent, r.client, offer)
+	a.requests.ready = append(a.requests.ready, proposed)
+	return nil
 }

@@ -1,6 +1,7 @@
 package drf
 
 import (
+	"log/slog"
 	"math"
 	"strings"
 	"testing"
@@ -119,13 +120,15 @@ func TestTermsFromTheDocument(t *testing.T) {
 		"negative amount":     {`{"roles":{"owner":{"lend":{"gpus":-1}}}}`, "amount of gpus", 0},
 		"huge amount":         {`{"roles":{"owner":{"lend":{"gpus":1e300}}}}`, "amount of gpus", 0},
 		"negative notice":     {`{"roles":{"owner":{"lend":{"gpus":2},"notice_seconds":-1}}}`, "notice", 0},
-		"another role is bad": {`{"roles":{"owner":{"lend":{"gpus":2}},"a//b":{}}}`, `"a//b"`, 2},
+		"another role is bad": {`{"roles":{"owner":{"lend":{"gpus":2}},"a//b":{}}}`, "a//b", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newLendWorld(newWorld(t))
 			w.addAgents(1, gpuAgent)
 			w.quota("owner", "gpus:4", "")
+			var log strings.Builder
+			w.a.terms.log = slog.New(slog.NewTextHandler(&log, nil))
 			borrower := w.team("borrower", allocator.BorrowingWanted)
 			w.want(borrower, 20, gpuTask)
 			w.run(3)
@@ -135,8 +138,8 @@ func TestTermsFromTheDocument(t *testing.T) {
 			}
 			w.run(5)
 			w.expect(borrower, c.want, c.want)
-			if err := w.a.terms.problem; (err == nil) != (c.problem == "") || err != nil && !strings.Contains(err.Error(), c.problem) {
-				t.Errorf("got the problem %v, want %q", err, c.problem)
+			if got := log.String(); strings.Count(got, "\n") != min(len(c.problem), 1) || !strings.Contains(got, c.problem) {
+				t.Errorf("got the log %q, want %q", got, c.problem)
 			}
 		})
 	}
@@ -149,5 +152,33 @@ func TestSetTermsRefusesNaN(t *testing.T) {
 		if err := newWorld(t).a.SetTerms(start, lending.Terms{Roles: map[string]lending.RoleTerms{"owner": terms}}); err == nil {
 			t.Errorf("%+v was accepted", terms)
 		}
+	}
+}
+
+func TestRequestBorrowsWhatItLacks(t *testing.T) {
+	t.Parallel()
+	w := newLendWorld(newWorld(t))
+	w.addAgents(2, gpuAgent)
+	w.guarantee("owner", "gpus:4", "", "gpus:4")
+	w.team("rival", allocator.BorrowingUnaware)
+	gang := w.team("gang", allocator.BorrowingWanted)
+	w.request(gang, 2, gpuAgent)
+	w.run(2)
+	w.expect(gang, 2, 1)
+}
+
+// A framework may want borrowed offers for some of its work, while its request is for other work.
+func TestUnusedBorrowedRoomKeepsThePlaceInLine(t *testing.T) {
+	t.Parallel()
+	w := newLendWorld(newWorld(t))
+	w.addAgents(2, gpuAgent)
+	w.guarantee("owner", "gpus:4", "", "gpus:4")
+	w.team("rival", allocator.BorrowingUnaware)
+	team := w.team("team", allocator.BorrowingWanted)
+	w.request(team, 5, gpuTask)
+	team.holds = true
+	w.run(15)
+	if got := w.share("team").Waiters[0]; got.Code != reasonKeeping {
+		t.Errorf("got %+v, want the request to be in line", got)
 	}
 }

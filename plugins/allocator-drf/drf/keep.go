@@ -33,6 +33,10 @@ func (a *Allocator) gather(now time.Time, r *request, promised map[*agent]vector
 		a.topUp(stakes, allowed.atMost(share))
 		return a.offerRoom(now, r, stakes)
 	}
+	if lent, err := a.lendRoom(now, r, stakes, allowed); lent || err != nil {
+		r.state = requestKeeping
+		return err
+	}
 	missing = a.distribute(stakes, allowed.atMost(share))
 	kept := a.topUp(stakes, allowed.atMost(share))
 	guaranteed := r.isGuaranteed()
@@ -71,7 +75,8 @@ func (a *Allocator) stakesOf(r *request, promised map[*agent]vector) []*stake {
 		free := c.agent.available()
 		stakes[i] = &stake{
 			claim: c, want: c.need.beyond(a.amountsFor(r.client, free.Reserved())),
-			free: a.amountsFor(r.client, free.Unreserved()).beyond(promised[c.agent]), offered: a.offeredTo(r.client, c.agent),
+			free:    a.amountsFor(r.client, free.Unreserved()).beyond(promised[c.agent]),
+			offered: a.offeredTo(r.client, c.agent).beyond(c.agent.borrowedOffersOf(r.client)),
 		}
 	}
 	return stakes

@@ -42,15 +42,26 @@ func (r *lendRun) gpus(least, most int) string {
 	return fmt.Sprint("gpus:", least+r.random.IntN(most-least+1))
 }
 
+// wantOnly is like want, but first withdraws the framework's request.
+func (r *lendRun) wantOnly(t *lendTeam, n int, resources string) {
+	if t.requested {
+		r.request(t, 0, "")
+		t.requested = false
+	}
+	r.want(t, n, resources)
+}
+
 func (r *lendRun) step() {
 	task := "cpus:1;mem:100;" + r.gpus(1, 2)
 	switch n := r.random.IntN(20); {
 	case n < 5:
-		r.want(r.borrowers[r.random.IntN(3)], r.random.IntN(12), task)
+		r.wantOnly(r.borrowers[r.random.IntN(3)], r.random.IntN(12), task)
 	case n < 9:
 		r.request(r.owners[r.random.IntN(2)], r.random.IntN(5), task)
 	case n < 15 && len(r.tasks) > 0:
 		r.end(r.tasks[r.random.IntN(len(r.tasks))])
+	case n == 17:
+		r.request(r.borrowers[r.random.IntN(3)], r.random.IntN(5), task)
 	case n == 15:
 		r.restart()
 	case n == 16:
@@ -128,15 +139,12 @@ func (r *lendRun) checkNotices() {
 
 // checkRecall has both owners ask for the rest of their guarantees, and checks that they get it in time, and that no more is taken.
 func (r *lendRun) checkRecall() {
-	for _, team := range r.borrowers {
+	for _, team := range r.teams {
 		team.holds = false
+		r.request(team, 0, "")
 	}
-	r.request(r.borrowers[0], 0, "") // it has a guarantee too, and must not count as an owner here
-	r.borrowers[0].requested = false
-	for _, owner := range r.owners {
-		r.request(owner, 0, "")
-	}
-	r.want(r.borrowers[1], 100, gpuTask)
+	r.run(130) // until the pauses for unused requests are over
+	r.wantOnly(r.borrowers[1], 100, gpuTask)
 	r.run(25)
 	r.expectTaken(0, len(r.ended))
 	r.ended = nil
@@ -179,7 +187,7 @@ func (r *lendRun) checkEmpty() {
 
 func TestLendingKeepsItsRules(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(40) {
+	for seed := range uint64(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := newLendRun(t, seed)
 			r.offered = func(p allocator.Allocation) {

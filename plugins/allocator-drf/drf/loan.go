@@ -142,6 +142,16 @@ func (a *agent) borrowingTask(framework, task string) *loan {
 	return nil
 }
 
+// borrowedOffersOf returns how much of the agent is in the client's borrowed offers.
+func (a *agent) borrowedOffersOf(c *client) vector {
+	for _, l := range a.loans {
+		if l.loanKey == (loanKey{framework: c.framework.ID, role: c.role}) {
+			return l.amounts
+		}
+	}
+	return nil
+}
+
 // changeOffers adds resources to a framework's borrowed offers, or subtracts them if sign is -1. The agent may be nil.
 func (a *Allocator) changeOffers(ag *agent, key loanKey, r resource.Resources, sign int64) {
 	if ag == nil || ag.gone {

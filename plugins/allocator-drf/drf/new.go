@@ -20,6 +20,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Allocator, error) {
 		return nil, err
 	}
 	a.accounting = accounting{writer: host.Documents, log: cmp.Or(host.Logger, slog.Default()), recorder: newRecorder(c, host.Instance)}
+	a.terms.log = host.Logger
 	if c.RecordUsage && host.Documents == nil && !host.ToolsOnly {
 		host.Warn(errors.New("this daemon has no shared documents for the plugin, so usage is lost when the plugin ends"), "record_usage")
 	}

@@ -31,18 +31,7 @@ func (s *site) lacking() vector {
 
 // makeRoom chooses an owner's victims, and counts its need as met. If it wouldn't be, nothing changes and the result is false.
 func (d *draft) makeRoom(o *owner) bool {
-	all := d.survey(o)
-	fits := o.request == nil || d.placeAll(o)
-	if fits {
-		if o.request == nil {
-			o.victims = d.takeUntil(o, o.sites[0].victims, o.sites[0].lacking)
-		}
-		sortVictims(all)
-		o.victims = append(o.victims, d.takeUntil(o, all, func() vector { return d.overQuota(o) })...)
-		o.victims = d.spare(o.victims, func(v *victim) vector { return d.lackingFor(o, v) })
-		fits = o.request == nil || d.overQuota(o).isZero() && o.isEntitled()
-	}
-	if !fits {
+	if !d.chooseVictims(o) {
 		o.sites = nil
 		o.undo(d)
 		return false
@@ -57,6 +46,30 @@ func (d *draft) makeRoom(o *owner) bool {
 		d.count(s.agent, o.client.role, s.need.beyond(s.reserved), 1)
 	}
 	return true
+}
+
+// chooseVictims takes what the owner lacks on its sites, and then what the quotas require. It reports whether that's enough.
+func (d *draft) chooseVictims(o *owner) bool {
+	all := d.survey(o)
+	sortVictims(all)
+	overQuota := func() vector { return d.overQuota(o) }
+	if o.request == nil {
+		o.victims = d.takeUntil(o, o.sites[0].victims, o.sites[0].lacking)
+	} else if !d.placeAll(o) {
+		return false
+	}
+	forQuotas := d.takeUntil(o, all, overQuota)
+	if o.request != nil && len(o.victims) > 0 && len(forQuotas) > 0 { // these have to go in any case, and the pieces may fit in their place
+		for _, v := range o.victims {
+			d.setTaken(v, false)
+		}
+		if o.victims = forQuotas; !d.placeAll(o) {
+			return false
+		}
+		forQuotas = d.takeUntil(o, all, overQuota)
+	}
+	o.victims = d.spare(append(o.victims, forQuotas...), func(v *victim) vector { return d.lackingFor(o, v) })
+	return o.request == nil || overQuota().isZero() && o.isEntitled()
 }
 
 // undo takes all that the draft has counted for an owner out of the quotas.
@@ -84,6 +97,9 @@ func (d *draft) survey(o *owner) (all []*victim) {
 		}
 		victims := slices.DeleteFunc(d.victimsOn(ag), func(v *victim) bool {
 			mine := v.task == nil && v.framework == c.framework.ID && v.role == c.role
+			if mine && o.request != nil && v.kind == borrowedOffers { // its tasks would borrow, so it needs ordinary offers instead
+				return false
+			}
 			if mine && o.request != nil {
 				d.setTaken(v, true)
 				o.own = append(o.own, v)
@@ -138,7 +154,7 @@ func (s *site) include(one *site) {
 func (d *draft) placeAll(o *owner) bool {
 	byID := make(map[string][]*site, len(o.sites))
 	for i, s := range o.sites {
-		byID[s.agent.ID] = o.sites[i : i+1]
+		byID[s.agent.ID], s.need, s.ports = o.sites[i:i+1], nil, 0
 	}
 	byID[""] = o.sites
 	for _, one := range o.request.pieces {

@@ -244,6 +244,27 @@ func TestSubrolesLendUnderTheirParentsLimit(t *testing.T) {
 	w.expectTaken(0, 2)
 }
 
+// A subrole's task has to go because of the parent's limit. The owner fits in its place, so the younger task outside stays.
+func TestTakesOneTaskForBothTheLimitAndTheAgent(t *testing.T) {
+	t.Parallel()
+	w := newLendWorld(newWorld(t))
+	w.addAgents(2, "cpus:4;mem:400;gpus:1")
+	w.guarantee("eng", "gpus:1", "gpus:1", "")
+	w.guarantee("eng/a", "gpus:1", "", "gpus:1")
+	w.guarantee("lab", "gpus:1", "", "gpus:1")
+	owner := w.owner("eng/a")
+	for _, role := range []string{"eng/b", "batch"} {
+		team := w.team(role, allocator.BorrowingWanted)
+		w.want(team, 1, gpuTask)
+		w.run(5)
+		w.expect(team, 1, 1)
+	}
+	w.request(owner, 1, gpuTask)
+	w.run(11)
+	w.expect(owner, 1, 0)
+	w.expectTaken(0, 1)
+}
+
 func TestTasksWithinTheirOwnGuaranteeStay(t *testing.T) {
 	t.Parallel()
 	w := newLendWorld(newWorld(t))

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -19,8 +20,8 @@ const maxNoticeSeconds = 365 * 24 * 60 * 60
 // terms are the valid part of the operator's lending.Terms. A Reset keeps them.
 type terms struct {
 	roles    map[string]lending.RoleTerms
-	document []byte // the last one that was read
-	problem  error  // what is wrong with that document
+	document []byte       // the last one that was read
+	log      *slog.Logger // for what is wrong with that document; may be nil
 }
 
 // SetTerms says which roles lend and borrow. A plugin reads that from its document lending.TermsDocument instead, and a change of
@@ -73,7 +74,10 @@ func (a *Allocator) readTerms(now time.Time) {
 			t, unreadable = lending.Terms{}, fmt.Errorf("parse document %q: %w", lending.TermsDocument, err)
 		}
 	}
-	a.terms.document, a.terms.problem = data, errors.Join(unreadable, a.SetTerms(now, t))
+	a.terms.document = data
+	if err := errors.Join(unreadable, a.SetTerms(now, t)); err != nil && a.terms.log != nil {
+		a.terms.log.Error("invalid lending terms ignored; set them again with mezzo quota set", "error", err)
+	}
 }
 
 // applyTerms gives new quotas their terms.

@@ -62,8 +62,8 @@ func (d *draft) victimsOn(ag *agent) (victims []*victim) {
 		}
 		v := victim{victimKey: victimKey{ag, u.client.framework.ID, u.client.role, nil}, kind: ordinaryOffers}
 		v.amounts = offered.atMost(d.lendableAmounts(u.resources))
-		if i := slices.IndexFunc(ag.loans, func(l *loan) bool { return l.loanKey == loanKey{framework: v.framework, role: v.role} }); i >= 0 {
-			v.kind, v.borrowed = borrowedOffers, ag.loans[i].amounts.atMost(v.amounts)
+		if v.borrowed = ag.borrowedOffersOf(u.client).atMost(v.amounts); !v.borrowed.isZero() {
+			v.kind = borrowedOffers
 		}
 		add(v)
 	}
@@ -113,8 +113,8 @@ func (d *draft) count(ag *agent, role string, amounts vector, sign int64) {
 // mayTake reports whether a victim may be freed for the owner. It must have something that is guaranteed to the owner and not to its own
 // role, or else nothing that is guaranteed to its own role. The latter frees the CPUs that the owner needs beside its GPUs.
 func (d *draft) mayTake(o *owner, v *victim) bool {
-	if v.role == o.client.role { // the offers of frameworks that have asked for nothing would keep a request from its role's guarantee
-		return v.task == nil && o.request != nil && d.frameworks[v.framework].find(v.role).request == nil
+	if v.role == o.client.role { // borrowed offers, and those of frameworks that have asked for nothing, would keep it from its guarantee
+		return v.task == nil && o.request != nil && (v.kind == borrowedOffers || d.frameworks[v.framework].find(v.role).request == nil)
 	}
 	one, protected := d.quotas.of(v.role), false
 	for name, amount := range v.amounts {
