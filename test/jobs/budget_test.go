@@ -19,12 +19,12 @@ import (
 
 // startBudgetedSite has the shipped example of budgets. The team ml may use CPUs for about two seconds, and the team shop without limit.
 func startBudgetedSite(t *testing.T) governedSite {
-	s := governedSite{sharedSite: startSharedSiteWith(t, `config {
+	s := governedSite{sharedSite: startSharedSiteWith(t, cluster.Site{Allocator: `config {
 		record_usage          = true
 		usage_policy_interval = "1s"
 		prices                = { cpus = 3600 }
 		currency              = "USD"
-	}`)}
+	}`})}
 	example, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "examples", "budget", "budget.rego"))
 	must(t, err)
 	cluster.Write(t, s.Site.Policies, "budget.rego", string(example))

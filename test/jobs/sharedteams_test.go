@@ -33,19 +33,24 @@ type sharedSite struct {
 	documents replica.Client
 }
 
-func startSharedSite(t *testing.T) *sharedSite { return startSharedSiteWith(t, "") }
+func startSharedSite(t *testing.T) *sharedSite { return startSharedSiteWith(t, cluster.Site{}) }
 
-// startSharedSiteWith takes more attributes for the allocator's block.
-func startSharedSiteWith(t *testing.T, allocator string) *sharedSite {
+// startSharedSiteWith takes more settings.
+func startSharedSiteWith(t *testing.T, site cluster.Site) *sharedSite {
 	s := &sharedSite{}
-	s.Cluster = newCluster(t, cluster.Site{Master: s.writeLogins(t), SharedPolicies: true, Allocator: allocator})
+	site.Master, site.SharedPolicies = s.writeLogins(t), true
+	s.Cluster = newCluster(t, site)
 	t.Cleanup(func() {
-		s.Agents[0].End(syscall.SIGUSR1)
+		for _, a := range s.Agents {
+			a.End(syscall.SIGUSR1)
+		}
 		s.Master.End(syscall.SIGTERM)
 		os.RemoveAll(s.MasterRuntime())
 	})
 	s.Master.Start()
-	s.Agents[0].Start()
+	for _, a := range s.Agents {
+		a.Start()
+	}
 	s.connect(s.Address)
 	says(t, s.as("operator", "wait"), 0)
 	says(t, s.apply(`admins = ["operator"]`, "--yes"), 0, "Applied", "no job scheduler answers")
