@@ -85,7 +85,8 @@ func (s *allocatorServer) Usage(ctx context.Context, p *allocatorv1.UsageRequest
 	case errors.Is(err, allocator.ErrNoUsage):
 		return nil, status.Error(codes.Unimplemented, err.Error())
 	case proto.Size(response) > handshake.MaxMessage:
-		return nil, status.Errorf(codes.InvalidArgument, "%d records are too many for one answer; ask for a shorter time or a longer step", len(response.GetRecords()))
+		return nil, status.Errorf(codes.InvalidArgument,
+			"%d records are too many for one answer; ask for a shorter time or a longer step", len(response.GetRecords()))
 	}
 	return response, err
 }
