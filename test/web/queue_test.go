@@ -11,7 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-func TestQueuePageWithoutAScheduler(t *testing.T) {
+// The cluster has no job scheduler.
+func TestQueuePage(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{NoAuthorizer: true, NoIsolator: true})
 	p := startBrowser(t).open(t, "http://"+c.Address)

@@ -8,11 +8,17 @@ import { Paged, matches, note, traitsOf } from './jobs.js';
 import { resourcesOf } from './status.js';
 import { atTeam } from './team.js';
 
+// roughly is like duration, but adds a second unit: "1 h" would be too hopeful for 1 h 59 min.
+function roughly(ms) {
+  const [unit, next] = ms >= 864e5 ? [864e5, 36e5] : [36e5, 6e4];
+  return ms >= unit && ms % unit >= next ? `${duration(ms)} ${duration(ms % unit)}` : duration(ms);
+}
+
 // startOf says when something is expected to start.
 export function startOf(at) {
   if (!at) return '–';
   const left = new Date(at) - Date.now();
-  return html`<time datetime=${at} title=${new Date(at).toLocaleString()}>${left < 1000 ? 'soon' : `in ${duration(left)}`}</time>`;
+  return html`<time datetime=${at} title=${new Date(at).toLocaleString()}>${left < 1000 ? 'soon' : `in ${roughly(left)}`}</time>`;
 }
 
 const columns = [
