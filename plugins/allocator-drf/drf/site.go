@@ -11,7 +11,7 @@ type site struct {
 	spot
 	reserved vector // the part of the room that is reserved for the owner's role
 	victims  []*victim
-	price    *price // of one more of the current piece; nil if that has to be worked out
+	price    *price // of one more of the current piece
 }
 
 // price is what has to be taken back so that more pieces fit on a site.
@@ -174,27 +174,34 @@ func (d *draft) place(o *owner, one piece, sites []*site) bool {
 	left := one.count
 	for _, s := range sites {
 		left -= s.add(one, s.room, left)
-		s.price = nil
 	}
-	for left > 0 {
-		var best *site
-		d.work += 1 + len(sites)/32
-		for _, s := range sites {
-			if s.price == nil {
-				s.price = d.priceOf(o, s, one)
-			}
-			if s.price.pieces > 0 && (best == nil || s.price.compare(best.price, left) < 0) {
-				best = s
-			}
+	cheaper := func(x, y *site) int { return x.price.compare(y.price, left) }
+	var open []*site // sorted by price
+	most := 0        // the most pieces that a price has been for
+	reprice := func(s *site) bool {
+		s.price = d.priceOf(o, s, one)
+		most = max(most, s.price.pieces)
+		return s.price.pieces > 0
+	}
+	for _, s := range sites {
+		if left > 0 && reprice(s) {
+			open = append(open, s)
 		}
-		if best == nil {
-			return false
+	}
+	for first := true; left > 0 && len(open) > 0; first = false {
+		if first || left < most { // room for more pieces than are left is wasted, which changes the order
+			d.work += len(open)
+			slices.SortStableFunc(open, cheaper)
 		}
+		best := open[0]
 		o.victims = append(o.victims, d.takeFor(o, best, one)...) // none, if taking others has made them safe since
 		left -= best.add(one, best.room, left)
-		best.price = nil
+		if open = open[1:]; reprice(best) {
+			at, _ := slices.BinarySearchFunc(open, best, cheaper)
+			open = slices.Insert(open, at, best)
+		}
 	}
-	return true
+	return left == 0
 }
 
 // takeFor takes the victims that let one more piece fit on a site. It takes none if that isn't possible.

@@ -15,8 +15,8 @@ import (
 const (
 	// planInterval is the shortest time between two drafts.
 	planInterval = 100 * time.Millisecond
-	// planPause is the time between two drafts for each agent or loan that the first has looked at. It's about ten times what that takes.
-	planPause = 20 * time.Microsecond
+	// planPause is the time between two drafts for each agent or loan that the first has looked at. It's several times what that takes.
+	planPause = 10 * time.Microsecond
 	// maxOwnersEach is how many owners of one tenant a draft considers. Each takes a pass over all agents.
 	maxOwnersEach = 16
 )
