@@ -115,11 +115,16 @@ func (r *runner) checkRoom(ctx context.Context) error {
 func (r *runner) place(ctx context.Context) error {
 	var held []*mesos.Offer
 	var hold gang.Hold
+	ask := time.NewTimer(client.RequestAfter)
+	defer ask.Stop()
 	for reported := -1; ; {
 		shares, placed := r.divide(held)
 		if placed == r.Ranks {
 			r.launch(shares, held)
 			return nil
+		}
+		if !hold.Began.IsZero() && time.Now().After(hold.Until) && r.exceedsShare(ctx) {
+			hold.Until = time.Now().Add(gang.Period)
 		}
 		if was := !hold.Began.IsZero(); !hold.Keeps(time.Now(), rand.Float64()) { //nolint:gosec // it only breaks ties between jobs
 			if was && placed > reported {
@@ -135,6 +140,9 @@ func (r *runner) place(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-time.After(time.Until(hold.Until)):
+		case <-ask.C:
+			r.request(ctx)
+			ask.Reset(client.RequestEvery)
 		case e := <-r.events:
 			held = append(slices.DeleteFunc(held, func(o *mesos.Offer) bool {
 				return e.Subscribed != nil || proto.Equal(o.Id, e.GetRescind().GetOfferId())
@@ -158,6 +166,7 @@ func (r *runner) launch(shares []*share, held []*mesos.Offer) {
 		held = slices.DeleteFunc(held, func(o *mesos.Offer) bool { return o.GetAgentId().GetValue() == n.agent })
 	}
 	r.decline(held)
+	r.framework.Request()
 }
 
 func (r *runner) decline(offers []*mesos.Offer) {

@@ -73,7 +73,7 @@ var ErrKilled = errors.New("the task was killed")
 // Run runs a task and returns its last status. It reconnects if the master restarts. If ctx is cancelled, it kills the
 // task, waits for its end, and returns the status and ErrKilled.
 func (c *Client) Run(ctx context.Context, job Job) (*mesos.TaskStatus, error) {
-	r := &runner{job: job, info: proto.CloneOf(job.Framework), open: map[string]int{}, questions: map[string]*time.Timer{}}
+	r := &runner{client: c, job: job, info: proto.CloneOf(job.Framework), open: map[string]int{}, questions: map[string]*time.Timer{}}
 	for _, t := range job.tasks() {
 		r.open[t.GetTaskId().GetValue()] = 0
 	}
@@ -85,6 +85,7 @@ func (c *Client) Run(ctx context.Context, job Job) (*mesos.TaskStatus, error) {
 	r.stop, r.framework = stop, framework.New(c.Client, framework.Config{Info: r.info, ExplicitAcknowledgements: true})
 	var watching sync.WaitGroup
 	watching.Go(func() { r.watch(ctx, rest) })
+	watching.Go(func() { r.request(rest) })
 	err := r.framework.Run(rest, framework.Handlers{
 		Subscribed: r.subscribed, Disconnected: r.disconnected, Offer: r.offered, Update: r.updated, Rejected: r.rejected,
 	})
@@ -101,6 +102,7 @@ func (c *Client) Run(ctx context.Context, job Job) (*mesos.TaskStatus, error) {
 
 // runner runs a Job.
 type runner struct {
+	client    *Client
 	job       Job
 	framework *framework.Framework
 	stop      context.CancelCauseFunc // makes the framework's Run return
@@ -114,6 +116,8 @@ type runner struct {
 	open    map[string]int    // the tasks that haven't ended, with the number of consecutive reports that they're unknown
 	result  *mesos.TaskStatus // of the first task that failed by itself, or else of one that was killed
 	err     error
+	// requested is set once the allocator has been told what the job waits for.
+	requested bool
 	// questions has a timer for each task that was launched.
 	questions map[string]*time.Timer
 }
@@ -205,7 +209,7 @@ func (r *runner) disconnected(err error) {
 func (r *runner) rejected(call *scheduler.Call, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if call.Accept == nil && !r.leaving {
+	if call.Accept == nil && call.Request == nil && !r.leaving {
 		r.leave(err)
 	}
 }
@@ -220,6 +224,9 @@ func (r *runner) offered(o *framework.Offer) {
 	r.agent, o.Refuse = o.GetAgentId().GetValue(), time.Hour
 	r.job.launch(o)
 	r.framework.Suppress()
+	if r.requested {
+		r.framework.Request()
+	}
 	for id := range r.open {
 		r.askLater(id, stagingPause)
 	}

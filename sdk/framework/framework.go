@@ -95,6 +95,7 @@ type Framework struct {
 
 	mu        sync.Mutex
 	subscribe *scheduler.Call_Subscribe // for the next subscription
+	request   []*mesos.Request          // the master forgets it when a subscription ends
 }
 
 // New returns a framework without connecting.
@@ -163,6 +164,9 @@ func (f *Framework) connect(ctx context.Context) (subscribed bool, _ error) {
 	f.mu.Lock()
 	resumed := f.subscribe.FrameworkInfo.GetId().GetValue() != ""
 	f.subscribe.FrameworkInfo.Id = s.Subscribed.GetFrameworkId()
+	if len(f.request) > 0 {
+		f.sendRequest()
+	}
 	f.mu.Unlock()
 	if f.tracker != nil {
 		running.Go(func() { f.tracker.run(life, resumed) })

@@ -66,6 +66,7 @@ class Framework:
         self.__inbox: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self.__unread = 0
         self.__unread_offers: dict[str, Message] = {}  # by ID; the inbox has only the IDs, so rescinded offers don't pile up
+        self.__request: list[Message] = []  # the master forgets it when a subscription ends
         self.__stopped = False
         self.__subscriptions = 0
 
@@ -136,6 +137,17 @@ class Framework:
             self.send("ACKNOWLEDGE", uuid=status["uuid"], **ids)
         elif "uuid" in status:
             self.send("ACKNOWLEDGE_OPERATION_STATUS", uuid=status["uuid"]["value"], **ids)
+
+    def request(self, *tasks: Message) -> None:
+        """Say what the framework is waiting for, so that smaller tasks of others can't starve it.
+
+        Each entry has the "resources" of one task, and may have an "agent_id". The request replaces the earlier one,
+        and also holds for later subscriptions. Call it without entries once the tasks are launched. Mesos ignores it.
+        """
+        entries = [{k: t[k] for k in ("resources", "agent_id") if k in t} for t in tasks]
+        with self.__changed:
+            self.send("REQUEST", requests=entries)
+            self.__request = copy.deepcopy(entries)
 
     def suppress(self, *roles: str) -> None:
         """Stop offers for some roles, or for all. Call it when there is nothing to launch."""
@@ -242,6 +254,8 @@ class Framework:
                 self.send("RECONCILE")
             self.__subscribe["framework_info"]["id"] = framework_id
             self.__subscriptions += 1
+            if self.__request:
+                self.send("REQUEST", requests=self.__request)
 
     def __dispatch(self, ended: threading.Event) -> None:
         asked = time.monotonic()

@@ -1,0 +1,118 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/framework"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+const (
+	// RequestAfter is how long a job waits for offers before it sends a request. Most jobs have started by then.
+	RequestAfter = time.Second
+	// RequestEvery is how often a waiting job reconsiders which agents its request names.
+	RequestEvery = 30 * time.Second
+)
+
+// Request returns the entry of a REQUEST call for the job. If agent is empty, any agent will do.
+func (j Job) Request(agent string) *mesos.Request {
+	r := &mesos.Request{Resources: j.resources()}
+	if agent != "" {
+		r.AgentId = &mesos.AgentID{Value: &agent}
+	}
+	if n := uint64(len(j.Ports)); n > 0 { // only their number matters
+		r.Resources = append(r.Resources, &mesos.Resource{
+			Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: new(uint64(1)), End: &n}}},
+		})
+	}
+	for _, one := range r.Resources {
+		one.AllocationInfo = &mesos.Resource_AllocationInfo{Role: new(j.role())}
+	}
+	return r
+}
+
+// Vacancy is an agent that could run a job if it were idle.
+type Vacancy struct {
+	// Whole is an offer of all that the agent has.
+	Whole *framework.Offer
+	// Free is how many times the job fits into what tasks don't use there, such as 0.5.
+	Free float64
+}
+
+// Vacancies returns the active agents that could run the job, the emptiest first. restricted is set if the job's constraints rule out
+// an agent. The allocator doesn't know of them, so a request has to name its agents then.
+func (c *Client) Vacancies(ctx context.Context, job Job) (all []Vacancy, restricted bool, err error) {
+	agents, err := c.Agents(ctx)
+	for _, a := range agents {
+		info := a.GetAgentInfo()
+		restricted = restricted || !meets(job.Constraints, info.GetHostname(), info.GetAttributes())
+		v := Vacancy{Free: math.Inf(1), Whole: &framework.Offer{Offer: &mesos.Offer{
+			AgentId: info.GetId(), Hostname: new(info.GetHostname()), Attributes: info.GetAttributes(), Resources: a.GetTotalResources(),
+			AllocationInfo: &mesos.Resource_AllocationInfo{Role: new(job.role())},
+		}}}
+		if !a.GetActive() || !job.Fits(v.Whole) {
+			continue
+		}
+		for _, r := range job.resources() {
+			if need := r.GetScalar().GetValue(); need > 0 {
+				v.Free = min(v.Free, (sumOf(a.GetTotalResources(), r.GetName())-sumOf(a.GetAllocatedResources(), r.GetName()))/need)
+			}
+		}
+		all = append(all, v)
+	}
+	slices.SortFunc(all, func(a, b Vacancy) int {
+		return cmp.Or(cmp.Compare(b.Free, a.Free), cmp.Compare(a.Whole.GetAgentId().GetValue(), b.Whole.GetAgentId().GetValue()))
+	})
+	return all, restricted, err
+}
+
+func sumOf(resources []*mesos.Resource, name string) (sum float64) {
+	for _, r := range resources {
+		if r.GetName() == name {
+			sum += r.GetScalar().GetValue()
+		}
+	}
+	return sum
+}
+
+// request tells the allocator what the job waits for, until it's launched or ctx ends.
+func (r *runner) request(ctx context.Context) {
+	for pause := RequestAfter; ; pause = RequestEvery {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		if !r.whileWaiting(func() {}) {
+			return
+		}
+		var entries []*mesos.Request
+		switch vacancies, restricted, err := r.client.Vacancies(ctx, r.job); {
+		case err != nil:
+			continue // the job still gets offers
+		case !restricted:
+			entries = append(entries, r.job.Request(""))
+		case len(vacancies) > 0:
+			entries = append(entries, r.job.Request(vacancies[0].Whole.GetAgentId().GetValue()))
+		}
+		r.whileWaiting(func() {
+			r.requested = true
+			r.framework.Request(entries...)
+		})
+	}
+}
+
+// whileWaiting calls do with the lock, and returns true, if the job still waits for an offer.
+func (r *runner) whileWaiting(do func()) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	waiting := r.agent == "" && !r.leaving
+	if waiting {
+		do()
+	}
+	return waiting
+}
