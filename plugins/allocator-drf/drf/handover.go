@@ -11,14 +11,50 @@ import (
 // offerRoom proposes a request's room on all of its agents at once, whatever its framework has declined there.
 func (a *Allocator) offerRoom(now time.Time, r *request, stakes []*stake) error {
 	for _, s := range stakes {
-		from, to := s.agent.filtersOf(r.client)
-		s.agent.filters = slices.Delete(s.agent.filters, from, to)
+		s.agent.dropFilters(r.client)
 		if _, err := a.handOver(now, r, s); err != nil {
 			return err
 		}
 	}
+	r.handed = r.claims
 	a.awaitUse(now, r)
 	return nil
+}
+
+// maxRepeats is how often room on an agent is offered again after it has come back unused.
+const maxRepeats = 2
+
+// offerAgain proposes the room of a request that has come back unused. The framework may have had it in several offers, and have
+// returned those to get them as one. Or it may have declined a part just before the rest arrived.
+func (a *Allocator) offerAgain(now time.Time, r *request) error {
+	unsuitable := func(c *claim) bool {
+		suitable, _ := a.suits(now, r.client, c.agent)
+		return !suitable
+	}
+	if r.state != requestOffered || !r.client.wants() || len(r.handed) == 0 || slices.ContainsFunc(r.handed, unsuitable) {
+		r.handed = nil
+		return nil
+	}
+	stakes := a.stakesOf(r, r.handed, nil)
+	missing := a.distribute(stakes, a.quotaLeft(r))
+	stakes = slices.DeleteFunc(stakes, func(s *stake) bool { return s.taken.isZero() })
+	if !missing.isZero() || slices.ContainsFunc(stakes, func(s *stake) bool { return s.repeats == maxRepeats }) {
+		r.handed = nil
+		return nil
+	}
+	for _, s := range stakes {
+		s.repeats++
+		s.agent.dropFilters(r.client)
+		if _, err := a.handOver(now, r, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *agent) dropFilters(c *client) {
+	from, to := a.filtersOf(c)
+	a.filters = slices.Delete(a.filters, from, to)
 }
 
 // isGuaranteed reports whether the request lies within the unmet guarantee of its role.

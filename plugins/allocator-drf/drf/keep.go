@@ -26,7 +26,7 @@ func (a *Allocator) gather(now time.Time, r *request, promised map[*agent]vector
 		a.requests.tickets++
 		r.ticket, r.attempt = a.requests.tickets, attempt{began: now, grew: now, launched: slices.Clone(r.client.launched)}
 	}
-	stakes := a.stakesOf(r, promised)
+	stakes := a.stakesOf(r, r.claims, promised)
 	share, allowed := r.shareLeft(), a.quotaLeft(r)
 	missing := a.distribute(stakes, allowed)
 	if missing.isZero() {
@@ -69,9 +69,9 @@ func (a *Allocator) keepOrOffer(now time.Time, r *request, s *stake, guaranteed 
 	return nil
 }
 
-func (a *Allocator) stakesOf(r *request, promised map[*agent]vector) []*stake {
-	stakes := make([]*stake, len(r.claims))
-	for i, c := range r.claims {
+func (a *Allocator) stakesOf(r *request, claims []*claim, promised map[*agent]vector) []*stake {
+	stakes := make([]*stake, len(claims))
+	for i, c := range claims {
 		free := c.agent.available()
 		stakes[i] = &stake{
 			claim: c, want: c.need.beyond(a.amountsFor(r.client, free.Reserved())),

@@ -17,8 +17,8 @@ type claim struct {
 	agent   *agent
 	need    vector
 	ports   uint64
-	lacking vector             // what wasn't free when the plan was made
 	kept    resource.Resources // part of agent.kept
+	repeats int                // how often it has been offered again
 }
 
 // spot is an agent that a planner considers.
@@ -37,20 +37,11 @@ type planner struct {
 	request *request
 	// promised is what requests that are ahead in line still need.
 	promised map[*agent]vector
-	// extra is how much can be freed on an agent. If it's nil, that's all that tasks use.
-	extra func(*agent) vector
 
 	spots   []*spot
 	seen    map[*agent]*spot // nil for those that aren't suitable
 	scanned int              // number of agents in Allocator.list that have been looked at
 	tired   bool             // the principal has no effort left, so the plan is incomplete
-}
-
-// planWith places all pieces of a request on what is free, what the request already has, and as little as possible of the extra room.
-// It returns false if they don't fit. It changes nothing.
-func (a *Allocator) planWith(now time.Time, r *request, extra func(*agent) vector) ([]*claim, bool) {
-	p := planner{Allocator: a, now: now, request: r, extra: extra}
-	return p.plan()
 }
 
 // pin replaces a request's plan with one that stays until the pieces change, one of its agents goes, or the room is offered. The
@@ -69,15 +60,11 @@ func (a *Allocator) unpin(r *request) {
 	}
 }
 
+// plan returns false if the pieces don't fit, or if the planner is tired. No room may be kept when it's called.
 func (p *planner) plan() (claims []*claim, fits bool) {
 	p.seen = make(map[*agent]*spot)
 	for _, c := range p.request.claims { // among equals, the agents of the last plan stay
-		if s := p.spotOf(c.agent); s != nil {
-			s.room.scalars(p.names, c.kept)
-			if p.extra != nil {
-				s.capacity.scalars(p.names, c.kept)
-			}
-		}
+		p.spotOf(c.agent)
 	}
 	for _, one := range p.request.pieces {
 		if !p.place(one) {
@@ -86,7 +73,7 @@ func (p *planner) plan() (claims []*claim, fits bool) {
 	}
 	for _, s := range p.spots {
 		if !s.need.isZero() {
-			claims = append(claims, &claim{agent: s.agent, need: s.need, ports: s.ports, lacking: s.need.beyond(s.room)})
+			claims = append(claims, &claim{agent: s.agent, need: s.need, ports: s.ports})
 		}
 	}
 	return claims, len(claims) > 0
@@ -146,11 +133,7 @@ func (p *planner) spotOf(ag *agent) *spot {
 	}
 	s := &spot{claim: claim{agent: ag}, room: p.amountsFor(c, ag.available()).beyond(p.promised[ag])}
 	s.room.addAll(p.offeredTo(c, ag), 1)
-	if p.extra != nil {
-		s.capacity = s.room.plus(p.extra(ag))
-	} else {
-		s.capacity, s.quiet = p.amountsFor(c, ag.Total), p.isQuiet(ag)
-	}
+	s.capacity, s.quiet = p.amountsFor(c, ag.Total), p.isQuiet(ag)
 	p.seen[ag], p.spots = s, append(p.spots, s)
 	return s
 }

@@ -44,6 +44,7 @@ type request struct {
 	pinned  bool      // the plan stays as it is; see pin
 	retryAt time.Time // when to make a new plan
 	attempt attempt
+	handed  []*claim // the plan that it was offered, while offerAgain may repeat that
 }
 
 // piece is an allocator.Piece with numbers instead of names.
@@ -73,11 +74,6 @@ type requests struct {
 // wake has the requests served soon.
 func (q *requests) wake() {
 	q.stale, q.due = true, q.served.Add(promptInterval)
-}
-
-// mayTakeBack reports whether tasks may be ended for the request.
-func (r *request) mayTakeBack() bool {
-	return r.state == requestUnopposed || r.state == requestOverShare || r.state == requestKeeping || r.state == requestAtShare
 }
 
 // setWaiting replaces a framework's requests.
@@ -111,7 +107,7 @@ func (a *Allocator) setRequest(c *client, in allocator.Request) {
 	if r.since = in.Since; slices.EqualFunc(r.asked, in.Pieces, samePiece) {
 		return
 	}
-	r.asked, r.pinned, r.retryAt = in.Pieces, false, time.Time{}
+	r.asked, r.pinned, r.handed, r.retryAt = in.Pieces, false, nil, time.Time{}
 	if r.ticket == 0 && r.state != requestOffered {
 		r.state = requestNew
 	}

@@ -173,6 +173,29 @@ func TestRequestBeyondTheShareGetsTheRestFromOffers(t *testing.T) {
 	}
 }
 
+// A framework that can't combine offers returns them, to get them as one.
+func TestReturnedRoomIsOfferedAgain(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	p.ask("big", "b", 1, "cpus:6")
+	p.ask("small", "a", 1, "cpus:1")
+	for range 6 {
+		p.end(0)
+	}
+	if len(p.held) < 2 || p.heldTasks("big", 6) != 1 {
+		t.Fatalf("got the offers %v, want 6 cpus in several", p.held)
+	}
+	for range maxRepeats {
+		p.declineHeld()
+		if p.step(); len(p.held) != 1 || p.heldTasks("big", 6) != 1 {
+			t.Fatalf("got the offers %v, want 6 cpus in one", p.held)
+		}
+	}
+	if p.wait(4); len(p.tasks) != 8 {
+		t.Errorf("got %d small tasks, want 8", len(p.tasks))
+	}
+}
+
 func TestRequestAtItsShareBacksOff(t *testing.T) {
 	t.Parallel()
 	p := newBusyPool(t, 1, 8)
@@ -199,7 +222,7 @@ func TestUnusedRoomMakesTheTenantBackOff(t *testing.T) {
 			p.ask("big", "b", 1, "cpus:3")
 			p.churn(2, 3)
 			waste(p)
-			p.wait(11)
+			p.wait(12)
 			p.update(allocator.FrameworkRemoved{ID: "big"})
 			p.framework("again", "b/sub")
 			p.ask("again", "b/sub", 1, "cpus:3")
@@ -361,7 +384,8 @@ func TestKeptRoomAddsUp(t *testing.T) {
 		p.update(allocator.Waiting{Framework: "big"}, allocator.Waiting{Framework: "small"})
 		headroom := slices.Clone(p.a.quotas.headroom)
 		p.update(allocator.QuotaChanged{Quotas: maps.Clone(p.a.quotas.source)})
-		if root := p.a.tree.root; !root.kept.isZero() || root.occupied.get(cpus) != int64(1000*len(p.tasks)) || headroom.get(cpus) != p.a.quotas.headroom.get(cpus) {
+		if root := p.a.tree.root; !root.kept.isZero() ||
+			root.occupied.get(cpus) != int64(1000*len(p.tasks)) || headroom.get(cpus) != p.a.quotas.headroom.get(cpus) {
 			t.Fatalf("seed %d: got %v kept, %v occupied by %d tasks, and a headroom of %v instead of %v",
 				seed, root.kept, root.occupied, len(p.tasks), headroom, p.a.quotas.headroom)
 		}

@@ -52,6 +52,11 @@ func (a *Allocator) serve(now time.Time) error {
 	}
 	a.unkeepAll()
 	slices.SortStableFunc(q.all, compareRequests)
+	for _, r := range q.all {
+		if err := a.offerAgain(now, r); err != nil {
+			return err
+		}
+	}
 	promised := make(map[*agent]vector)
 	for _, r := range q.all {
 		if a.admit(now, r) && a.replan(now, r, promised) {
