@@ -96,7 +96,7 @@ func (a *Allocator) Reset() {
 	a.tree.random, a.tree.randomRoles, a.tree.randomFrameworks = a.random, a.config.RoleSorter == "random", a.config.FrameworkSorter == "random"
 	a.prompt, a.sweep, a.recovery = nil, sweep{}, recovery{}
 	a.quotas, a.lending = &quotas{}, newLendingState(a.lending.pauses)
-	a.requests = requests{changed: make(map[*agent]resource.Resources), pauses: a.requests.pauses}
+	a.requests = requests{changed: make(map[*agent]resource.Resources), backlogs: make(map[string]*backlog), pauses: a.requests.pauses}
 	a.frameworks = make(map[string]*framework)
 	a.agents = make(map[string]*agent)
 	a.constrained, a.efforts = make(map[*client]bool), make(map[string]*effort)

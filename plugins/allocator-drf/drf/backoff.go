@@ -53,11 +53,24 @@ type trial struct {
 	launched vector // client.launched before
 	deadline time.Time
 	keptFor  time.Duration
-	recalled bool // the room was offered to an owner
+	offered  []*claim // nil if the request was withdrawn before it was offered its room
+	recalled bool     // the room was offered to an owner
+	decided  bool     // it has passed, or its deadline has
 }
 
-// passed reports whether the framework has launched tasks on at least half of the room.
-func (t *trial) passed() bool { return t.client.launched.beyond(t.launched).fractionOf(t.room) >= 0.5 }
+// passed reports whether the framework has launched tasks on at least half of the room. Both are measured by their dominant share of the
+// cluster, so using a megabyte that was asked for doesn't make up for idle CPUs.
+func (t *trial) passed(total vector) bool {
+	return t.client.launched.beyond(t.launched).atMost(t.room).fractionOf(total) >= t.room.fractionOf(total)/2
+}
+
+// wasted returns for how long the room of a failed trial has been kept and offered.
+func (t *trial) wasted(now time.Time) time.Duration {
+	if t.offered == nil {
+		return t.keptFor
+	}
+	return t.keptFor + useWithin + now.Sub(t.deadline)
+}
 
 // watch notes how much is kept for a request, and gives up on one that has been at its share for too long.
 func (a *Allocator) watch(now time.Time, r *request, kept vector) {
@@ -81,8 +94,8 @@ func (a *Allocator) watch(now time.Time, r *request, kept vector) {
 
 // awaitUse begins the trial of a request that has been offered its room.
 func (a *Allocator) awaitUse(now time.Time, r *request) {
-	a.try(now, r, r.sum, slices.Clone(r.client.launched))
-	a.requests.trials[len(a.requests.trials)-1].recalled = r.pinned
+	t := a.try(now, r, r.sum, slices.Clone(r.client.launched))
+	t.offered, t.recalled = r.claims, r.pinned
 	a.dismiss(r, requestOffered)
 }
 
@@ -94,35 +107,46 @@ func (a *Allocator) abandon(now time.Time, r *request) {
 	a.dismiss(r, requestNew)
 }
 
-func (a *Allocator) try(now time.Time, r *request, room, launched vector) {
-	a.requests.trials = append(a.requests.trials, &trial{
+func (a *Allocator) try(now time.Time, r *request, room, launched vector) *trial {
+	t := &trial{
 		client: r.client, tenant: r.client.tenant(), room: room, launched: launched, deadline: now.Add(useWithin), keptFor: r.attempt.keptFor(now),
-	})
+	}
+	a.requests.trials = append(a.requests.trials, t)
+	return t
 }
 
-// judge ends the trials that are decided, and the pauses that are over.
+// judge ends the trials that are decided, and the pauses that are over. A trial that has failed goes on while the framework holds on to the
+// room. Otherwise, the pause could be over before the offers are back, and a new request would get them again ahead of everybody.
 func (a *Allocator) judge(now time.Time) {
 	q := &a.requests
 	maps.DeleteFunc(q.pauses, func(_ tenant, until time.Time) bool { return !now.Before(until) })
 	q.trials = slices.DeleteFunc(q.trials, func(t *trial) bool {
-		passed := t.passed()
+		passed := t.passed(a.tree.total)
 		if !passed && now.Before(t.deadline) {
 			return false
 		}
-		if r := t.client.request; r != nil && r.state == requestOffered {
-			if r.state = requestNew; !r.retryAt.IsZero() { // the pieces haven't changed, but the framework may be about to withdraw them
-				r.retryAt = now.Add(a.settings.interval)
-			}
-			t.keptFor += useWithin
+		if !t.decided {
+			a.decide(now, t, passed)
 		}
-		if t.recalled {
-			a.judgeRecall(now, t.tenant, passed)
+		if passed {
+			return true
 		}
-		if !passed {
-			a.pause(now, t.tenant, t.keptFor)
-		}
-		return true
+		a.pause(now, t.tenant, t.wasted(now))
+		return !slices.ContainsFunc(t.offered, func(c *claim) bool { return !a.offeredTo(t.client, c.agent).atMost(c.need).isZero() })
 	})
+}
+
+// decide lets the request of a trial get in line again.
+func (a *Allocator) decide(now time.Time, t *trial, passed bool) {
+	t.decided = true
+	if r := t.client.request; r != nil && r.state == requestOffered {
+		if r.state = requestNew; !r.retryAt.IsZero() { // the pieces haven't changed, but the framework may be about to withdraw them
+			r.retryAt = now.Add(a.settings.interval)
+		}
+	}
+	if t.recalled {
+		a.judgeRecall(now, t.tenant, passed)
+	}
 }
 
 // pause makes a tenant back off, because room was kept for so long in vain.

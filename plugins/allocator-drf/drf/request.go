@@ -2,6 +2,7 @@ package drf
 
 import (
 	"cmp"
+	"container/list"
 	"slices"
 	"time"
 
@@ -33,6 +34,9 @@ type request struct {
 	asked  []allocator.Piece
 	since  time.Time
 	state  requestState
+
+	backlog  *backlog
+	deferred *list.Element // its place in the backlog; nil if the allocator considers it
 
 	pieces []piece // in the order in which they are placed; nil if they can't be placed at all
 	sum    vector
@@ -69,6 +73,8 @@ type requests struct {
 	ready   []allocator.Allocation // proposals that Allocate hasn't returned yet
 	trials  []*trial
 	pauses  map[tenant]time.Time // when each ends
+
+	backlogs map[string]*backlog // by principal
 }
 
 // wake has the requests served soon.
@@ -102,7 +108,8 @@ func (a *Allocator) setRequest(c *client, in allocator.Request) {
 	r := c.request
 	if r == nil {
 		r = &request{client: c}
-		c.request, a.requests.all = r, append(a.requests.all, r)
+		c.request = r
+		a.requests.add(r)
 	}
 	if r.since = in.Since; slices.EqualFunc(r.asked, in.Pieces, samePiece) {
 		return
@@ -128,7 +135,7 @@ func (a *Allocator) withdraw(now time.Time, c *client) {
 	}
 	a.abandon(now, r)
 	c.request = nil
-	a.requests.all = shrunk(slices.DeleteFunc(a.requests.all, func(x *request) bool { return x == r }))
+	a.requests.remove(r)
 	a.requests.wake()
 }
 

@@ -16,7 +16,12 @@ const (
 	reasonNeverFits  allocator.ReasonCode = "never_fits"
 	reasonBackingOff allocator.ReasonCode = "backing_off"
 	reasonOffered    allocator.ReasonCode = "offered"
+	reasonTooMany    allocator.ReasonCode = "too_many_requests"
 )
+
+// A framework can ask for resources with any names, and all waiters have to fit into one message. So a waiter has only a few short names
+// that no agent has ever had.
+const maxUnknownNames, maxUnknownLength = 4, 64
 
 var _ allocator.ShareReporter = (*Allocator)(nil)
 
@@ -58,19 +63,35 @@ func (a *Allocator) shareOf(role string, waiters []allocator.Waiter) allocator.S
 }
 
 func (a *Allocator) waiter(now time.Time, r *request) allocator.Waiter {
-	w := allocator.Waiter{Framework: r.client.framework.ID, Since: r.since, Wants: make(map[string]float64), Kept: r.client.node.kept.byName(a.names)}
-	for _, p := range r.asked {
-		for name, amount := range p.Amounts.All() {
-			w.Wants[name] += amount.Float() * float64(p.Count)
-		}
-	}
+	w := allocator.Waiter{Framework: r.client.framework.ID, Since: r.since, Wants: r.wants(a.names), Kept: r.client.node.kept.byName(a.names)}
 	w.Code, w.Text = a.whyWaiting(now, r)
 	a.describeRecall(now, r, &w)
 	return w
 }
 
+// wants returns the sum of what the framework has asked for.
+func (r *request) wants(n *names) map[string]float64 {
+	sum, unknown := make(map[string]float64), 0
+	for _, p := range r.asked {
+		for name, amount := range p.Amounts.All() {
+			_, known := n.index[name]
+			if _, listed := sum[name]; !known && !listed && name != "ports" {
+				if unknown == maxUnknownNames || len(name) > maxUnknownLength {
+					continue
+				}
+				unknown++
+			}
+			sum[name] += amount.Float() * float64(p.Count)
+		}
+	}
+	return sum
+}
+
 // whyWaiting describes the state of a request.
 func (a *Allocator) whyWaiting(now time.Time, r *request) (allocator.ReasonCode, string) {
+	if r.deferred != nil {
+		return reasonTooMany, fmt.Sprintf("The principal has more than %d requests. Nothing is kept for this one until older ones are withdrawn.", maxRequestsEach)
+	}
 	switch r.state {
 	case requestInactive:
 		if r.client.suppressed {

@@ -1,0 +1,100 @@
+package drf
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
+
+// hoard has big ask for the whole agent again and again, and hold its offers for some seconds each time. It calls meanwhile before it returns
+// them. The result is how many seconds pass until small gets to run a task, or the limit.
+func (p *busyPool) hoard(amounts string, hold, limit int, meanwhile func()) (seconds int) {
+	small := scheduler("small", "a")
+	small.Suppressed = small.Roles
+	p.update(allocator.FrameworkChanged{Framework: small})
+	for len(p.tasks) > 0 {
+		p.end(0)
+	}
+	p.update(allocator.FrameworkChanged{Framework: scheduler("small", "a")})
+	for seconds < limit {
+		p.ask("big", "b", 1, amounts)
+		p.declineHeld()
+		p.step()
+		p.update(allocator.Waiting{Framework: "big"})
+		if len(p.tasks) > 0 {
+			break
+		}
+		meanwhile()
+		for range hold - 1 {
+			p.step()
+		}
+		seconds += hold
+	}
+	return seconds
+}
+
+func TestRequestsCannotHoardOffers(t *testing.T) {
+	t.Parallel()
+	for _, hold := range []int{1, 9, 300} {
+		p := newBusyPool(t, 1, 8)
+		if waited := p.hoard("cpus:8", hold, 1000, func() {}); waited > hold+20 {
+			t.Errorf("with offers held for %d s at a time, the other team waited for %d s", hold, waited)
+		}
+	}
+}
+
+func TestUsingATrifleOfTheRoomIsNotEnough(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	useMemory := func() {
+		p.held[0].Resources = p.held[0].Resources.Minus(p.launch(p.held[0], "mem:1").Resources)
+	}
+	if waited := p.hoard("cpus:8;mem:1", 300, 1000, useMemory); waited > 320 {
+		t.Errorf("the other team waited for %d s", waited)
+	}
+}
+
+func TestOnePrincipalHasLimitedRequests(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	for i := range maxRequestsEach + 2 {
+		f := scheduler(fmt.Sprint("f", i), "c")
+		f.Principal, f.Suppressed = "flood", f.Roles
+		p.update(allocator.FrameworkAdded{Framework: f})
+		p.ask(f.ID, "c", 1, "cpus:1")
+	}
+	p.ask("big", "b", 1, "cpus:3")
+	p.step()
+	p.wantWaiter("b", reasonKeeping, 0)
+	if n := len(p.share("c").Waiters); n != maxRequestsEach {
+		t.Fatalf("the allocator considers %d of the principal's requests, want %d", n, maxRequestsEach)
+	}
+	next, last := p.a.frameworks[fmt.Sprint("f", maxRequestsEach)], p.a.frameworks[fmt.Sprint("f", maxRequestsEach+1)]
+	if code, _ := p.a.whyWaiting(p.now, last.find("c").request); code != reasonTooMany {
+		t.Errorf("the last request waits because of %s, want %s", code, reasonTooMany)
+	}
+	p.update(allocator.FrameworkRemoved{ID: next.ID}, allocator.Waiting{Framework: "f0"})
+	p.now = p.now.Add(time.Second)
+	p.allocate()
+	if code, _ := p.a.whyWaiting(p.now, last.find("c").request); code != allocator.ReasonSuppressed || len(p.share("c").Waiters) != maxRequestsEach {
+		t.Errorf("after another request was withdrawn, the last one waits because of %s, want it to be considered", code)
+	}
+}
+
+// All teams' waiters have to fit into one message.
+func TestSharesLeaveOutMadeUpResources(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	amounts := "cpus:1;tpus:2;" + strings.Repeat("a", 30_000) + ":1"
+	for i := range 500 {
+		amounts += fmt.Sprintf(";x%d:1", i)
+	}
+	p.ask("big", "b", 1, amounts)
+	wants := p.share("b").Waiters[0].Wants
+	if size := len(fmt.Sprint(wants)); size > 500 || wants["cpus"] != 1 || wants["tpus"] != 2 {
+		t.Errorf("what the request wants takes %d bytes, with %v cpus and %v tpus", size, wants["cpus"], wants["tpus"])
+	}
+}
