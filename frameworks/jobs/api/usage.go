@@ -71,18 +71,27 @@ func addReport(u *job.UsageReport, team string, r ledger.Report[job.Consumer]) {
 	}
 }
 
-func usageQuery(params url.Values) (q ledger.Query, err error) {
+func usageQuery(query url.Values) (q ledger.Query, err error) {
 	q.Now = time.Now().UTC()
-	for name, into := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
-		if text := params.Get(name); text != "" && into.UnmarshalText([]byte(text)) != nil {
-			return q, rest.NewError(http.StatusBadRequest, fmt.Sprintf("%s must be a time such as 2030-01-31T00:00:00Z, not %.64q", name, text))
-		}
+	if q.Since, err = optionalTime("since", query.Get("since")); err != nil {
+		return q, err
 	}
-	if q.Step, err = time.ParseDuration(cmp.Or(params.Get("step"), "0")); err != nil || q.Step < 0 {
-		return q, rest.NewError(http.StatusBadRequest, fmt.Sprintf("step must be a duration such as 1h or 24h, not %.64q", params.Get("step")))
+	if q.Until, err = optionalTime("until", query.Get("until")); err != nil {
+		return q, err
+	}
+	if q.Step, err = time.ParseDuration(cmp.Or(query.Get("step"), "0")); err != nil || q.Step < 0 {
+		return q, rest.NewError(http.StatusBadRequest, fmt.Sprintf("step must be a duration such as 1h or 24h, not %.64q", query.Get("step")))
 	}
 	if !q.Until.IsZero() && !q.Since.Before(q.Until) {
 		return q, rest.NewError(http.StatusBadRequest, "since must be before until")
 	}
 	return q, nil
+}
+
+func optionalTime(parameter, text string) (t time.Time, _ error) {
+	if text != "" && t.UnmarshalText([]byte(text)) != nil {
+		problem := fmt.Sprintf("%s must be a time such as 2030-01-31T00:00:00Z, not %.64q", parameter, text)
+		return t, rest.NewError(http.StatusBadRequest, problem)
+	}
+	return t, nil
 }
