@@ -67,7 +67,7 @@ func (t *Team) askChoice(ctx context.Context) (job.Choice, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	next := t.choice()
-	allowed, err := t.Masters.Choices(ctx, leader.Intent{Framework: t.frameworkInfo()})
+	allowed, err := t.Masters.Choices(ctx, leader.Intent{Framework: t.FrameworkInfo()})
 	if refusal, refused := errors.AsType[*leader.StatusError](err); refused && refusal.Status < http.StatusInternalServerError &&
 		refusal.Status != http.StatusUnauthorized && refusal.Status != http.StatusTooManyRequests {
 		return next, nil // subscribing may still work

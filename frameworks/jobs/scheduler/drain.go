@@ -54,7 +54,7 @@ func (s *session) sendLabels(borrowing bool) {
 	}
 	begins := borrowing && !s.labels.borrowing
 	s.labels.drains, s.labels.borrowing = string(text), borrowing
-	info := s.team.frameworkInfo()
+	info := s.team.FrameworkInfo()
 	info.Roles, info.User = append(info.Roles, s.roles...), new(cmp.Or(s.labels.user, info.GetUser()))
 	info.Labels = s.labels.message()
 	update := &calls.Call_UpdateFramework{FrameworkInfo: info}

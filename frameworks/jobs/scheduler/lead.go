@@ -73,7 +73,8 @@ func (t *Team) report(problem string) {
 	t.problem.Store(&problem)
 }
 
-func (t *Team) frameworkInfo() *mesos.FrameworkInfo {
+// FrameworkInfo returns the framework that launches the team's tasks.
+func (t *Team) FrameworkInfo() *mesos.FrameworkInfo {
 	info := framework.Info("jobs-"+t.Name, t.FrameworkRole())
 	info.User, info.Principal, info.FailoverTimeout = new(t.DefaultUser()), optional(t.Principal), new(failoverTimeout.Seconds())
 	info.WebuiUrl = optional(t.WebUI)

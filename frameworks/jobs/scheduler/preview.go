@@ -16,9 +16,6 @@ import (
 // firstPreviewPort is where the ports of a preview begin. It's the first of an agent's default ports.
 const firstPreviewPort = 31000
 
-// FrameworkInfo returns the framework that launches the team's tasks.
-func (t *Team) FrameworkInfo() *mesos.FrameworkInfo { return t.frameworkInfo() }
-
 // Preview returns the tasks of one instance of a version, so that the policies can be asked about them. There is at least one. They have no
 // agent, and placeholders for secrets. The executor is nil unless there are several.
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {

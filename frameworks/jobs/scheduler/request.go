@@ -110,7 +110,7 @@ func (t *Team) standing(ctx context.Context) (s queue.Standing, _ error) {
 			} `json:"waiters"`
 		} `json:"roles"`
 	}
-	if err := t.getJSON(ctx, "/shares", &shares); err != nil {
+	if err := getJSON(ctx, t.Masters, "/shares", &shares); err != nil {
 		return s, err
 	}
 	for _, share := range shares.Roles {
@@ -142,15 +142,15 @@ func (t *Team) ownRoles(ctx context.Context) ([]roleQuota, error) {
 	var all struct {
 		Roles []roleQuota `json:"roles"`
 	}
-	err := t.getJSON(ctx, "/roles", &all)
+	err := getJSON(ctx, t.Masters, "/roles", &all)
 	return slices.DeleteFunc(all.Roles, func(role roleQuota) bool { return !strings.HasPrefix(t.FrameworkRole()+"/", role.Name+"/") }), err
 }
 
 // getJSON decodes the master's answer to a GET request.
-func (t *Team) getJSON(ctx context.Context, path string, into any) error {
+func getJSON(ctx context.Context, masters *leader.Client, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	response, err := t.Masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: path})
+	response, err := masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: path})
 	if err != nil {
 		return fmt.Errorf("get %s: %w", path, err)
 	}

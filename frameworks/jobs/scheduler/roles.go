@@ -67,7 +67,7 @@ func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string,
 	}
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	info := t.frameworkInfo()
+	info := t.FrameworkInfo()
 	info.Roles = []string{role}
 	allowed, err := t.Masters.Choices(ctx, leader.Intent{Framework: info, Reserve: reserve})
 	switch {
@@ -149,7 +149,7 @@ func (s *session) setRoles(roles []string) {
 	if slices.Equal(roles, s.roles) {
 		return
 	}
-	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.frameworkInfo()}
+	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.FrameworkInfo()}
 	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
 	if s.labels.drains, s.labels.borrowing = "", false; s.suppressed { // as in the update
 		update.SuppressedRoles = update.FrameworkInfo.Roles

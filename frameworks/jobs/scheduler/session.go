@@ -68,7 +68,7 @@ type session struct {
 }
 
 func newSession(t *Team, commit store.Commit) *session {
-	state, info := t.State(), t.frameworkInfo()
+	state, info := t.State(), t.FrameworkInfo()
 	if more := t.nextRoles.Swap(nil); more != nil {
 		info.Roles = append(info.Roles, *more...)
 	}
@@ -99,7 +99,7 @@ func (s *session) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	s.done, s.prober = ctx.Done(), newProber(s)
 	s.team.session.Store(s)
-	defer s.team.dropListeners(func(chan *job.Event) bool { return true })
+	defer s.team.listeners.drop(func(chan *job.Event) bool { return true })
 	defer s.team.session.Store(nil)
 	subscribe := func(ctx context.Context) error {
 		if err := s.choose(ctx); err != nil {

@@ -31,8 +31,6 @@ const (
 	MaxSubmission = 1000
 	// maxSecretName limits the name of a secret, in bytes. Each byte can take six in JSON, and lists and snapshots have all names at once.
 	maxSecretName = 256
-	// eventBuffer is how many events a listener can be behind.
-	eventBuffer = 2048
 )
 
 // Team has the jobs of some people. Set its fields before the first call. It's then safe for concurrent use.
@@ -82,8 +80,7 @@ type Team struct {
 	// noNames logs that an agent can't ask for names.
 	noNames sync.Once
 
-	mu        sync.Mutex
-	listeners []chan *job.Event
+	listeners listeners
 }
 
 // State returns what is stored. On the leader, it has the result of every request that has returned.
@@ -272,43 +269,12 @@ func (t *Team) ResetDelay(ctx context.Context, name string) error {
 // Events returns changes once they are stored. The channel is closed if ctx ends, the reader is too slow, or this scheduler
 // doesn't lead. Unread events are then dropped. All readers share the events.
 func (t *Team) Events(ctx context.Context) <-chan *job.Event {
-	events := make(chan *job.Event, eventBuffer)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.session.Load() == nil {
-		close(events)
-		return events
-	}
-	t.listeners = append(t.listeners, events)
-	context.AfterFunc(ctx, func() { t.dropListeners(func(l chan *job.Event) bool { return l == events }) })
-	return events
-}
-
-func (t *Team) dropListeners(drop func(chan *job.Event) bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.listeners = slices.DeleteFunc(t.listeners, func(l chan *job.Event) bool {
-		if !drop(l) {
-			return false
-		}
-		close(l)
-		for len(l) > 0 { // a stuck reader could keep these events in memory for a long time
-			<-l
-		}
-		return true
-	})
+	return t.listeners.add(ctx, func() bool { return t.session.Load() != nil })
 }
 
 func (t *Team) publish(ev job.Event) {
 	t.events.log(t.Log, ev)
-	t.dropListeners(func(l chan *job.Event) bool {
-		select {
-		case l <- &ev:
-			return false
-		default:
-			return true
-		}
-	})
+	t.listeners.send(&ev)
 }
 
 // Dispatch starts a batch job from a parameterized job.

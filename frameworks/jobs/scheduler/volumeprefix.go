@@ -72,7 +72,7 @@ func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (string, erro
 	if t.Principal == "" {
 		return "", nil
 	}
-	question, candidates := signin.Question{Action: authorizer.RunTask, Framework: t.frameworkInfo()}, t.usualPrefixes()
+	question, candidates := signin.Question{Action: authorizer.RunTask, Framework: t.FrameworkInfo()}, t.usualPrefixes()
 	for _, prefix := range candidates {
 		probe := job.Spec{Name: sample.Name, Task: job.Task{
 			Command: "true", Image: sample.Task.Image, User: sample.Task.User, Volumes: []job.Volume{{Path: "data", Name: prefix + "0"}},
