@@ -159,12 +159,17 @@ func (w *lendWorld) takeBack() {
 }
 
 func (w *lendWorld) endDueTasks() {
-	for _, t := range w.named() {
-		if !w.now.Before(w.notices[noticeKey{t.team.ID, t.agent}].Deadline) {
-			w.ended = append(w.ended, t)
-			w.end(t)
-		}
+	for _, t := range w.due() {
+		w.ended = append(w.ended, t)
+		w.end(t)
 	}
+}
+
+// due returns the running tasks whose deadline has come.
+func (w *lendWorld) due() []*lendTask {
+	return slices.DeleteFunc(w.named(), func(t *lendTask) bool {
+		return w.now.Before(w.notices[noticeKey{t.team.ID, t.agent}].Deadline)
+	})
 }
 
 // named returns the running tasks that notices name.

@@ -1,0 +1,174 @@
+package drf
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// The workload of docs/benchmarks.md: three teams train models on 32 agents with 8 GPUs each, in virtual time.
+const (
+	poolGPUs     = 256
+	gpusPerAgent = 8
+	workloadStep = time.Second / 2
+	// A job ignores its notice, and needs the whole grace period for its checkpoint. That's the worst case for the owner.
+	gracePeriod = time.Minute
+	restoreTime = time.Minute
+)
+
+// trainingState is what a trainingJob does with its GPUs.
+type trainingState int
+
+const (
+	jobQueued trainingState = iota
+	jobRestoring
+	jobTraining
+	jobSaving
+	jobFinished
+)
+
+// trainingJob is one task, or a gang whose tasks start and stop together.
+type trainingJob struct {
+	submitted   time.Time
+	count, gpus int // so many tasks, with so many GPUs each
+	preemptible bool
+	work        time.Duration // that is left
+
+	state    trainingState
+	until    time.Time // when it has saved or restored its checkpoint; zero if it has none
+	tasks    []*lendTask
+	entitled time.Time // since when it has waited although it fits into the team's guarantee, or zero
+}
+
+// submissions returns a team's jobs. The team is active for every other period, of an hour on average. It then submits enough to keep
+// twice its guarantee busy.
+func submissions(random *rand.Rand, guarantee int, length time.Duration) (jobs []*trainingJob) {
+	about := func(mean time.Duration) time.Duration { return time.Duration(random.ExpFloat64() * float64(mean)) }
+	const meanWork = 31 * 35 * time.Minute // GPUs times duration, of one submission
+	for at := time.Duration(0); at < length; at += about(time.Hour) {
+		end := at + about(time.Hour)
+		for ; at < end; at += about(meanWork / time.Duration(2*guarantee)) {
+			job := trainingJob{submitted: start.Add(at), count: 1, gpus: 1 << random.IntN(4), preemptible: random.IntN(4) > 0}
+			copies := 1 + random.IntN(16)
+			if random.IntN(8) == 0 {
+				copies, job.count, job.gpus = 1, 2+random.IntN(3), gpusPerAgent
+			}
+			for range copies {
+				job.work = time.Duration(600+random.IntN(3000)) * time.Second
+				jobs = append(jobs, new(job))
+			}
+		}
+		at = end
+	}
+	return jobs
+}
+
+// workload runs the teams' jobs, and measures how well the pool is shared.
+type workload struct {
+	*lendWorld
+	queues []*trainingQueue
+
+	// These are in GPUs times steps. The first two count only while the demand is at least the pool.
+	wanted, usedWhileWanted, used, lost int
+	waits                               []time.Duration // of jobs within their team's guarantee
+	interruptions                       int
+}
+
+func runWorkload(t testing.TB, lend bool, length time.Duration) *workload {
+	t.Helper()
+	w := &workload{lendWorld: newLendWorld(newWorld(t))}
+	w.addAgents(poolGPUs/gpusPerAgent, "cpus:64;mem:524288;gpus:8")
+	for i, guarantee := range []int{128, 64, 64} {
+		q := w.newQueue(fmt.Sprint("team", i), guarantee, lend)
+		q.future = submissions(rand.New(rand.NewPCG(1, uint64(i))), guarantee, length)
+		w.queues = append(w.queues, q)
+	}
+	for w.now.Sub(start) < length {
+		w.now = w.now.Add(workloadStep)
+		due := w.due()
+		for _, q := range w.queues {
+			for _, j := range q.jobs {
+				w.advance(q, j, due)
+			}
+			q.refresh()
+		}
+		w.offers = append(w.offers, w.allocate()...)
+		w.takeBack()
+		for _, q := range w.queues {
+			q.answer()
+			q.request()
+		}
+		w.measure()
+	}
+	for _, q := range w.queues {
+		for _, j := range q.jobs {
+			w.endWait(j)
+		}
+	}
+	return w
+}
+
+// advance lets a job run for a step. The due tasks get SIGTERM.
+func (w *workload) advance(q *trainingQueue, j *trainingJob, due []*lendTask) {
+	switch {
+	case j.state == jobQueued:
+	case j.state == jobSaving:
+		if !w.now.Before(j.until) {
+			q.stop(j, jobQueued)
+		}
+	case slices.ContainsFunc(j.tasks, func(t *lendTask) bool { return slices.Contains(due, t) }):
+		j.state, j.until = jobSaving, w.now.Add(gracePeriod)
+		w.interruptions++
+	case j.state == jobTraining:
+		if j.work -= workloadStep; j.work <= 0 {
+			q.stop(j, jobFinished)
+		}
+	case !w.now.Before(j.until):
+		j.state = jobTraining
+	}
+}
+
+func (w *workload) endWait(j *trainingJob) {
+	if !j.entitled.IsZero() {
+		w.waits, j.entitled = append(w.waits, w.now.Sub(j.entitled)), time.Time{}
+	}
+}
+
+func (w *workload) measure() {
+	demand, used := 0, 0
+	for _, q := range w.queues {
+		for _, j := range q.jobs {
+			demand, used = demand+j.count*j.gpus, used+len(j.tasks)*j.gpus
+			if j.state == jobSaving || j.state == jobRestoring {
+				w.lost += j.count * j.gpus
+			}
+		}
+	}
+	if w.used += used; demand >= poolGPUs {
+		w.wanted, w.usedWhileWanted = w.wanted+poolGPUs, w.usedWhileWanted+used
+	}
+}
+
+func (w *workload) percentInUse() float64 { return 100 * float64(w.usedWhileWanted) / float64(w.wanted) }
+func (w *workload) percentLost() float64  { return 100 * float64(w.lost) / float64(w.used) }
+
+func BenchmarkSharing(b *testing.B) {
+	for _, mode := range []string{"lent", "kept"} {
+		b.Run(mode, func(b *testing.B) {
+			var w *workload
+			for b.Loop() {
+				w = runWorkload(b, mode == "lent", 12*time.Hour)
+			}
+			slices.Sort(w.waits)
+			b.ReportMetric(w.percentInUse(), "%-in-use")
+			b.ReportMetric(w.percentLost(), "%-lost")
+			b.ReportMetric(float64(w.interruptions), "interruptions")
+			b.ReportMetric(float64(len(w.waits)), "waits")
+			b.ReportMetric(w.waits[len(w.waits)/2].Seconds(), "s-wait-p50")
+			b.ReportMetric(w.waits[len(w.waits)*9/10].Seconds(), "s-wait-p90")
+			b.ReportMetric(slices.Max(w.waits).Seconds(), "s-wait-max")
+		})
+	}
+}

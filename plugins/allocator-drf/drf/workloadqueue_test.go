@@ -1,0 +1,185 @@
+package drf
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// trainingQueue is a team's framework in the workload. It requests, borrows and declines like the job scheduler.
+type trainingQueue struct {
+	w         *workload
+	team      *lendTeam
+	guarantee int
+	sizes     map[int]resource.Resources // of a task, by its GPUs
+
+	future, jobs []*trainingJob // in the order of submission
+	requested    []*trainingJob
+	since        time.Time // when the request last changed, or something was being taken back for it
+	most         int       // limits the jobs of a request after a larger one has got nothing; 0 is no limit
+}
+
+func (w *workload) newQueue(role string, guarantee int, lend bool) *trainingQueue {
+	q := &trainingQueue{w: w, team: w.team(role, allocator.BorrowingWanted), guarantee: guarantee}
+	q.sizes = map[int]resource.Resources{}
+	for gpus := 1; gpus <= gpusPerAgent; gpus *= 2 {
+		q.sizes[gpus] = parse(w, fmt.Sprintf("gpus:%d;cpus:%d;mem:%d", gpus, 4*gpus, 32768*gpus))
+	}
+	w.guarantee(role, fmt.Sprint("gpus:", guarantee), "", "")
+	if lend {
+		w.setTerms(role, lending.RoleTerms{Lend: map[string]float64{"gpus": float64(guarantee)}})
+	}
+	w.update(q.team.waiting())
+	return q
+}
+
+// refresh adds the jobs that have been submitted, and removes those that have finished.
+func (q *trainingQueue) refresh() {
+	q.jobs = slices.DeleteFunc(q.jobs, func(j *trainingJob) bool { return j.state == jobFinished })
+	for len(q.future) > 0 && !q.w.now.Before(q.future[0].submitted) {
+		q.jobs, q.future = append(q.jobs, q.future[0]), q.future[1:]
+		q.revive()
+	}
+}
+
+func (q *trainingQueue) revive() {
+	q.team.Suppressed = nil
+	q.w.update(allocator.Revived{Framework: q.team.ID})
+}
+
+func (q *trainingQueue) stop(j *trainingJob, next trainingState) {
+	for _, t := range j.tasks {
+		q.w.end(t)
+	}
+	if j.state, j.tasks = next, nil; next == jobQueued {
+		q.revive()
+	}
+}
+
+// answer starts the jobs that fit into the offers, the oldest first, and declines the rest.
+func (q *trainingQueue) answer() {
+	var agents []string
+	rooms := map[string]offeredRoom{}
+	for _, p := range q.w.offers {
+		if p.Framework == q.team.ID && !slices.Contains(agents, p.Agent) {
+			all, borrowed := q.w.offersOf(q.team.ID, p.Agent)
+			agents, rooms[p.Agent] = append(agents, p.Agent), offeredRoom{all: all, ordinary: all.Minus(borrowed)}
+		}
+	}
+	useful := slices.DeleteFunc(slices.Clone(agents), func(id string) bool { return !rooms[id].all.Contains(q.sizes[1]) })
+	for _, j := range q.jobs {
+		if j.state == jobQueued && len(useful) > 0 {
+			q.start(j, useful, rooms)
+		}
+	}
+	for _, id := range agents {
+		filter := &allocator.Filter{Refuse: 5 * time.Second}
+		if !rooms[id].used.IsEmpty() {
+			filter = nil
+		}
+		q.w.settle(q.team.ID, id, rooms[id].used, filter)
+	}
+}
+
+// offeredRoom is what is left of a framework's offers on an agent, and what its new tasks use.
+type offeredRoom struct{ all, ordinary, used resource.Resources }
+
+// start launches a job if all of its tasks fit. They take the smallest offers, and borrow only if they have to.
+func (q *trainingQueue) start(j *trainingJob, agents []string, rooms map[string]offeredRoom) {
+	size := q.sizes[j.gpus]
+	slices.SortStableFunc(agents, func(x, y string) int {
+		return int(rooms[x].all.Amount("gpus") - rooms[y].all.Amount("gpus"))
+	})
+	var ordinary, borrowed []string
+	for _, id := range agents {
+		if rooms[id].ordinary.Contains(size) {
+			ordinary = append(ordinary, id)
+		} else if j.preemptible && rooms[id].all.Contains(size) {
+			borrowed = append(borrowed, id)
+		}
+	}
+	if len(ordinary)+len(borrowed) < j.count {
+		return
+	}
+	for i, id := range append(ordinary, borrowed...)[:j.count] {
+		q.w.launched++
+		t := &lendTask{
+			id: fmt.Sprint("t", q.w.launched), agent: id, team: q.team, resources: size.Allocate(q.team.ID),
+			borrowed: i >= len(ordinary), since: q.w.now,
+		}
+		j.tasks, q.w.tasks = append(j.tasks, t), append(q.w.tasks, t)
+		q.w.update(append(t.borrowing(), q.w.inUse(q.team, id))...)
+		r := rooms[id]
+		rooms[id] = offeredRoom{r.all.Minus(size), r.ordinary.Minus(size), sum(q.w, r.used, size)}
+	}
+	if j.state = jobRestoring; j.until.IsZero() {
+		j.state = jobTraining
+	} else {
+		j.until = q.w.now.Add(restoreTime)
+	}
+	if q.w.endWait(j); slices.Contains(q.requested, j) {
+		q.most = 0
+	}
+}
+
+// wanted returns the waiting jobs that fit into the unmet guarantee, or else the first one.
+func (q *trainingQueue) wanted() (jobs []*trainingJob) {
+	unmet := q.guarantee
+	for _, j := range q.jobs {
+		unmet -= len(j.tasks) * j.gpus
+	}
+	var first []*trainingJob
+	for _, j := range q.jobs {
+		switch {
+		case j.state != jobQueued:
+		case j.count*j.gpus <= unmet:
+			if jobs, unmet = append(jobs, j), unmet-j.count*j.gpus; j.entitled.IsZero() {
+				j.entitled = q.w.now
+			}
+		default:
+			if q.w.endWait(j); first == nil {
+				first = append(first, j)
+			}
+		}
+	}
+	if len(jobs) == 0 {
+		return first
+	}
+	return jobs
+}
+
+// request says what the team waits for. It halves a request for which nothing has been taken back in 4 seconds.
+func (q *trainingQueue) request() {
+	takingBack := func(o *owner) bool { return o.client.role == q.team.ID && !o.until.IsZero() }
+	if slices.ContainsFunc(q.w.a.lending.owners, takingBack) {
+		q.since = q.w.now
+	} else if len(q.requested) > 1 && q.w.now.Sub(q.since) >= 4*time.Second {
+		q.most = len(q.requested) / 2
+	}
+	jobs := q.wanted()
+	if q.most > 0 {
+		jobs = jobs[:min(len(jobs), q.most)]
+	}
+	if len(jobs) == 0 && q.team.Suppressed == nil {
+		q.team.Suppressed, q.most = q.team.Roles, 0
+		q.w.update(allocator.FrameworkChanged{Framework: q.team.Framework})
+	}
+	if slices.Equal(jobs, q.requested) {
+		return
+	}
+	q.requested, q.since = jobs, q.w.now
+	request := allocator.Request{Role: q.team.ID, Since: q.w.now}
+	for _, j := range jobs {
+		amounts := q.sizes[j.gpus].Scalars()
+		if i := slices.IndexFunc(request.Pieces, func(p allocator.Piece) bool { return p.Amounts.Equal(amounts) }); i >= 0 {
+			request.Pieces[i].Count += j.count
+		} else {
+			request.Pieces = append(request.Pieces, allocator.Piece{Amounts: amounts, Count: j.count})
+		}
+	}
+	q.w.update(allocator.Waiting{Framework: q.team.ID, Requests: []allocator.Request{request}})
+}
