@@ -64,7 +64,8 @@ type proposal struct {
 	agent     *agent
 	client    *client
 	resources resource.Resources
-	uncounted bool // no longer counted as allocated; see orphan.go
+	lentOn    *agent // the agent whose loans include it; nil unless it's borrowed
+	uncounted bool   // no longer counted as allocated; see orphan.go
 }
 
 var _ allocator.Allocator = (*Allocator)(nil)
@@ -114,7 +115,7 @@ func (a *Allocator) Answer(r allocator.AnswerRequest) error {
 			continue
 		}
 		delete(a.proposed, answer.ID)
-		a.answerBorrowed(answer)
+		a.answerBorrowed(p, answer)
 		if p.uncounted {
 			if err := a.answerUncounted(p, answer); err != nil {
 				return err

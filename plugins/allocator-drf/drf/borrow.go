@@ -154,12 +154,10 @@ func (a *Allocator) lendStake(now time.Time, r *request, s *stake) error {
 	if err != nil {
 		return err
 	}
-	proposed, err := a.propose(s.agent, r.client, offer)
+	proposed, err := a.propose(s.agent, r.client, offer, true)
 	if err != nil {
 		return err
 	}
-	proposed.Borrowed = true
-	a.proposeBorrowed(s.agent, r.client, offer)
 	a.requests.ready = append(a.requests.ready, proposed)
 	return nil
 }

@@ -146,15 +146,11 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 			}
 			return out, true, nil
 		}
-		proposed, err := a.propose(ag, c, offer)
+		proposed, err := a.propose(ag, c, offer, borrowed)
 		if err != nil {
 			return nil, false, err
 		}
-		proposed.Borrowed = borrowed
 		out = append(out, proposed)
-		if borrowed {
-			a.proposeBorrowed(ag, c, offer)
-		}
 		if ag.available().IsEmpty() || ag.onlySparePortsFree() { // hardly anybody wants those alone, and asking everybody takes long
 			return out, true, nil
 		}
@@ -162,14 +158,23 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 }
 
 // propose counts an offer as allocated until the host answers.
-func (a *Allocator) propose(ag *agent, c *client, offer resource.Resources) (allocator.Allocation, error) {
+func (a *Allocator) propose(
+	ag *agent, c *client, offer resource.Resources, borrowed bool,
+) (allocator.Allocation, error) {
 	if err := a.grant(ag, c, offer); err != nil {
 		return allocator.Allocation{}, err
 	}
 	if ag.remember(c, offer); a.mustGoAround(ag) {
 		a.slots.pass(ag, c)
 	}
+	p := proposal{agent: ag, client: c, resources: offer}
+	if borrowed {
+		p.lentOn = ag
+		a.changeOffers(ag, c.offersKey(), offer, 1)
+	}
 	a.lastID++
-	a.proposed[a.lastID] = proposal{agent: ag, client: c, resources: offer}
-	return allocator.Allocation{ID: a.lastID, Framework: c.framework.ID, Role: c.role, Agent: ag.ID, Resources: offer}, nil
+	a.proposed[a.lastID] = p
+	return allocator.Allocation{
+		ID: a.lastID, Framework: c.framework.ID, Role: c.role, Agent: ag.ID, Resources: offer, Borrowed: borrowed,
+	}, nil
 }

@@ -83,7 +83,7 @@ func (a *Allocator) handOver(now time.Time, r *request, s *stake) (bool, error) 
 	if _, filtered := s.agent.filtered(now, r.client, offer); filtered || offer.IsEmpty() {
 		return false, nil
 	}
-	proposed, err := a.propose(s.agent, r.client, offer)
+	proposed, err := a.propose(s.agent, r.client, offer, false)
 	if err != nil {
 		return false, err
 	}

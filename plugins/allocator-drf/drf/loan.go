@@ -10,9 +10,8 @@ import (
 
 // lendingState is what the allocator knows about borrowed resources, besides each agent's loans and the quotas' balances.
 type lendingState struct {
-	proposed map[uint64]borrowedProposal // by ID, until answered
-	tasks    int                         // number of loans that are tasks
-	borrowed vector                      // what these tasks use
+	tasks    int    // number of loans that are tasks
+	borrowed vector // what these tasks use
 
 	changed     bool          // something has happened since the last plan
 	planned     time.Time     // when it was last decided what to take back
@@ -30,7 +29,7 @@ func newLendingState(pauses map[tenant]recallPause) lendingState {
 	if pauses == nil {
 		pauses = map[tenant]recallPause{}
 	}
-	return lendingState{pauses: pauses, proposed: map[uint64]borrowedProposal{}, sent: map[noticeKey]allocator.Notice{}}
+	return lendingState{pauses: pauses, sent: map[noticeKey]allocator.Notice{}}
 }
 
 // loan is a task that borrows, or all borrowed offers that a framework has on an agent in one role. It's part of the framework's use.
@@ -46,13 +45,6 @@ type loan struct {
 type loanKey struct {
 	framework, role string
 	task            string // empty for offers
-}
-
-// borrowedProposal is a borrowed allocation that the host hasn't answered yet. It's already part of a loan on that agent.
-type borrowedProposal struct {
-	agent     *agent
-	key       loanKey
-	resources resource.Resources
 }
 
 // applyLending applies an update about borrowed resources. Unknown agents and tasks are ignored: at worst, less is taken back.
@@ -145,7 +137,7 @@ func (a *agent) borrowingTask(framework, task string) *loan {
 // borrowedOffersOf returns how much of the agent is in the client's borrowed offers.
 func (a *agent) borrowedOffersOf(c *client) vector {
 	for _, l := range a.loans {
-		if l.loanKey == (loanKey{framework: c.framework.ID, role: c.role}) {
+		if l.loanKey == c.offersKey() {
 			return l.amounts
 		}
 	}
@@ -175,24 +167,16 @@ func (a *Allocator) changeOffers(ag *agent, key loanKey, r resource.Resources, s
 	}
 }
 
-// proposeBorrowed counts the latest proposal as a borrowed offer.
-func (a *Allocator) proposeBorrowed(ag *agent, c *client, offer resource.Resources) {
-	p := borrowedProposal{agent: ag, key: loanKey{framework: c.framework.ID, role: c.role}, resources: offer}
-	a.lending.proposed[a.lastID] = p
-	a.changeOffers(ag, p.key, offer, 1)
-}
+// offersKey identifies the loan that has the client's borrowed offers.
+func (c *client) offersKey() loanKey { return loanKey{framework: c.framework.ID, role: c.role} }
 
 // answerBorrowed handles the answer to a proposal, if that was a borrowed one.
-func (a *Allocator) answerBorrowed(answer allocator.Answer) {
-	p, found := a.lending.proposed[answer.ID]
-	if !found {
-		return
-	}
-	delete(a.lending.proposed, answer.ID)
+func (a *Allocator) answerBorrowed(p proposal, answer allocator.Answer) {
 	switch {
+	case p.lentOn == nil:
 	case !answer.Accepted():
-		a.changeOffers(p.agent, p.key, p.resources, -1)
-	case p.agent.gone: // and it has come back
-		a.changeOffers(a.agents[p.agent.ID], p.key, p.resources, 1)
+		a.changeOffers(p.lentOn, p.client.offersKey(), p.resources, -1)
+	case p.lentOn.gone: // and it has come back
+		a.changeOffers(a.agents[p.lentOn.ID], p.client.offersKey(), p.resources, 1)
 	}
 }

@@ -45,7 +45,8 @@ func (a *Allocator) adopt(ag *agent) error {
 			if err := a.count(ag, id, p); err != nil {
 				return err
 			}
-			a.proposed[id] = proposal{agent: ag, client: a.client(p.client.framework.ID, p.client.role), resources: p.resources}
+			p.agent, p.client, p.uncounted = ag, a.client(p.client.framework.ID, p.client.role), false
+			a.proposed[id] = p
 		}
 	}
 	return nil
