@@ -22,6 +22,7 @@ type owner struct {
 	client  *client
 	request *request  // nil if its framework has never sent one
 	since   time.Time // when it began to wait
+	due     time.Time // the first deadline of its victims, or when a notice would be over
 	certain time.Time // no further tasks are named before that
 
 	need    vector // of unreserved resources
@@ -32,7 +33,8 @@ type owner struct {
 	until   time.Time // the last deadline of the victims
 }
 
-// findOwners returns the clients that may need resources back. The one whose notice would be over first comes first.
+// findOwners returns the clients that may need resources back. The one whose notice is over first comes first, so
+// that it gets what becomes free first.
 func (a *Allocator) findOwners(now time.Time, previous []*owner) (owners []*owner) {
 	if !a.quotas.lends {
 		return nil
@@ -42,13 +44,13 @@ func (a *Allocator) findOwners(now time.Time, previous []*owner) (owners []*owne
 			owners = append(owners, &owner{client: r.client, request: r, since: r.since})
 		}
 	}
-	since := make(map[*client]time.Time, len(previous))
+	before := make(map[*client]owner, len(previous))
 	for _, o := range previous {
-		since[o.client] = o.since
+		before[o.client] = *o
 	}
 	a.tree.walk(a.tree.root, a.quotas.unmet, func(c *client) bool {
 		if !c.framework.requested && !c.isContent() {
-			o := &owner{client: c, since: cmp.Or(since[c], now)}
+			o := &owner{client: c, since: cmp.Or(before[c].since, now)}
 			o.certain = o.since.Add(assumeAfter)
 			owners = append(owners, o)
 		}
@@ -58,11 +60,26 @@ func (a *Allocator) findOwners(now time.Time, previous []*owner) (owners []*owne
 		a.unkeepAll()
 		a.requests.stale, a.requests.due = true, now
 	}
-	due := func(o *owner) time.Time { return o.since.Add(a.terms.notice(o.client.role)) }
+	for _, o := range owners {
+		o.due = cmp.Or(before[o.client].due, now.Add(a.terms.notice(o.client.role)))
+	}
 	slices.SortFunc(owners, func(x, y *owner) int {
-		return cmp.Or(due(x).Compare(due(y)), cmp.Compare(x.client.number, y.client.number))
+		return cmp.Or(
+			x.due.Compare(y.due), before[x.client].until.Compare(before[y.client].until),
+			x.since.Compare(y.since), cmp.Compare(x.client.number, y.client.number),
+		)
 	})
 	return owners
+}
+
+// noteDeadline notes the deadline of one of the owner's victims.
+func (o *owner) noteDeadline(deadline time.Time) {
+	if o.until.IsZero() || deadline.Before(o.due) {
+		o.due = deadline
+	}
+	if deadline.After(o.until) {
+		o.until = deadline
+	}
 }
 
 // mayRecall reports whether resources may be taken back for a request.

@@ -95,7 +95,7 @@ func (d *draft) survey(o *owner) (all []*victim) {
 		if !ag.Active {
 			continue
 		}
-		victims := slices.DeleteFunc(d.victimsOn(ag), func(v *victim) bool {
+		victims := slices.DeleteFunc(d.victimsOn(ag, o), func(v *victim) bool {
 			mine := v.task == nil && v.framework == c.framework.ID && v.role == c.role
 			if mine && o.request != nil && v.kind == borrowedOffers { // its tasks would borrow, so it needs ordinary offers instead
 				return false

@@ -89,13 +89,19 @@ type draft struct {
 	now     time.Time
 	change  map[*agent]vector // what the victims free, less what the owners so far need
 	victims map[victimKey]*victim
-	work    int // number of agents and loans that it has looked at
+	later   map[string]int // by role, the number of owners that haven't had their turn
+	work    int            // number of agents and loans that it has looked at
 }
 
 // satisfy returns the owners that can get what they need.
 func (d *draft) satisfy(owners []*owner) []*owner {
 	tried := map[tenant]int{}
+	d.later = map[string]int{}
+	for _, o := range owners {
+		d.later[o.client.role]++
+	}
 	return slices.DeleteFunc(owners, func(o *owner) bool {
+		d.later[o.client.role]--
 		t := o.client.tenant()
 		if o.request == nil && !d.assumeNeed(o) || tried[t] == maxOwnersEach {
 			return true
@@ -165,7 +171,7 @@ func (d *draft) nameVictims() {
 			default:
 				v.task.recall = &recall{owner: o.client.role, deadline: d.deadline(o, before[v.task]), lacking: v.lacking}
 				s.named = append(s.named, v.task)
-				o.until = slices.MaxFunc([]time.Time{o.until, v.task.recall.deadline}, time.Time.Compare)
+				o.noteDeadline(v.task.recall.deadline)
 			}
 		}
 	}

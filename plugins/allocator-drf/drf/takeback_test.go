@@ -225,6 +225,27 @@ func TestSeveralOwners(t *testing.T) {
 	w.expectTaken(0, 6)
 }
 
+func TestOwnerKeepsItsDeadlineWhenItsRequestChanges(t *testing.T) {
+	t.Parallel()
+	w := newLendWorld(newWorld(t))
+	w.addAgents(2, gpuAgent)
+	w.guarantee("a", "gpus:4", "", "gpus:4")
+	w.guarantee("b", "gpus:4", "", "gpus:4")
+	borrower, a, b := w.team("borrower", allocator.BorrowingWanted), w.owner("a"), w.owner("b")
+	w.want(borrower, 20, gpuTask)
+	w.run(8)
+	w.request(a, 4, gpuTask)
+	w.run(5)
+	w.request(b, 3, gpuTask)
+	w.run(2)
+	w.request(a, 3, gpuTask)
+	w.run(5)
+	w.expect(a, 3, 0)
+	w.run(5)
+	w.expect(b, 3, 0)
+	w.expectTaken(0, 6)
+}
+
 func TestSubrolesLendUnderTheirParentsLimit(t *testing.T) {
 	t.Parallel()
 	w := newLendWorld(newWorld(t))

@@ -15,6 +15,7 @@ const (
 	ordinaryOffers
 	namedTask
 	runningTask
+	promisedTask // named for another owner, whose wait would start over
 	victimKinds
 )
 
@@ -39,7 +40,7 @@ type victimKey struct {
 }
 
 // victimsOn returns the offers and the borrowing tasks on an agent that haven't been taken for another owner.
-func (d *draft) victimsOn(ag *agent) (victims []*victim) {
+func (d *draft) victimsOn(ag *agent, o *owner) (victims []*victim) {
 	d.work += 1 + len(ag.loans) + len(ag.uses)
 	add := func(v victim) {
 		if d.victims[v.victimKey] == nil {
@@ -47,12 +48,15 @@ func (d *draft) victimsOn(ag *agent) (victims []*victim) {
 			d.victims[v.victimKey] = &v
 		}
 		if known := d.victims[v.victimKey]; !known.taken {
-			known.site, victims = nil, append(victims, known)
+			known.kind, known.site, victims = v.kind, nil, append(victims, known)
 		}
 	}
 	for _, l := range ag.loans {
 		if l.task != "" {
-			add(victim{victimKey: victimKey{ag, l.framework, l.role, l}, kind: l.kind(d.now), amounts: l.amounts, borrowed: l.amounts, since: l.since})
+			add(victim{
+				victimKey: victimKey{ag, l.framework, l.role, l}, kind: d.kindOf(l, o),
+				amounts: l.amounts, borrowed: l.amounts, since: l.since,
+			})
 		}
 	}
 	for _, u := range ag.uses {
@@ -70,11 +74,13 @@ func (d *draft) victimsOn(ag *agent) (victims []*victim) {
 	return victims
 }
 
-func (l *loan) kind(now time.Time) victimKind {
+func (d *draft) kindOf(l *loan, o *owner) victimKind {
 	switch {
 	case l.recall == nil:
 		return runningTask
-	case now.Before(l.recall.deadline):
+	case l.recall.owner != o.client.role && d.later[l.recall.owner] > 0:
+		return promisedTask
+	case d.now.Before(l.recall.deadline):
 		return namedTask
 	default:
 		return overdueTask

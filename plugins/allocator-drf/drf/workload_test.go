@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 )
 
 // The workload of docs/benchmarks.md: three teams train models on 32 agents with 8 GPUs each, in virtual time.
@@ -13,7 +15,7 @@ const (
 	poolGPUs     = 256
 	gpusPerAgent = 8
 	workloadStep = time.Second / 2
-	// A job ignores its notice, and needs the whole grace period for its checkpoint. That's the worst case for the owner.
+	// A job ignores its notice, and needs the whole grace period for its checkpoint. That's the worst case.
 	gracePeriod = time.Minute
 	restoreTime = time.Minute
 )
@@ -42,18 +44,30 @@ type trainingJob struct {
 	entitled time.Time // since when it has waited although it fits into the team's guarantee, or zero
 }
 
-// submissions returns a team's jobs. The team is active for every other period, of an hour on average. It then submits enough to keep
-// twice its guarantee busy.
-func submissions(random *rand.Rand, guarantee int, length time.Duration) (jobs []*trainingJob) {
+// scenario is a variant of the workload. A shorter one has the first jobs of a longer one.
+type scenario struct {
+	length time.Duration
+	lend   bool
+	// wholeAgents combines small tasks into ones with 8 GPUs, so that no agent is ever partly used.
+	wholeAgents bool
+}
+
+// submissions returns a team's jobs. The team is active for every other period, of an hour on average. It then
+// submits enough to keep twice its guarantee busy.
+func (s scenario) submissions(random *rand.Rand, guarantee int) (jobs []*trainingJob) {
 	about := func(mean time.Duration) time.Duration { return time.Duration(random.ExpFloat64() * float64(mean)) }
 	const meanWork = 31 * 35 * time.Minute // GPUs times duration, of one submission
-	for at := time.Duration(0); at < length; at += about(time.Hour) {
+	for at := time.Duration(0); at < s.length; at += about(time.Hour) {
 		end := at + about(time.Hour)
 		for ; at < end; at += about(meanWork / time.Duration(2*guarantee)) {
-			job := trainingJob{submitted: start.Add(at), count: 1, gpus: 1 << random.IntN(4), preemptible: random.IntN(4) > 0}
+			job := trainingJob{submitted: start.Add(at), count: 1, gpus: 1 << random.IntN(4)}
+			job.preemptible = random.IntN(4) > 0
 			copies := 1 + random.IntN(16)
 			if random.IntN(8) == 0 {
 				copies, job.count, job.gpus = 1, 2+random.IntN(3), gpusPerAgent
+			}
+			if s.wholeAgents {
+				copies, job.gpus = (copies*job.gpus+gpusPerAgent-1)/gpusPerAgent, gpusPerAgent
 			}
 			for range copies {
 				job.work = time.Duration(600+random.IntN(3000)) * time.Second
@@ -76,16 +90,16 @@ type workload struct {
 	interruptions                       int
 }
 
-func runWorkload(t testing.TB, lend bool, length time.Duration) *workload {
+func runWorkload(t testing.TB, s scenario) *workload {
 	t.Helper()
 	w := &workload{lendWorld: newLendWorld(newWorld(t))}
 	w.addAgents(poolGPUs/gpusPerAgent, "cpus:64;mem:524288;gpus:8")
 	for i, guarantee := range []int{128, 64, 64} {
-		q := w.newQueue(fmt.Sprint("team", i), guarantee, lend)
-		q.future = submissions(rand.New(rand.NewPCG(1, uint64(i))), guarantee, length)
+		q := w.newQueue(fmt.Sprint("team", i), guarantee, s.lend)
+		q.future = s.submissions(rand.New(rand.NewPCG(1, uint64(i))), guarantee)
 		w.queues = append(w.queues, q)
 	}
-	for w.now.Sub(start) < length {
+	for w.now.Sub(start) < s.length {
 		w.now = w.now.Add(workloadStep)
 		due := w.due()
 		for _, q := range w.queues {
@@ -151,24 +165,46 @@ func (w *workload) measure() {
 	}
 }
 
-func (w *workload) percentInUse() float64 { return 100 * float64(w.usedWhileWanted) / float64(w.wanted) }
-func (w *workload) percentLost() float64  { return 100 * float64(w.lost) / float64(w.used) }
+func (w *workload) percentInUse() float64 {
+	return 100 * float64(w.usedWhileWanted) / float64(w.wanted)
+}
+func (w *workload) percentLost() float64 { return 100 * float64(w.lost) / float64(w.used) }
+
+// reclaimWithin is how long an owner should have to wait for its guarantee.
+const reclaimWithin = lending.DefaultNotice + gracePeriod + 5*time.Second
+
+func (w *workload) percentOnTime() float64 {
+	late := slices.DeleteFunc(slices.Clone(w.waits), func(d time.Duration) bool { return d <= reclaimWithin })
+	return 100 - 100*float64(len(late))/float64(len(w.waits))
+}
+
+func TestOwnersOfWholeAgentsStartOnTime(t *testing.T) {
+	t.Parallel()
+	w := runWorkload(t, scenario{length: 4 * time.Hour, lend: true, wholeAgents: true})
+	if wait := slices.Max(w.waits); w.interruptions == 0 || wait > reclaimWithin {
+		t.Errorf("an owner waited for %s after %d interruptions, want at most %s", wait, w.interruptions, reclaimWithin)
+	}
+	if w.percentInUse() < 90 || w.percentLost() > 5 {
+		t.Errorf("got %.1f%% in use and %.1f%% lost, want 90%% and 5%% or better", w.percentInUse(), w.percentLost())
+	}
+}
 
 func BenchmarkSharing(b *testing.B) {
-	for _, mode := range []string{"lent", "kept"} {
-		b.Run(mode, func(b *testing.B) {
+	run := func(name string, s scenario) {
+		b.Run(name, func(b *testing.B) {
 			var w *workload
 			for b.Loop() {
-				w = runWorkload(b, mode == "lent", 12*time.Hour)
+				w = runWorkload(b, s)
 			}
-			slices.Sort(w.waits)
 			b.ReportMetric(w.percentInUse(), "%-in-use")
 			b.ReportMetric(w.percentLost(), "%-lost")
+			b.ReportMetric(w.percentOnTime(), "%-on-time")
 			b.ReportMetric(float64(w.interruptions), "interruptions")
 			b.ReportMetric(float64(len(w.waits)), "waits")
-			b.ReportMetric(w.waits[len(w.waits)/2].Seconds(), "s-wait-p50")
-			b.ReportMetric(w.waits[len(w.waits)*9/10].Seconds(), "s-wait-p90")
-			b.ReportMetric(slices.Max(w.waits).Seconds(), "s-wait-max")
+			b.ReportMetric(slices.Max(w.waits).Seconds(), "s-longest-wait")
 		})
 	}
+	run("lending", scenario{length: 12 * time.Hour, lend: true})
+	run("no-lending", scenario{length: 12 * time.Hour})
+	run("whole-agents", scenario{length: 12 * time.Hour, lend: true, wholeAgents: true})
 }

@@ -70,7 +70,9 @@ func (q *trainingQueue) answer() {
 			agents, rooms[p.Agent] = append(agents, p.Agent), offeredRoom{all: all, ordinary: all.Minus(borrowed)}
 		}
 	}
-	useful := slices.DeleteFunc(slices.Clone(agents), func(id string) bool { return !rooms[id].all.Contains(q.sizes[1]) })
+	useful := slices.DeleteFunc(slices.Clone(agents), func(id string) bool {
+		return !rooms[id].all.Contains(q.sizes[1])
+	})
 	for _, j := range q.jobs {
 		if j.state == jobQueued && len(useful) > 0 {
 			q.start(j, useful, rooms)
@@ -175,7 +177,8 @@ func (q *trainingQueue) request() {
 	request := allocator.Request{Role: q.team.ID, Since: q.w.now}
 	for _, j := range jobs {
 		amounts := q.sizes[j.gpus].Scalars()
-		if i := slices.IndexFunc(request.Pieces, func(p allocator.Piece) bool { return p.Amounts.Equal(amounts) }); i >= 0 {
+		i := slices.IndexFunc(request.Pieces, func(p allocator.Piece) bool { return p.Amounts.Equal(amounts) })
+		if i >= 0 {
 			request.Pieces[i].Count += j.count
 		} else {
 			request.Pieces = append(request.Pieces, allocator.Piece{Amounts: amounts, Count: j.count})
