@@ -6,6 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 )
 
 // channel connects a master to the allocator's process, which runs the real allocator.
@@ -34,6 +35,14 @@ type channel struct {
 	converted, learned int
 	// open has the current generation's proposals that the master hasn't answered yet.
 	open map[uint64]proposed
+
+	// terms are the last that the allocator was sent. A deposed master's may be out of date.
+	terms lending.Terms
+	// noticed is set if the allocator has sent notices since its last snapshot. distrusts is set while it waits
+	// for another snapshot.
+	noticed, distrusts bool
+	// afterNotice is a fault that waits for the next notice, or nil.
+	afterNotice func()
 }
 
 // proposed is an allocation, and what the allocator knew when it made it.
@@ -81,7 +90,7 @@ func (c *channel) begin(fresh bool) {
 			c.w.violate("allocator: %v", err)
 			return
 		}
-		c.a, c.up = a, &pipe{w: c.w, stalled: stalled}
+		c.a, c.up, c.noticed = a, &pipe{w: c.w, stalled: stalled}, false
 	}
 	if c.down != nil {
 		c.down.close()
@@ -93,8 +102,10 @@ func (c *channel) begin(fresh bool) {
 	a, generation, snapshot := c.a, c.generation, c.l.state.AllocatorSnapshot()
 	c.snapshotSeq = snapshot.Sequence
 	c.w.trace.begin(c.l.name+".allocator", "snapshot").num("generation", generation).num("seq", snapshot.Sequence).end()
+	c.sendTerms()
 	c.down.send(func() {
 		c.known, c.delivered = generation, snapshot.Sequence
+		c.distrustSnapshot()
 		a.Reset()
 		c.told(a.Update(allocator.UpdateRequest{Now: c.time(), Updates: snapshot.Updates}))
 	})
@@ -151,6 +162,9 @@ func (c *channel) compare(s *master.State) {
 		if free, known := c.a.Available(a.ID); !known || !free.Equal(a.Free.NonShared()) {
 			c.w.violate("%s: agent %s has %s free, but the allocator has %s", c.l.name, a.ID, a.Free, free)
 		}
+	}
+	if c.w.lending != nil {
+		c.compareLoans(s)
 	}
 }
 
@@ -216,11 +230,15 @@ func (c *channel) judge(p proposed, answer allocator.Answer) {
 		c.down.send(func() { c.told(a.Answer(allocator.AnswerRequest{Now: c.time(), Answers: []allocator.Answer{answer}})) })
 	case answer.Accepted():
 		u := allocator.Allocated{Framework: p.Framework, Agent: p.Agent, Resources: p.Resources.Allocate(p.Role)}
+		updates := []allocator.Update{u}
+		if p.Borrowed {
+			updates = append(updates, allocator.BorrowedOffer(u))
+		}
 		c.converted++
 		c.w.cover.hit("outcome", "allocation accepted after a new snapshot")
 		c.down.send(func() {
 			c.learned++
-			c.told(a.Update(allocator.UpdateRequest{Now: c.time(), Updates: []allocator.Update{u}}))
+			c.told(a.Update(allocator.UpdateRequest{Now: c.time(), Updates: updates}))
 		})
 	}
 }
@@ -248,7 +266,7 @@ func (c *channel) wake(in time.Duration) {
 // allocate asks the allocator for proposals and sends them to the master.
 func (c *channel) allocate() {
 	c.timer = nil
-	if c.a == nil || c.stopped {
+	if c.a == nil || c.stopped || c.distrusts {
 		return
 	}
 	if c.stalled {
@@ -265,6 +283,7 @@ func (c *channel) allocate() {
 		c.propose(batch)
 	}
 	c.rescind()
+	c.takeBack()
 	switch {
 	case len(batch) == c.w.plan.proposals:
 		c.wake(time.Millisecond)

@@ -19,6 +19,7 @@ type masterCheck struct {
 	offered map[master.StreamID]map[string]bool
 	rounds  int
 	replies map[master.ReplyID]bool // calls that still need a reply
+	loans   loanCheck
 }
 
 // fullEvery is the number of rounds between full checks. Other rounds check only what has changed.
@@ -27,10 +28,12 @@ const fullEvery = 8
 func (c *masterCheck) init(l *leader) {
 	c.l, c.agents = l, map[string]*master.Agent{}
 	c.offered, c.replies = map[master.StreamID]map[string]bool{}, map[master.ReplyID]bool{}
+	c.loans.init(l)
 }
 
 // before records an event that the leader is about to handle.
 func (c *masterCheck) before(ev master.Event) {
+	c.loans.before(ev)
 	switch ev := ev.(type) {
 	case master.Reconcile:
 		if ev.Reply != 0 {
@@ -119,6 +122,8 @@ func (c *masterCheck) told(msg *linkv1.ToAgent) {
 		c.launched(body.RunTask)
 	case *linkv1.ToAgent_RunGroup:
 		c.launched(body.RunGroup.GetTasks()...)
+	case *linkv1.ToAgent_KillTask:
+		c.loans.killed(body.KillTask)
 	case *linkv1.ToAgent_Acknowledge:
 		c.acknowledged(body.Acknowledge)
 	case *linkv1.ToAgent_AcknowledgeOperation:
@@ -138,7 +143,8 @@ func (c *masterCheck) told(msg *linkv1.ToAgent) {
 func (c *masterCheck) launched(runs ...*linkv1.RunTask) {
 	w, fi := c.l.w, decode[mesos.FrameworkInfo](runs[0].GetFrameworkInfo())
 	for _, run := range runs {
-		id := decode[mesos.TaskInfo](run.GetTaskInfo()).GetTaskId().GetValue()
+		info := decode[mesos.TaskInfo](run.GetTaskInfo())
+		id := info.GetTaskId().GetValue()
 		switch t := w.ledger.task(fi.GetId().GetValue(), id); {
 		case t == nil:
 			w.violate("%s launches task %s, which no framework asked for", c.l.name, id)
@@ -147,6 +153,7 @@ func (c *masterCheck) launched(runs ...*linkv1.RunTask) {
 		default:
 			t.known, t.stray = true, c.l.deposed
 			w.ledger.launched++
+			c.loans.launched(t, info)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"google.golang.org/protobuf/proto"
@@ -34,6 +35,9 @@ type client struct {
 	stranger   bool
 	offers     []*mesos.Offer // held, oldest first
 	suppressed bool
+
+	part   part
+	demand demand // only for an owner
 }
 
 // roleSets are the roles that frameworks may subscribe to.
@@ -43,6 +47,9 @@ func newClient(w *world, i int) *client {
 	s := &client{w: w, n: i}
 	if w.chance(0.3) {
 		s.principal = fmt.Sprintf("p%d", i)
+	}
+	if w.lending != nil {
+		s.choosePart()
 	}
 	return s
 }
@@ -65,7 +72,10 @@ func (s *client) fresh() {
 			s.info.Capabilities = append(s.info.Capabilities, &mesos.FrameworkInfo_Capability{Type: c.Enum()})
 		}
 	}
-	roles := roleSets[w.rng.IntN(len(roleSets))]
+	if s.part == awareBorrower {
+		s.info.Labels = trueLabel(lending.FrameworkLabel)
+	}
+	roles := s.chooseRoles()
 	if w.plan.saturated {
 		roles = greedyRoles[s.n : s.n+1]
 	}
@@ -207,14 +217,18 @@ func (s *client) receive(st *stream, ev *scheduler.Event) {
 	s.w.cover.hit("event", "to scheduler "+ev.GetType().String())
 	switch ev.GetType() {
 	case scheduler.Event_SUBSCRIBED:
-		s.subscribed = true
+		s.subscribed, s.demand.announced = true, -1
 		s.info.Id = ev.GetSubscribed().GetFrameworkId()
 		s.w.ledger.subscribed(s.owner, s.info.GetId().GetValue())
 		s.soon(0, 200*time.Millisecond, func() { s.reconcile(s.owner.open()) })
 	case scheduler.Event_OFFERS:
 		s.offered(ev.GetOffers().GetOffers())
 	case scheduler.Event_INVERSE_OFFERS:
-		s.answerInverse(ev.GetInverseOffers().GetInverseOffers()[0])
+		if o := ev.GetInverseOffers().GetInverseOffers()[0]; lending.CauseOf(o) == lending.TakeBack {
+			s.answerNotice(o)
+		} else {
+			s.answerInverse(o)
+		}
 	case scheduler.Event_RESCIND:
 		s.offers = slices.DeleteFunc(s.offers, func(o *mesos.Offer) bool {
 			return o.GetId().GetValue() == ev.GetRescind().GetOfferId().GetValue()

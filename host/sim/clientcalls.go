@@ -44,6 +44,10 @@ func (s *client) tick() {
 	open := s.owner.open()
 	switch n := s.w.rng.IntN(100); {
 	case s.w.plan.saturated: // it only launches
+	case s.part.owns():
+		s.changeDemand()
+	case s.part.borrows() && n < 8:
+		s.request(s.w.rng.IntN(4), pieceCPUs)
 	case n < 25 && len(open) > 0:
 		s.killTask(open[s.w.rng.IntN(len(open))])
 	case n < 35:
@@ -52,8 +56,7 @@ func (s *client) tick() {
 		s.reconcile(nil)
 		s.reconcileOperations()
 	case n < 50:
-		s.suppressed = false
-		s.call(&scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), Revive: &scheduler.Call_Revive{}})
+		s.revive()
 	case n < 53:
 		s.suppressed = true
 		s.call(&scheduler.Call{Type: scheduler.Call_SUPPRESS.Enum(), Suppress: &scheduler.Call_Suppress{}})
@@ -73,6 +76,10 @@ func (s *client) tick() {
 // calmTick declines all offers and reconciles open tasks.
 func (s *client) calmTick() {
 	s.soon(time.Second, 5*time.Second, s.tick)
+	if s.part.owns() && s.w.lending.stage == stageFaults {
+		s.demand.cpus = 0
+		s.announce()
+	}
 	s.decide()
 	s.reconcileOperations()
 	if open := s.owner.open(); len(open) > 0 {
@@ -134,7 +141,7 @@ func (s *client) change() {
 		return
 	}
 	if s.has(mesos.FrameworkInfo_Capability_MULTI_ROLE) {
-		s.info.Roles = roleSets[s.w.rng.IntN(len(roleSets))]
+		s.info.Roles = s.chooseRoles()
 	}
 	s.suppressed = false
 	s.call(&scheduler.Call{Type: scheduler.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: &scheduler.Call_UpdateFramework{

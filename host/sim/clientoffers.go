@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/lending"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -38,6 +39,7 @@ func (s *client) decide() {
 	for len(s.offers) > 0 {
 		group := s.take()
 		switch {
+		case s.playPart(group):
 		case s.w.calm:
 			s.decline(group, 3600)
 		case s.w.plan.saturated:
@@ -141,6 +143,7 @@ func (s *client) accept(group []*mesos.Offer) {
 	}
 	if s.call(&scheduler.Call{Type: scheduler.Call_ACCEPT.Enum(), Accept: accept}, denied...) {
 		s.w.ledger.askedAll(s.owner, executor, tasks)
+		s.owner.allowBorrowing(group, tasks)
 		s.w.ledger.operated(s.owner, group[0].GetAgentId().GetValue(), accept.Operations)
 	}
 }
@@ -216,6 +219,9 @@ func (s *client) task(agent *mesos.AgentID, need resource.Resources) *mesos.Task
 		t.MaxCompletionTime = &mesos.DurationInfo{
 			Nanoseconds: proto.Int64(int64(s.w.between(100*time.Millisecond, 5*time.Second))),
 		}
+	}
+	if s.part == awareBorrower && s.w.chance(0.8) {
+		t.Labels = trueLabel(lending.PreemptibleLabel)
 	}
 	s.addChecks(t)
 	return t

@@ -118,7 +118,7 @@ func (c *container) run() {
 	switch {
 	case w.plan.saturated: // shares can only change if tasks end
 		runs += 2 * time.Second
-	case w.chance(0.25):
+	case w.ledger.isService(c.spec.Framework, c.spec.Task), w.chance(0.25):
 		return // a service
 	case w.chance(0.15):
 		runs = w.between(0, 2*time.Millisecond) // for example, because the command doesn't exist

@@ -65,6 +65,15 @@ func (w *world) traceMasterEvent(who string, event master.Event) {
 		t("KillTask").str("framework", e.Framework).str("task", e.Task).end()
 	case master.Allocations:
 		allocations(t("Allocations").num("generation", e.Generation), e).end()
+	case master.Notices:
+		line := t("Notices").num("generation", e.Generation)
+		for _, n := range e.Batch {
+			line.str("framework", n.Framework).str("agent", n.Agent)
+			if len(n.Tasks) > 0 {
+				line.str("tasks", fmt.Sprint(n.Tasks)).dur("deadline", n.Deadline.Sub(epochStart))
+			}
+		}
+		line.end()
 	case master.Rescissions:
 		line := t("Rescissions").num("generation", e.Generation)
 		for _, r := range e.Batch {

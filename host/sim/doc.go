@@ -10,5 +10,10 @@
 // checks that the cluster recovers: each task has ended exactly once for its framework or is still running, and
 // no status update was lost. A run depends only on its seed. Its hash covers every event and every effect.
 //
+// In every fifth run, one role lends its guarantee. Only tasks that borrow may be taken back, and only after their
+// deadline. The loans of the master and the allocator must match those tasks. Once the cluster has recovered, the
+// owner must get its guarantee back. Then it loses the guarantee, and competes with a greedy rival: its request must
+// neither starve nor hold its whole fair share for good.
+//
 // The package may import the state machines, package effect and plugins/allocator-drf/drf, but nothing that does I/O.
 package sim

@@ -18,7 +18,9 @@ type fault struct {
 	inject func(w *world) bool
 }
 
-// allFaults are all kinds of faults.
+const mastersClockSteps = "masters' clock steps"
+
+// allFaults are the kinds of faults that any run can have.
 var allFaults = []fault{
 	{"link broken", func(w *world) bool { return w.breakLink(0, 20*time.Millisecond) }},
 	{"link broken, noticed late", func(w *world) bool { return w.breakLink(2*time.Second, 20*time.Second) }},
@@ -52,7 +54,7 @@ var allFaults = []fault{
 	}},
 	{"agent's machine reimaged", func(w *world) bool { return w.onMachine((*machine).reimage) }},
 	{"agent's clock steps", func(w *world) bool { return w.onMachine(func(m *machine) { m.skew += w.clockStep() }) }},
-	{"masters' clock steps", func(w *world) bool { w.skew += w.clockStep(); return true }},
+	{mastersClockSteps, func(w *world) bool { w.skew += w.clockStep(); return true }},
 	{"master killed", func(w *world) bool { return w.onLeader((*leader).crash) }},
 	{"master killed in the middle of its effects", func(w *world) bool {
 		return w.onLeader(func(l *leader) { l.crashAfter = 1 + w.rng.IntN(12) })
@@ -87,7 +89,7 @@ var allFaults = []fault{
 // Faults returns the names of all kinds of faults.
 func Faults() []string {
 	var out []string
-	for _, f := range allFaults {
+	for _, f := range slices.Concat(allFaults, lendingFaults) {
 		out = append(out, f.name)
 	}
 	return out

@@ -63,6 +63,10 @@ type task struct {
 	rebooted, stray bool
 	// takenDown is set if its agent was removed for maintenance.
 	takenDown bool
+	// mayBorrow is set if its framework has accepted that it might borrow, and borrows if a master has marked it so.
+	mayBorrow, borrows bool
+	// service is set if its command must not end by itself.
+	service bool
 }
 
 func newLedger(w *world) ledger { return ledger{w: w, byID: map[string]*framework{}} }
@@ -98,6 +102,11 @@ func (l *ledger) task(framework, id string) *task {
 		return f.byID[id]
 	}
 	return nil
+}
+
+func (l *ledger) isService(framework, id string) bool {
+	t := l.task(framework, id)
+	return t != nil && t.service
 }
 
 // asked adds a task that a framework has asked for.
@@ -149,6 +158,7 @@ func (l *ledger) heard(f *framework, s *mesos.TaskStatus, by *leader) {
 	}
 	l.w.trace.begin(f.name, "learns").str("task", t.id).str("state", s.GetState().String()).
 		str("reason", reason(s)).data(s.GetUuid()).end()
+	l.heardReason(t, s)
 	if by.deposed && len(s.GetUuid()) == 0 {
 		return // it doesn't know what has happened since
 	}

@@ -54,6 +54,9 @@ func newMachine(w *world, i int) *machine {
 	if w.plan.saturated {
 		size = saturatedMachine
 	}
+	if w.lending != nil {
+		size = lendingMachine
+	}
 	total, err := resource.Parse(size, resource.DefaultRole)
 	if err != nil {
 		panic("sim: resources of a machine: " + err.Error())

@@ -41,11 +41,39 @@ func (w *world) drainAgent() bool {
 		}
 		return master.DrainAgent{Agent: id, MaxGrace: new(w.between(0, 2*time.Second)), Reply: reply}
 	})
+	w.reactivateLater(m, id)
+	return true
+}
+
+// announceDrain asks frameworks to leave an agent. Then it drains the agent, withdraws the notice, or does neither.
+func (w *world) announceDrain() bool {
+	m := w.machines[w.rng.IntN(len(w.machines))]
+	id := m.disk.agentID
+	if w.leader == nil || id == "" {
+		return false
+	}
+	w.order(func(reply master.ReplyID) master.Event {
+		return master.AnnounceDrain{Agent: id, Timeout: w.between(0, 3*time.Second), Reply: reply}
+	})
+	if w.chance(0.6) {
+		w.after(w.between(0, time.Second), func() {
+			w.order(func(reply master.ReplyID) master.Event {
+				if w.chance(0.3) {
+					return master.DrainAgent{Agent: id, MaxGrace: new(time.Second), Reply: reply}
+				}
+				return master.WithdrawDrainNotice{Agent: id, Reply: reply}
+			})
+		})
+	}
+	w.reactivateLater(m, id)
+	return true
+}
+
+func (w *world) reactivateLater(m *machine, id string) {
 	w.insist(func() bool {
 		_, deactivated := w.registry.Deactivated[id]
 		return deactivated && m.disk.agentID == id
 	}, func(reply master.ReplyID) master.Event { return master.ReactivateAgent{Agent: id, Reply: reply} })
-	return true
 }
 
 // maintain plans the maintenance of a machine, and then carries it out or calls it off.
@@ -118,6 +146,10 @@ func (w *world) traceMaintenance(t func(string) *tracer, event master.Event) {
 	switch e := event.(type) {
 	case master.DrainAgent:
 		t("DrainAgent").str("agent", e.Agent).end()
+	case master.AnnounceDrain:
+		t("AnnounceDrain").str("agent", e.Agent).dur("timeout", e.Timeout).end()
+	case master.WithdrawDrainNotice:
+		t("WithdrawDrainNotice").str("agent", e.Agent).end()
 	case master.DeactivateAgent:
 		t("DeactivateAgent").str("agent", e.Agent).end()
 	case master.ReactivateAgent:

@@ -266,7 +266,9 @@ func (c *masterCheck) acknowledgedOperation(a *linkv1.AcknowledgeOperation) {
 		case o == nil || o.acknowledged:
 		case c.removes(f.id):
 			o.lost = true // the framework can return if the registry never learns of its removal
-		case !f.over() && !w.lostID(f) && known != nil && !c.l.deposed:
+		case w.lostID(f):
+			o.lost = true // the framework can get its id back if the registry loses the owners again
+		case !f.over() && known != nil && !c.l.deposed:
 			w.violate("%s acknowledges operation %s, but framework %s did not", c.l.name, o.id, f.name)
 		}
 	}

@@ -2,6 +2,9 @@
 
 package sim_test
 
+// drf is the allocator's folder, as seen from host/internal.
+const drf = "../../plugins/allocator-drf/drf/"
+
 // plantedBugs are mistakes that a change could really make.
 var plantedBugs = []planted{
 	{
@@ -136,5 +139,57 @@ var plantedBugs = []planted{
 	{
 		"an executor gets a task before its container has the task's volumes", "agent/described.go",
 		"if a.resize(e) && (!e.custom", "if a.resize(e); (!e.custom",
+	},
+	{
+		"a task that fits into ordinary offers is marked as borrowing", "master/borrow.go",
+		"return x.borrowedLeft.IsEmpty() || x.left", "return !x.borrowedLeft.IsEmpty() && x.left",
+	},
+	{
+		"a task that isn't preemptible borrows", "master/borrow.go",
+		"return value != \"true\"", "return value != \"true\" && false",
+	},
+	{
+		"taking back ends all borrowing tasks, not just the named ones", "master/takeback.go",
+		"n == nil || !n.covers(l) || m.now.Mono < n.due", "n == nil || m.now.Mono < n.due",
+	},
+	{
+		"tasks are taken back before their deadline", "master/notice.go",
+		"max(n.deadline.Sub(m.now.Wall), 0), maxRefusal)", "max(n.deadline.Sub(m.now.Wall)/2, 0), maxRefusal)",
+	},
+	{
+		"a borrower that ignores its notice keeps its tasks", "master/takeback.go",
+		"m.tellKill(t, limit, lender)", "_ = limit",
+	},
+	{
+		"a new leader doesn't learn which tasks borrow", "master/loan.go",
+		"if !hasMark(t.Encoded, labelsField) {", "if !hasMark(t.Encoded, labelsField+1) {",
+	},
+	{
+		"a new allocator isn't told of loans", "master/loan.go",
+		"if l.told && s.Agent(l.agent) != nil {", "if !l.told && s.Agent(l.agent) != nil {",
+	},
+	{
+		"a new allocator isn't told of requests", "master/snapshot.go",
+		"if f.hasRequested {", "if f.hasRequested && false {",
+	},
+	{
+		"the allocator gives borrowers no time", drf + "takeback.go",
+		"d.now.Add(d.terms.notice(o.client.role))", "d.now",
+	},
+	{
+		"a role lends more than its terms say", drf + "balance.go",
+		"min(q.unused(name), q.lend.get(name))", "q.unused(name)",
+	},
+	{
+		"nothing is kept for a request", drf + "keep.go",
+		"if s.taken.isZero() {", "if true {",
+	},
+	{
+		"a request keeps more than its fair share", drf + "fairshare.go",
+		"n.parent != nil && !r.pinned;", "n.parent != nil && r.pinned;",
+	},
+	{
+		"a request that can't fit keeps its share for good", drf + "backoff.go",
+		"case r.state != requestAtShare:", "case true:",
 	},
 }

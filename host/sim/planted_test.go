@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// planted is a bug that the simulator must find: an edit to one file below host. Its old text must occur there
-// exactly once.
+// planted is a bug that the simulator must find: an edit to one file, whose path is relative to host/internal.
+// Its old text must occur there exactly once.
 type planted struct{ name, file, old, wrong string }
 
 // violation is what TestSeeds prints about a seed that broke a rule.

@@ -58,7 +58,7 @@ func (c *channel) rescind() {
 }
 
 // checkQuotas checks proposals against the master's books, if the allocator knew all of them: none may take a role over
-// a limit, or take cpus that the guarantee of another role needs.
+// a limit, or take cpus that the guarantee of another role needs. Only borrowed offers may take what that role lends.
 func (c *channel) checkQuotas(batch []allocator.Allocation) {
 	s := c.l.state
 	quotas := s.Roles().Quotas
@@ -66,10 +66,15 @@ func (c *channel) checkQuotas(batch []allocator.Allocation) {
 		return
 	}
 	c.w.cover.hit("check", "quotas")
-	var free resource.Scalar
+	var free, borrowed resource.Scalar
 	u := quota.NewUsage(quotas, 0)
 	for _, update := range s.AllocatorSnapshot().Updates {
-		if a, ok := update.(allocator.AgentAdded); ok {
+		switch a := update.(type) {
+		case allocator.Borrowed:
+			borrowed += plainCPUs(a.Resources)
+		case allocator.BorrowedOffer:
+			borrowed += plainCPUs(a.Resources)
+		case allocator.AgentAdded:
 			u.AddAgent(a.Agent.Total, resource.Resources{})
 			for _, use := range a.Uses {
 				u.AddUse(use.Resources, resource.Resources{})
@@ -79,10 +84,19 @@ func (c *channel) checkQuotas(batch []allocator.Allocation) {
 			}
 		}
 	}
+	// Free cpus must cover what isn't lent, and free and borrowed ones together must cover the rest.
+	lacking := func() [2]resource.Scalar {
+		missing := missingCPUs(quotas, u)
+		return [2]resource.Scalar{max(missing-c.lendableCPUs(quotas, u)-free, 0), max(missing-borrowed-free, 0)}
+	}
 	for _, p := range batch {
-		before, lacking := maps.Clone(u.Roles), max(missingCPUs(quotas, u)-free, 0)
+		before, lacked := maps.Clone(u.Roles), lacking()
+		if p.Borrowed {
+			borrowed += plainCPUs(p.Resources)
+		}
 		u.AddUse(p.Resources.Allocate(p.Role), resource.Resources{})
-		if free -= plainCPUs(p.Resources); missingCPUs(quotas, u)-free > lacking {
+		free -= plainCPUs(p.Resources)
+		if lacks := lacking(); lacks[0] > lacked[0] || lacks[1] > lacked[1] {
 			c.w.violate("%s: %s for role %s leaves only %s cpus, but guarantees need %s", c.l.name, p.Resources, p.Role, free, missingCPUs(quotas, u))
 		}
 		if slices.ContainsFunc(quotaRoles, func(role string) bool {
@@ -92,6 +106,12 @@ func (c *channel) checkQuotas(batch []allocator.Allocation) {
 			c.w.violate("%s: %s for role %s exceeds a limit", c.l.name, p.Resources, p.Role)
 		}
 	}
+}
+
+// lendableCPUs returns how much of its unused guarantee the owner lends.
+func (c *channel) lendableCPUs(quotas quota.Set, u *quota.Usage) resource.Scalar {
+	lend, _ := resource.ParseScalar(c.terms.Roles[ownerRole].Lend["cpus"]) // it's valid
+	return min(lend, max(quotas[ownerRole].Guarantees.Get("cpus")-u.Roles[ownerRole].Consumed.Get("cpus"), 0))
 }
 
 func plainCPUs(r resource.Resources) resource.Scalar {

@@ -104,6 +104,12 @@ func expected(t *testing.T) []string {
 	out = append(out, "outcome agent drained", "outcome machine taken down", "outcome inverse offer answered")
 	out = append(out, "check quotas", "check fairness", "outcome offers in the way of a quota")
 	out = append(out, "outcome operations not saved", "outcome resize hurried")
+	out = append(out,
+		"check loans", "check owner has its guarantee back", "outcome task borrows", "outcome task taken back",
+		"outcome notice obeyed", "outcome notice missed", "outcome notice withdrawn", "outcome taking back interrupted",
+		"outcome framework told of taking back", "outcome request interrupted", "outcome room kept in vain",
+		"check request doesn't starve", "check request gives up its room",
+	)
 	for _, f := range sim.Faults() {
 		out = append(out, "fault "+f)
 	}

@@ -68,6 +68,7 @@ type world struct {
 	machines   []*machine
 	schedulers []*client
 	ledger     ledger
+	lending    *lendingRun // nil unless the run lends
 	effects    int
 	faults     int
 	lastID     int
@@ -97,6 +98,12 @@ func Run(o Options) Result {
 		if w.broken == nil {
 			w.settle()
 		}
+		if w.broken == nil && w.lending != nil {
+			w.reclaim()
+		}
+		if w.broken == nil && w.lending != nil {
+			w.contest()
+		}
 	})
 	return Result{
 		Seed: o.Seed, Steps: w.steps, Effects: w.effects, Time: w.now, Tasks: w.ledger.launched,
@@ -120,6 +127,9 @@ func (w *world) begin() {
 	w.plan = newPlan(w.rng)
 	if w.opts.Seed%saturateEvery == 0 {
 		w.planSaturation()
+	}
+	if w.opts.Seed%lendEvery == lendOffset {
+		w.planLending()
 	}
 	w.elect(0)
 	for i := range w.plan.machines {

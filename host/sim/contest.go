@@ -1,0 +1,189 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
+
+// A contest checks requests without any guarantee. A rival launches a small service on everything that it's offered, so
+// the former owner only gets what the allocator keeps for its request.
+
+// contestTimeout is how long a request may starve, or hold room that it can't use.
+const contestTimeout = 3 * time.Minute
+
+// contest lets the rival fill the cluster, and then checks one of the rules for requests.
+func (w *world) contest() {
+	requester, rival := w.schedulers[0], w.schedulers[1]
+	w.lending.stage, requester.part = stageClearing, requestingOwner
+	requester.want(0)
+	requester.announce()
+	w.resetRoles(0)
+	for _, s := range w.schedulers {
+		w.killAndWait(s, s.owner.open())
+	}
+	w.lending.stage = stageContest
+	rival.revive()
+	w.await(contestTimeout, "the rival hasn't filled the cluster", w.isFull)
+	w.runFor(3 * time.Second) // its last tasks start
+	if w.chance(0.7) {
+		w.checkNoStarving(requester, rival)
+	} else {
+		w.checkNoHoarding(requester, rival)
+	}
+}
+
+// checkNoStarving requests room for a task of twice the rival's size, which is within the fair share. The rival's tasks
+// end one at a time, so that much is never free by chance.
+func (w *world) checkNoStarving(requester, rival *client) {
+	if !hasNeighbors(rival.services()) {
+		return // reservations have taken the room
+	}
+	requester.want(2 * pieceCPUs)
+	requester.demand.piece = 2 * pieceCPUs
+	requester.announce()
+	w.runFor(2 * time.Second)
+	w.await(settleTimeout, "the request still backs off", func() bool {
+		return w.waiter().Code != "backing_off" // it has left room unused while there were faults
+	})
+	w.disturb()
+	w.await(contestTimeout, "the request starves", func() bool {
+		requester.announce()
+		if services := rival.services(); len(services) > 0 && !w.hasItsDemand(requester) {
+			w.killAndWait(rival, services[:1])
+			w.runFor(3 * time.Second) // the rival takes what isn't kept
+		}
+		return w.hasItsDemand(requester)
+	})
+	w.cover.hit("check", "request doesn't starve")
+}
+
+// checkNoHoarding requests all the room, while the rival gives up all but one task. The request can't fit. So it may
+// keep no more than its fair share, which is at most half, and after a while the rival must get some of that, too.
+func (w *world) checkNoHoarding(requester, rival *client) {
+	services := rival.services()
+	room := pieceCPUs * resource.Scalar(len(services))
+	half := resource.Scalar(len(w.machines)) * lendingMachineCPUs * 1000 / 2
+	if room-pieceCPUs <= half {
+		return // a request that is below its share may wait for as long as it takes
+	}
+	requester.want(room)
+	requester.demand.unused = true
+	requester.announce()
+	w.runFor(time.Second)
+	w.killAndWait(rival, services[1:])
+	w.runFor(2 * time.Second)
+	if kept := w.waiter().Kept["cpus"]; kept > half.Float() {
+		w.violate("%v cpus are kept for the request of %s, but its share is at most %s", kept, requester.name(), half)
+	} else if kept > 0 {
+		w.cover.hit("outcome", "room kept in vain")
+	}
+	w.disturb()
+	w.await(contestTimeout, "the request still holds room", func() bool {
+		requester.announce()
+		// The rival may also get there first, while a new master doesn't know the request yet.
+		left := room - pieceCPUs*resource.Scalar(len(rival.services()))
+		return left.Float() < w.ownerShare().Fair["cpus"]
+	})
+	w.cover.hit("check", "request gives up its room")
+}
+
+// disturb sometimes makes the allocator or the master lose what it knows of a request.
+func (w *world) disturb() {
+	if w.chance(0.5) {
+		w.cover.hit("outcome", "request interrupted")
+		w.interruption(w.leader)()
+	}
+}
+
+// await lets time pass until done returns true. If that takes too long, the problem is a violation.
+func (w *world) await(timeout time.Duration, problem string, done func() bool) {
+	for end := w.now + timeout; w.broken == nil && !done(); w.runFor(checkEvery) {
+		if w.now > end {
+			w.violate("after %s, %s; the allocator says %q", timeout, problem, w.waiter().Text)
+		}
+	}
+}
+
+// killAndWait makes a client kill some of its tasks, and waits until they have ended.
+func (w *world) killAndWait(s *client, tasks []*task) {
+	w.await(contestTimeout, "killed tasks are still running", func() bool {
+		ended := true
+		for _, t := range tasks {
+			if !t.ended && exists(t.state) && t.f == s.owner {
+				s.killTask(t)
+				ended = false
+			}
+		}
+		return ended
+	})
+}
+
+// isFull reports whether all agents are registered, and tasks leave no room for another one of the rival.
+func (w *world) isFull() bool {
+	if w.leader == nil {
+		return false
+	}
+	full := 0
+	for a := range w.leader.state.Agents() {
+		offered := resource.Sum(a.Uses, func(u *master.Use) resource.Resources { return u.Offered.Unallocate() })
+		if usableCPUs(sum(a.Free, slices.Collect(offered.All())...)) < pieceCPUs {
+			full++
+		}
+	}
+	return full >= len(w.machines)
+}
+
+// ownerShare returns what the allocator says about the owner's role. It's empty while there is no allocator.
+func (w *world) ownerShare() allocator.Share {
+	if w.leader != nil && w.leader.channel.a != nil {
+		for _, share := range w.leader.channel.shares() {
+			if share.Role == ownerRole {
+				return share
+			}
+		}
+	}
+	return allocator.Share{}
+}
+
+// waiter returns what the allocator says about the owner's request. It's empty if the allocator knows of none.
+func (w *world) waiter() allocator.Waiter {
+	for _, waiter := range w.ownerShare().Waiters {
+		if waiter.Framework == w.schedulers[0].owner.id {
+			return waiter
+		}
+	}
+	return allocator.Waiter{}
+}
+
+// services returns the client's running tasks, oldest first.
+func (s *client) services() (running []*task) {
+	for _, t := range s.owner.open() {
+		if t.state == mesos.TaskState_TASK_RUNNING {
+			running = append(running, t)
+		}
+	}
+	return running
+}
+
+// hasNeighbors reports whether two of the tasks are on the same agent.
+func hasNeighbors(tasks []*task) bool {
+	agents := map[string]bool{}
+	for _, t := range tasks {
+		agents[t.agent] = true
+	}
+	return len(agents) < len(tasks)
+}
+
+// fill launches the rival's next service, if the offers have room for it.
+func (s *client) fill(group []*mesos.Offer) {
+	if offeredCPUs(group) < pieceCPUs {
+		s.decline(group, 2)
+		return
+	}
+	s.launchService(group, pieceCPUs)
+}
