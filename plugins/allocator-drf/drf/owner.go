@@ -157,6 +157,9 @@ func (c *client) isContent() bool { return c.content == c.contentment() }
 // noteDeclined notes that a client has declined a whole offer. It doesn't count if the offer had less of a missing resource than the
 // average borrowing task: a busy cluster always has leftovers, and taking back would get the client more.
 func (a *Allocator) noteDeclined(c *client, offer resource.Resources) {
+	if c.node.quota != nil && a.lacksEssentials(c.node.quota, offer) {
+		return
+	}
 	if s := &a.lending; s.tasks > 0 && !c.framework.requested {
 		for name, borrowed := range s.borrowed {
 			if int64(offer.Amount(a.names.list[name])) < min(c.node.quota.wanted(name), borrowed/int64(s.tasks)) {
@@ -165,4 +168,18 @@ func (a *Allocator) noteDeclined(c *client, offer resource.Resources) {
 		}
 	}
 	c.content = c.contentment()
+}
+
+// lacksEssentials reports whether an offer has no cpus or no mem, although the role could have some. No task can start
+// on such an offer, so declining it says nothing about what a framework needs.
+func (a *Allocator) lacksEssentials(one *quota, offer resource.Resources) bool {
+	for _, name := range [...]int{cpus, mem} {
+		if offer.Amount(a.names.list[name]) > 0 || a.tree.total.get(name) == 0 {
+			continue
+		}
+		if room, _ := a.quotas.room(one, "", name); room > 0 || one.wanted(name) > 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -330,6 +330,27 @@ func TestOwnerWithoutRequests(t *testing.T) {
 	w.expect(owner, 8, 0)
 }
 
+func TestOwnerThatDeclinedAnOfferWithoutMemory(t *testing.T) {
+	t.Parallel()
+	const task = "cpus:1;mem:128"
+	w := newLendWorld(newWorld(t))
+	w.addAgents(1, "cpus:5;mem:1024")
+	w.guarantee("owner", "cpus:4", "", "cpus:4")
+	borrower := w.team("borrower", allocator.BorrowingUnwanted)
+	borrower.holds = true // an offer of one CPU and all memory
+	w.run(3)
+	owner := w.team("owner", allocator.BorrowingUnaware)
+	w.want(owner, 4, task)
+	w.run(1)
+	borrower.Borrowing = allocator.BorrowingWanted
+	w.update(allocator.FrameworkChanged{Framework: borrower.Framework})
+	w.want(borrower, 5, task)
+	w.run(3)
+	borrower.holds = false
+	w.run(30)
+	w.expect(owner, 4, 0)
+}
+
 func TestIdleOwnerTakesNothingBack(t *testing.T) {
 	t.Parallel()
 	w := newLendWorld(newWorld(t))
