@@ -34,7 +34,7 @@ func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	}
 	for _, report := range reports {
 		report.Amounts = maps.Clone(report.Amounts)
-		for _, g := range slices.Backward(left) {
+		for _, g := range likeliestFirst(left, report) {
 			if found := g.take(report); len(found) > 0 {
 				filled = append(filled, use{Key: report.Key, From: g.From, To: report.To, Amounts: found})
 			}
@@ -49,18 +49,51 @@ func fill(gaps []gap, reports []use) (filled []use, left []gap) {
 	return filled, slices.DeleteFunc(left, func(g gap) bool { return len(g.Missing) == 0 })
 }
 
+// likeliestFirst orders gaps for a report: the latest first, but those that miss less than half of it last. Gaps don't
+// name agents. While one agent is away, each failover leaves a gap open for a few tasks that have ended, and that
+// agent's report doesn't belong in those.
+func likeliestFirst(gaps []gap, report use) []gap {
+	var likely, unlikely []gap
+	for _, g := range slices.Backward(gaps) {
+		if 2*worth(g.match(report)) >= worth(report.Amounts) {
+			likely = append(likely, g)
+		} else {
+			unlikely = append(unlikely, g)
+		}
+	}
+	return append(likely, unlikely...)
+}
+
+// missingFor returns the amounts of the rows that may include a key, the narrowest first.
+func (g gap) missingFor(k key) (rows []amounts) {
+	for ok := true; ok; k, ok = k.wider() {
+		at, exists := slices.BinarySearchFunc(g.Missing, k, func(r row, k key) int { return r.Key.Compare(k) })
+		if exists {
+			rows = append(rows, g.Missing[at].Hours)
+		}
+	}
+	return rows
+}
+
+// match returns what is both missing and in a report.
+func (g gap) match(report use) amounts {
+	found := amounts{}
+	for _, missing := range g.missingFor(report.Key) {
+		for name, amount := range report.Amounts {
+			found[name] = min(found[name]+missing[name], amount)
+		}
+	}
+	return found
+}
+
 // take returns what is both missing and in a report, and removes it from both.
 func (g gap) take(report use) amounts {
 	found := amounts{}
-	for k, ok := report.Key, true; ok; k, ok = k.wider() {
-		at, exists := slices.BinarySearchFunc(g.Missing, k, func(r row, k key) int { return r.Key.Compare(k) })
-		if !exists {
-			continue
-		}
-		for name, missing := range g.Missing[at].Hours {
+	for _, row := range g.missingFor(report.Key) {
+		for name, missing := range row {
 			if amount := min(missing, report.Amounts[name]); amount > 0 {
 				found[name] += amount
-				subtract(g.Missing[at].Hours, name, amount)
+				subtract(row, name, amount)
 				subtract(report.Amounts, name, amount)
 			}
 		}

@@ -79,6 +79,27 @@ func TestLeadersDieWhileAgentsReturn(t *testing.T) {
 	c.check(0)
 }
 
+// Each failover leaves a gap open for a small task that has ended. The late agent's large task belongs in none of those.
+func TestLateAgentFillsItsOwnGap(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "late", "prompt")
+	c.subscribe("f", "p", "r")
+	c.run("late", "f", 12)
+	for range 6 {
+		c.run("prompt", "f", 1)
+		c.pass(21, time.Second) // ends with a checkpoint
+		c.leader = nil
+		c.wait(time.Second)
+		c.run("prompt", "f", 0)
+		c.wait(time.Second)
+		c.elect()
+		c.comeBack("prompt")
+	}
+	c.comeBack("late")
+	c.pass(5, time.Second)
+	c.check(0.01)
+}
+
 func TestTasksThatEndInALongOutageAreNotChargedForIt(t *testing.T) {
 	t.Parallel()
 	c := busyCluster(t)
