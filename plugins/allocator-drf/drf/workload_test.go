@@ -204,7 +204,11 @@ func BenchmarkSharing(b *testing.B) {
 			b.ReportMetric(slices.Max(w.waits).Seconds(), "s-longest-wait")
 		})
 	}
-	run("lending", scenario{length: 12 * time.Hour, lend: true})
-	run("no-lending", scenario{length: 12 * time.Hour})
-	run("whole-agents", scenario{length: 12 * time.Hour, lend: true, wholeAgents: true})
+	length := 12 * time.Hour
+	if testing.Short() {
+		length = time.Hour
+	}
+	run("lending", scenario{length: length, lend: true})
+	run("no-lending", scenario{length: length})
+	run("whole-agents", scenario{length: length, lend: true, wholeAgents: true})
 }
