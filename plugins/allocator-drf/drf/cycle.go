@@ -150,6 +150,9 @@ func (a *Allocator) visit(now time.Time, ag *agent, out []allocator.Allocation, 
 		if err != nil {
 			return nil, false, err
 		}
+		if len(out) == 0 { // the other agents will probably get a proposal each, too
+			out = make([]allocator.Allocation, 0, min(most, len(a.cycle.agents)-a.cycle.at))
+		}
 		out = append(out, proposed)
 		if ag.available().IsEmpty() || ag.onlySparePortsFree() { // hardly anybody wants those alone, and asking everybody takes long
 			return out, true, nil
