@@ -149,6 +149,10 @@ var plantedBugs = []planted{
 		"return value != \"true\"", "return value != \"true\" && false",
 	},
 	{
+		"taking back also ends the borrower's ordinary tasks", "master/takeback.go",
+		"\t\t\tdo(t)\n", "do(t)\n} else if t.Framework == n.framework && !t.freed {\nm.tellKill(t, nil, lender)\n",
+	},
+	{
 		"taking back ends all borrowing tasks, not just the named ones", "master/takeback.go",
 		"n == nil || !n.covers(l) || m.now.Mono < n.due", "n == nil || m.now.Mono < n.due",
 	},
@@ -177,8 +181,8 @@ var plantedBugs = []planted{
 		"d.now.Add(d.terms.notice(o.client.role))", "d.now",
 	},
 	{
-		"a role lends more than its terms say", drf + "balance.go",
-		"min(q.unused(name), q.lend.get(name))", "q.unused(name)",
+		"a role lends more than its terms say", drf + "terms.go",
+		"min(int64(amount), one.guarantee.get(name))", "one.guarantee.get(name)",
 	},
 	{
 		"nothing is kept for a request", drf + "keep.go",
