@@ -108,6 +108,7 @@ func (s *Spec) normalize(p *problems) {
 	s.normalizeAliases(p)
 	s.normalizeQueue(p)
 	s.normalizeParameters(p)
+	s.checkDispatches(p)
 	s.normalizeRoutes(p)
 	s.normalizeFrontDoor(p)
 	t.normalizeExposures(p)

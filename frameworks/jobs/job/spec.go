@@ -202,6 +202,9 @@ type Task struct {
 	Secrets []Secret `json:"secret,omitempty" hcl:"secret,block"`
 	// Identities are tokens with which the task proves its team and job to other services.
 	Identities []Identity `json:"identity,omitempty" hcl:"identity,block"`
+	// Dispatches makes the job a head: its main task gets a token with which it can start and stop dispatches of these
+	// jobs, its workers. They must have `parameter` blocks. See docs/workers.md.
+	Dispatches []string `json:"dispatches,omitempty" hcl:"dispatches,optional"`
 	// Files has the contents of read-only files, by their path in the sandbox or the image. Their mode is 0444, or 0400 in older jobs.
 	Files map[string]string `json:"files,omitempty" hcl:"files,optional"`
 	// FileBlocks are more files, which can have a mode, or be templates.

@@ -96,11 +96,10 @@ func rename(jobs []job.Spec, name string) {
 		names[s.Name] = jobs[n].Name
 	}
 	for _, s := range jobs {
-		for n, before := range s.After {
-			s.After[n] = cmp.Or(names[before], before)
-		}
-		for n, before := range s.AfterStart {
-			s.AfterStart[n] = cmp.Or(names[before], before)
+		for _, others := range [][]string{s.After, s.AfterStart, s.Task.Dispatches} {
+			for n, other := range others {
+				others[n] = cmp.Or(names[other], other)
+			}
 		}
 	}
 }

@@ -1,0 +1,36 @@
+package job
+
+import (
+	"path"
+	"slices"
+)
+
+// The files of a head, in its sandbox.
+const (
+	HeadTokenFile = ".mezzo-head/token"
+	HeadCAFile    = ".mezzo-head/ca.pem"
+)
+
+// IsHead reports whether the job starts and stops dispatches of other jobs.
+func (s *Spec) IsHead() bool { return len(s.Task.Dispatches) > 0 }
+
+func (s *Spec) checkDispatches(p *problems) {
+	inContainer := slices.ContainsFunc(s.Task.Containers, func(c Container) bool { return len(c.Task.Dispatches) > 0 })
+	p.require(!s.Task.IsPod() || !s.IsHead() && !inContainer, "a pod can't have dispatches")
+	if !s.IsHead() {
+		return
+	}
+	// Whoever may dispatch such a job would get its token, without being asked about its workers.
+	p.require(len(s.Parameters) == 0, "a job can have parameters or dispatches, not both")
+	p.between("the number of dispatches", len(s.Task.Dispatches), 0, maxBlocks)
+	seen := map[string]bool{s.Name: true}
+	for _, name := range s.Task.Dispatches {
+		p.require(len(name) <= maxParameterized && jobName.MatchString(name) && !seen[name],
+			"dispatches must name other jobs, each once, not %.80q", name)
+		seen[name] = true
+	}
+	taken := s.Task.mountPaths()
+	for _, file := range []string{HeadTokenFile, HeadCAFile, path.Dir(HeadTokenFile)} {
+		p.require(!taken[file], "a task with dispatches gets its token at %s; choose another path", file)
+	}
+}
