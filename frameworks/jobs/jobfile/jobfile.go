@@ -1,6 +1,6 @@
 // Package jobfile reads and writes jobs in HCL, and reads the templates in their files.
 // Only clients read jobs, and only the scheduler fills in templates.
-// It imports packages job and hclfile.
+// It imports packages job, hclfile and sdk/python.
 package jobfile
 
 import (
@@ -96,6 +96,8 @@ func (f *File) Jobs(values map[string]string) ([]job.Spec, error) {
 func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 	scope, _, problems := hclfile.Evaluate(f.body, in, hclfile.Options{Flag: "--set", Strings: true, Check: checkSize, Functions: map[string]function.Function{
 		"file": function.New(&function.Spec{Params: []function.Parameter{{Name: "path", Type: cty.String}}, Type: function.StaticReturnType(cty.String), Impl: f.include}),
+
+		"python_modules": pythonModules(),
 	}})
 	if err := explain(problems); err != nil {
 		return nil, err
