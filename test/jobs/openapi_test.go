@@ -154,6 +154,8 @@ func TestOpenAPI(t *testing.T) {
 	}
 	says(t, u.run("report", `type = "batch";  parameter "DAY" {};  task { command = "true" }`), 0)
 	c.call("dispatchJob", "report", "", `{"id": "a", "parameters": {"DAY": "Monday"}}`)
+	c.call("markIdle", "report", "", `{"idle": ["a"]}`)
+	c.call("listDispatches", "report", "", "")
 	c.call("submitJobs", "", "", web(1000))
 	deployment(job.Succeeded)
 	c.call("planJobs", "", "", web(1001))

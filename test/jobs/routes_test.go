@@ -61,6 +61,8 @@ var samples = []sample{
 	{"POST /v1/promote/private/app", ""},
 	{"POST /v1/abandon/private/app?host=agent0", ""},
 	{"POST /v1/dispatch/private/job", ""},
+	{"GET /v1/dispatches/private/job", ""},
+	{"POST /v1/idle/private/job", `{"idle": []}`},
 	{"POST /v1/uploads/" + sampleDigest, sampleOffer},
 	{"PUT /v1/uploads/" + sampleDigest, sampleOffer + "\n" + sampleArchive},
 

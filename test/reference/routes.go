@@ -98,6 +98,14 @@ var jobRoutes = []route{
 		request: "job.Dispatch", response: "job.Dispatched",
 	},
 	{
+		pattern: "GET /v1/dispatches/{name...}", id: "listDispatches", summary: "List the dispatches of a job with parameters",
+		response: "[]job.DispatchStatus",
+	},
+	{
+		pattern: "POST /v1/idle/{name...}", id: "markIdle", summary: "Say which dispatches of a job are idle, and can be taken back first",
+		request: "job.IdleDispatches", response: "job.IdleDispatches",
+	},
+	{
 		pattern: "GET /v1/endpoints/{name...}", id: "getEndpoints", summary: "List the instances that should get requests", response: "discovery.Service",
 		query: []parameter{
 			{name: "tag", goType: "string", doc: "The tag of an earlier answer. The request waits until the list differs from that answer."},

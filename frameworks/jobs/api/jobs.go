@@ -96,6 +96,8 @@ func (t *Team) routes() map[string]http.Handler {
 		"POST /v1/promote/{name...}":         route(promote),
 		"POST /v1/abandon/{name...}":         route(abandon),
 		"POST /v1/dispatch/{name...}":        route(dispatch),
+		"GET /v1/dispatches/{name...}":       route(listDispatches),
+		"POST /v1/idle/{name...}":            route(markIdle),
 		"GET /v1/uploads":                    route(uploadLimits),
 		"POST " + uploadsPath + "{digest}":   route(offerUpload),
 		"PUT " + uploadsPath + "{digest}":    handler(receiveUpload),

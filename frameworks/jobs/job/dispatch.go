@@ -39,6 +39,14 @@ type Dispatched struct {
 // IsParameterized reports whether the job never runs by itself, but is dispatched.
 func (s *Spec) IsParameterized() bool { return len(s.Parameters) > 0 && s.DispatchOf == "" }
 
+// CheckParameterized returns an error for the user unless the job can have dispatches.
+func (s *Spec) CheckParameterized() error {
+	if !s.IsParameterized() {
+		return fmt.Errorf("%w %q: it has no parameter blocks, or is a dispatch", ErrInvalid, s.Name)
+	}
+	return nil
+}
+
 func (s *Spec) normalizeParameters(p *problems) {
 	if len(s.Parameters) == 0 && s.DispatchOf == "" {
 		return
@@ -61,10 +69,10 @@ func (s *Spec) normalizeParameters(p *problems) {
 
 // Dispatch returns the normalized job for a dispatch of this one.
 func (s *Spec) Dispatch(d Dispatch) (Spec, error) {
-	switch {
-	case !s.IsParameterized():
-		return Spec{}, fmt.Errorf("%w %q: it has no parameter blocks, or is a dispatch; to run a batch job again, use `mezzo job restart`", ErrInvalid, s.Name)
-	case len(d.ID) > maxDispatchID || !dispatchID.MatchString(d.ID):
+	if err := s.CheckParameterized(); err != nil {
+		return Spec{}, fmt.Errorf("%w; to run a batch job again, use `mezzo job restart`", err)
+	}
+	if len(d.ID) > maxDispatchID || !dispatchID.MatchString(d.ID) {
 		return Spec{}, fmt.Errorf("%w %q: the ID of a dispatch has up to %d lowercase letters, digits and dashes", ErrInvalid, s.Name, maxDispatchID)
 	}
 	var p problems

@@ -1,0 +1,40 @@
+package access
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+var opMarkIdle = operation{authorizer.DispatchJob, "idle", "MARK_IDLE", "mark idle dispatches of"}
+
+// Dispatches returns those dispatches of a job that the caller may view. The caller must be able to view the job, too.
+func (t *Team) Dispatches(ctx context.Context, name string) ([]job.DispatchStatus, error) {
+	source, state, err := t.Job(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := source.Spec().CheckParameterized(); err != nil {
+		return nil, err
+	}
+	jobs, err := t.visibleOf(ctx, slices.DeleteFunc(state.Jobs(), func(j *job.Job) bool { return j.Spec().DispatchOf != name }))
+	all := make([]job.DispatchStatus, len(jobs))
+	for n, j := range jobs {
+		instances := state.Instances(j.Name)
+		all[n] = job.StatusOfDispatch(j, instances, t.Waiting(j, instances))
+	}
+	return all, err
+}
+
+// MarkIdle says which dispatches of a job are idle. Only a refusal is recorded: a head sends this every few seconds, and it neither
+// starts nor stops anything.
+func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
+	state := t.state()
+	if _, err := t.allow(ctx, state, t.only(opMarkIdle, name, "")(state)); err != nil {
+		return err
+	}
+	return scheduler.MarkIdle(ctx, t.team, name, ids)
+}

@@ -1,0 +1,80 @@
+package job
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// DispatchState is how far a dispatch has come.
+type DispatchState string
+
+// The states of a dispatch. It's waiting until an instance runs, and again after that instance has failed or was taken back.
+const (
+	DispatchWaiting  DispatchState = "waiting"
+	DispatchRunning  DispatchState = "running"
+	DispatchStopping DispatchState = "stopping"
+	DispatchEnded    DispatchState = "ended"
+)
+
+// DispatchStatus is how a dispatch is doing, in the terms of a head that uses it as a worker.
+type DispatchStatus struct {
+	// ID is that of the Dispatch, and Job is the name of the job that it has started.
+	ID  string `json:"id"`
+	Job string `json:"job"`
+	// Parameters has the values, including defaults.
+	Parameters map[string]string `json:"parameters"`
+	State      DispatchState     `json:"state"`
+	// Message says why the dispatch waits, stops or has ended.
+	Message string `json:"message"`
+	// Address is the IP address of its container, or else of its agent. It's empty unless the dispatch is running or stopping.
+	Address string `json:"address"`
+	// Borrowing is set if it uses room that another role can take back.
+	Borrowing bool `json:"borrowing"`
+	// Idle is set if the latest IdleDispatches has named it, and its instance hasn't been replaced since.
+	Idle bool `json:"idle"`
+}
+
+// IdleDispatches says which dispatches of a job have no work. They go first when borrowed room is taken back.
+type IdleDispatches struct {
+	// Idle has their IDs. All other dispatches of the job are busy. IDs without a running dispatch are ignored.
+	Idle []string `json:"idle"`
+}
+
+// DispatchID returns the ID of the dispatch that has started the job. The job must be one.
+func (s *Spec) DispatchID() string { return strings.TrimPrefix(s.Name, s.DispatchOf+dispatchMark) }
+
+// StatusOfDispatch describes a job that is a dispatch. waiting is why it lacks instances.
+func StatusOfDispatch(j *Job, instances []*Instance, waiting string) DispatchStatus {
+	s := DispatchStatus{ID: j.Spec().DispatchID(), Job: j.Name, Parameters: map[string]string{}}
+	for _, p := range j.Spec().Parameters {
+		s.Parameters[p.Name] = *cmp.Or(p.Default, new(""))
+	}
+	s.State, s.Message = stateOfDispatch(j, instances, waiting)
+	for _, i := range instances {
+		s.Borrowing, s.Idle = s.Borrowing || i.Borrowed, s.Idle || i.Idle
+		if s.State != DispatchWaiting && (s.Address == "" || i.Index == 0) {
+			s.Address = cmp.Or(i.IP, i.Address)
+		}
+	}
+	return s
+}
+
+func stateOfDispatch(j *Job, instances []*Instance, waiting string) (_ DispatchState, message string) {
+	run, live := j.LastRun(), slices.IndexFunc(instances, Live)
+	switch {
+	case !run.Phase.Active() && len(instances) == 0:
+		return DispatchEnded, cmp.Or(run.Message, string(run.Phase))
+	case !run.Phase.Active():
+		return DispatchStopping, run.Message
+	case slices.ContainsFunc(instances, func(i *Instance) bool { return i.Phase == Running }):
+		return DispatchRunning, ""
+	case live >= 0:
+		return DispatchWaiting, cmp.Or(instances[live].Message, "its instance is "+string(instances[live].Phase))
+	case len(instances) > 0:
+		return DispatchStopping, instances[0].Message
+	case len(j.Ended) > 0:
+		return DispatchWaiting, strings.TrimPrefix(waiting+"; its last instance has ended: "+j.Ended[len(j.Ended)-1].Message, "; ")
+	}
+	return DispatchWaiting, waiting
+}
