@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -15,6 +16,8 @@ type Caller struct {
 
 	// Credentials is the value of the request's Authorization header.
 	Credentials string
+	// HeadOf is set if the credentials are the token of one of this job's tasks.
+	HeadOf *job.Job
 
 	// team is the team that the request is for, if any.
 	team string
@@ -23,6 +26,14 @@ type Caller struct {
 // Name returns the caller's name for messages.
 func (c Caller) Name() string { return cmp.Or(c.Principal, "an anonymous client") }
 
+// author returns to whom the caller's jobs are attributed.
+func (c Caller) author() string {
+	if c.HeadOf != nil {
+		return c.HeadOf.Author()
+	}
+	return c.Principal
+}
+
 // Standing is what the scheduler's configuration and the shared teams make a caller. The zero value is that of an outsider.
 type Standing struct {
 	// Membership is the field of that name in the policies' input.
@@ -30,6 +41,8 @@ type Standing struct {
 	Viewer     bool
 	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
 	Deploys []string
+	// Workers has the jobs that a head may dispatch. A head has no other standing.
+	Workers []string
 }
 
 // IsMember reports whether the caller is a member of the team, or an admin.
@@ -37,8 +50,8 @@ func (s Standing) IsMember() bool {
 	return s.Membership == authorizer.MembershipMember || s.Membership == authorizer.MembershipAdmin
 }
 
-// InTeam reports whether the caller is a member, an admin, a viewer or a deployer.
-func (s Standing) InTeam() bool { return s.IsMember() || s.Viewer || len(s.Deploys) > 0 }
+// InTeam reports whether the caller is a member, an admin, a viewer, a deployer or a head.
+func (s Standing) InTeam() bool { return s.IsMember() || s.Viewer || len(s.Deploys)+len(s.Workers) > 0 }
 
 // Covers reports whether s gives at least the rights of another standing.
 func (s Standing) Covers(other Standing) bool {
@@ -47,6 +60,9 @@ func (s Standing) Covers(other Standing) bool {
 
 // allows stands in for the allow rules of policies that don't govern jobs. It gives what the shipped policies do.
 func (s Standing) allows(action authorizer.Action, o object) bool {
+	if len(s.Workers) > 0 {
+		return headMay(s.Workers, action, o)
+	}
 	switch action {
 	case authorizer.ManageScheduler:
 		return s.Membership == authorizer.MembershipAdmin

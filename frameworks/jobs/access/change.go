@@ -46,7 +46,8 @@ func commit[T any](ctx context.Context, t *Team, describe func(*job.State) []ste
 				recorded[key] = true
 				rest.Record(ctx, audit.Entry{Action: s.record, Object: s.target + s.detail, Revision: verdicts[n].revision})
 			}
-			if s.job != "" && verdicts[n].revision != "" { // without policies, only the job's name counts
+			// Without policies, only the job's name counts, except for a head.
+			if s.job != "" && (verdicts[n].revision != "" || t.caller.HeadOf != nil) {
 				basis.Add(s.job, state.Job(s.job))
 			}
 		}
@@ -247,7 +248,7 @@ func (t *Team) rollbackSteps(state *job.State, name string, back job.Rollback) [
 	}
 	s := t.onVersion(state, opRollBack, earlier)
 	s.detail, s.missing = fmt.Sprintf(" to version %d", earlier.Number), notFound(name)
-	steps := []step{s}
+	steps := append([]step{s}, t.grants(state, []step{s})...)
 	if back.OldSecrets {
 		for _, secret := range secretsOf(&earlier.Spec.Task) {
 			if !strings.HasPrefix(secret, pluginSecret) { // the scheduler has no old values of those
@@ -284,7 +285,7 @@ func (t *Team) Abandon(ctx context.Context, name, host string) (job.Receipt, err
 func (t *Team) Dispatch(ctx context.Context, name string, d job.Dispatch) (job.Dispatched, error) {
 	d.ID = cmp.Or(d.ID, scheduler.NewDispatchID())
 	return commit(ctx, t, t.only(opDispatch, name, ", ID "+audit.ID(d.ID)), func(ctx context.Context) (job.Dispatched, error) {
-		return t.team.Dispatch(ctx, name, d, t.caller.Principal)
+		return t.team.Dispatch(ctx, name, d, t.caller.author())
 	})
 }
 

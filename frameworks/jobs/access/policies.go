@@ -80,6 +80,9 @@ func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
 
 // ask returns the answer to a question. An error that wraps job.ErrUnavailable means that nobody can decide now.
 func (p *Policies) ask(ctx context.Context, c Caller, q signin.Question) (signin.Answer, error) {
+	if c.HeadOf != nil { // see headOperations
+		return noRules(q), nil
+	}
 	key, cacheable := keyOf(c, q)
 	if known, fresh := p.recall(key); fresh {
 		return known.Answer, nil

@@ -94,6 +94,7 @@ func (t *Team) stepsOf(state *job.State, ch Change) (steps []step) {
 		v.Spec.DropDefaults(v.ImageDefaults)
 		steps = append(steps, t.onVersion(state, ch.operationFor(j, v.Spec), v))
 	}
+	steps = append(steps, t.grants(state, steps)...)
 	for _, name := range slices.Sorted(maps.Keys(ch.Scale)) {
 		s := t.onStored(state, opScale, name)
 		if o, exists := s.object.(*jobObject); exists {

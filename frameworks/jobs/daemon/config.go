@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -280,9 +281,26 @@ func (c *Config) trust() (*tls.Config, error) {
 	if c.CAFile == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(c.CAFile)
-	if roots := x509.NewCertPool(); roots.AppendCertsFromPEM(pem) {
+	text, err := os.ReadFile(c.CAFile)
+	if roots := x509.NewCertPool(); roots.AppendCertsFromPEM(text) {
 		return &tls.Config{RootCAs: roots}, nil
 	}
 	return nil, fmt.Errorf("read ca_file: %w", cmp.Or(err, errors.New("no PEM certificate in "+c.CAFile)))
+}
+
+// caOfAPI returns the certificates in ca_file if the API has TLS. It leaves out the file's other contents, because tasks get the result.
+func (c *Config) caOfAPI() (certificates []byte, _ error) {
+	if c.CertFile == "" || c.CAFile == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(c.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("read ca_file: %w", err)
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			certificates = append(certificates, pem.EncodeToMemory(block)...)
+		}
+	}
+	return certificates, nil
 }

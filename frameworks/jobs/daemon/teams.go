@@ -37,6 +37,7 @@ type teams struct {
 	// login has no credentials. secrets has those of the team blocks, by their names.
 	login   leader.Config
 	secrets map[string]func() string
+	ca      []byte
 	public  discovery.Public
 	doors   *scheduler.Doors
 	// tasks is nil if tasks can't ask for names. Set it before the first update.
@@ -79,6 +80,10 @@ func (c *Config) newTeams(server *api.Server, shared *documents, login leader.Co
 		state, _ := server.Store.State(certificate.StoreName)
 		return state
 	})}
+	var err error
+	if t.ca, err = c.caOfAPI(); err != nil {
+		return nil, err
+	}
 	for _, block := range c.Teams {
 		if block.Principal == "" {
 			continue
@@ -192,7 +197,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 		return nil, err
 	}
 	s := &scheduler.Team{
-		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters,
+		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters, CA: t.ca,
 		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name), Doors: t.doors, Uploads: t.server.Uploads,
 		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: ram.Usable() / quotaShare, DefaultNetwork: t.config.DefaultNetwork, PrincipalOf: t.principalOf,
 	}

@@ -3,9 +3,10 @@ package job
 import (
 	"path"
 	"slices"
+	"strings"
 )
 
-// The files of a head, in its sandbox.
+// The files of a head, at the root of its image, or else in its sandbox.
 const (
 	HeadTokenFile = ".mezzo-head/token"
 	HeadCAFile    = ".mezzo-head/ca.pem"
@@ -31,6 +32,28 @@ func (s *Spec) checkDispatches(p *problems) {
 	}
 	taken := s.Task.mountPaths()
 	for _, file := range []string{HeadTokenFile, HeadCAFile, path.Dir(HeadTokenFile)} {
-		p.require(!taken[file], "a task with dispatches gets its token at %s; choose another path", file)
+		p.require(!taken[file] && !taken["/"+file], "a task with dispatches gets its token at %s; choose another path", file)
 	}
 }
+
+// Author returns who last changed the job. Versions that the scheduler has made don't count.
+func (j *Job) Author() string {
+	for _, v := range slices.Backward(j.Versions) {
+		if v.Author != "" {
+			return v.Author
+		}
+	}
+	return ""
+}
+
+// Workers returns the jobs that a head may dispatch now. It has none once it's stopped, or has ended for good.
+func (j *Job) Workers() []string {
+	s := j.Spec()
+	if j.Stopped || s.Type == Batch && s.Cron == nil && len(j.Runs) > 0 && !j.Runs[len(j.Runs)-1].Phase.Active() {
+		return nil
+	}
+	return s.Task.Dispatches
+}
+
+// IsDispatchName reports whether a dispatch of a job could have a name.
+func IsDispatchName(name, of string) bool { return strings.HasPrefix(name, of+dispatchMark) }

@@ -80,7 +80,7 @@ func (t *Task) AllUploads() (all []*Upload) {
 // UploadKeyNote is the note that has the team's UploadKey.
 const UploadKeyNote = "upload-key"
 
-// UploadKey returns the key that signs the tokens for the team's uploads, or "". It never leaves the schedulers.
+// UploadKey returns the key that signs the tokens for the team's uploads and heads, or "". It never leaves the schedulers.
 func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
 
 // UsedUploads returns the digests that the stored versions of the team's jobs have.

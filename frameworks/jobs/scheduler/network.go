@@ -19,6 +19,9 @@ func (t *Team) ChooseNetworks(s *job.Submission) error {
 		if err := s.Jobs[n].ChooseNetwork(site, t.State().Job(s.Jobs[n].Name)); err != nil {
 			return err
 		}
+		if err := checkReach(&s.Jobs[n], t.Store.API()); err != nil {
+			return err
+		}
 	}
 	return nil
 }

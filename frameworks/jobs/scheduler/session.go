@@ -237,7 +237,7 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 // describeTask returns the task of a launch, with all that the team adds to it.
 func (t *Team) describeTask(l placement.Launch, used resource.Resources) *mesos.TaskInfo {
 	task := t.withExposures(l, describe(l, used, t.User, t.DefaultUser()))
-	return t.withNames(l, t.withClaims(l, t.withUploads(l, task)))
+	return t.withNames(l, t.withClaims(l, t.withUploads(l, withHeadToken(t, l, task))))
 }
 
 // decline gives the unwanted offers back, unless the backlog is full. The master keeps replacing offers that time out, so the

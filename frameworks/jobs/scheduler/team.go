@@ -61,6 +61,8 @@ type Team struct {
 	Doors *Doors
 	// Uploads is the same for all teams. It can be nil if no job has an upload.
 	Uploads *upload.Group
+	// CA has the certificates with which heads verify the API, in PEM. It's empty without TLS.
+	CA []byte
 	// Quota is that of core.Core.
 	Quota int64
 

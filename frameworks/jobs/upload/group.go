@@ -92,7 +92,8 @@ func (g *Group) knownPeers() map[string]string {
 	return nil
 }
 
-func (g *Group) others() []string { return slices.Compact(slices.Sorted(maps.Values(g.knownPeers()))) }
+// Peers returns the URLs of the other schedulers' APIs.
+func (g *Group) Peers() []string { return slices.Compact(slices.Sorted(maps.Values(g.knownPeers()))) }
 
 // link returns a link without schedulers. Its token is empty until the team has a key.
 func (g *Group) link(holder, team, digest string) uploaduri.Link {
@@ -109,7 +110,7 @@ func (g *Group) link(holder, team, digest string) uploaduri.Link {
 // so that stays the same for as long as the schedulers do, whichever of them leads.
 func (g *Group) URI(team, digest string, own []string) string {
 	l := g.link(agent, team, digest)
-	l.Schedulers = slices.Sorted(slices.Values(slices.Concat(own, g.others())))
+	l.Schedulers = slices.Sorted(slices.Values(slices.Concat(own, g.Peers())))
 	return l.String()
 }
 
@@ -118,10 +119,10 @@ func (g *Group) Spread(ctx context.Context, team, digest string) error {
 	if err := g.obtain(ctx, team, digest); err != nil {
 		return err
 	}
-	if len(g.others())+1 < 2*g.Store.Majority()-1 { // one may have joined a moment ago
+	if len(g.Peers())+1 < 2*g.Store.Majority()-1 { // one may have joined a moment ago
 		g.survey(ctx)
 	}
-	others, needed := g.others(), g.Store.Majority()
+	others, needed := g.Peers(), g.Store.Majority()
 	results := make(chan error, len(others))
 	for _, peer := range others {
 		go func() { results <- g.askToCopy(context.WithoutCancel(ctx), peer, team, digest) }()
@@ -200,7 +201,7 @@ func (g *Group) obtain(ctx context.Context, team, digest string) error {
 }
 
 func (g *Group) copyFromOthers(ctx context.Context, team, digest string) error {
-	sources := g.others()
+	sources := g.Peers()
 	if leader, self := g.Store.Leader(); leader != "" && !self { // it has the new ones
 		sources = slices.Insert(slices.DeleteFunc(sources, func(peer string) bool { return peer == leader }), 0, leader)
 	}

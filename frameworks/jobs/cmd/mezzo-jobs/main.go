@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -47,6 +49,7 @@ type app struct {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	a := &app{login: leader.FromEnvironment()}
+	a.login.TokenFile, a.login.CAFile = inSandbox(a.login.TokenFile), inSandbox(a.login.CAFile)
 	cmd, err := a.newRoot().ExecuteContextC(ctx)
 	interrupted := ctx.Err() != nil
 	switch stop(); {
@@ -64,6 +67,14 @@ func main() {
 		fmt.Fprintln(os.Stderr, "mezzo:", printable(err.Error()))
 		os.Exit(1)
 	}
+}
+
+// inSandbox lets a head without an image find its files from any folder.
+func inSandbox(path string) string {
+	if path == job.HeadTokenFile || path == job.HeadCAFile {
+		return filepath.Join(os.Getenv("MESOS_SANDBOX"), path)
+	}
+	return path
 }
 
 func (a *app) newRoot() *cobra.Command {

@@ -1,0 +1,77 @@
+package access
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// The policies can't be asked about a head's requests, because the masters don't know its token. Instead, they are asked
+// whether the head's author may do all that the token can, whenever the head or one of its workers gets a new version.
+var headOperations = []operation{opDispatch, opStop, opPurge, {action: authorizer.ViewJob, verb: "view"}}
+
+// headMay reports whether the token of a head with some workers is enough for an action.
+func headMay(workers []string, action authorizer.Action, o object) bool {
+	name, operation := o.Field("name").Text(), o.Field("operation").Text()
+	isDispatch := slices.Contains(workers, o.Field("dispatch_of").Text())
+	if !o.Field("type").Present() { // there is no such job, as the head may learn
+		isDispatch = slices.ContainsFunc(workers, func(worker string) bool { return job.IsDispatchName(name, worker) })
+	}
+	switch action {
+	case authorizer.ViewJob:
+		return isDispatch || slices.Contains(workers, name)
+	case authorizer.DispatchJob:
+		return slices.Contains(workers, name)
+	case authorizer.StopJob:
+		return isDispatch && (operation == opStop.name || operation == opPurge.name)
+	}
+	return false
+}
+
+// grants returns the steps that hand the caller's rights over workers to heads. The given steps are those that make new
+// versions, of heads, of workers or of other jobs.
+func (t *Team) grants(state *job.State, versions []step) (steps []step) {
+	proposed, heads := map[string]*job.Version{}, map[string]string{} // heads has one for each worker
+	var workers []string
+	for _, s := range versions {
+		if o, ok := s.object.(*jobObject); ok && s.operation != opScale {
+			proposed[s.job] = o.version
+			if o.version.Spec.IsParameterized() {
+				workers = append(workers, s.job)
+			}
+			for _, worker := range o.version.Spec.Task.Dispatches {
+				workers, heads[worker] = append(workers, worker), s.job
+			}
+		}
+	}
+	if len(workers) == 0 {
+		return nil
+	}
+	for _, j := range state.Jobs() {
+		for _, worker := range j.Workers() {
+			if proposed[j.Name] == nil && heads[worker] == "" {
+				heads[worker] = j.Name
+			}
+		}
+	}
+	for _, worker := range distinct(workers) {
+		if heads[worker] != "" {
+			steps = append(steps, t.grant(state, heads[worker], worker, proposed[worker])...)
+		}
+	}
+	return steps
+}
+
+// grant returns the steps for one worker. v is nil unless the worker gets a new version.
+func (t *Team) grant(state *job.State, head, worker string, v *job.Version) (steps []step) {
+	for _, op := range headOperations {
+		s := t.onStored(state, op, worker)
+		if v != nil {
+			s = t.onVersion(state, op, v)
+		}
+		s.record, s.detail, s.relabeled = "GRANT_DISPATCH", " to "+jobID(head), nil
+		steps = append(steps, s)
+	}
+	return steps
+}

@@ -1,0 +1,81 @@
+package api
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+)
+
+// headRoutes are the only ones that take the token of a head. Package access limits them to its workers.
+var headRoutes = []string{
+	"GET /v1/jobs", "POST /v1/jobs", "GET /v1/jobs/{name...}",
+	"POST /v1/dispatch/{name...}", "GET /v1/dispatches/{name...}", "POST /v1/idle/{name...}",
+}
+
+func bearer(r *http.Request) string {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return token
+	}
+	return ""
+}
+
+// isFromHead reports whether a request has the token of a head, which must not go to the masters.
+func isFromHead(r *http.Request) bool {
+	_, ok := job.ParseHeadToken(bearer(r))
+	return ok && r.URL.Path != "/health"
+}
+
+// serveHead checks a token's signature. The rest is up to the leader: a follower may not know the task yet.
+func (s *Server) serveHead(w http.ResponseWriter, r *http.Request) error {
+	token, _ := job.ParseHeadToken(bearer(r))
+	teams := s.Roster().Teams
+	at := slices.IndexFunc(teams, func(t *Team) bool { return t.Name == token.Team })
+	switch {
+	case at >= 0 && token.Signed(teams[at].State(), bearer(r)) && teams[at].CheckOwner() == nil:
+		return s.admitted(token.Team, s.onLeader(func(w http.ResponseWriter, r *http.Request) error {
+			return s.serveHeadOf(w, r, teams[at], token)
+		}))(w, r)
+	case s.lacksTeams():
+		return errNoTeams
+	case !s.Store.CaughtUp():
+		return errNoLeader
+	}
+	return s.refuseToken(r, "this isn't the token of a head in this cluster")
+}
+
+func (s *Server) serveHeadOf(w http.ResponseWriter, r *http.Request, t *Team, token job.HeadToken) error {
+	head, workers := token.Rights(t.State())
+	if len(workers) == 0 {
+		return s.refuseToken(r, fmt.Sprintf("the token has expired: task %s has ended, or its job is stopped or has other dispatches now", token.Task))
+	}
+	who := access.Caller{HeadOf: head}
+	who.Principal = "head:" + head.Name
+	r = s.from(r, who, t.Name)
+	_, pattern := t.Routes.Handler(r)
+	if named := teamIn(r); !slices.Contains(headRoutes, pattern) || named != "" && named != t.Name {
+		e := audit.OfRequest(r)
+		e.Denied = fmt.Sprintf("the token of job %s can only start, view and stop dispatches of %s in team %s",
+			head.Name, strings.Join(workers, " and "), t.Name)
+		rest.Record(r.Context(), e)
+		return rest.NewError(http.StatusForbidden, e.Denied)
+	}
+	guard := s.policies.Team(t.Team, who, access.Standing{Workers: workers}, "")
+	return t.serve(w, r.WithContext(access.With(r.Context(), guard)))
+}
+
+// refuseToken records a token that doesn't count, like other wrong credentials.
+func (s *Server) refuseToken(r *http.Request, why string) error {
+	if s.wrongSecrets.allow(server.Address(r.RemoteAddr)) {
+		e := audit.OfRequest(r)
+		e.Action, e.Denied = "SIGN_IN", why
+		rest.Record(s.from(r, access.Caller{}, "").Context(), e)
+	}
+	return rest.NewError(http.StatusUnauthorized, why)
+}

@@ -1,0 +1,57 @@
+package job
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"slices"
+	"strings"
+)
+
+// headTokenPrefix tells a head's token from the credentials that the masters check.
+const headTokenPrefix = "mezzo-head."
+
+// HeadToken is what the token of a head claims. The token has no end date: it counts for as long as its task runs.
+type HeadToken struct {
+	Team, Task string
+}
+
+// ParseHeadToken returns what a token claims, without checking it. ok is false for other kinds of tokens.
+func ParseHeadToken(text string) (_ HeadToken, ok bool) {
+	rest, ok := strings.CutPrefix(text, headTokenPrefix)
+	encoded, _, _ := strings.Cut(rest, ".")
+	claims, _ := base64.RawURLEncoding.DecodeString(encoded) // Signed refuses what is damaged
+	team, task, _ := strings.Cut(string(claims), "\x00")
+	return HeadToken{team, task}, ok
+}
+
+// Sign returns the token, with the key in its team's state.
+func (h HeadToken) Sign(s *State) string {
+	text := headTokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(h.Team+"\x00"+h.Task))
+	mac := hmac.New(sha256.New, []byte(s.UploadKey()))
+	mac.Write([]byte(text)) // it has no space, unlike what is signed for an upload
+	return text + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
+}
+
+// Signed reports whether a text is what Sign returns.
+func (h HeadToken) Signed(s *State, text string) bool {
+	return s.UploadKey() != "" && hmac.Equal([]byte(text), []byte(h.Sign(s)))
+}
+
+// Rights returns the token's job, and the workers that both the job and the task's own version of it name. There are none
+// unless the task is running.
+func (h HeadToken) Rights(s *State) (head *Job, workers []string) {
+	i := s.InstanceOfTask(h.Task)
+	if i == nil || !i.Phase.Active() {
+		return nil, nil
+	}
+	head = s.Job(i.Job)
+	for _, v := range head.Versions {
+		if v.Revision == i.Revision {
+			return head, slices.DeleteFunc(slices.Clone(head.Workers()), func(name string) bool {
+				return !slices.Contains(v.Spec.Task.Dispatches, name)
+			})
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,67 @@
+package scheduler
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// withHeadToken gives a task with dispatches what it needs to call the API. Variables that the job sets itself stay.
+func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+	spec := &l.Version.Spec
+	if !spec.IsHead() {
+		return info
+	}
+	schedulers := t.ownURLs(l.Instance.Address)
+	if t.Uploads != nil {
+		schedulers = append(schedulers, t.Uploads.Peers()...)
+	}
+	if info.Container == nil {
+		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
+	}
+	// Only an image has room for absolute paths, and only the agent knows where the sandbox is.
+	mount := func(path string, content []byte) string {
+		if spec.Task.Image != "" {
+			path = "/" + path
+		}
+		info.Container.Volumes = append(info.Container.Volumes, file(path, secretValue(content)))
+		return path
+	}
+	token := job.HeadToken{Team: t.Name, Task: l.Instance.ID}.Sign(t.State())
+	added := map[string]string{
+		"MEZZO_SCHEDULER": strings.Join(schedulers, ","), "MEZZO_TEAM": t.Name,
+		"MEZZO_DISPATCHES": strings.Join(spec.Task.Dispatches, ","),
+		"MEZZO_TOKEN_FILE": mount(job.HeadTokenFile, []byte(token)),
+	}
+	if len(t.CA) > 0 {
+		added["MEZZO_CA_FILE"] = mount(job.HeadCAFile, t.CA)
+	}
+	env := info.Command.Environment
+	for _, v := range env.Variables {
+		delete(added, v.GetName())
+	}
+	for _, name := range slices.Sorted(maps.Keys(added)) {
+		env.Variables = append(env.Variables, &mesos.Environment_Variable{Name: &name, Value: new(added[name])})
+	}
+	return info
+}
+
+// checkReach returns an error for a head that couldn't connect to the API at a URL.
+func checkReach(s *job.Spec, api string) error {
+	u, err := url.Parse(api)
+	_, ownWay := s.Task.Env["MEZZO_SCHEDULER"]
+	if err != nil || !s.IsHead() || ownWay || len(s.Task.Networks) == 0 || !signin.IsLoopback(u.Host) {
+		return nil //nolint:nilerr // only a known address can be out of reach
+	}
+	return fmt.Errorf("%w %q: a task with dispatches calls the scheduler, but that listens only on %s, as in `mezzo local`, "+
+		`and the network %q can't reach it there; set networks = ["host"] in this job and its workers, `+
+		"or use a cluster from `mezzo cluster init`, which can have a single machine",
+		job.ErrInvalid, s.Name, u.Host, s.Task.Networks[0])
+}
