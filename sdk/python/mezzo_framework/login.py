@@ -43,6 +43,9 @@ class Login:
     def from_environment(cls) -> "Login":
         """Read MEZZO_SCHEDULER, MEZZO_TOKEN_FILE and so on. What `mezzo login` has saved fills in the rest."""
         env = {name.removeprefix("MEZZO_"): v for name, v in os.environ.items() if name.startswith("MEZZO_") and v}
+        for name in ("TOKEN_FILE", "CA_FILE"):  # a head without an image has them relative to its sandbox
+            if env.get(name, "").startswith(".mezzo-head/"):
+                env[name] = os.path.join(os.environ.get("MESOS_SANDBOX", ""), env[name])
         path, saved = _find_saved(env)
         tls = None
         if "CA_FILE" in env:
