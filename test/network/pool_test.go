@@ -55,7 +55,7 @@ func runPool(t testing.TB, shared, flags, script string, want ...string) string 
 // A default team's task finds the systems, and an address on the team's network.
 func TestPoolMachines(t *testing.T) {
 	runPool(t, t.TempDir(), "", `
-		as red-dev job run - <<-'END'
+		as red-dev job run - <<-'END' || as red-dev logs --stderr look
 		job "look" {
 		  type = "batch"
 		  task {
@@ -63,13 +63,13 @@ func TestPoolMachines(t *testing.T) {
 		    mem      = 512
 		    command  = <<-EOT
 		      set -e
-		      id -un; ray --version; dask --version; sbatch --version
+		      id -un; ray --version; dask --version; /usr/sbin/slurmd -V
 		      python3 -c 'from distributed.utils import get_ip; print("address", get_ip())'
 		      PYTHONPATH=/usr/local/sdk python3 -c 'import mezzo_framework'
 		    EOT
 		  }
 		}
 		END
-		as red-dev job logs look`,
+		as red-dev logs look`,
 		`nobody$`, `ray, version`, `dask, version`, `slurm-wlm \d`, `address 10\.`, `look: run 1 succeeded`)
 }

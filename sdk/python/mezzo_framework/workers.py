@@ -9,7 +9,7 @@ from urllib.parse import quote
 from .jobs import Client, Error
 
 
-class State(str, enum.Enum):
+class State(str, enum.Enum):  # noqa: UP042 (Python 3.10 has no StrEnum)
     """How far a worker has come. One that has failed or was taken back may be WAITING again."""
 
     WAITING = "waiting"
