@@ -90,6 +90,7 @@ func (c *Core) Step() Output {
 		c.cache.TouchAll(func(*cache.Entry) bool { return true })
 	}
 	c.Rollouts.WatchDrains()
+	c.Queue.AnswerNotices()
 	c.cache.TouchAll(func(e *cache.Entry) bool { return !e.Wake.IsZero() && !e.Wake.After(c.Now) })
 	for n := c.cache.Backlog(); n > 0 && c.Budget > step.Limit/2 && !c.Full(); n-- {
 		c.review(c.cache.Next())
@@ -122,6 +123,7 @@ func (c *Core) review(e *cache.Entry) {
 	default:
 		c.Rollouts.Review(e)
 	}
+	c.releaseWorkers(e)
 	c.Scalers.KeepCount(e)
 	c.Rollouts.ReviewReplacements(e)
 	c.Queue.ExplainPreemption(e)
@@ -166,6 +168,7 @@ func (c *Core) SetAgents(agents []*fleet.Agent) {
 func (c *Core) Retract(offer string) {
 	c.Rollouts.RetractDrain(offer)
 	c.Fleet.Retract(offer)
+	c.Queue.RetractNotice(offer)
 }
 
 // Subscribed notes a new connection to the master.
@@ -176,7 +179,10 @@ func (c *Core) Subscribed(framework, region string) {
 }
 
 // Disconnected notes that the master is lost. Deployments don't miss their deadlines because of that.
-func (c *Core) Disconnected() { c.Fleet.Connected = time.Time{} }
+func (c *Core) Disconnected() {
+	c.Fleet.Connected = time.Time{}
+	c.Queue.ForgetNotices()
+}
 
 // WantedPools returns the pools that offers must describe, without the zero Pool.
 func (c *Core) WantedPools() []fleet.Pool {

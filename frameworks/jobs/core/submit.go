@@ -66,6 +66,11 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	if s.Purge {
 		c.purgeDispatches(s.Stop, r)
 	}
+	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
+		for _, worker := range c.releaseWorkers(c.cache.Jobs[name]) {
+			r.Versions[worker.Name] = worker.Current().Number
+		}
+	}
 	return r, nil
 }
 
@@ -208,6 +213,7 @@ func (c *Core) Rollback(name string, r job.Rollback) (job.Receipt, error) {
 	if c.Rollouts.Deploy(e, &v, id); v.Spec.Type == job.Batch && v.Spec.Cron == nil {
 		c.runs.Start(e)
 	}
+	c.releaseWorkers(e)
 	e.Deployment.AutoPromote = e.Deployment.Trial // whoever rolls back doesn't want to wait
 	return job.Receipt{Deployment: id, Time: c.Now, Versions: map[string]int{name: v.Number}, Note: note}, nil
 }

@@ -1,6 +1,10 @@
 package core
 
 import (
+	"fmt"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
@@ -31,4 +35,48 @@ func (c *Core) MarkIdle(name string, ids []string) error {
 
 func (c *Core) dispatchesOf(name string) []*cache.Entry {
 	return c.cache.Find(func(e *cache.Entry) bool { return e.Spec().DispatchOf == name })
+}
+
+// CheckHead returns an error unless a job is a head that hasn't ended. A request that a head has sent just before its end must fail, or
+// else nobody would stop the worker that it starts.
+func (c *Core) CheckHead(name string) error {
+	if e := c.cache.Jobs[name]; e == nil || len(c.workerJobs(e)) == 0 {
+		return fmt.Errorf("%w: the head %q has ended", job.ErrConflict, name)
+	}
+	return nil
+}
+
+// workerJobs returns the jobs whose dispatches a job needs. It needs none once it has ended.
+func (c *Core) workerJobs(e *cache.Entry) []string {
+	s := e.Spec()
+	switch {
+	case !s.IsHead(), e.Stopped:
+		return nil
+	case s.Type == job.Batch && !e.LastRun().Phase.Active():
+		return nil
+	case s.Type == job.Service && e.CountOutcomes(job.Succeeded)+e.CountOutcomes(job.Failed) >= c.cache.CountOf(s):
+		return nil
+	}
+	return s.Task.Dispatches
+}
+
+// releaseWorkers stops the dispatches that a head has needed so far, and that no head needs now. It returns them. Job.WorkerJobs is stored
+// together with those stops, so the next leader does whatever this one hasn't.
+func (c *Core) releaseWorkers(head *cache.Entry) (stopped []*cache.Entry) {
+	before := head.WorkerJobs
+	if head.WorkerJobs = c.workerJobs(head); slices.Equal(before, head.WorkerJobs) {
+		return nil
+	}
+	unneeded := slices.Clone(before)
+	for _, e := range c.cache.Jobs {
+		needed := c.workerJobs(e)
+		unneeded = slices.DeleteFunc(unneeded, func(name string) bool { return slices.Contains(needed, name) })
+	}
+	c.Look(len(c.cache.Jobs))
+	stopped = c.cache.Find(func(e *cache.Entry) bool { return slices.Contains(unneeded, e.Spec().DispatchOf) && !batch.Spent(e) })
+	for _, e := range stopped {
+		c.runs.End(e, job.Stopped, fmt.Sprintf("its head %s no longer needs it", head.Name))
+		c.stop(e, false, head.Deployment.ID)
+	}
+	return stopped
 }

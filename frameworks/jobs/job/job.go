@@ -53,6 +53,8 @@ type Job struct {
 	Outcomes map[Slot]Phase `json:"outcomes,omitempty"`
 	// Renderings has the content of templates, for the revisions that need it. In a Change, nil keeps those that the job has.
 	Renderings []*Rendering `json:"renderings,omitzero"`
+	// WorkerJobs has the Task.Dispatches of a head until it ends. The dispatches of those jobs are then stopped.
+	WorkerJobs []string `json:"worker_jobs,omitempty"`
 	// Settled is set once State.Homes has had the job's local volumes. Format 3 of the store has no homes.
 	Settled bool `json:"settled,omitempty"`
 }

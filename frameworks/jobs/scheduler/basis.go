@@ -40,7 +40,19 @@ func WithBasis(ctx context.Context, b Basis) context.Context {
 	return context.WithValue(ctx, basisKey{}, b)
 }
 
+type headKey struct{}
+
+// FromHead makes a team's methods fail, and change nothing, if the head with a name has ended by the time they get their turn.
+func FromHead(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, headKey{}, name)
+}
+
 func checkBasis(ctx context.Context, c *core.Core) error {
+	if head, found := ctx.Value(headKey{}).(string); found {
+		if err := c.CheckHead(head); err != nil {
+			return err
+		}
+	}
 	basis, _ := ctx.Value(basisKey{}).(Basis)
 	for name, then := range basis {
 		if editionOf(c.Job(name)) != then {

@@ -97,11 +97,7 @@ func (a *app) newStop() *cobra.Command {
 	var purge bool
 	c := command("stop JOB...", "Stop jobs", "mezzo job stop web\nmezzo job stop --purge web\nmezzo job stop shop/    # all jobs of a group",
 		func(ctx context.Context, args []string) error {
-			names, err := a.expandGroups(ctx, args)
-			if err != nil {
-				return err
-			}
-			return a.suggestGroup(ctx, args[0], a.submit(ctx, job.Submission{Stop: names, Purge: purge}))
+			return a.suggestGroup(ctx, args[0], a.stop(ctx, args, purge))
 		})
 	c.Flags().BoolVar(&purge, "purge", false, "also forget the jobs and their history, and end and forget their dispatches")
 	return a.waiting(c)

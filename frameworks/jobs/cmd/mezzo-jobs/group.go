@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,6 +55,20 @@ func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error
 		}
 	}
 	return jobs, nil
+}
+
+// stop stops jobs and groups. It starts over if a job of a group is gone before the request arrives, as the workers of a head often are.
+func (a *app) stop(ctx context.Context, args []string, purge bool) (err error) {
+	for tried := []string(nil); ; {
+		names, failed := a.expandGroups(ctx, args)
+		if failed != nil || slices.Equal(names, tried) {
+			return cmp.Or(failed, err)
+		}
+		if err = a.submit(ctx, job.Submission{Stop: names, Purge: purge}); !leader.IsStatus(err, http.StatusNotFound) {
+			return err
+		}
+		tried = names
+	}
 }
 
 // suggestGroup adds a hint to the error about a missing job, if there is a group with that name.

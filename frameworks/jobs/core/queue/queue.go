@@ -61,6 +61,7 @@ type Queue struct {
 	// collectUntil is when a gang stops, or last stopped, holding offers beyond the fair share.
 	collectUntil time.Time
 	debts        map[string]debt // by agent
+	notices      notices
 }
 
 // New returns a queue without offers or a quota.

@@ -1,0 +1,198 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// A notice asks for borrowed room on one agent, but the allocator doesn't know which workers are idle, and often any agent would do. So
+// before the team stops busy instances, it stops idle ones on other agents and leaves the notice unanswered. The master rescinds it if
+// that was enough. An answered notice would be withdrawn without a word.
+
+// settleTime is how long the allocator gets to withdraw notices after idle instances have ended.
+const settleTime = 2 * time.Second
+
+// debt is the latest notice for an agent that the team has answered.
+type debt struct {
+	deadline time.Time
+	amounts  fleet.Amounts
+}
+
+// notice is one that the team hasn't answered yet.
+type notice struct {
+	debt
+
+	offer, agent string
+	// latest is when busy instances are stopped at the latest: halfway to the deadline.
+	latest time.Time
+}
+
+// notices has the unanswered notices, the oldest first.
+type notices struct {
+	open []notice
+	// fresh is set if one has come since the last step.
+	fresh bool
+	// settled is when the allocator will have seen the end of the idle instances that were stopped.
+	settled time.Time
+}
+
+// GiveBack notes a notice that asks for borrowed room on an agent. See AnswerNotices.
+func (q *Queue) GiveBack(offer, agent string, amounts fleet.Amounts, deadline time.Time) {
+	// A repeated notice may be older than the end of the instances that were stopped for it.
+	if d := q.debts[agent]; d.deadline.Equal(deadline) && d.amounts.Covers(amounts) {
+		q.Out.Vacated = append(q.Out.Vacated, offer)
+		return
+	}
+	ns := &q.notices
+	ns.open = slices.DeleteFunc(ns.open, func(n notice) bool { return n.agent == agent })
+	ns.open = append(ns.open, notice{debt{deadline, amounts}, offer, agent, q.Now.Add(deadline.Sub(q.Now) / 2)})
+	ns.fresh = true
+}
+
+// RetractNotice forgets the notice of an inverse offer that was rescinded, if there is one.
+func (q *Queue) RetractNotice(offer string) {
+	q.notices.open = slices.DeleteFunc(q.notices.open, func(n notice) bool { return n.offer == offer })
+}
+
+// ForgetNotices forgets the unanswered notices. The master repeats those that still stand for the next subscription.
+func (q *Queue) ForgetNotices() { q.notices.open = nil }
+
+// AnswerNotices stops instances for the notices, without waiting for the deadlines, so that they have all of their kill_timeout. Idle ones
+// go first, then those of the jobs with the lowest priority, and among them the youngest. They return to the queue without using a retry.
+func (q *Queue) AnswerNotices() {
+	ns := &q.notices
+	if len(ns.open) == 0 {
+		return
+	}
+	if _, ending := q.borrowers(ns.isIdleElsewhere); ending != (fleet.Amounts{}) {
+		ns.settled = q.Now.Add(settleTime)
+	}
+	// In between, the notices may still ask for room that idle instances have just freed.
+	if ns.fresh || !q.Now.Before(ns.settled) {
+		ns.fresh = false
+		q.stopIdle()
+	}
+	ns.open = slices.DeleteFunc(ns.open, func(n notice) bool {
+		if q.Now.Before(ns.settled) && q.Now.Before(n.latest) {
+			q.WakeAt(step.Earlier(ns.settled, n.latest))
+			return false
+		}
+		q.vacate(n)
+		return true
+	})
+}
+
+// stopIdle answers the notices that need no busy instances. For the others, it stops idle instances, on the notices' agents if possible.
+func (q *Queue) stopIdle() {
+	ns := &q.notices
+	var lacking fleet.Amounts
+	ns.open = slices.DeleteFunc(ns.open, func(n notice) bool {
+		here, ending := q.borrowers(n.isHere)
+		need := n.amounts.Minus(ending)
+		idle := slices.DeleteFunc(slices.Clone(here), func(b *borrower) bool { return !b.idle })
+		left := need.Minus(q.takeBack(fewestFor(need, idle)))
+		if left == (fleet.Amounts{}) || len(idle) == len(here) {
+			q.vacate(n)
+			return true
+		}
+		lacking = lacking.Plus(left)
+		return false
+	})
+	elsewhere, ending := q.borrowers(ns.isIdleElsewhere)
+	if chosen := fewestFor(lacking.Minus(ending), elsewhere); len(chosen) > 0 {
+		q.takeBack(chosen)
+		ns.settled = q.Now.Add(settleTime)
+	}
+}
+
+// vacate stops the instances on a notice's agent that it still takes, and accepts the notice.
+func (q *Queue) vacate(n notice) {
+	for id, d := range q.debts {
+		if q.fleet.Agents[id] == nil && d.deadline.Before(q.Now) {
+			delete(q.debts, id)
+		}
+	}
+	q.debts[n.agent] = n.debt
+	here, ending := q.borrowers(n.isHere)
+	q.takeBack(fewestFor(n.amounts.Minus(ending), here))
+	q.Out.Vacated = append(q.Out.Vacated, n.offer)
+}
+
+// takeBack stops some borrowers, and returns what they use.
+func (q *Queue) takeBack(borrowers []*borrower) (freed fleet.Amounts) {
+	for _, b := range borrowers {
+		freed = freed.Plus(b.amounts)
+		for _, i := range b.instances {
+			if job.Live(i) {
+				q.cache.DismissNow(i, TakenBack)
+			}
+		}
+	}
+	return freed
+}
+
+func (n notice) isHere(i *job.Instance) bool { return i.Agent == n.agent }
+
+// isIdleElsewhere reports whether an instance is idle, and on an agent without an unanswered notice.
+func (ns *notices) isIdleElsewhere(i *job.Instance) bool {
+	return i.Idle && !slices.ContainsFunc(ns.open, func(n notice) bool { return n.isHere(i) })
+}
+
+// borrower is instances that end together: a gang, or a single one.
+type borrower struct {
+	instances []*job.Instance
+	// amounts is what those of them use that borrow and were asked for, and launched is when one of those was launched.
+	amounts  fleet.Amounts
+	launched time.Time
+	priority int
+	idle     bool
+}
+
+// borrowers returns the matching instances that borrow, in the order in which to stop them, and what those use that are ending already.
+func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
+	gangs := map[string]*borrower{}
+	for _, i := range q.cache.Instances {
+		if !i.Borrowed || !match(i) {
+			continue
+		}
+		e := q.cache.Jobs[i.Job]
+		need := fleet.NeedOf(e.TaskOf(i)).Amounts
+		switch b := gangs[i.Job]; {
+		case !job.Live(i):
+			ending = ending.Plus(need)
+		case b != nil:
+			b.amounts = b.amounts.Plus(need)
+		default:
+			b = &borrower{[]*job.Instance{i}, need, i.Launched, e.Spec().Priority, i.Idle}
+			if all = append(all, b); e.VersionOf(i).Spec.Gang {
+				b.instances, gangs[i.Job] = e.Instances, b
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *borrower) int {
+		return cmp.Or(step.Rank(b.idle)-step.Rank(a.idle), a.priority-b.priority, b.launched.Compare(a.launched),
+			cmp.Compare(b.instances[0].ID, a.instances[0].ID))
+	})
+	return all, ending
+}
+
+// fewestFor returns the first borrowers that cover some amounts, without those that the later ones make unnecessary.
+func fewestFor(amounts fleet.Amounts, borrowers []*borrower) (chosen []*borrower) {
+	var sum fleet.Amounts
+	for _, b := range borrowers {
+		if more := sum.Plus(b.amounts); amounts.Minus(more) != amounts.Minus(sum) {
+			sum, chosen = more, append(chosen, b)
+		}
+	}
+	for n := len(chosen) - 1; n >= 0; n-- {
+		if less := sum.Minus(chosen[n].amounts); amounts.Minus(less) == amounts.Minus(sum) {
+			sum, chosen = less, slices.Delete(chosen, n, n+1)
+		}
+	}
+	return chosen
+}
