@@ -26,7 +26,10 @@ func (a *app) newStatus() *cobra.Command {
 			if isGroup(args[0]) {
 				return a.listGroup(ctx, args[0])
 			}
-			return a.suggestGroup(ctx, args[0], fetch(ctx, a, "/v1/jobs/"+url.PathEscape(args[0]), a.printStatus))
+			return a.suggestGroup(ctx, args[0], fetch(ctx, a, "/v1/jobs/"+url.PathEscape(args[0]), func(s api.Status) {
+				a.printStatus(s)
+				a.printDispatches(ctx, s)
+			}))
 		})
 	c.Aliases = []string{"list"}
 	return c
@@ -95,8 +98,8 @@ func (a *app) printStatus(s api.Status) {
 			address = net.JoinHostPort(i.Address, strconv.Itoa(i.Ports[0].Number))
 		}
 		state := stateOf(i)
-		if i.Borrowed && i.Phase.Active() {
-			state += " (borrowing)"
+		if i.Phase.Active() {
+			state += marksOf(i.Borrowed, i.Idle)
 		}
 		return []any{i.ID, i.Index, i.Version, state, address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
 	})

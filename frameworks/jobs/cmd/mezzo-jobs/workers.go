@@ -1,0 +1,41 @@
+package main
+
+import (
+	"context"
+	"net/url"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// printDispatches lists the dispatches of a job with parameters, or the workers of a head. Only -o wide shows those that have ended.
+func (a *app) printDispatches(ctx context.Context, s api.Status) {
+	sources := s.WorkerJobs
+	if len(s.Parameters) > 0 && s.DispatchOf == "" {
+		sources = []string{s.Name}
+	}
+	var all []job.DispatchStatus
+	for _, name := range sources {
+		var some []job.DispatchStatus
+		_ = a.client.Get(ctx, "/v1/dispatches/"+url.PathEscape(name), &some) // the job may be hidden, or the scheduler older
+		all = append(all, some...)
+	}
+	all = slices.DeleteFunc(all, func(d job.DispatchStatus) bool { return d.State == job.DispatchEnded && a.output != "wide" })
+	table("\nDISPATCH STATE ADDRESS MESSAGE", all, func(d job.DispatchStatus) []any {
+		return []any{d.Job, string(d.State) + marksOf(d.Borrowing, d.Idle), d.Address, job.OneLine(d.Message)}
+	})
+}
+
+// marksOf returns what follows the state of an instance or a dispatch.
+func marksOf(borrowing, idle bool) string {
+	switch {
+	case borrowing && idle:
+		return " (borrowing, idle)"
+	case borrowing:
+		return " (borrowing)"
+	case idle:
+		return " (idle)"
+	}
+	return ""
+}

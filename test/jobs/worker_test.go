@@ -1,0 +1,112 @@
+//go:build linux
+
+package jobs
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+const headAndWorker = `
+job "pool/head" {
+	task {
+		cpus       = 0.1
+		command    = "exec sleep 1000"
+		dispatches = ["pool/worker"]
+	}
+	update { healthy_for = "0s" }
+}
+job "pool/worker" {
+	type        = "batch"
+	preemptible = true
+	parameter "NODE" {}
+	task {
+		cpus    = 2
+		command = "echo I am $NODE; exec sleep 1000"
+	}
+}`
+
+// awaitWorkers waits until the dispatches of pool/worker have some states.
+func (u *user) awaitWorkers(want string) (all []job.DispatchStatus) {
+	u.t.Helper()
+	cluster.Eventually(u.t, "the workers are "+want, func() error {
+		all = nil
+		err := u.client.Get(u.t.Context(), "/v1/dispatches/pool/worker", &all)
+		var states []string
+		for _, d := range all {
+			states = append(states, d.ID+":"+string(d.State))
+		}
+		if err != nil || strings.Join(states, " ") != want {
+			return fmt.Errorf("%+v, error %w", all, err)
+		}
+		return nil
+	})
+	return all
+}
+
+func TestIdleWorkersGoFirstAndAllEndWithTheirHead(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, cluster.Site{Agents: 2})
+	c.Start()
+	_, owner := startTeam(c, "owner")
+	scheduler, guest := startTeam(c, "guest")
+	guest.flags = append(guest.flags, "--master="+c.Address)
+	says(t, c.Mezzo("quota", "set", "owner", "--guarantee", "cpus:7.9", "--lend", "cpus:7.9", "--notice", "1h"), 0)
+	says(t, guest.mezzo("job", "run", cluster.Write(t, t.TempDir(), "pool.hcl", headAndWorker)), 0)
+	hosts := map[string]string{}
+	for _, id := range []string{"a", "b", "c"} {
+		_, err := guest.client.Dispatch(t.Context(), "pool/worker", job.Dispatch{ID: id, Parameters: map[string]string{"NODE": id}})
+		must(t, err)
+		hosts[id] = guest.serving("pool/worker/dispatch-"+id, 1).Instances[0].Agent
+	}
+	if a := guest.awaitWorkers("a:running b:running c:running")[0]; !a.Borrowing || a.Address == "" || a.Parameters["NODE"] != "a" {
+		t.Errorf("the first worker is %+v", a)
+	}
+	guest.prints("I am b\n", "logs", "pool/worker/dispatch-b")
+	t.Log(hosts, guest.mezzo("logs", "pool/worker"), guest.mezzo("logs", "pool/"), guest.mezzo("job", "status", "pool/"))
+
+	// Whichever worker the allocator would choose, it's on another agent than one of these. The marks survive a failover.
+	for _, idle := range []string{"a", "b", "c"} {
+		must(t, guest.client.Post(t.Context(), "/v1/idle/pool/worker", job.IdleDispatches{Idle: []string{idle}}, &job.IdleDispatches{}))
+		if idle == "a" {
+			scheduler.Kill()
+			scheduler.Start()
+		}
+		before := guest.awaitWorkers("a:running b:running c:running")
+		t.Log(says(t, guest.mezzo("job", "status", "pool/head"), 0, "pool/worker/dispatch-"+idle, "running (borrowing, idle)"))
+		ended := func() (counts []int) {
+			for _, d := range before {
+				counts = append(counts, len(guest.serving(d.Job, 1).Ended))
+			}
+			return counts
+		}
+		want := ended()
+		want[slices.IndexFunc(before, func(d job.DispatchStatus) bool { return d.Idle })]++
+
+		says(t, owner.run("own", `type = "batch";  task {;  cpus = 2;  command = "sleep 4";  }`), 0)
+		t.Log(guest.mezzo("job", "status", "pool/worker"))
+		says(t, owner.mezzo("job", "stop", "--purge", "own"), 0)
+		if got := ended(); !slices.Equal(got, want) {
+			t.Fatalf("with %s idle, the workers have ended %v times, want %v", idle, got, want)
+		}
+	}
+
+	says(t, guest.mezzo("job", "stop", "--detach", "pool/head"), 0)
+	scheduler.Kill()
+	scheduler.Start()
+	guest.awaitWorkers("a:ended b:ended c:ended")
+
+	for _, stop := range [][]string{{"job", "stop", "pool/"}, {"job", "stop", "--purge", "pool/"}} {
+		says(t, guest.mezzo("job", "run", cluster.Write(t, t.TempDir(), "pool.hcl", headAndWorker)), 0)
+		d := ok(guest.client.Dispatch(t.Context(), "pool/worker", job.Dispatch{Parameters: map[string]string{"NODE": "d"}}))(t)
+		guest.await(d.Job, "running", func(s api.Status) bool { return s.Serving == 1 })
+		t.Log(says(t, guest.mezzo(stop...), 0, d.Job))
+	}
+	says(t, guest.mezzo("job", "status"), 0, "No jobs")
+}
