@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -143,6 +144,25 @@ func TestSingleSignOn(t *testing.T) {
 	expect(t, p.run("whoami"), 0, "sso:")
 	if strings.Contains(readFile(t, names[0]), `"expired"`) {
 		t.Error("the renewed token wasn't saved")
+	}
+	renewInPython(t, p, names[0], c.Agents[0].Address)
+}
+
+// renewInPython lets the Python client call a server after the token in a saved login has expired.
+func renewInPython(t *testing.T, p person, file, server string) {
+	t.Helper()
+	var saved savedlogin.Login
+	if err := json.Unmarshal([]byte(readFile(t, file)), &saved); err != nil {
+		t.Fatal(err)
+	}
+	saved.SignOn.Token, saved.SignOn.Expires = "expired", time.Now().Add(-time.Hour)
+	text, _ := json.Marshal(saved)
+	cluster.Write(t, filepath.Dir(file), filepath.Base(file), string(text))
+	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-Bc",
+		"from mezzo_framework.jobs import Client; Client().call('GET', '/flags')")
+	cmd.Env = append(p.cmd().Env, "PATH="+cluster.Suite.Bin, "PYTHONPATH=../../sdk/python", "MEZZO_SCHEDULER="+server)
+	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(readFile(t, file), `"expired"`) {
+		t.Errorf("Python hasn't renewed the token: %v\n%s", err, out)
 	}
 }
 

@@ -56,7 +56,7 @@ class Login:
             schedulers=_split(env.get("SCHEDULER", "")) or saved.get("schedulers", []),
             masters=_split(env.get("MASTER", "")) or saved.get("masters", ["127.0.0.1"]),
             principal=env.get("PRINCIPAL", saved.get("principal", "") if "SECRET_FILE" in env else ""),
-            secret=Path(env["SECRET_FILE"]).read_text().rstrip("\r\n") if "SECRET_FILE" in env else "",
+            secret=Path(env["SECRET_FILE"]).read_text("utf-8-sig").rstrip("\r\n") if "SECRET_FILE" in env else "",
             token_file=env.get("TOKEN_FILE", ""),
             tls=tls,
         )
