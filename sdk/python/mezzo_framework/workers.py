@@ -54,7 +54,7 @@ class Workers:
     def start(self, id: str, parameters: Mapping[str, str] | None = None) -> None:
         """Ask for a worker, without waiting for it. The ID has up to 40 lowercase letters, digits and dashes.
 
-        An ID can't start another worker while it's in the list, even if its worker has ended.
+        An ID can't start another worker while it's in the list, even if its worker has ended. So use a new one each time.
         """
         if not id:
             raise ValueError("a worker needs an ID")
