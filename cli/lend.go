@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -43,17 +42,13 @@ func (f *lendFlags) given() bool {
 
 // check returns an error unless the flags make sense for a role with these guarantees.
 func (f *lendFlags) check(role string, guarantees quotaFlag) error {
-	if err := resource.ValidateRole(role); err != nil {
+	var terms lending.RoleTerms
+	f.apply(&terms)
+	if err := terms.Validate(role); err != nil {
 		return UsageError{err}
 	}
-	if f.notice < 0 {
-		return UsageError{fmt.Errorf("--notice can't be negative, but is %s", f.notice)}
-	}
 	for _, name := range slices.Sorted(maps.Keys(f.lend)) {
-		switch amount := f.lend[name].GetValue(); {
-		case amount < 0 || math.IsNaN(amount):
-			return UsageError{fmt.Errorf("--lend needs amounts of 0 or more, but %s is %v", name, amount)}
-		case amount > guarantees[name].GetValue():
+		if amount := f.lend[name].GetValue(); amount > guarantees[name].GetValue() {
 			return fmt.Errorf("role %q can't lend %s:%v, because it's guaranteed only %v (raise that with --guarantee)",
 				role, name, amount, guarantees[name].GetValue())
 		}
@@ -117,6 +112,37 @@ func describeTerms(role string, t lending.RoleTerms) string {
 		text += " All its frameworks may borrow."
 	}
 	return text
+}
+
+// quotaRole is an entry of `mezzo quota -o json`.
+type quotaRole struct {
+	client.Role
+
+	Lendable map[string]float64 `json:"lendable,omitempty"`
+	Lent     map[string]float64 `json:"lent,omitempty"`
+	Borrowed map[string]float64 `json:"borrowed,omitempty"`
+	Borrow   bool               `json:"borrow,omitempty"`
+}
+
+// withLending adds to roles what they lend and borrow. The master doesn't know that what is lent can come back, so its shortfall is
+// dropped for a lender that waits for nothing.
+func withLending(roles []client.Role, shares []allocator.Share) []quotaRole {
+	all := make([]quotaRole, len(roles))
+	for n, r := range roles {
+		var own allocator.Share
+		waits := false
+		for _, s := range shares {
+			if s.Role == r.Name {
+				own = s
+			}
+			waits = waits || len(s.Waiters) > 0 && resource.IsSubrole(s.Role, r.Name)
+		}
+		if len(own.Lendable) > 0 && !waits {
+			r.Quota.Shortfall = ""
+		}
+		all[n] = quotaRole{r, own.Lendable, own.Lent, own.Borrowed, own.Borrow}
+	}
+	return all
 }
 
 // lendingNotes says what the roles lend and borrow at the moment.

@@ -32,10 +32,10 @@ lends and borrows. With ROLE, it lists only that role and those above and below 
 		unrelated := func(role string) bool {
 			return len(names) > 0 && !resource.IsSubrole(role, names[0]) && !resource.IsSubrole(names[0], role)
 		}
-		rows := quotaRows(slices.DeleteFunc(roles, func(r client.Role) bool {
-			return unrelated(r.Name) || len(r.Quota.Guarantee)+len(r.Quota.Limit) == 0
-		}))
 		shares, _ := c.Shares(ctx) // not every master and allocator has them
+		rows := quotaRows(withLending(slices.DeleteFunc(roles, func(r client.Role) bool {
+			return unrelated(r.Name) || len(r.Quota.Guarantee)+len(r.Quota.Limit) == 0
+		}), shares.Roles))
 		rows.Notes = append(rows.Notes, lendingNotes(slices.DeleteFunc(shares.Roles, func(s allocator.Share) bool { return unrelated(s.Role) }))...)
 		if len(names) > 0 {
 			rows.Empty = fmt.Sprintf("No quota applies to role %q.", names[0])
@@ -46,7 +46,7 @@ lends and borrows. With ROLE, it lists only that role and those above and below 
 	return cmd
 }
 
-func quotaRows(roles []client.Role) Rows {
+func quotaRows(roles []quotaRole) Rows {
 	rows := Rows{
 		Header: []string{"role", "resource", "consumed", "offered", "guarantee", "limit"}, Value: roles,
 		Empty: "No role has a quota. Set one with `mezzo quota set`.",

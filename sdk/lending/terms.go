@@ -1,12 +1,22 @@
 package lending
 
-import "time"
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
+)
 
 // TermsDocument is the name of the allocator's shared document that has the Terms, in JSON. `mezzo quota set` writes it.
 const TermsDocument = "lending"
 
 // DefaultNotice is how long borrowers have to give resources back, unless the owner's terms say otherwise.
 const DefaultNotice = 30 * time.Second
+
+// maxNotice is a year. Much longer times wouldn't fit into a time.Duration.
+const maxNotice = 365 * 24 * time.Hour
 
 // Terms says which roles lend and borrow.
 type Terms struct {
@@ -29,4 +39,23 @@ func (t RoleTerms) Notice() time.Duration {
 		return DefaultNotice
 	}
 	return time.Duration(*t.NoticeSeconds * float64(time.Second))
+}
+
+// Validate returns an error if the allocator would ignore these terms for the role.
+func (t RoleTerms) Validate(role string) error {
+	if err := resource.ValidateRole(role); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Lend)) {
+		if _, err := resource.ParseScalar(t.Lend[name]); err != nil {
+			return fmt.Errorf("amount of %s to lend: %w", name, err)
+		}
+		if t.Lend[name] < 0 {
+			return fmt.Errorf("amount of %s to lend: %v is negative", name, t.Lend[name])
+		}
+	}
+	if s := t.NoticeSeconds; s != nil && !(*s >= 0 && *s <= maxNotice.Seconds()) {
+		return fmt.Errorf("the notice must be between 0 seconds and a year, not %.10g seconds", *s)
+	}
+	return nil
 }

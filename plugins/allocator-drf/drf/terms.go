@@ -14,9 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// maxNoticeSeconds is a year. Much longer times wouldn't fit into a time.Duration.
-const maxNoticeSeconds = 365 * 24 * 60 * 60
-
 // terms are the valid part of the operator's lending.Terms. A Reset keeps them.
 type terms struct {
 	roles    map[string]lending.RoleTerms
@@ -31,7 +28,7 @@ func (a *Allocator) SetTerms(now time.Time, t lending.Terms) error {
 	var problems []error
 	a.terms.roles = make(map[string]lending.RoleTerms, len(t.Roles))
 	for _, role := range slices.Sorted(maps.Keys(t.Roles)) {
-		if err := checkTerms(role, t.Roles[role]); err != nil {
+		if err := t.Roles[role].Validate(role); err != nil {
 			problems = append(problems, fmt.Errorf("terms of role %q: %w", role, err))
 			continue
 		}
@@ -40,24 +37,6 @@ func (a *Allocator) SetTerms(now time.Time, t lending.Terms) error {
 	a.setQuotas(now, a.quotas.source)
 	a.sweep.active = !a.quotas.isEmpty()
 	return errors.Join(problems...)
-}
-
-func checkTerms(role string, t lending.RoleTerms) error {
-	if err := resource.ValidateRole(role); err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(t.Lend)) {
-		if _, err := resource.ParseScalar(t.Lend[name]); err != nil {
-			return fmt.Errorf("amount of %s to lend: %w", name, err)
-		}
-		if t.Lend[name] < 0 {
-			return fmt.Errorf("amount of %s to lend: %v is negative", name, t.Lend[name])
-		}
-	}
-	if s := t.NoticeSeconds; s != nil && !(*s >= 0 && *s <= maxNoticeSeconds) {
-		return fmt.Errorf("the notice must be between 0 seconds and a year, not %v seconds", *s)
-	}
-	return nil
 }
 
 // readTerms applies the document with the terms, if it has changed. If it can't be parsed, nothing more is lent. Keeping the previous
@@ -89,7 +68,7 @@ func (a *Allocator) applyTerms() {
 			continue
 		}
 		for _, text := range slices.Sorted(maps.Keys(lend)) {
-			amount, _ := resource.ParseScalar(lend[text]) // checkTerms has checked it
+			amount, _ := resource.ParseScalar(lend[text]) // SetTerms has checked it
 			if name := a.names.of(text); amount > 0 && one.guarantee.get(name) > 0 {
 				q.lends = true
 				one.lend.add(name, min(int64(amount), one.guarantee.get(name)))
