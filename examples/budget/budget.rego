@@ -13,6 +13,26 @@ deny contains sprintf("role %s has spent this month's budget of %v hours of %s",
 	charged_to(role, resource)
 }
 
+# A mistyped budget would never be spent, so its role can start nothing until it's corrected. Add your own resources to the list.
+deny contains sprintf("the budget %v of role %s is invalid: write it like {\"cpus\": 100}", [budgets, role]) if {
+	input.action in {"run_task", "run_job", "dispatch_job"}
+	some role, budgets in data.budgets
+	not valid_budgets(budgets)
+	runs_in(role)
+}
+
+valid_budgets(budgets) if {
+	is_object(budgets)
+	every resource, budget in budgets {
+		resource in {"cpus", "gpus", "mem", "disk"}
+		is_number(budget)
+	}
+}
+
+runs_in(role) if within(input.object.role, role)
+
+runs_in(role) if within(data.teams[input.object.team].role, role)
+
 default used_this_month(_, _) := 0
 
 used_this_month(role, resource) := data.monthly_usage[role][resource]

@@ -37,3 +37,18 @@ test_a_spent_budget_denies_jobs[action] if {
 }
 
 test_jobs_can_still_be_stopped if not spent("stop_job", {"team": "ml", "task": {"amounts": {"gpus": 1}}}, 1000)
+
+called_invalid(role, budgets) if {
+	reasons := authz.deny with input as {"subject": {"principal": "ml"}, "action": "run_task", "object": task(role, {"cpus": 1})}
+		with data.budgets as {"research": budgets}
+	some reason in reasons
+	contains(reason, "is invalid")
+}
+
+test_a_mistyped_budget_says_so[budgets] if {
+	some budgets in [{"cpus": "0.1"}, {"cpu": 0.1}, 100]
+	called_invalid("research/ml", budgets)
+	not called_invalid("shop", budgets)
+}
+
+test_a_correct_budget_is_valid if not called_invalid("research", {"cpus": 0.1, "gpus": 5})
