@@ -144,6 +144,10 @@ type Share struct {
 	Borrowed map[string]float64 `json:"borrowed,omitempty"`
 	// Borrow means that the operator has marked the role, so its frameworks borrow even if they know nothing of lending.
 	Borrow bool `json:"borrow,omitempty"`
+	// HeldBack is how much has to stay free for the guarantees of other roles. It can be more than is free. Borrowable is how much
+	// more of these guarantees the role can get only by borrowing.
+	HeldBack   map[string]float64 `json:"held_back,omitempty"`
+	Borrowable map[string]float64 `json:"borrowable,omitempty"`
 	// Waiters are sorted, the oldest first.
 	Waiters []Waiter `json:"waiters,omitempty"`
 }

@@ -78,7 +78,7 @@ func NewAllocator(c Config) (*Allocator, error) {
 		return nil, err
 	}
 	a := &Allocator{config: c, settings: s, random: rand.New(rand.NewPCG(c.Seed, c.Seed))} // needn't be secure
-	a.requests.pauses = make(map[tenant]time.Time)
+	a.requests.pauses = make(map[pauseKey]time.Time)
 	a.accounting.recorder = newRecorder(c, "")
 	a.Reset()
 	return a, nil

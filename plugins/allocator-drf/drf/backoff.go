@@ -8,6 +8,7 @@ import (
 )
 
 // Kept room is idle. If it was kept for nothing, the tenant's requests keep nothing for twice as long. They still get ordinary offers.
+// A request that was only too large for the fair share doesn't stop those that fit.
 
 const (
 	// useWithin is how long a framework has to launch tasks on the room that it was offered.
@@ -27,6 +28,29 @@ func (c *client) tenant() tenant {
 	return tenant{c.framework.Principal, top}
 }
 
+// pauseScope says which of a tenant's requests back off.
+type pauseScope int
+
+const (
+	allRequests   pauseScope = iota
+	largeRequests            // those that exceed the fair share
+)
+
+type pauseKey struct {
+	tenant
+	scope pauseScope
+}
+
+// pauseOf returns when the back-off that applies to a request ends, and its scope.
+func (q *requests) pauseOf(r *request) (time.Time, pauseScope) {
+	t := r.client.tenant()
+	all, large := q.pauses[pauseKey{t, allRequests}], q.pauses[pauseKey{t, largeRequests}]
+	if large.After(all) && r.exceedsShare() {
+		return large, largeRequests
+	}
+	return all, allRequests
+}
+
 // attempt is the progress of a request since it got in line.
 type attempt struct {
 	began    time.Time
@@ -35,6 +59,7 @@ type attempt struct {
 	most     vector    // the most that has been kept
 	grew     time.Time // when that last grew
 	full     time.Time // since when it has been at its share without growing, or zero
+	fitted   bool      // it has been within the fair share
 }
 
 // keptFor returns for how long room has been kept.
@@ -49,6 +74,7 @@ func (t *attempt) keptFor(now time.Time) time.Duration {
 type trial struct {
 	client   *client
 	tenant   tenant
+	scope    pauseScope // of the back-off if it fails
 	room     vector
 	launched vector // client.launched before
 	deadline time.Time
@@ -87,7 +113,7 @@ func (a *Allocator) watch(now time.Time, r *request, kept vector) {
 	case t.full.IsZero():
 		t.full = now
 	case now.Sub(t.full) >= max(leastAtShare, t.grew.Sub(t.began)):
-		a.pause(now, r.client.tenant(), t.keptFor(now))
+		a.pause(now, pauseKey{r.client.tenant(), largeRequests}, t.keptFor(now))
 		a.dismiss(r, requestBackingOff)
 	}
 }
@@ -102,7 +128,9 @@ func (a *Allocator) awaitUse(now time.Time, r *request) {
 // abandon releases the room of a request that its framework no longer waits for. The work may have started on ordinary offers.
 func (a *Allocator) abandon(now time.Time, r *request) {
 	if r.attempt.keptFor(now) >= a.settings.interval {
-		a.try(now, r, r.attempt.most, r.attempt.launched)
+		if t := a.try(now, r, r.attempt.most, r.attempt.launched); !r.attempt.fitted {
+			t.scope = largeRequests
+		}
 	}
 	a.dismiss(r, requestNew)
 }
@@ -119,7 +147,7 @@ func (a *Allocator) try(now time.Time, r *request, room, launched vector) *trial
 // room. Otherwise, the pause could be over before the offers are back, and a new request would get them again ahead of everybody.
 func (a *Allocator) judge(now time.Time) {
 	q := &a.requests
-	maps.DeleteFunc(q.pauses, func(_ tenant, until time.Time) bool { return !now.Before(until) })
+	maps.DeleteFunc(q.pauses, func(_ pauseKey, until time.Time) bool { return !now.Before(until) })
 	q.trials = slices.DeleteFunc(q.trials, func(t *trial) bool {
 		passed := t.passed(a.tree.total)
 		if !passed && now.Before(t.deadline) {
@@ -131,7 +159,7 @@ func (a *Allocator) judge(now time.Time) {
 		if passed {
 			return true
 		}
-		a.pause(now, t.tenant, t.wasted(now))
+		a.pause(now, pauseKey{t.tenant, t.scope}, t.wasted(now))
 		return !slices.ContainsFunc(t.offered, func(c *claim) bool { return !a.offeredTo(t.client, c.agent).atMost(c.need).isZero() })
 	})
 }
@@ -149,9 +177,27 @@ func (a *Allocator) decide(now time.Time, t *trial, passed bool) {
 	}
 }
 
-// pause makes a tenant back off, because room was kept for so long in vain.
-func (a *Allocator) pause(now time.Time, t tenant, keptFor time.Duration) {
-	if until := now.Add(min(2*keptFor, maxPause)); until.After(a.requests.pauses[t]) {
-		a.requests.pauses[t] = until
+// pause makes a tenant back off, because room was kept for so long in vain. A pause of all requests includes what is left of one for
+// the large ones, so taking turns with both kinds gains nothing.
+func (a *Allocator) pause(now time.Time, key pauseKey, keptFor time.Duration) {
+	pauses, length := a.requests.pauses, 2*keptFor
+	if large := pauses[pauseKey{key.tenant, largeRequests}]; key.scope == allRequests && large.After(now) {
+		length += large.Sub(now)
 	}
+	if until := now.Add(min(length, maxPause)); until.After(pauses[key]) {
+		pauses[key] = until
+	}
+}
+
+// backsOff reports whether a pause applies to a request, and if so, takes it out of the line.
+func (a *Allocator) backsOff(now time.Time, r *request) bool {
+	until, scope := a.requests.pauseOf(r)
+	if !now.Before(until) {
+		return false
+	}
+	if scope == largeRequests { // or a request could grow to avoid its trial
+		a.abandon(now, r)
+	}
+	a.dismiss(r, requestBackingOff)
+	return true
 }

@@ -21,6 +21,46 @@ func (a *Allocator) offerRoom(now time.Time, r *request, stakes []*stake) error 
 	return nil
 }
 
+// offerRest proposes what a request lacks beyond its fair share, where that is free and it's the role's turn. The framework can hold or
+// decline these offers like any other. The cycle wouldn't get there: its offers have all of an agent's free memory and disk, so holding
+// the first would put the role last for the second.
+func (a *Allocator) offerRest(now time.Time, r *request, stakes []*stake) error {
+	var held vector
+	for _, s := range stakes {
+		held.addAll(s.offered.atMost(s.want), 1)
+	}
+	for _, s := range stakes {
+		free := a.amountsFor(r.client, s.agent.available().Unreserved()).atMost(s.free.beyond(s.taken))
+		rest := a.whole(s.missing().atMost(free).atMost(a.quotaLeft(r)))
+		if rest.isZero() || !r.isNextFor(rest, held) {
+			continue
+		}
+		offered, err := a.handOver(now, r, &stake{claim: s.claim, taken: rest})
+		if err != nil {
+			return err
+		} else if offered {
+			held.addAll(rest, 1)
+		}
+	}
+	return nil
+}
+
+// isNextFor reports whether no role that competes for some resources has less of them, by weight, than the request's role with the
+// offers that it holds.
+func (r *request) isNextFor(resources, held vector) bool {
+	for n := r.client.node.parent; n.parent != nil; n = n.parent {
+		for _, other := range n.parent.kids {
+			for name, amount := range resources {
+				competes := amount > 0 && other != n && other.fair.get(name) > other.alloc.get(name)
+				if competes && float64(other.alloc.get(name))/other.weight < float64(n.occupied.get(name)+held.get(name))/n.weight {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
+
 // maxRepeats is how often room on an agent is offered again after it has come back unused.
 const maxRepeats = 2
 

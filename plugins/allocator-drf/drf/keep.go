@@ -26,6 +26,7 @@ func (a *Allocator) gather(now time.Time, r *request, promised map[*agent]vector
 		a.requests.tickets++
 		r.ticket, r.attempt = a.requests.tickets, attempt{began: now, grew: now, launched: slices.Clone(r.client.launched)}
 	}
+	r.attempt.fitted = r.attempt.fitted || !r.exceedsShare()
 	stakes := a.stakesOf(r, r.claims, promised)
 	share, allowed := r.shareLeft(), a.quotaLeft(r)
 	missing := a.distribute(stakes, allowed)
@@ -52,7 +53,9 @@ func (a *Allocator) gather(now time.Time, r *request, promised map[*agent]vector
 			r.state = requestAtShare
 		}
 	}
-	a.watch(now, r, kept)
+	if a.watch(now, r, kept); r.state == requestAtShare {
+		return a.offerRest(now, r, stakes)
+	}
 	return nil
 }
 

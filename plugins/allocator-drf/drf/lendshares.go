@@ -24,10 +24,26 @@ func (a *Allocator) describeLending(shares []allocator.Share) {
 	for i := range shares {
 		s := &shares[i]
 		s.Borrow, s.Borrowed = a.terms.roles[s.Role].Borrow, borrowed[s.Role].byName(a.names)
+		held, borrowable := a.quotas.heldBack(a.quotas.of(s.Role))
+		s.HeldBack, s.Borrowable = held.byName(a.names), borrowable.byName(a.names)
 		if one := a.quotas.roles[s.Role]; one != nil {
 			s.Lendable, s.Lent = one.lend.byName(a.names), a.quotas.lent(one).byName(a.names)
 		}
 	}
+}
+
+// heldBack returns how much has to stay free for the guarantees of other roles, and how much more of those the role can only borrow.
+func (q *quotas) heldBack(one *quota) (held, borrowable vector) {
+	for name, required := range q.required {
+		lendable := q.pool.lendable.get(name)
+		for own := one; own != nil; own = own.parent {
+			amount, _ := own.lendable(name)
+			lendable -= amount
+		}
+		held.add(name, max(required-one.wanted(name)-lendable, 0))
+		borrowable.add(name, max(lendable-q.pool.reclaimable.get(name), 0))
+	}
+	return held, borrowable
 }
 
 // lent returns how much of a role's guarantee others use. A loan has no certain lender, so all lenders have lent the same fraction.
@@ -64,5 +80,17 @@ func (a *Allocator) describeRecall(now time.Time, r *request, w *allocator.Waite
 		w.Text = "Borrowed resources are being taken back for the request."
 	} else if left := a.lending.pauses[r.client.tenant()].until.Sub(now); left > 0 {
 		w.Text += fmt.Sprintf(" An earlier request didn't use its resources, so nothing is taken back for another %s.", left.Round(time.Second))
+	} else if i < 0 && a.mayRecall(now, r) && a.quotas.hasLent(r.client.node.quota) {
+		const inVain = "Nothing is taken back, because the guarantee wouldn't have room for the request even then. Try fewer or smaller tasks."
+		if r.state == requestUnopposed {
+			w.Text = inVain
+		} else {
+			w.Text += " " + inVain
+		}
 	}
+}
+
+// hasLent reports whether others use a part of the guarantee of the role or one of its ancestors.
+func (q *quotas) hasLent(one *quota) bool {
+	return one != nil && (!q.lent(one).isZero() || q.hasLent(one.parent))
 }

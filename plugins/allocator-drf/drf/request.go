@@ -72,7 +72,7 @@ type requests struct {
 	changed map[*agent]resource.Resources
 	ready   []allocator.Allocation // proposals that Allocate hasn't returned yet
 	trials  []*trial
-	pauses  map[tenant]time.Time // when each ends
+	pauses  map[pauseKey]time.Time // when each ends
 
 	backlogs map[string]*backlog // by principal
 }

@@ -414,3 +414,65 @@ func (p *busyPool) disturb(random *rand.Rand) {
 		p.end(random.IntN(len(p.tasks)))
 	}
 }
+
+// An ordinary offer has all of the agent's free memory, which makes the role's dominant share larger than the other's.
+func TestHeldOfferDoesNotStopTheRestOfARequest(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		p, random := newBusyPool(t, 2, 4), rand.New(rand.NewPCG(seed, 0))
+		p.ask("big", "b", 2, "cpus:3;mem:128")
+		for i := 0; p.heldTasks("big", 3) < 2; i++ {
+			if p.end(random.IntN(len(p.tasks))); i == 20 || p.share("b").Waiters[0].Kept["cpus"] > 4 {
+				t.Fatalf("seed %d, after %d tasks: got %+v, want it to fit with at most 4 cpus kept", seed, i, p.share("b"))
+			}
+		}
+	}
+}
+
+func TestRequestBeyondTheShareCannotEmptyTheCluster(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 2, 4)
+	p.ask("big", "b", 8, "cpus:1")
+	for range 20 {
+		if p.end(0); len(p.tasks) == 0 {
+			t.Fatal("the other role has lost all of its room")
+		}
+	}
+}
+
+func TestTooLargeRequestDoesNotStopOneThatFits(t *testing.T) {
+	t.Parallel()
+	for name, giveUp := range map[string]func(*busyPool){
+		"timed out": func(p *busyPool) { p.wait(60) },
+		"withdrawn": func(p *busyPool) { p.wait(20); p.update(allocator.Waiting{Framework: "big"}); p.wait(12) },
+	} {
+		p := newBusyPool(t, 1, 8)
+		p.ask("big", "b", 1, "cpus:6")
+		p.churn(10, 6)
+		giveUp(p)
+		p.ask("big", "b", 1, "cpus:7")
+		p.churn(2, 7)
+		p.wantWaiter("b", reasonBackingOff, 0)
+		if p.ask("big", "b", 1, "cpus:4"); !p.churn(4, 4) {
+			t.Fatalf("%s: got %+v, want an offer", name, p.share("b"))
+		}
+		p.wait(12) // it doesn't use that either
+		p.churn(2, 4)
+		p.wantWaiter("b", reasonBackingOff, 0)
+	}
+}
+
+func TestGrowingDoesNotAvoidTheBackOff(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	p.ask("big", "b", 1, "cpus:6")
+	p.churn(10, 6)
+	p.wait(60)
+	p.ask("big", "b", 1, "cpus:4")
+	p.churn(3, 4)
+	p.ask("big", "b", 1, "cpus:6")
+	p.wait(12)
+	p.ask("big", "b", 1, "cpus:4")
+	p.churn(2, 4)
+	p.wantWaiter("b", reasonBackingOff, 0)
+}

@@ -10,7 +10,7 @@ import (
 
 // Offers alone starve large work: each task that ends frees too little for it, and smaller tasks take that. So if a role is below its fair
 // share, the allocator plans its request on agents, and keeps what becomes free there. Kept room isn't available for offers. It counts for
-// quotas, but not in the order of shares, so a request for more than the fair share is the first to be offered the rest.
+// quotas, but not in the order of shares, so a request for more than the fair share can be offered the rest; see offerRest.
 //
 // Before a cycle sees what has become free, all kept room is released and kept anew, in the order of the requests.
 
@@ -103,8 +103,7 @@ func (a *Allocator) admit(now time.Time, r *request) bool {
 		r.retryAt = now.Add(a.settings.interval)
 	case r.pinned: // taking back has its own pauses; see judgeRecall
 		return true
-	case now.Before(a.requests.pauses[c.tenant()]):
-		a.dismiss(r, requestBackingOff)
+	case a.backsOff(now, r):
 	case a.tree.root.each(func(other *client) bool { return other.framework == c.framework }):
 		a.dismiss(r, requestUnopposed)
 	case r.hasItsShare():
@@ -130,6 +129,9 @@ func (r *request) exceedsLimit() bool {
 	}
 	return false
 }
+
+// exceedsShare reports whether the request needs more than is left of its role's fair share. No room may be kept for it.
+func (r *request) exceedsShare() bool { return !r.sum.beyond(r.shareLeft()).isZero() }
 
 // hasItsShare reports whether the role has its fair share of one of the request's resources.
 func (r *request) hasItsShare() bool {

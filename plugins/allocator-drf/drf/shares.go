@@ -109,7 +109,12 @@ func (a *Allocator) whyWaiting(now time.Time, r *request) (allocator.ReasonCode,
 		return reasonNeverFits, fmt.Sprintf(
 			"The request wouldn't fit even if all suitable agents were idle, or it has more than %d different tasks. Nothing is kept for it.", maxShapes)
 	case requestBackingOff:
-		left := max(a.requests.pauses[r.client.tenant()].Sub(now), 0)
+		until, scope := a.requests.pauseOf(r)
+		left := max(until.Sub(now), 0)
+		if scope == largeRequests {
+			return reasonBackingOff, fmt.Sprintf(
+				"The request is larger than what is left of the role's fair share. For another %s, room is kept only for requests that fit into that.", left.Round(time.Second))
+		}
 		return reasonBackingOff, fmt.Sprintf("Resources were kept for a request that didn't use them. Nothing is kept for another %s.", left.Round(time.Second))
 	case requestKeeping:
 		return reasonKeeping, "Resources are kept for the request as they become free, until it fits."

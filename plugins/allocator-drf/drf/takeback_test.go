@@ -2,6 +2,7 @@ package drf
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -376,4 +377,32 @@ func TestUnusedRequestBacksOff(t *testing.T) {
 	w.expectTaken(0, 4)
 	w.run(120) // the second pause is twice as long
 	w.expectTaken(0, 8)
+}
+
+func TestSharesSayWhatIsHeldBack(t *testing.T) {
+	t.Parallel()
+	w := newLendWorld(newWorld(t))
+	w.addAgents(2, gpuAgent)
+	w.guarantee("owner", "gpus:6", "", "gpus:4")
+	w.want(w.team("borrower", allocator.BorrowingWanted), 3, gpuTask)
+	w.run(5)
+	if s, own := w.share("borrower"), w.share("owner"); s.HeldBack["gpus"] != 2 || s.Borrowable["gpus"] != 4-s.Borrowed["gpus"] || len(own.HeldBack)+len(own.Borrowable) > 0 {
+		t.Errorf("got the shares %+v and %+v", s, own)
+	}
+}
+
+func TestSharesSayWhyNothingIsTakenBack(t *testing.T) {
+	t.Parallel()
+	w := newLendWorld(newWorld(t))
+	w.addAgents(2, gpuAgent)
+	w.guarantee("owner", "gpus:4", "", "gpus:4")
+	w.want(w.team("service", allocator.BorrowingUnwanted), 4, gpuTask)
+	w.run(5)
+	w.want(w.team("borrower", allocator.BorrowingWanted), 4, gpuTask)
+	w.run(5)
+	w.request(w.owner("owner"), 6, gpuTask)
+	w.run(5)
+	if got := w.share("owner").Waiters[0].Text; !strings.Contains(got, "Nothing is taken back") || strings.Contains(got, "No other framework") {
+		t.Errorf("the request waits because: %s", got)
+	}
 }

@@ -11,6 +11,7 @@ func SharesToProto(shares []allocator.Share) *allocatorv1.SharesResponse {
 	return &allocatorv1.SharesResponse{Shares: convert.List(shares, func(s allocator.Share) *allocatorv1.Share {
 		return &allocatorv1.Share{
 			Role: s.Role, Fair: s.Fair, Lendable: s.Lendable, Lent: s.Lent, Borrowed: s.Borrowed, Borrow: s.Borrow,
+			HeldBack: s.HeldBack, Borrowable: s.Borrowable,
 			Waiters: convert.List(s.Waiters, waiterToProto),
 		}
 	})}
@@ -21,6 +22,7 @@ func SharesFromProto(p *allocatorv1.SharesResponse) []allocator.Share {
 	return convert.List(p.GetShares(), func(s *allocatorv1.Share) allocator.Share {
 		return allocator.Share{
 			Role: s.GetRole(), Fair: s.GetFair(), Lendable: s.GetLendable(), Lent: s.GetLent(), Borrowed: s.GetBorrowed(), Borrow: s.GetBorrow(),
+			HeldBack: s.GetHeldBack(), Borrowable: s.GetBorrowable(),
 			Waiters: convert.List(s.GetWaiters(), waiterFromProto),
 		}
 	})

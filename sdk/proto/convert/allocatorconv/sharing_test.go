@@ -85,7 +85,7 @@ func TestReports(t *testing.T) {
 	t.Parallel()
 	cpus := func(n float64) map[string]float64 { return map[string]float64{"cpus": n} }
 	shares := []allocator.Share{{Role: "idle"}, {
-		Role: "dev", Fair: cpus(1), Lendable: cpus(2), Lent: cpus(3), Borrowed: cpus(4), Borrow: true,
+		Role: "dev", Fair: cpus(1), Lendable: cpus(2), Lent: cpus(3), Borrowed: cpus(4), Borrow: true, HeldBack: cpus(5), Borrowable: cpus(6),
 		Waiters: []allocator.Waiter{{Framework: "f", Since: noon, Wants: cpus(5), Kept: cpus(6), Code: "c", Text: "t", Until: noon.Add(1)}},
 	}}
 	request := allocator.UsageRequest{Since: noon, Until: noon.Add(1), Step: time.Hour}

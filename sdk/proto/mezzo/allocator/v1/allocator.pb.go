@@ -3952,7 +3952,11 @@ type Share struct {
 	// The oldest first.
 	Waiters []*Waiter `protobuf:"bytes,6,rep,name=waiters,proto3" json:"waiters,omitempty"`
 	// The operator has marked the role, so its frameworks borrow even if they know nothing of lending.
-	Borrow        bool `protobuf:"varint,7,opt,name=borrow,proto3" json:"borrow,omitempty"`
+	Borrow bool `protobuf:"varint,7,opt,name=borrow,proto3" json:"borrow,omitempty"`
+	// How much has to stay free for the guarantees of other roles. It can be more than is free.
+	HeldBack map[string]float64 `protobuf:"bytes,8,rep,name=held_back,json=heldBack,proto3" json:"held_back,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// How much more of these guarantees the role can get only by borrowing.
+	Borrowable    map[string]float64 `protobuf:"bytes,9,rep,name=borrowable,proto3" json:"borrowable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4034,6 +4038,20 @@ func (x *Share) GetBorrow() bool {
 		return x.Borrow
 	}
 	return false
+}
+
+func (x *Share) GetHeldBack() map[string]float64 {
+	if x != nil {
+		return x.HeldBack
+	}
+	return nil
+}
+
+func (x *Share) GetBorrowable() map[string]float64 {
+	if x != nil {
+		return x.Borrowable
+	}
+	return nil
 }
 
 // Waiter is the state of a framework's Request.
@@ -4622,7 +4640,7 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x11example_agent_ids\x18\a \x03(\tR\x0fexampleAgentIds\"\x0f\n" +
 	"\rSharesRequest\"C\n" +
 	"\x0eSharesResponse\x121\n" +
-	"\x06shares\x18\x01 \x03(\v2\x19.mezzo.allocator.v1.ShareR\x06shares\"\xd1\x04\n" +
+	"\x06shares\x18\x01 \x03(\v2\x19.mezzo.allocator.v1.ShareR\x06shares\"\xde\x06\n" +
 	"\x05Share\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x127\n" +
 	"\x04fair\x18\x02 \x03(\v2#.mezzo.allocator.v1.Share.FairEntryR\x04fair\x12C\n" +
@@ -4630,7 +4648,11 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x04lent\x18\x04 \x03(\v2#.mezzo.allocator.v1.Share.LentEntryR\x04lent\x12C\n" +
 	"\bborrowed\x18\x05 \x03(\v2'.mezzo.allocator.v1.Share.BorrowedEntryR\bborrowed\x124\n" +
 	"\awaiters\x18\x06 \x03(\v2\x1a.mezzo.allocator.v1.WaiterR\awaiters\x12\x16\n" +
-	"\x06borrow\x18\a \x01(\bR\x06borrow\x1a7\n" +
+	"\x06borrow\x18\a \x01(\bR\x06borrow\x12D\n" +
+	"\theld_back\x18\b \x03(\v2'.mezzo.allocator.v1.Share.HeldBackEntryR\bheldBack\x12I\n" +
+	"\n" +
+	"borrowable\x18\t \x03(\v2).mezzo.allocator.v1.Share.BorrowableEntryR\n" +
+	"borrowable\x1a7\n" +
 	"\tFairEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a;\n" +
@@ -4641,6 +4663,12 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a;\n" +
 	"\rBorrowedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a;\n" +
+	"\rHeldBackEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\x1a=\n" +
+	"\x0fBorrowableEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"\xa1\x03\n" +
 	"\x06Waiter\x12!\n" +
@@ -4719,7 +4747,7 @@ func file_mezzo_allocator_v1_allocator_proto_rawDescGZIP() []byte {
 }
 
 var file_mezzo_allocator_v1_allocator_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_mezzo_allocator_v1_allocator_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_mezzo_allocator_v1_allocator_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_mezzo_allocator_v1_allocator_proto_goTypes = []any{
 	(Borrowing)(0),                // 0: mezzo.allocator.v1.Borrowing
 	(Selector)(0),                 // 1: mezzo.allocator.v1.Selector
@@ -4791,16 +4819,18 @@ var file_mezzo_allocator_v1_allocator_proto_goTypes = []any{
 	nil,                           // 67: mezzo.allocator.v1.Share.LendableEntry
 	nil,                           // 68: mezzo.allocator.v1.Share.LentEntry
 	nil,                           // 69: mezzo.allocator.v1.Share.BorrowedEntry
-	nil,                           // 70: mezzo.allocator.v1.Waiter.WantsEntry
-	nil,                           // 71: mezzo.allocator.v1.Waiter.KeptEntry
-	nil,                           // 72: mezzo.allocator.v1.UsageResponse.PricesEntry
-	nil,                           // 73: mezzo.allocator.v1.UsageRecord.HoursEntry
-	(*v1.Resources)(nil),          // 74: mezzo.resource.v1.Resources
-	(*durationpb.Duration)(nil),   // 75: google.protobuf.Duration
-	(*v1.Quantities)(nil),         // 76: mezzo.resource.v1.Quantities
-	(*v1.Limit)(nil),              // 77: mezzo.resource.v1.Limit
-	(*timestamppb.Timestamp)(nil), // 78: google.protobuf.Timestamp
-	(*v1.Attribute)(nil),          // 79: mezzo.resource.v1.Attribute
+	nil,                           // 70: mezzo.allocator.v1.Share.HeldBackEntry
+	nil,                           // 71: mezzo.allocator.v1.Share.BorrowableEntry
+	nil,                           // 72: mezzo.allocator.v1.Waiter.WantsEntry
+	nil,                           // 73: mezzo.allocator.v1.Waiter.KeptEntry
+	nil,                           // 74: mezzo.allocator.v1.UsageResponse.PricesEntry
+	nil,                           // 75: mezzo.allocator.v1.UsageRecord.HoursEntry
+	(*v1.Resources)(nil),          // 76: mezzo.resource.v1.Resources
+	(*durationpb.Duration)(nil),   // 77: google.protobuf.Duration
+	(*v1.Quantities)(nil),         // 78: mezzo.resource.v1.Quantities
+	(*v1.Limit)(nil),              // 79: mezzo.resource.v1.Limit
+	(*timestamppb.Timestamp)(nil), // 80: google.protobuf.Timestamp
+	(*v1.Attribute)(nil),          // 81: mezzo.resource.v1.Attribute
 }
 var file_mezzo_allocator_v1_allocator_proto_depIdxs = []int32{
 	4,   // 0: mezzo.allocator.v1.RunRequest.snapshot:type_name -> mezzo.allocator.v1.SnapshotChunk
@@ -4834,39 +4864,39 @@ var file_mezzo_allocator_v1_allocator_proto_depIdxs = []int32{
 	31,  // 28: mezzo.allocator.v1.AgentChanged.agent:type_name -> mezzo.allocator.v1.Agent
 	35,  // 29: mezzo.allocator.v1.FrameworkAdded.framework:type_name -> mezzo.allocator.v1.Framework
 	35,  // 30: mezzo.allocator.v1.FrameworkChanged.framework:type_name -> mezzo.allocator.v1.Framework
-	74,  // 31: mezzo.allocator.v1.Allocated.resources:type_name -> mezzo.resource.v1.Resources
-	74,  // 32: mezzo.allocator.v1.Recovered.resources:type_name -> mezzo.resource.v1.Resources
+	76,  // 31: mezzo.allocator.v1.Allocated.resources:type_name -> mezzo.resource.v1.Resources
+	76,  // 32: mezzo.allocator.v1.Recovered.resources:type_name -> mezzo.resource.v1.Resources
 	17,  // 33: mezzo.allocator.v1.Recovered.filter:type_name -> mezzo.allocator.v1.Filter
-	75,  // 34: mezzo.allocator.v1.Filter.refuse:type_name -> google.protobuf.Duration
-	74,  // 35: mezzo.allocator.v1.Converted.from:type_name -> mezzo.resource.v1.Resources
-	74,  // 36: mezzo.allocator.v1.Converted.to:type_name -> mezzo.resource.v1.Resources
+	77,  // 34: mezzo.allocator.v1.Filter.refuse:type_name -> google.protobuf.Duration
+	76,  // 35: mezzo.allocator.v1.Converted.from:type_name -> mezzo.resource.v1.Resources
+	76,  // 36: mezzo.allocator.v1.Converted.to:type_name -> mezzo.resource.v1.Resources
 	62,  // 37: mezzo.allocator.v1.WeightsChanged.weights:type_name -> mezzo.allocator.v1.WeightsChanged.WeightsEntry
 	63,  // 38: mezzo.allocator.v1.QuotaChanged.quotas:type_name -> mezzo.allocator.v1.QuotaChanged.QuotasEntry
-	76,  // 39: mezzo.allocator.v1.Quota.guarantees:type_name -> mezzo.resource.v1.Quantities
-	77,  // 40: mezzo.allocator.v1.Quota.limits:type_name -> mezzo.resource.v1.Limit
-	74,  // 41: mezzo.allocator.v1.Requested.resources:type_name -> mezzo.resource.v1.Resources
+	78,  // 39: mezzo.allocator.v1.Quota.guarantees:type_name -> mezzo.resource.v1.Quantities
+	79,  // 40: mezzo.allocator.v1.Quota.limits:type_name -> mezzo.resource.v1.Limit
+	76,  // 41: mezzo.allocator.v1.Requested.resources:type_name -> mezzo.resource.v1.Resources
 	24,  // 42: mezzo.allocator.v1.Waiting.requests:type_name -> mezzo.allocator.v1.Request
 	25,  // 43: mezzo.allocator.v1.Request.pieces:type_name -> mezzo.allocator.v1.Piece
-	78,  // 44: mezzo.allocator.v1.Request.since:type_name -> google.protobuf.Timestamp
-	76,  // 45: mezzo.allocator.v1.Piece.amounts:type_name -> mezzo.resource.v1.Quantities
-	74,  // 46: mezzo.allocator.v1.InUse.resources:type_name -> mezzo.resource.v1.Resources
-	74,  // 47: mezzo.allocator.v1.Borrowed.resources:type_name -> mezzo.resource.v1.Resources
-	78,  // 48: mezzo.allocator.v1.Borrowed.since:type_name -> google.protobuf.Timestamp
-	74,  // 49: mezzo.allocator.v1.BorrowedOffer.resources:type_name -> mezzo.resource.v1.Resources
-	74,  // 50: mezzo.allocator.v1.OfferSettled.resources:type_name -> mezzo.resource.v1.Resources
-	79,  // 51: mezzo.allocator.v1.Agent.attributes:type_name -> mezzo.resource.v1.Attribute
+	80,  // 44: mezzo.allocator.v1.Request.since:type_name -> google.protobuf.Timestamp
+	78,  // 45: mezzo.allocator.v1.Piece.amounts:type_name -> mezzo.resource.v1.Quantities
+	76,  // 46: mezzo.allocator.v1.InUse.resources:type_name -> mezzo.resource.v1.Resources
+	76,  // 47: mezzo.allocator.v1.Borrowed.resources:type_name -> mezzo.resource.v1.Resources
+	80,  // 48: mezzo.allocator.v1.Borrowed.since:type_name -> google.protobuf.Timestamp
+	76,  // 49: mezzo.allocator.v1.BorrowedOffer.resources:type_name -> mezzo.resource.v1.Resources
+	76,  // 50: mezzo.allocator.v1.OfferSettled.resources:type_name -> mezzo.resource.v1.Resources
+	81,  // 51: mezzo.allocator.v1.Agent.attributes:type_name -> mezzo.resource.v1.Attribute
 	32,  // 52: mezzo.allocator.v1.Agent.capabilities:type_name -> mezzo.allocator.v1.AgentCapabilities
-	74,  // 53: mezzo.allocator.v1.Agent.total:type_name -> mezzo.resource.v1.Resources
+	76,  // 53: mezzo.allocator.v1.Agent.total:type_name -> mezzo.resource.v1.Resources
 	33,  // 54: mezzo.allocator.v1.Agent.unavailability:type_name -> mezzo.allocator.v1.Unavailability
-	74,  // 55: mezzo.allocator.v1.Agent.converting:type_name -> mezzo.resource.v1.Resources
-	78,  // 56: mezzo.allocator.v1.Unavailability.start:type_name -> google.protobuf.Timestamp
-	75,  // 57: mezzo.allocator.v1.Unavailability.duration:type_name -> google.protobuf.Duration
-	74,  // 58: mezzo.allocator.v1.Use.resources:type_name -> mezzo.resource.v1.Resources
+	76,  // 55: mezzo.allocator.v1.Agent.converting:type_name -> mezzo.resource.v1.Resources
+	80,  // 56: mezzo.allocator.v1.Unavailability.start:type_name -> google.protobuf.Timestamp
+	77,  // 57: mezzo.allocator.v1.Unavailability.duration:type_name -> google.protobuf.Duration
+	76,  // 58: mezzo.allocator.v1.Use.resources:type_name -> mezzo.resource.v1.Resources
 	36,  // 59: mezzo.allocator.v1.Framework.capabilities:type_name -> mezzo.allocator.v1.FrameworkCapabilities
 	64,  // 60: mezzo.allocator.v1.Framework.min_allocatable:type_name -> mezzo.allocator.v1.Framework.MinAllocatableEntry
 	65,  // 61: mezzo.allocator.v1.Framework.constraints:type_name -> mezzo.allocator.v1.Framework.ConstraintsEntry
 	0,   // 62: mezzo.allocator.v1.Framework.borrowing:type_name -> mezzo.allocator.v1.Borrowing
-	76,  // 63: mezzo.allocator.v1.MinAllocatable.any_of:type_name -> mezzo.resource.v1.Quantities
+	78,  // 63: mezzo.allocator.v1.MinAllocatable.any_of:type_name -> mezzo.resource.v1.Quantities
 	39,  // 64: mezzo.allocator.v1.RoleConstraints.groups:type_name -> mezzo.allocator.v1.ConstraintGroup
 	40,  // 65: mezzo.allocator.v1.ConstraintGroup.constraints:type_name -> mezzo.allocator.v1.Constraint
 	1,   // 66: mezzo.allocator.v1.Constraint.selector:type_name -> mezzo.allocator.v1.Selector
@@ -4878,50 +4908,52 @@ var file_mezzo_allocator_v1_allocator_proto_depIdxs = []int32{
 	48,  // 72: mezzo.allocator.v1.RunResponse.rescissions:type_name -> mezzo.allocator.v1.Rescissions
 	46,  // 73: mezzo.allocator.v1.RunResponse.notices:type_name -> mezzo.allocator.v1.Notices
 	45,  // 74: mezzo.allocator.v1.Allocations.allocations:type_name -> mezzo.allocator.v1.Allocation
-	74,  // 75: mezzo.allocator.v1.Allocation.resources:type_name -> mezzo.resource.v1.Resources
-	74,  // 76: mezzo.allocator.v1.Allocation.borrowed:type_name -> mezzo.resource.v1.Resources
+	76,  // 75: mezzo.allocator.v1.Allocation.resources:type_name -> mezzo.resource.v1.Resources
+	76,  // 76: mezzo.allocator.v1.Allocation.borrowed:type_name -> mezzo.resource.v1.Resources
 	47,  // 77: mezzo.allocator.v1.Notices.notices:type_name -> mezzo.allocator.v1.Notice
-	74,  // 78: mezzo.allocator.v1.Notice.resources:type_name -> mezzo.resource.v1.Resources
-	78,  // 79: mezzo.allocator.v1.Notice.deadline:type_name -> google.protobuf.Timestamp
+	76,  // 78: mezzo.allocator.v1.Notice.resources:type_name -> mezzo.resource.v1.Resources
+	80,  // 79: mezzo.allocator.v1.Notice.deadline:type_name -> google.protobuf.Timestamp
 	49,  // 80: mezzo.allocator.v1.Rescissions.rescissions:type_name -> mezzo.allocator.v1.Rescission
 	54,  // 81: mezzo.allocator.v1.ExplainResponse.reasons:type_name -> mezzo.allocator.v1.Reason
-	78,  // 82: mezzo.allocator.v1.Reason.until:type_name -> google.protobuf.Timestamp
+	80,  // 82: mezzo.allocator.v1.Reason.until:type_name -> google.protobuf.Timestamp
 	57,  // 83: mezzo.allocator.v1.SharesResponse.shares:type_name -> mezzo.allocator.v1.Share
 	66,  // 84: mezzo.allocator.v1.Share.fair:type_name -> mezzo.allocator.v1.Share.FairEntry
 	67,  // 85: mezzo.allocator.v1.Share.lendable:type_name -> mezzo.allocator.v1.Share.LendableEntry
 	68,  // 86: mezzo.allocator.v1.Share.lent:type_name -> mezzo.allocator.v1.Share.LentEntry
 	69,  // 87: mezzo.allocator.v1.Share.borrowed:type_name -> mezzo.allocator.v1.Share.BorrowedEntry
 	58,  // 88: mezzo.allocator.v1.Share.waiters:type_name -> mezzo.allocator.v1.Waiter
-	78,  // 89: mezzo.allocator.v1.Waiter.since:type_name -> google.protobuf.Timestamp
-	70,  // 90: mezzo.allocator.v1.Waiter.wants:type_name -> mezzo.allocator.v1.Waiter.WantsEntry
-	71,  // 91: mezzo.allocator.v1.Waiter.kept:type_name -> mezzo.allocator.v1.Waiter.KeptEntry
-	78,  // 92: mezzo.allocator.v1.Waiter.until:type_name -> google.protobuf.Timestamp
-	78,  // 93: mezzo.allocator.v1.UsageRequest.since:type_name -> google.protobuf.Timestamp
-	78,  // 94: mezzo.allocator.v1.UsageRequest.until:type_name -> google.protobuf.Timestamp
-	75,  // 95: mezzo.allocator.v1.UsageRequest.step:type_name -> google.protobuf.Duration
-	78,  // 96: mezzo.allocator.v1.UsageResponse.since:type_name -> google.protobuf.Timestamp
-	78,  // 97: mezzo.allocator.v1.UsageResponse.until:type_name -> google.protobuf.Timestamp
-	61,  // 98: mezzo.allocator.v1.UsageResponse.records:type_name -> mezzo.allocator.v1.UsageRecord
-	72,  // 99: mezzo.allocator.v1.UsageResponse.prices:type_name -> mezzo.allocator.v1.UsageResponse.PricesEntry
-	78,  // 100: mezzo.allocator.v1.UsageRecord.start:type_name -> google.protobuf.Timestamp
-	78,  // 101: mezzo.allocator.v1.UsageRecord.end:type_name -> google.protobuf.Timestamp
-	73,  // 102: mezzo.allocator.v1.UsageRecord.hours:type_name -> mezzo.allocator.v1.UsageRecord.HoursEntry
-	21,  // 103: mezzo.allocator.v1.QuotaChanged.QuotasEntry.value:type_name -> mezzo.allocator.v1.Quota
-	37,  // 104: mezzo.allocator.v1.Framework.MinAllocatableEntry.value:type_name -> mezzo.allocator.v1.MinAllocatable
-	38,  // 105: mezzo.allocator.v1.Framework.ConstraintsEntry.value:type_name -> mezzo.allocator.v1.RoleConstraints
-	3,   // 106: mezzo.allocator.v1.AllocatorService.Run:input_type -> mezzo.allocator.v1.RunRequest
-	52,  // 107: mezzo.allocator.v1.AllocatorService.Explain:input_type -> mezzo.allocator.v1.ExplainRequest
-	55,  // 108: mezzo.allocator.v1.AllocatorService.Shares:input_type -> mezzo.allocator.v1.SharesRequest
-	59,  // 109: mezzo.allocator.v1.AllocatorService.Usage:input_type -> mezzo.allocator.v1.UsageRequest
-	43,  // 110: mezzo.allocator.v1.AllocatorService.Run:output_type -> mezzo.allocator.v1.RunResponse
-	53,  // 111: mezzo.allocator.v1.AllocatorService.Explain:output_type -> mezzo.allocator.v1.ExplainResponse
-	56,  // 112: mezzo.allocator.v1.AllocatorService.Shares:output_type -> mezzo.allocator.v1.SharesResponse
-	60,  // 113: mezzo.allocator.v1.AllocatorService.Usage:output_type -> mezzo.allocator.v1.UsageResponse
-	110, // [110:114] is the sub-list for method output_type
-	106, // [106:110] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	70,  // 89: mezzo.allocator.v1.Share.held_back:type_name -> mezzo.allocator.v1.Share.HeldBackEntry
+	71,  // 90: mezzo.allocator.v1.Share.borrowable:type_name -> mezzo.allocator.v1.Share.BorrowableEntry
+	80,  // 91: mezzo.allocator.v1.Waiter.since:type_name -> google.protobuf.Timestamp
+	72,  // 92: mezzo.allocator.v1.Waiter.wants:type_name -> mezzo.allocator.v1.Waiter.WantsEntry
+	73,  // 93: mezzo.allocator.v1.Waiter.kept:type_name -> mezzo.allocator.v1.Waiter.KeptEntry
+	80,  // 94: mezzo.allocator.v1.Waiter.until:type_name -> google.protobuf.Timestamp
+	80,  // 95: mezzo.allocator.v1.UsageRequest.since:type_name -> google.protobuf.Timestamp
+	80,  // 96: mezzo.allocator.v1.UsageRequest.until:type_name -> google.protobuf.Timestamp
+	77,  // 97: mezzo.allocator.v1.UsageRequest.step:type_name -> google.protobuf.Duration
+	80,  // 98: mezzo.allocator.v1.UsageResponse.since:type_name -> google.protobuf.Timestamp
+	80,  // 99: mezzo.allocator.v1.UsageResponse.until:type_name -> google.protobuf.Timestamp
+	61,  // 100: mezzo.allocator.v1.UsageResponse.records:type_name -> mezzo.allocator.v1.UsageRecord
+	74,  // 101: mezzo.allocator.v1.UsageResponse.prices:type_name -> mezzo.allocator.v1.UsageResponse.PricesEntry
+	80,  // 102: mezzo.allocator.v1.UsageRecord.start:type_name -> google.protobuf.Timestamp
+	80,  // 103: mezzo.allocator.v1.UsageRecord.end:type_name -> google.protobuf.Timestamp
+	75,  // 104: mezzo.allocator.v1.UsageRecord.hours:type_name -> mezzo.allocator.v1.UsageRecord.HoursEntry
+	21,  // 105: mezzo.allocator.v1.QuotaChanged.QuotasEntry.value:type_name -> mezzo.allocator.v1.Quota
+	37,  // 106: mezzo.allocator.v1.Framework.MinAllocatableEntry.value:type_name -> mezzo.allocator.v1.MinAllocatable
+	38,  // 107: mezzo.allocator.v1.Framework.ConstraintsEntry.value:type_name -> mezzo.allocator.v1.RoleConstraints
+	3,   // 108: mezzo.allocator.v1.AllocatorService.Run:input_type -> mezzo.allocator.v1.RunRequest
+	52,  // 109: mezzo.allocator.v1.AllocatorService.Explain:input_type -> mezzo.allocator.v1.ExplainRequest
+	55,  // 110: mezzo.allocator.v1.AllocatorService.Shares:input_type -> mezzo.allocator.v1.SharesRequest
+	59,  // 111: mezzo.allocator.v1.AllocatorService.Usage:input_type -> mezzo.allocator.v1.UsageRequest
+	43,  // 112: mezzo.allocator.v1.AllocatorService.Run:output_type -> mezzo.allocator.v1.RunResponse
+	53,  // 113: mezzo.allocator.v1.AllocatorService.Explain:output_type -> mezzo.allocator.v1.ExplainResponse
+	56,  // 114: mezzo.allocator.v1.AllocatorService.Shares:output_type -> mezzo.allocator.v1.SharesResponse
+	60,  // 115: mezzo.allocator.v1.AllocatorService.Usage:output_type -> mezzo.allocator.v1.UsageResponse
+	112, // [112:116] is the sub-list for method output_type
+	108, // [108:112] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_allocator_v1_allocator_proto_init() }
@@ -4974,7 +5006,7 @@ func file_mezzo_allocator_v1_allocator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_allocator_v1_allocator_proto_rawDesc), len(file_mezzo_allocator_v1_allocator_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   71,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
