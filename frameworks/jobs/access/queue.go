@@ -21,6 +21,8 @@ type WaitingJob struct {
 	// Position is 0 if the job isn't in the queue, and Start is zero if there is no estimate.
 	Position int
 	Start    time.Time
+	// Launching is how many instances the scheduler is trying to place. It's 0 if the scheduler hasn't said so in time.
+	Launching int
 }
 
 // WaitingJobs returns the waiting jobs that the caller may view, those in the queue first. An outsider gets none instead of a refusal.
@@ -30,16 +32,17 @@ func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 	if err != nil || len(jobs) == 0 || t.team.CheckOwner() != nil { // then the stored jobs aren't this team's
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, forecastTime)
+	defer cancel()
+	missing, _ := scheduler.Missing(ctx, t.team)
 	var starts map[string]time.Time
 	if slices.ContainsFunc(jobs, func(j *job.Job) bool { return j.Queued }) {
-		ctx, cancel := context.WithTimeout(ctx, forecastTime)
-		defer cancel()
 		starts, _ = scheduler.Forecast(ctx, t.team) // the list is useful without estimates
 	}
 	positions := state.Positions()
 	all := make([]WaitingJob, len(jobs))
 	for n, j := range jobs {
-		all[n] = WaitingJob{j, state.Instances(j.Name), positions[j.Name], starts[j.Name]}
+		all[n] = WaitingJob{j, state.Instances(j.Name), positions[j.Name], starts[j.Name], missing[j.Name]}
 	}
 	last := len(positions) + 1
 	slices.SortStableFunc(all, func(a, b WaitingJob) int { return cmp.Or(a.Position, last) - cmp.Or(b.Position, last) })

@@ -55,7 +55,7 @@ func describeQueued(t *access.Team, j access.WaitingJob) QueuedJob {
 	revision := j.Current().Revision
 	present, _ := job.Split(j.Instances, func(i *job.Instance) bool { return job.Live(i) && i.Revision == revision })
 	return QueuedJob{
-		Team: t.Name(), Name: j.Name, Position: j.Position, Missing: max(0, j.Wanted-len(present)), Demand: *needsOf(j.Job),
+		Team: t.Name(), Name: j.Name, Position: j.Position, Missing: max(j.Launching, j.Wanted-len(present)), Demand: *needsOf(j.Job),
 		Waiting: t.Waiting(j.Job, j.Instances), Start: j.Start,
 	}
 }

@@ -314,3 +314,37 @@ func TestGangCollectsOffersBeyondTheFairShare(t *testing.T) {
 	c.pass(2)
 	c.expect(len(c.answered), "2")
 }
+
+func TestGangThatIsTooLargeLetsTheNextOneAsk(t *testing.T) {
+	c := newCounter(t)
+	c.submit(batchJob("large", 2, 8, 1, ganged))
+	c.submit(batchJob("small", 2, 2, 1, ganged))
+	c.expect(c.request(), "2x8")
+	c.Queue.SetStanding(queue.Standing{BeyondShare: true, Refused: true})
+	c.step()
+	c.expect(c.request(), "2x2")
+	const why = "larger than the team's fair share"
+	c.expect([]bool{strings.Contains(c.state.Job("large").Waiting, why), strings.Contains(c.state.Job("small").Waiting, why)}, "[true false]")
+}
+
+func TestRequestedGangWaitsForItsOtherOffers(t *testing.T) {
+	c := newCounter(t)
+	c.submit(batchJob("train", 2, 8, 1, ganged))
+	c.expect(c.request(), "2x8")
+	c.offer(0, "cpus:64;mem:100000;gpus:8", "")
+	c.expect(len(c.answered), "0")
+	c.pass(2)
+	c.expect(len(c.answered), "1")
+}
+
+func TestLeftoversDoNotMakeAGangGiveBackItsRoom(t *testing.T) {
+	c := newCounter(t)
+	c.submit(batchJob("train", 2, 8, 1, ganged))
+	c.Queue.SetStanding(queue.Standing{Keeping: true, BeyondShare: true})
+	c.offer(0, "cpus:8;mem:1000;gpus:8;ports:[1000-1100]", "")
+	c.offer(0, "cpus:1;mem:1000", "")
+	c.expect(len(c.answered), "0")
+	c.offer(1, "cpus:4;mem:1000;gpus:4;ports:[1000-1100]", "")
+	c.offer(1, "cpus:4;mem:1000;gpus:4", "")
+	c.expect(len(c.answered), "2") // to get them as one
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/queue"
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -48,11 +49,18 @@ func (s *session) sendRequest(pieces []queue.Piece) {
 		if p.Agent != "" {
 			entry.AgentId = &mesos.AgentID{Value: &p.Agent}
 		}
-		for n, amount := range p.Amounts[:fleet.Ports] { // the offer has the agent's free ports anyway
+		for n, amount := range p.Amounts[:fleet.Ports] {
 			if amount > 0 {
 				scalar := framework.Scalar(fleet.AmountNames[n], amount.Float())
 				scalar.AllocationInfo, entry.Resources = role, append(entry.Resources, scalar)
 			}
+		}
+		// Only the number of ports counts. Without them, the free ones could be in another framework's offer.
+		if count := uint64(p.Amounts[fleet.Ports].Float()); count > 0 {
+			entry.Resources = append(entry.Resources, &mesos.Resource{
+				Name: new("ports"), Type: mesos.Value_RANGES.Enum(), AllocationInfo: role,
+				Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: new(uint64(1)), End: &count}}},
+			})
 		}
 		call.Requests = append(call.Requests, slices.Repeat([]*mesos.Request{entry}, p.Count)...)
 	}
@@ -99,16 +107,7 @@ func unmetGuarantee(roles []roleQuota) map[string]float64 {
 // standing returns what the allocator does for the team's request.
 func (t *Team) standing(ctx context.Context) (s queue.Standing, _ error) {
 	var shares struct {
-		Roles []struct {
-			Role    string             `json:"role"`
-			Fair    map[string]float64 `json:"fair"`
-			Waiters []struct {
-				Framework string             `json:"framework_id"`
-				Wants     map[string]float64 `json:"wants"`
-				Kept      map[string]float64 `json:"kept"`
-				Until     time.Time          `json:"until"`
-			} `json:"waiters"`
-		} `json:"roles"`
+		Roles []allocator.Share `json:"roles"`
 	}
 	if err := getJSON(ctx, t.Masters, "/shares", &shares); err != nil {
 		return s, err
@@ -118,9 +117,12 @@ func (t *Team) standing(ctx context.Context) (s queue.Standing, _ error) {
 			if share.Role != t.FrameworkRole() || w.Framework != t.State().Framework {
 				continue
 			}
+			s.Offered = w.Code == "offered"
 			s.Keeping, s.TakingBack = len(w.Kept) > 0, !w.Until.IsZero()
+			s.Refused = slices.Contains([]allocator.ReasonCode{"backing_off", "never_fits"}, w.Code)
+			s.HeldBack, s.Borrowable = fleet.AmountsOf(share.HeldBack), fleet.AmountsOf(share.Borrowable)
 			for name, amount := range w.Wants {
-				s.BeyondShare = s.BeyondShare || amount > share.Fair[name]
+				s.BeyondShare = s.BeyondShare || name != "ports" && amount > share.Fair[name]
 			}
 		}
 	}

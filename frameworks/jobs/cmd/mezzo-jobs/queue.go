@@ -52,6 +52,11 @@ func (a *app) newQueue() *cobra.Command {
 		}
 		if cmd.Flags().Changed("team") { // MEZZO_TEAM only says where a person's own jobs go
 			report.Jobs = slices.DeleteFunc(report.Jobs, func(j api.QueuedJob) bool { return j.Team != a.team })
+			if len(report.Jobs) == 0 { // the scheduler says if there is no such team
+				if err := a.client.Get(ctx, "/v1/jobs", &[]struct{}{}); err != nil {
+					return err
+				}
+			}
 		}
 		return a.show(report, func() { report.print(time.Now()) })
 	})
@@ -123,7 +128,10 @@ func (r *queueReport) print(now time.Time) {
 		if j.Position > 0 {
 			place = strconv.Itoa(j.Position)
 		}
-		needs := fmt.Sprintf("%d x %s", j.Missing, amountsText(map[string]float64{"cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "gpus": float64(d.GPUs)}))
+		needs := "-" // it waits for something other than room
+		if j.Missing > 0 {
+			needs = fmt.Sprintf("%d x %s", j.Missing, amountsText(map[string]float64{"cpus": d.CPUs, "mem": d.Mem, "disk": d.Disk, "gpus": float64(d.GPUs)}))
+		}
 		return []any{j.Team, place, j.Name, d.Priority, needs, timeSpan(now.Sub(d.Since)), startText(j.Start, now), cmp.Or(j.Waiting, "-")}
 	})
 	if len(r.Jobs) > 0 && len(r.Frameworks) > 0 {

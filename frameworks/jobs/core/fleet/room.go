@@ -66,6 +66,14 @@ func LimitOf(limits map[string]float64) Amounts {
 	return all
 }
 
+// AmountsOf converts amounts by name. What they don't name is 0.
+func AmountsOf(named map[string]float64) (all Amounts) {
+	for n, name := range AmountNames {
+		all[n], _ = resource.ParseScalar(max(0, named[name])) // they come from the master
+	}
+	return all
+}
+
 // Room is resources that the team can use.
 type Room struct {
 	Amounts Amounts

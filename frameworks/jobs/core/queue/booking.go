@@ -123,6 +123,9 @@ func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 		for _, o := range Occupants(e) {
 			u := unit{[]occupant{o}, q.Now, !job.Live(o.Instance), s.Preemptible && s.Priority < head.Spec().Priority}
 			switch {
+			case q.returnsToLender(o, head.Spec()):
+				staying = append(staying, o)
+				continue
 			case u.ending:
 				u.ends, u.victim = o.Since.Add(o.spec.Task.KillTimeout.Value()), false
 			case s.Type != job.Batch:
@@ -173,6 +176,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 			left = append(left, u.occupants...)
 		}
 		sites, quota := q.project(left)
+		q.withoutHeldBack(&d.Version.Spec, sites, left, quota)
 		return q.placers.Try(d, indexes, sites, quota)
 	}
 	soon := sort.Search(len(units), func(n int) bool { return !units[n].ending && !units[n].victim })

@@ -127,6 +127,18 @@ func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.F
 		left = append(left, u.occupants...)
 	}
 	sites, quota := f.project(left)
+	f.withoutHeldBack(&d.Version.Spec, sites, left, quota)
 	f.work += len(left) + len(sites) + len(indexes)
 	return f.placers.Try(d, indexes, sites, quota)
+}
+
+// Missing returns how many instances each waiting job has yet to launch. That includes replacements for those that still run.
+func (q *Queue) Missing() map[string]int {
+	missing := map[string]int{}
+	for _, e := range q.cache.Find((*cache.Entry).Wanting) {
+		for _, d := range e.Demands {
+			missing[e.Name] += len(d.Indexes)
+		}
+	}
+	return missing
 }

@@ -3,6 +3,7 @@ package queue
 import (
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -39,6 +40,8 @@ func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 		return fmt.Sprintf("all %d instances must start together, and there is room for %d", size, room)
 	case q.booking != nil && allowed != nil && len(q.placers.Try(d, d.Indexes, sites, allowed).Missing) > 0:
 		return q.keptFor()
+	case q.isHeldBack(&d.Version.Spec, size):
+		return guaranteedToOthers
 	}
 	d.Prospect = placement.LacksOffers
 	if len(d.Ranked(now.Sites, 0)) == len(now.Sites) && q.awaitsOthers(e, d) {
@@ -54,11 +57,14 @@ func (q *Queue) NeverFits(d *placement.Demand) string {
 		s.Room = s.Agent.Total
 	}
 	f := q.placers.Try(d, d.Indexes, sites, &placement.Allowance{Total: q.limit})
+	away := slices.ContainsFunc(sites, func(s *placement.Site) bool { return !q.fleet.Usable(s.Agent.ID) })
 	switch room := size - len(f.Missing); {
 	case room == size:
 		return ""
 	case f.LacksQuota():
 		return fmt.Sprintf("the gang can never start: the team's quota allows only %d of its %d instances", room, size)
+	case away || len(sites) == 0:
+		return fmt.Sprintf("the gang waits for more agents: the active ones have room for only %d of its %d instances (`mezzo agents` lists them)", room, size)
 	case len(f.Sites) < len(sites) && room > 0:
 		return fmt.Sprintf("the gang can never start on these agents: the active ones that it can use together have room for only %d of its %d instances", room, size)
 	default:
@@ -280,10 +286,40 @@ func (q *Queue) takeHeld() {
 			again[s.Agent.ID] = again[s.Agent.ID] || known[s.Agent.ID] && s.Room.Amounts.Plus(s.Loan.Room.Amounts) != fleet.Amounts{} // not for another role
 		}
 	}
-	q.offers, q.admission.offers = slices.DeleteFunc(append(q.admission.offers, q.offers...), func(s *placement.Site) bool {
+	all := append(q.admission.offers, q.offers...)
+	if e := q.requestedGang(); e != nil && len(q.admission.offers) > 0 {
+		maps.Copy(again, worthJoining(all, fleet.NeedOf(&firstDemand(e).Version.Spec.Task).Amounts))
+	}
+	q.offers, q.admission.offers = slices.DeleteFunc(all, func(s *placement.Site) bool {
 		if s.Again = again[s.Agent.ID]; s.Again {
 			q.answer(s)
 		}
 		return s.Again
 	}), nil
+}
+
+// worthJoining says for each agent without loans whether its offers would have room for more instances if they were one. The allocator
+// offers a request's room again only twice, so giving it back for each leftover would lose it before the other agents' room is complete.
+func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
+	times := func(room fleet.Amounts) int {
+		most := math.MaxInt
+		for n, amount := range need {
+			if amount > 0 {
+				most = min(most, int(room[n]/amount))
+			}
+		}
+		return most
+	}
+	sums, best, worth := map[string]fleet.Amounts{}, map[string]int{}, map[string]bool{}
+	for _, s := range offers {
+		id := s.Agent.ID
+		sums[id], best[id] = sums[id].Plus(s.Room.Amounts), max(best[id], times(s.Room.Amounts))
+		worth[id] = times(sums[id]) > best[id]
+	}
+	for _, s := range offers {
+		if s.LoanOffer != "" {
+			delete(worth, s.Agent.ID)
+		}
+	}
+	return worth
 }

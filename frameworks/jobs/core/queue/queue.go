@@ -60,8 +60,10 @@ type Queue struct {
 	guarantee fleet.Amounts
 	// collectUntil is when a gang stops, or last stopped, holding offers beyond the fair share.
 	collectUntil time.Time
-	debts        map[string]debt // by agent
-	notices      notices
+	// gatherUntil is when a gang stops waiting for the rest of its room. It's zero if none does.
+	gatherUntil time.Time
+	debts       map[string]debt // by agent
+	notices     notices
 }
 
 // New returns a queue without offers or a quota.
@@ -140,11 +142,13 @@ func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 		func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
 }
 
-// explainQueue says if a job has room, but must leave it to the head.
+// explainQueue says if a job has room, but must leave it to the head or to other teams.
 func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
 	if q.booking != nil && allowed != nil && p.Within(allowed).BestFor(d.Indexes[0]) == nil {
 		e.Waiting = q.keptFor()
+	} else if q.isHeldBack(&d.Version.Spec, 1) {
+		e.Waiting = guaranteedToOthers
 	}
 }
 

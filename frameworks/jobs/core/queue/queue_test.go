@@ -178,3 +178,46 @@ func TestGangTransitions(t *testing.T) {
 		}
 	}
 }
+
+// ask has the team make its request, and notes the allocator's answer.
+func (tm *team) ask(s Standing) {
+	tm.request.noteChange(tm.Now)
+	tm.Pieces()
+	tm.SetStanding(s)
+}
+
+func TestPreemptsBesideAnotherTeamsGuarantee(t *testing.T) {
+	t.Parallel()
+	tm := newTeam(t)
+	tm.submit("low", 2, `"preemptible": true,`)
+	tm.offer("a", "low@a low@a")
+	urgent := tm.submit("urgent", 1, `"priority": 10,`)
+	tm.offer("", "")
+	tm.ask(Standing{HeldBack: fleet.AmountsOf(map[string]float64{"cpus": 2})})
+	if tm.offer("", ""); len(tm.Out.Kill) != 1 || urgent.Waiting != guaranteedToOthers {
+		t.Errorf("killed %v, want one instance; the job says %q", tm.Out.Kill, urgent.Waiting)
+	}
+}
+
+func TestPreemptsNothingIfTheRoomWouldGoToAGuarantee(t *testing.T) {
+	t.Parallel()
+	tm := newTeam(t)
+	tm.submit("low", 2, `"preemptible": true,`)
+	tm.offer("a", "low@a low@a")
+	tm.submit("urgent", 1, `"priority": 10,`)
+	tm.offer("", "")
+	tm.ask(Standing{HeldBack: fleet.AmountsOf(map[string]float64{"cpus": 4})})
+	if tm.offer("", ""); len(tm.Out.Kill) != 0 {
+		t.Errorf("killed %v", tm.Out.Kill)
+	}
+}
+
+func TestGangWaitsForAgentsThatAreAway(t *testing.T) {
+	t.Parallel()
+	tm := newTeam(t)
+	e := tm.submit("gang", 4, `"gang": true,`)
+	tm.fleet.Agents["a"].Closed = true
+	if why := tm.NeverFits(&placement.Demand{Version: e.Current(), Indexes: []int{0, 1, 2, 3}}); !strings.Contains(why, "waits for more agents") {
+		t.Errorf("the gang says %q", why)
+	}
+}

@@ -45,6 +45,9 @@ type request struct {
 	since time.Time
 	// most limits the instances of a divisible request, after a larger one has got nothing. 0 is no limit.
 	most int
+	// passed has the jobs that are too large for the fair share, and that the allocator has given up on. Until an instance starts, the
+	// team asks for the jobs behind them.
+	passed []*cache.Entry
 }
 
 func (r *request) size() (instances int) {
@@ -62,10 +65,10 @@ func (r *request) noteLaunch(e *cache.Entry, now time.Time) {
 	if !slices.Contains(r.jobs, e) {
 		return
 	}
-	if r.size() > 1 || r.most > 0 || !e.Wanting() {
+	if r.size() > 1 || r.most > 0 || len(r.passed) > 0 || !e.Wanting() {
 		r.noteChange(now)
 	}
-	r.most = 0
+	r.most, r.passed = 0, nil
 }
 
 // Pieces returns what the team waits for. Call it after Schedule. The caller must not modify the result.
@@ -76,11 +79,13 @@ func (q *Queue) Pieces() []Piece {
 		return r.pieces
 	}
 	next := q.makeRequest()
+	next.passed = slices.DeleteFunc(r.passed, func(e *cache.Entry) bool { return !e.Wanting() || slices.Contains(next.jobs, e) })
 	if next.since, next.most = r.since, r.most; !slices.Equal(next.pieces, r.pieces) {
 		next.since = q.Now
 	}
 	if !slices.Equal(next.jobs, r.jobs) {
 		q.cache.TouchAll(func(e *cache.Entry) bool { return q.standing.explanation() != "" && e.Wanting() })
+		q.standing.BeyondShare, q.standing.Offered, q.standing.Refused = false, false, false // that was about other jobs
 	}
 	if len(next.pieces) == 0 {
 		next.most, q.standing = 0, Standing{}
@@ -105,7 +110,9 @@ func (q *Queue) makeRequest() request {
 		return r
 	}
 	present := q.roomBeside(all)
-	for _, e := range waiting {
+	others := slices.DeleteFunc(slices.Clone(waiting), func(e *cache.Entry) bool { return slices.Contains(q.request.passed, e) })
+	passed := slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return !slices.Contains(q.request.passed, e) })
+	for _, e := range append(others, passed...) {
 		room := present
 		if q.booking != nil && q.booking.head == e { // the team's batch instances make way for it
 			room = q.roomBeside(lasting)

@@ -16,6 +16,9 @@ const (
 	requestPatience = 4 * time.Second
 	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
 	collectTime = 20 * time.Second
+	// gatherTime is how long a gang that the team has asked for holds an instance's room while it waits for the others'. The allocator
+	// offers all of it at once, but the offers can arrive one by one, and before the list of agents shows that there is room.
+	gatherTime = 1500 * time.Millisecond
 )
 
 // Standing is what the allocator does for the team's request.
@@ -24,12 +27,21 @@ type Standing struct {
 	Keeping, TakingBack bool
 	// BeyondShare is set if the request is larger than the team's fair share, which is the most that the allocator keeps.
 	BeyondShare bool
+	// Offered is set if it has offered the request its room, and Refused if it has decided to keep nothing for it.
+	Offered, Refused bool
+	// HeldBack has to stay free for the guarantees of other roles. Only preemptible jobs can get the Borrowable part of those.
+	HeldBack, Borrowable fleet.Amounts
 }
+
+// tooLarge is why a job waits that needs more than the allocator keeps.
+const tooLarge = "it's larger than the team's fair share, so it may wait until other teams are idle; make it smaller, or ask an operator for a guarantee"
 
 func (s Standing) explanation() string {
 	switch {
 	case s.TakingBack:
 		return "room that the team has lent is being taken back"
+	case s.BeyondShare:
+		return tooLarge
 	case s.Keeping:
 		return "the cluster keeps room for it as other tasks end"
 	}
@@ -63,16 +75,27 @@ func (q *Queue) SetStanding(s Standing) {
 		r.most, r.since = r.size()/2, q.Now
 		r.noteChange(q.Now)
 	}
+	if s.Refused && s.BeyondShare && len(r.jobs) == 1 && !slices.Contains(r.passed, r.jobs[0]) {
+		r.passed = append(r.passed, r.jobs[0])
+		r.noteChange(q.Now)
+	}
 	if s != q.standing {
+		all := s.HeldBack != q.standing.HeldBack || s.Borrowable != q.standing.Borrowable
 		q.standing = s
-		q.cache.TouchAll(func(e *cache.Entry) bool { return slices.Contains(r.jobs, e) })
+		q.cache.TouchAll(func(e *cache.Entry) bool { return all && e.Wanting() || slices.Contains(r.jobs, e) })
 	}
 }
 
 // ExplainRequest adds to why a job waits what the allocator does for it.
 func (q *Queue) ExplainRequest(e *cache.Entry) {
-	switch why := q.standing.explanation(); {
-	case why == "" || !e.Wanting() || !slices.Contains(q.request.jobs, e):
+	var why string
+	if slices.Contains(q.request.jobs, e) {
+		why = q.standing.explanation()
+	} else if slices.Contains(q.request.passed, e) {
+		why = tooLarge
+	}
+	switch {
+	case why == "" || !e.Wanting():
 	case e.Waiting == "" || e.Waiting == job.WaitingForOffers:
 		e.Waiting = why
 	default:
@@ -80,7 +103,7 @@ func (q *Queue) ExplainRequest(e *cache.Entry) {
 	}
 }
 
-// collect holds the unused offers for a gang that needs more than the team's fair share. The allocator keeps only that share, and offers it
+// collect holds the unused offers for the gang that the team has asked for. The allocator keeps only the team's fair share, and offers it
 // once the held offers make up the rest. So unlike in placeGang, even an offer that is too small for an instance is worth holding.
 func (q *Queue) collect() {
 	e := q.collector()
@@ -105,16 +128,52 @@ func (q *Queue) collect() {
 
 // collector returns the gang that may collect offers now, or nil.
 func (q *Queue) collector() *cache.Entry {
+	if e := q.requestedGang(); e != nil && (q.standing.Offered || q.collectsBeyondShare() || q.gathers(e)) {
+		return e
+	}
+	return nil
+}
+
+// requestedGang returns the gang that the team has asked for, or nil.
+func (q *Queue) requestedGang() *cache.Entry {
 	r := &q.request
-	if !q.standing.Keeping || !q.standing.BeyondShare || len(r.jobs) != 1 || !r.jobs[0].Wanting() || !firstDemand(r.jobs[0]).Version.Spec.Gang {
+	if len(r.jobs) != 1 || !r.jobs[0].Wanting() || !firstDemand(r.jobs[0]).Version.Spec.Gang {
 		return nil
+	}
+	return r.jobs[0]
+}
+
+// gathers reports whether a gang has just been offered room for an instance, so that the rest may be on its way. A gang that is known
+// to have room holds its offers in placeGang instead.
+func (q *Queue) gathers(e *cache.Entry) bool {
+	d := firstDemand(e)
+	need := fleet.NeedOf(&d.Version.Spec.Task).Amounts
+	need[fleet.Ports] = 0 // they may come in another offer
+	switch {
+	case q.standing.Refused || d.Prospect == placement.LacksOffers:
+		q.gatherUntil = time.Time{}
+	case q.gatherUntil.IsZero():
+		if slices.ContainsFunc(q.offers, func(s *placement.Site) bool { return len(s.Launches) == 0 && s.Room.Amounts.Covers(need) }) {
+			q.gatherUntil = q.Now.Add(gatherTime)
+		}
+	case !q.Now.Before(q.gatherUntil):
+		q.gatherUntil = time.Time{}
+	}
+	q.WakeAt(q.gatherUntil)
+	return !q.gatherUntil.IsZero()
+}
+
+// collectsBeyondShare reports whether a gang that needs more than the fair share may hold offers now.
+func (q *Queue) collectsBeyondShare() bool {
+	if !q.standing.Keeping || !q.standing.BeyondShare {
+		return false
 	}
 	if !q.Now.Before(q.collectUntil.Add(collectTime)) {
 		q.collectUntil, q.Out.Revive = q.Now.Add(collectTime), true
 	}
 	if !q.Now.Before(q.collectUntil) {
-		return nil
+		return false
 	}
 	q.WakeAt(q.collectUntil)
-	return r.jobs[0]
+	return true
 }

@@ -1,0 +1,67 @@
+package queue
+
+import (
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// The list of agents shows the unused guarantees of other teams as free room, but the allocator doesn't offer those.
+
+// guaranteedToOthers is why a job waits although there is room.
+const guaranteedToOthers = "the free room is held back for other teams' guarantees"
+
+// heldBackFrom returns how much of the free room a job can't get.
+func (q *Queue) heldBackFrom(s *job.Spec) fleet.Amounts {
+	switch {
+	case !s.CanQueue(): // it may use reservations, which no guarantee holds back
+		return fleet.Amounts{}
+	case s.Preemptible:
+		return q.standing.HeldBack
+	}
+	return q.standing.HeldBack.Plus(q.standing.Borrowable)
+}
+
+// withoutHeldBack lowers the allowance of a projection by what is held back. The team can always have the rest of its own guarantee.
+func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []occupant, quota *placement.Allowance) {
+	held := q.heldBackFrom(s)
+	if held == (fleet.Amounts{}) {
+		return
+	}
+	var free, used fleet.Amounts
+	for _, at := range sites {
+		if q.fleet.Usable(at.Agent.ID) {
+			free = free.Plus(at.Room.Amounts)
+		}
+	}
+	for _, o := range staying {
+		used = used.Plus(o.need.Amounts)
+	}
+	for n, unlimited := range fleet.Unlimited() {
+		room := max(free[n]-held[n], 0)
+		if q.guarantee[n] != unlimited {
+			room = max(room, q.guarantee[n]-used[n])
+		}
+		if held[n] > 0 {
+			quota.Total[n] = min(quota.Total[n], room)
+		}
+	}
+}
+
+// isHeldBack reports whether the guarantees of other teams leave too little for some instances of a job.
+func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
+	if q.heldBackFrom(s) == (fleet.Amounts{}) {
+		return false
+	}
+	sites, _ := q.Present()
+	own, _ := q.ownOccupants()
+	left := &placement.Allowance{Total: fleet.Unlimited()}
+	q.withoutHeldBack(s, sites, own, left)
+	q.Look(len(own))
+	return !left.Total.Covers(fleet.NeedOf(&s.Task).Amounts.Times(instances))
+}
+
+// returnsToLender reports whether an instance's room would be of no use to a job, because the job can't borrow it.
+func (q *Queue) returnsToLender(o occupant, s *job.Spec) bool {
+	return o.Borrowed && !s.Preemptible && q.heldBackFrom(s) != fleet.Amounts{}
+}
