@@ -140,17 +140,21 @@ func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework s
 	task, among, err := c.FindNewestTask(ctx, ref, framework)
 	if framework == "" && schedulerKnowsBetter(ctx, c, ref, task, err) {
 		// If this fails, the master's answer stands: ref may be no job, and the cluster may have no scheduler.
-		if found, err := l.ask(ctx, c, ref); err == nil && (!c.ByID || found.task.GetTaskId().GetValue() == ref) {
-			return found, nil
+		found, err := l.ask(ctx, c, ref)
+		if err == nil && (!c.ByID || found.task.GetTaskId().GetValue() == ref) || errors.Is(err, errGroup) {
+			return found, err
 		}
 	}
 	return foundTask{task, c.Sandbox(task), among}, err
 }
 
+// errGroup means that a name stands for several jobs: those of a group, or the dispatches of a job with parameters.
+var errGroup = errors.New("is a group; name one of its jobs")
+
 func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (found foundTask, err error) {
 	err = l.each(ctx, ref, l.choices(), func(t jobtask.Task) error {
 		if t.Label != "" {
-			return UsageError{fmt.Errorf("%s is a group; name one of its jobs", ref)}
+			return UsageError{fmt.Errorf("%s %w", ref, errGroup)}
 		}
 		found = fromScheduler(c, t)
 		return nil

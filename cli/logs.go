@@ -21,7 +21,8 @@ has ended.
 
 TASK is a job, a task's name, an ID, or the beginning of an ID. If several tasks have the name, as those of a job do, it means the newest
 running one, or else the newest that has ended. With --all, or for a group of jobs such as shop/, it prints all instances, and each line
-begins with the job and the index. On a terminal, control sequences other than colors are shown as text.
+begins with the job and the index. A job with parameters means all of its dispatches. On a terminal, control sequences other than colors
+are shown as text.
 
 With -f it prints new output, even if the agent or the master restarts in between. It follows a task until that ends. It follows a job
 through crashes and updates, until the job is stopped or its run has ended.
@@ -91,7 +92,9 @@ func (l *logs) run(ctx context.Context, ref string) error {
 		return l.printJob(ctx, ref)
 	}
 	found, err := l.jobs.find(ctx, l.client, ref, l.framework)
-	if err != nil {
+	if errors.Is(err, errGroup) {
+		return l.run(ctx, ref+"/")
+	} else if err != nil {
 		return err
 	}
 	if !l.follow {

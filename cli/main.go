@@ -38,6 +38,9 @@ type UsageError struct{ Err error }
 
 func (e UsageError) Error() string { return e.Err.Error() }
 
+// Unwrap returns Err.
+func (e UsageError) Unwrap() error { return e.Err }
+
 // clientGCPercent lets most commands end before they collect garbage: nearly all that they allocate is in use until then.
 const clientGCPercent = 800
 

@@ -58,20 +58,25 @@ func TestIdleWorkersGoFirstAndAllEndWithTheirHead(t *testing.T) {
 	scheduler, guest := startTeam(c, "guest")
 	guest.flags = append(guest.flags, "--master="+c.Address)
 	says(t, c.Mezzo("quota", "set", "owner", "--guarantee", "cpus:7.9", "--lend", "cpus:7.9", "--notice", "1h"), 0)
-	says(t, guest.mezzo("job", "run", cluster.Write(t, t.TempDir(), "pool.hcl", headAndWorker)), 0)
-	hosts := map[string]string{}
+	file := cluster.Write(t, t.TempDir(), "pool.hcl", headAndWorker)
+	says(t, guest.mezzo("job", "run", file), 0)
 	for _, id := range []string{"a", "b", "c"} {
 		_, err := guest.client.Dispatch(t.Context(), "pool/worker", job.Dispatch{ID: id, Parameters: map[string]string{"NODE": id}})
 		must(t, err)
-		hosts[id] = guest.serving("pool/worker/dispatch-"+id, 1).Instances[0].Agent
+		guest.serving("pool/worker/dispatch-"+id, 1)
 	}
 	if a := guest.awaitWorkers("a:running b:running c:running")[0]; !a.Borrowing || a.Address == "" || a.Parameters["NODE"] != "a" {
 		t.Errorf("the first worker is %+v", a)
 	}
+	cluster.Eventually(t, "the logs have all workers", func() error {
+		if r := guest.mezzo("logs", "pool/worker"); r.Stdout != "dispatch-a.0 | I am a\ndispatch-b.0 | I am b\ndispatch-c.0 | I am c\n" {
+			return fmt.Errorf("%s", r)
+		}
+		return nil
+	})
 	guest.prints("I am b\n", "logs", "pool/worker/dispatch-b")
-	t.Log(hosts, guest.mezzo("logs", "pool/worker"), guest.mezzo("logs", "pool/"), guest.mezzo("job", "status", "pool/"))
 
-	// Whichever worker the allocator would choose, it's on another agent than one of these. The marks survive a failover.
+	// The workers are on both agents, so the allocator's choice isn't always on that of the idle one. The marks survive a failover.
 	for _, idle := range []string{"a", "b", "c"} {
 		must(t, guest.client.Post(t.Context(), "/v1/idle/pool/worker", job.IdleDispatches{Idle: []string{idle}}, &job.IdleDispatches{}))
 		if idle == "a" {
@@ -79,7 +84,7 @@ func TestIdleWorkersGoFirstAndAllEndWithTheirHead(t *testing.T) {
 			scheduler.Start()
 		}
 		before := guest.awaitWorkers("a:running b:running c:running")
-		t.Log(says(t, guest.mezzo("job", "status", "pool/head"), 0, "pool/worker/dispatch-"+idle, "running (borrowing, idle)"))
+		says(t, guest.mezzo("job", "status", "pool/head"), 0, "pool/worker/dispatch-"+idle+"  running (borrowing, idle)")
 		ended := func() (counts []int) {
 			for _, d := range before {
 				counts = append(counts, len(guest.serving(d.Job, 1).Ended))
@@ -90,23 +95,28 @@ func TestIdleWorkersGoFirstAndAllEndWithTheirHead(t *testing.T) {
 		want[slices.IndexFunc(before, func(d job.DispatchStatus) bool { return d.Idle })]++
 
 		says(t, owner.run("own", `type = "batch";  task {;  cpus = 2;  command = "sleep 4";  }`), 0)
-		t.Log(guest.mezzo("job", "status", "pool/worker"))
 		says(t, owner.mezzo("job", "stop", "--purge", "own"), 0)
 		if got := ended(); !slices.Equal(got, want) {
 			t.Fatalf("with %s idle, the workers have ended %v times, want %v", idle, got, want)
 		}
 	}
 
+	stopPool(guest, scheduler, file)
+}
+
+// stopPool stops the running workers a, b and c with their head, and then new ones with their group.
+func stopPool(guest *user, scheduler *cluster.Jobs, file string) {
+	t := guest.t
 	says(t, guest.mezzo("job", "stop", "--detach", "pool/head"), 0)
 	scheduler.Kill()
 	scheduler.Start()
 	guest.awaitWorkers("a:ended b:ended c:ended")
 
 	for _, stop := range [][]string{{"job", "stop", "pool/"}, {"job", "stop", "--purge", "pool/"}} {
-		says(t, guest.mezzo("job", "run", cluster.Write(t, t.TempDir(), "pool.hcl", headAndWorker)), 0)
+		says(t, guest.mezzo("job", "run", file), 0)
 		d := ok(guest.client.Dispatch(t.Context(), "pool/worker", job.Dispatch{Parameters: map[string]string{"NODE": "d"}}))(t)
 		guest.await(d.Job, "running", func(s api.Status) bool { return s.Serving == 1 })
-		t.Log(says(t, guest.mezzo(stop...), 0, d.Job))
+		says(t, guest.mezzo(stop...), 0, d.Job)
 	}
 	says(t, guest.mezzo("job", "status"), 0, "No jobs")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
@@ -67,7 +68,7 @@ func (s *Server) serveHeadOf(w http.ResponseWriter, r *http.Request, t *Team, to
 		return rest.NewError(http.StatusForbidden, e.Denied)
 	}
 	guard := s.policies.Team(t.Team, who, access.Standing{Workers: workers}, "")
-	return t.serve(w, r.WithContext(access.With(r.Context(), guard)))
+	return t.serve(w, r.WithContext(access.With(scheduler.FromHead(r.Context(), head.Name, workers), guard)))
 }
 
 // refuseToken records a token that doesn't count, like other wrong credentials.

@@ -37,11 +37,12 @@ func (c *Core) dispatchesOf(name string) []*cache.Entry {
 	return c.cache.Find(func(e *cache.Entry) bool { return e.Spec().DispatchOf == name })
 }
 
-// CheckHead returns an error unless a job is a head that hasn't ended. A request that a head has sent just before its end must fail, or
-// else nobody would stop the worker that it starts.
-func (c *Core) CheckHead(name string) error {
-	if e := c.cache.Jobs[name]; e == nil || len(c.workerJobs(e)) == 0 {
-		return fmt.Errorf("%w: the head %q has ended", job.ErrConflict, name)
+// CheckHead returns an error unless a head still needs the dispatches of some jobs. A request that a head has sent just before its end
+// must fail, or else nobody would stop the worker that it starts.
+func (c *Core) CheckHead(name string, workers ...string) error {
+	e := c.cache.Jobs[name]
+	if e == nil || slices.ContainsFunc(workers, func(worker string) bool { return !slices.Contains(c.workerJobs(e), worker) }) {
+		return fmt.Errorf("%w: the head %q has ended, or has other dispatches now", job.ErrConflict, name)
 	}
 	return nil
 }

@@ -43,9 +43,9 @@ func TestStoppingAHeadStopsItsWorkers(t *testing.T) {
 	for _, purge := range []bool{false, true} {
 		t.Run(fmt.Sprint("purge=", purge), func(t *testing.T) {
 			w := newPool(t, "endless", "")
-			w.must(w.CheckHead("head"))
+			w.must(w.CheckHead("head", "worker"))
 			r, err := w.Submit(job.Submission{Stop: []string{"head"}, Purge: purge})
-			w.contains(w.CheckHead("head"), "has ended")
+			w.contains(w.CheckHead("head", "worker"), "has ended")
 			w.done(r, err)
 			w.equal(slices.Sorted(maps.Keys(r.Versions)), "[head worker/dispatch-x worker/dispatch-y]")
 			w.equal(w.workerStates(), "[running stopping stopping]")
@@ -53,7 +53,7 @@ func TestStoppingAHeadStopsItsWorkers(t *testing.T) {
 			w.pass(2)
 			w.equal([]any{w.workerStates(), len(w.tasks)}, "[[running ended ended] 1]")
 			w.contains(w.state.Job("worker/dispatch-x").LastRun().Message, "its head head")
-			w.contains(w.CheckHead("head"), "has ended")
+			w.contains(w.CheckHead("head", "worker"), "has ended")
 
 			// People can still dispatch the job, and the old head no longer matters.
 			_, err = w.dispatch("worker", "z", "1")
@@ -94,6 +94,7 @@ func TestWorkersStayWhileAHeadNamesThem(t *testing.T) {
 	w.pass(5)
 	w.equal(w.workerStates(), "[running running running]")
 	w.submit(headJob, "head", "updated", `"worker"`, `type = "batch"`)
+	w.contains(w.CheckHead("head", "worker", "other"), "other dispatches")
 	w.done(w.Submit(job.Submission{Stop: []string{"head"}}))
 	w.pass(2)
 	w.equal(w.workerStates(), "[ended running running]")

@@ -42,14 +42,14 @@ func WithBasis(ctx context.Context, b Basis) context.Context {
 
 type headKey struct{}
 
-// FromHead makes a team's methods fail, and change nothing, if the head with a name has ended by the time they get their turn.
-func FromHead(ctx context.Context, name string) context.Context {
-	return context.WithValue(ctx, headKey{}, name)
+// FromHead makes a team's methods fail, and change nothing, if a head no longer has some workers by the time they get their turn.
+func FromHead(ctx context.Context, name string, workers []string) context.Context {
+	return context.WithValue(ctx, headKey{}, func(c *core.Core) error { return c.CheckHead(name, workers...) })
 }
 
 func checkBasis(ctx context.Context, c *core.Core) error {
-	if head, found := ctx.Value(headKey{}).(string); found {
-		if err := c.CheckHead(head); err != nil {
+	if checkHead, found := ctx.Value(headKey{}).(func(*core.Core) error); found {
+		if err := checkHead(c); err != nil {
 			return err
 		}
 	}

@@ -64,6 +64,10 @@ func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.
 // resolve returns the jobs that the name means.
 func (l *lister) resolve(ctx context.Context) ([]*api.Status, error) {
 	jobs, err := l.load(ctx)
+	if l.group() == "" && len(jobs) == 1 && len(jobs[0].Parameters) > 0 && jobs[0].DispatchOf == "" { // only its dispatches run
+		l.Name, l.All = l.Name+"/", true
+		jobs, err = l.load(ctx)
+	}
 	if err == nil && len(jobs) == 0 {
 		return nil, fmt.Errorf("the group %s has no jobs; `mezzo job status` lists them", l.Name)
 	}
