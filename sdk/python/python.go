@@ -1,5 +1,5 @@
-// Package python has the source of the Python package mezzo_framework, so that a job can carry modules into a stock image. It imports
-// only the standard library.
+// Package python has the source of the Python package mezzo_framework, so that a job can carry modules into a stock
+// image. It imports only the standard library.
 package python
 
 import (
@@ -15,8 +15,8 @@ var source embed.FS
 // ownImport matches the only way in which the modules import each other.
 var ownImport = regexp.MustCompile(`(?m)^\s*from \.(\w+) import `)
 
-// Modules returns the files of some modules, such as "workers", and of those that they import, by their paths. The package's __init__.py is
-// empty, because the real one imports the modules for frameworks.
+// Modules returns the files of some modules, such as "workers", and of those that they import, by their paths. The
+// package's __init__.py is empty, because the real one imports the modules for frameworks.
 func Modules(names ...string) (map[string]string, error) {
 	files := map[string]string{"mezzo_framework/__init__.py": ""}
 	for waiting := slices.Clone(names); len(waiting) > 0; waiting = waiting[1:] {

@@ -17,7 +17,8 @@ func TestPipInstall(t *testing.T) {
 	t.Parallel()
 	const script = `
 		/usr/bin/python3 -m venv --without-pip venv
-		PYTHONPATH=$2 /usr/bin/python3 -m pip install --quiet --no-index --no-build-isolation --no-cache-dir --target packages "$1"
+		PYTHONPATH=$2 /usr/bin/python3 -m pip install --quiet --no-index --no-build-isolation --no-cache-dir \
+			--target packages "$1"
 		PYTHONPATH=packages venv/bin/python -c 'import mezzo_framework.workers'
 		ls packages/mezzo_framework
 		cat packages/*.dist-info/METADATA`

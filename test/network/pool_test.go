@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// poolPrelude makes Ray and Dask the machines' own programs, and starts the cluster. Its arguments are the virtual environment and
-// the Python SDK. The SDK is only on the path of programs that ask for it, because packages must work without it.
+// poolPrelude makes Ray and Dask the machines' own programs, and starts the cluster. Its arguments are the virtual
+// environment, the Python SDK and the flags. The SDK isn't on Python's path, because packages must work without it.
 //
-// Ray and Dask learn their own address by connecting a UDP socket to a public DNS server, which sends nothing but needs a route. The
-// machines have their default route to the script's network, and that has no way out.
+// Ray and Dask learn their own address by connecting a UDP socket to a public DNS server, which sends nothing but needs
+// a route. The machines have their default route to the script's network, and that has no way out.
 const poolPrelude = `
 mount --bind %q /usr/local
 mount -t tmpfs -o mode=755 tmpfs /usr/local/sdk
@@ -25,16 +25,16 @@ ip route add 8.8.8.8/32 dev lan
 
 # python_as USER ARGUMENTS runs Python with the SDK, outside the cluster, as admin or as a team's member.
 python_as() {
-	PYTHONPATH=/usr/local/sdk MEZZO_SCHEDULER=https://10.7.0.1:5055 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=$1 MEZZO_SECRET_FILE=$1 \
-		python3 "${@:2}"
+	PYTHONPATH=/usr/local/sdk MEZZO_SCHEDULER=https://10.7.0.1:5055 MEZZO_CA_FILE=ca.pem \
+		MEZZO_PRINCIPAL=$1 MEZZO_SECRET_FILE=$1 python3 "${@:2}"
 }
 cluster 2 %s
 teams red blue
 `
 
-// runPool is like runMachines, but the script begins with a running cluster of two machines, and the teams red and blue. The flags are
-// for `mezzo cluster init`. The script and all tasks without an image find python3, ray and dask in /usr/local/bin, and the checkout's
-// sdk/python in /usr/local/sdk.
+// runPool is like runMachines, but the script begins with a running cluster of two machines, and the teams red and blue.
+// The flags are for `mezzo cluster init`. The script and all tasks without an image find python3, ray and dask in
+// /usr/local/bin, and the checkout's sdk/python in /usr/local/sdk.
 func runPool(t testing.TB, shared, flags, script string, want ...string) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()

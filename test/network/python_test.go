@@ -49,5 +49,6 @@ func TestPythonClient(t *testing.T) {
 
 		on 2 sh -c 'echo "{}" >$HOME/.config/mezzo/logins/work.json'
 		refused 'work.json is damaged' saved`,
-		`^saved jobs: huge long worker$`, `^other jobs:$`, `^named jobs: huge`, `^failover jobs: huge`, `own/head: run 1 succeeded`)
+		`^saved jobs: huge long worker$`, `^other jobs:$`, `^named jobs: huge`, `^failover jobs: huge`,
+		`own/head: run 1 succeeded`)
 }

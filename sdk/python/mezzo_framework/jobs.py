@@ -1,4 +1,4 @@
-"""A client for Mezzo's job API. Jobs and answers are dictionaries, as docs/reference/jobs-openapi.json describes them."""
+"""A client for Mezzo's job API. Jobs and answers are dictionaries, as in docs/reference/jobs-openapi.json."""
 
 import base64
 import contextlib
@@ -22,7 +22,7 @@ _BROKEN = (OSError, http.client.HTTPException)
 
 
 class Error(Exception):
-    """A call has failed, and the text says why. status is that of the refusal, or 0 if no scheduler could serve the call."""
+    """A call has failed, and the text says why. status is that of the refusal, or 0 if no scheduler answers."""
 
     def __init__(self, text: str, status: int = 0):
         super().__init__(text)
@@ -65,7 +65,7 @@ class Client:
         return str(self.call("POST", "/v1/dispatch/" + quote(name), body)["job"])
 
     def call(self, method: str, path: str, body: object = None) -> Any:
-        """Call any route, and return its decoded answer. After a failover, the next leader may get the request again."""
+        """Call any route, and return its decoded answer. After a failover, the next leader may get it again."""
         try:
             return self._call_any(method, path, body)
         except Error as e:
@@ -100,7 +100,8 @@ class Client:
         """Ask the masters where the schedulers are, unless the user has named some."""
         for master in [] if self.login.schedulers else self.login.masters:
             with contextlib.suppress(Error, *_BROKEN):  # the schedulers' errors say more
-                listed = json.loads(base64.b64decode(self._send(master, "GET", "/documents/mezzo/schedulers")["data"] or "e30="))
+                document = self._send(master, "GET", "/documents/mezzo/schedulers")
+                listed = json.loads(base64.b64decode(document["data"])) if document["data"] else {}
                 return [f"{urlsplit(master).scheme}://{s['api']}" for s in listed.get("schedulers") or []]
         return []
 

@@ -18,8 +18,8 @@ _MASTER_PORT, _SCHEDULER_PORT = 5050, 5055
 class Login:
     """Where a cluster's job schedulers are, and how to sign in. Addresses are HOST:PORT or URLs.
 
-    Without schedulers, they are at the default port of the masters, or where the masters say. Addresses without a scheme
-    use HTTPS if tls is set. token_file is read for each request, so that it can be renewed.
+    Without schedulers, they are at the default port of the masters, or where the masters say. Addresses without a
+    scheme use HTTPS if tls is set. token_file is read for each request, so that it can be renewed.
     """
 
     schedulers: list[str] = field(default_factory=list)
@@ -65,14 +65,16 @@ class Login:
         return login
 
     def _use_saved(self, path: Path, saved: dict[str, Any]) -> None:
-        # If the cluster has its own CA, the handshake tells whether a server belongs to it. Otherwise, only the known hosts do.
+        # If the cluster has its own CA, the handshake tells whether a server belongs to it. Otherwise, only the known
+        # hosts do.
         scheme = urlsplit(saved["masters"][0]).scheme
-        known = {urlsplit(_url(a, scheme, _MASTER_PORT)).hostname for a in saved["masters"] + saved.get("schedulers", [])}
+        addresses = saved["masters"] + saved.get("schedulers", [])
+        known = {urlsplit(_url(a, scheme, _MASTER_PORT)).hostname for a in addresses}
         for url in map(urlsplit, self.schedulers):
             if url.scheme != scheme or not (saved.get("ca") or url.hostname in known):
                 raise ValueError(
-                    f"address {url.geturl()} isn't known to belong to the cluster of your login {path.stem!r}, so the saved "
-                    "credentials aren't sent there; set MEZZO_PRINCIPAL and MEZZO_SECRET_FILE"
+                    f"address {url.geturl()} isn't known to belong to the cluster of your login {path.stem!r}, "
+                    "so the saved credentials aren't sent there; set MEZZO_PRINCIPAL and MEZZO_SECRET_FILE"
                 )
         self.principal, self.secret = saved.get("principal", ""), saved.get("secret", "")
         self.sign_on = path if "sign_on" in saved else None
@@ -136,10 +138,13 @@ def _read_saved(path: Path) -> dict[str, Any]:
 def _fits(saved: dict[str, Any], env: dict[str, str]) -> bool:
     """Report whether the masters and the CA in the variables, if any, are those of a saved login."""
     scheme = urlsplit(saved["masters"][0]).scheme
-    given, known = ({_url(a, scheme, _MASTER_PORT) for a in each} for each in (_split(env.get("MASTER", "")), saved["masters"]))
-    if not given <= known or "CA_FILE" not in env:
-        return given <= known
-    return bool(saved.get("ca")) and "".join(saved["ca"].split()) in "".join(Path(env["CA_FILE"]).read_text().split())
+    known = {_url(a, scheme, _MASTER_PORT) for a in saved["masters"]}
+    if any(_url(a, scheme, _MASTER_PORT) not in known for a in _split(env.get("MASTER", ""))):
+        return False
+    if "CA_FILE" not in env:
+        return True
+    ca = "".join(saved.get("ca", "").split())
+    return bool(ca) and ca in "".join(Path(env["CA_FILE"]).read_text().split())
 
 
 def _find_saved(env: dict[str, str]) -> tuple[Path | None, dict[str, Any]]:

@@ -35,7 +35,7 @@ class Worker:
 
 
 class Workers:
-    """The dispatches of a job that has parameters. All methods are safe to repeat, and raise jobs.Error if they fail."""
+    """The dispatches of a job with parameters. All methods are safe to repeat, and raise jobs.Error if they fail."""
 
     def __init__(self, client: Client, job: str):
         self.client, self.job = client, job
@@ -54,7 +54,7 @@ class Workers:
     def start(self, id: str, parameters: Mapping[str, str] | None = None) -> None:
         """Ask for a worker, without waiting for it. The ID has up to 40 lowercase letters, digits and dashes.
 
-        An ID can't start another worker while it's in the list, even if its worker has ended. So use a new one each time.
+        An ID can't start another worker while it's in the list, even if its worker has ended. So use new ones.
         """
         if not id:
             raise ValueError("a worker needs an ID")

@@ -60,7 +60,8 @@ def logins():
         def first_schedulers(self):
             return ["https://" + DEAD]
 
-    assert Client(Elsewhere(masters=["10.7.0.2", "10.7.0.1"], principal=principal, secret=secret, tls=tls), patience=0).jobs()
+    login = Elsewhere(masters=["10.7.0.2", "10.7.0.1"], principal=principal, secret=secret, tls=tls)
+    assert Client(login, patience=0).jobs()
 
 
 def workers():
