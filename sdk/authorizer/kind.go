@@ -208,6 +208,7 @@ var kinds = []KindInfo{
 		texts("commands", "the command lines of its task, its containers and its checks; arguments are joined with spaces"),
 		texts("secrets", "the names of the team's secrets that it uses; those from a secret plugin, such as Vault's, begin with plugin:"),
 		texts("audiences", "the audiences of the tokens that it asks for"),
+		texts("dispatches", "the jobs that its tasks may dispatch, as a head"),
 		texts("routes", "its routes, each as a host and a path, such as shop.example.com/api"),
 		texts("route_hosts", "the hosts of its routes, in lower case"),
 		texts("exposed_to", "the teams that it exposes a port to; * stands for all"),

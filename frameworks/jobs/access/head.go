@@ -2,21 +2,20 @@ package access
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
-
-// The policies can't be asked about a head's requests, because the masters don't know its token. Instead, they are asked
-// whether the head's author may do all that the token can, whenever the head or one of its workers gets a new version.
-var headOperations = []operation{opDispatch, opStop, opPurge, {action: authorizer.ViewJob, verb: "view"}}
 
 // headMay reports whether the token of a head with some workers is enough for an action.
 func headMay(workers []string, action authorizer.Action, o object) bool {
 	name, operation := o.Field("name").Text(), o.Field("operation").Text()
 	isDispatch := slices.Contains(workers, o.Field("dispatch_of").Text())
 	if !o.Field("type").Present() { // there is no such job, as the head may learn
-		isDispatch = slices.ContainsFunc(workers, func(worker string) bool { return job.IsDispatchName(name, worker) })
+		isDispatch = slices.ContainsFunc(workers, func(worker string) bool {
+			return strings.HasPrefix(name, job.DispatchName(worker, ""))
+		})
 	}
 	switch action {
 	case authorizer.ViewJob:
@@ -31,6 +30,9 @@ func headMay(workers []string, action authorizer.Action, o object) bool {
 
 // grants returns the steps that hand the caller's rights over workers to heads. The given steps are those that make new
 // versions, of heads, of workers or of other jobs.
+//
+// The policies can't be asked about a head's own requests, because the masters don't know its token. So they are asked
+// whether the caller may do all that the token can, whenever a head or one of its workers gets a new version.
 func (t *Team) grants(state *job.State, versions []step) (steps []step) {
 	proposed, heads := map[string]*job.Version{}, map[string]string{} // heads has one for each worker
 	var workers []string
@@ -65,13 +67,28 @@ func (t *Team) grants(state *job.State, versions []step) (steps []step) {
 
 // grant returns the steps for one worker. v is nil unless the worker gets a new version.
 func (t *Team) grant(state *job.State, head, worker string, v *job.Version) (steps []step) {
-	for _, op := range headOperations {
+	if j := state.Job(worker); v == nil && j != nil {
+		v = j.Current()
+	}
+	add := func(op operation, verb string, about *job.Version) {
 		s := t.onStored(state, op, worker)
-		if v != nil {
-			s = t.onVersion(state, op, v)
+		if about != nil {
+			o := t.proposed(about)
+			o.operation, s.object = op.name, o
 		}
-		s.record, s.detail, s.relabeled = "GRANT_DISPATCH", " to "+jobID(head), nil
+		s.verb, s.record, s.detail = verb, "GRANT_DISPATCH", " to "+jobID(head)
 		steps = append(steps, s)
+	}
+	opView := operation{action: authorizer.ViewJob}
+	add(opDispatch, opDispatch.verb, v)
+	add(opMarkIdle, opMarkIdle.verb, v)
+	add(opView, "view", v)
+	if v != nil {
+		dispatch := *v
+		dispatch.Spec.Name, dispatch.Spec.DispatchOf = job.DispatchName(worker, "any"), worker
+		add(opStop, "stop dispatches of", &dispatch)
+		add(opPurge, "purge dispatches of", &dispatch)
+		add(opView, "view dispatches of", &dispatch)
 	}
 	return steps
 }

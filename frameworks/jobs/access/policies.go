@@ -80,7 +80,7 @@ func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
 
 // ask returns the answer to a question. An error that wraps job.ErrUnavailable means that nobody can decide now.
 func (p *Policies) ask(ctx context.Context, c Caller, q signin.Question) (signin.Answer, error) {
-	if c.HeadOf != nil { // see headOperations
+	if c.HeadOf != nil { // see Team.grants
 		return noRules(q), nil
 	}
 	key, cacheable := keyOf(c, q)

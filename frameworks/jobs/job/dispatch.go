@@ -80,7 +80,7 @@ func (s *Spec) Dispatch(d Dispatch) (Spec, error) {
 		p.require(slices.ContainsFunc(s.Parameters, func(o Parameter) bool { return o.Name == name }), "it has no parameter %.70q", name)
 	}
 	child := *s
-	child.Name, child.DispatchOf, child.Parameters = s.Name+dispatchMark+d.ID, s.Name, slices.Clone(s.Parameters)
+	child.Name, child.DispatchOf, child.Parameters = DispatchName(s.Name, d.ID), s.Name, slices.Clone(s.Parameters)
 	for n, param := range s.Parameters {
 		value, given := d.Parameters[param.Name]
 		if p.require(given || param.Default != nil, "the parameter %s is missing", param.Name); given {

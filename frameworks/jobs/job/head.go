@@ -3,7 +3,6 @@ package job
 import (
 	"path"
 	"slices"
-	"strings"
 )
 
 // The files of a head, at the root of its image, or else in its sandbox.
@@ -55,5 +54,5 @@ func (j *Job) Workers() []string {
 	return s.Task.Dispatches
 }
 
-// IsDispatchName reports whether a dispatch of a job could have a name.
-func IsDispatchName(name, of string) bool { return strings.HasPrefix(name, of+dispatchMark) }
+// DispatchName returns the name of a job's dispatch with an ID.
+func DispatchName(of, id string) string { return of + dispatchMark + id }
