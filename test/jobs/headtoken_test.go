@@ -135,7 +135,7 @@ func TestPoliciesDecideAboutHeads(t *testing.T) {
 		deny contains "not that command" if {
 			input.action == "dispatch_job"
 			"costly" in input.object.commands
-			input.principal.name == "alice"
+			input.subject.principal == "alice"
 		}
 		deny contains "it must finish" if {
 			input.action == "stop_job"

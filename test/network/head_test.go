@@ -48,9 +48,9 @@ func TestHeadsReachTheScheduler(t *testing.T) {
 		  }
 		}
 		END
-		as red-dev job run pool.hcl || { as red-dev job logs head; false; }
-		as red-dev job logs head
-		as red-dev job logs boxed`,
+		as red-dev job run pool.hcl || { as red-dev logs head; false; }
+		as red-dev logs head
+		as red-dev logs boxed`,
 		`\[\]`, `worker/dispatch-short: run 1 succeeded`, `the token of job head can only start, view and stop dispatches of worker`,
 		`red https://10\.7\.0\.1:5055$`, `BEGIN CERTIFICATE`, `mezzo-head$`)
 }
