@@ -79,6 +79,7 @@ func TestTokenOfAHead(t *testing.T) {
 
 	s.jobs.Kill()
 	s.jobs.Start()
+	s.userOf("alice").serving("head", 1)
 	s.await("alice", "POST /v1/plan", `{}`, http.StatusOK)
 	h.gets(http.StatusOK, "POST /v1/jobs", `{"stop": ["worker/dispatch-a"], "purge": true}`)
 	h.gets(http.StatusNotFound, "POST /v1/jobs", `{"stop": ["worker/dispatch-none"]}`)

@@ -8,6 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
+// grantRecord is the action in audit records for the steps of a grant.
+const grantRecord = "GRANT_DISPATCH"
+
 // headMay reports whether the token of a head with some workers is enough for an action.
 func headMay(workers []string, action authorizer.Action, o object) bool {
 	name, operation := o.Field("name").Text(), o.Field("operation").Text()
@@ -67,7 +70,8 @@ func (t *Team) grants(state *job.State, versions []step) (steps []step) {
 
 // grant returns the steps for one worker. v is nil unless the worker gets a new version.
 func (t *Team) grant(state *job.State, head, worker string, v *job.Version) (steps []step) {
-	if j := state.Job(worker); v == nil && j != nil {
+	submitted := v != nil
+	if j := state.Job(worker); !submitted && j != nil {
 		v = j.Current()
 	}
 	add := func(op operation, verb string, about *job.Version) {
@@ -76,7 +80,10 @@ func (t *Team) grant(state *job.State, head, worker string, v *job.Version) (ste
 			o := t.proposed(about)
 			o.operation, s.object = op.name, o
 		}
-		s.verb, s.record, s.detail = verb, "GRANT_DISPATCH", " to "+jobID(head)
+		s.verb, s.record, s.detail = verb, grantRecord, " to "+jobID(head)
+		if submitted {
+			s.missing = nil
+		}
 		steps = append(steps, s)
 	}
 	opView := operation{action: authorizer.ViewJob}
