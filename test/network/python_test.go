@@ -4,7 +4,10 @@ package network
 
 import (
 	"os"
+	"regexp"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
 // The Python client works with variables, with a saved login, and in a head that carries it.
@@ -13,6 +16,7 @@ func TestPythonClient(t *testing.T) {
 	if err := os.CopyFS(shared, os.DirFS("testdata/pools")); err != nil {
 		t.Fatal(err)
 	}
+	saveHeadOfGuide(t, shared)
 	runPool(t, shared, "", `
 		for step in jobs logins workers; do python_as red-dev shared/client.py $step; done
 
@@ -47,8 +51,27 @@ func TestPythonClient(t *testing.T) {
 		END
 		as red-dev job run shared/head.hcl || as red-dev logs --stderr own/head
 
+		as red-dev job run shared/guide.hcl
+		eventually '[ $(as red-dev ps | grep -c "pool.worker.*RUNNING") = 2 ]'
+
 		on 2 sh -c 'echo "{}" >$HOME/.config/mezzo/logins/work.json'
 		refused 'work.json is damaged' saved`,
 		`^saved jobs: huge long worker$`, `^other jobs:$`, `^named jobs: huge`, `^failover jobs: huge`,
 		`own/head: run 1 succeeded`)
+}
+
+// saveHeadOfGuide writes the guide's head in Python to head.py, and its jobs to guide.hcl.
+func saveHeadOfGuide(t *testing.T, dir string) {
+	t.Helper()
+	guide, err := os.ReadFile("../../docs/workers.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const pattern = "(?s)(job \"pool/worker\".*?\n}\n).*## A head in Python.*?```python\n(.*?)```.*?```hcl\n(.*?)```"
+	found := regexp.MustCompile(pattern).FindStringSubmatch(string(guide))
+	if found == nil {
+		t.Fatal("docs/workers.md has no head in Python")
+	}
+	cluster.Write(t, dir, "head.py", found[2])
+	cluster.Write(t, dir, "guide.hcl", found[1]+found[3])
 }
