@@ -81,7 +81,8 @@ func (f *File) decodeTasks(blocks hclsyntax.Blocks, scope *hcl.EvalContext, main
 
 func (f *File) decodeTask(b *hclsyntax.Block, scope *hcl.EvalContext) (c job.Container, problems hcl.Diagnostics) {
 	var settings TaskBlock
-	problems = gohcl.DecodeBody(b.Body, scope, &settings)
+	body, problems := enabledBlocks(b.Body, scope)
+	problems = append(problems, gohcl.DecodeBody(body, scope, &settings)...)
 	problems = append(problems, gohcl.DecodeBody(settings.Rest, scope, &c.Task)...)
 	c.Lifecycle = job.Lifecycle(settings.Lifecycle)
 	switch {
@@ -98,6 +99,25 @@ func (f *File) decodeTask(b *hclsyntax.Block, scope *hcl.EvalContext) (c job.Con
 		}
 	}
 	return c, problems
+}
+
+// enabledBlocks returns a copy of a body without the blocks that have `enabled = false`, and without that attribute in the others.
+func enabledBlocks(body *hclsyntax.Body, scope *hcl.EvalContext) (_ *hclsyntax.Body, problems hcl.Diagnostics) {
+	result := *body
+	result.Blocks = nil
+	for _, b := range body.Blocks {
+		block, inner, enabled := *b, *b.Body, true
+		if a := inner.Attributes["enabled"]; a != nil {
+			problems = append(problems, gohcl.DecodeExpression(a.Expr, scope, &enabled)...)
+			inner.Attributes = maps.Clone(inner.Attributes)
+			delete(inner.Attributes, "enabled")
+			block.Body = &inner
+		}
+		if enabled {
+			result.Blocks = append(result.Blocks, &block)
+		}
+	}
+	return &result, problems
 }
 
 func problemAt(at hcl.Range, summary string, detail any) *hcl.Diagnostic {

@@ -131,3 +131,22 @@ func TestEnvFiles(t *testing.T) {
 		t.Errorf("got %q, %v", s.Task.Env, err)
 	}
 }
+
+func TestDisabledBlocksAreLeftOut(t *testing.T) {
+	t.Parallel()
+	for enabled, want := range map[string]int{"true": 2, `"a" == "b"`: 1, `"perhaps"`: -1} {
+		f, err := Read("job", strings.NewReader(withCommand("\"true\"\nport \"a\" {}\nport \"b\" { enabled = "+enabled+" }")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // decoding must not change the file
+			got := -1
+			if jobs, err := f.Jobs(nil); err == nil {
+				got = len(jobs[0].Task.Ports)
+			}
+			if got != want {
+				t.Errorf("enabled = %s: got %d ports, want %d", enabled, got, want)
+			}
+		}
+	}
+}
