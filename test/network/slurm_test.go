@@ -1,0 +1,133 @@
+//go:build linux
+
+package network
+
+import "testing"
+
+// slurmPrelude helps with a Slurm cluster of the team red. Each machine has two CPUs, so three workers fit beside the head.
+const slurmPrelude = `
+mkdir -m 777 work
+red() { as red-dev "$@"; }
+s() { red exec slurm/head -- "$@"; }
+head -c 48 /dev/urandom | base64 | red job secret set slurm-munge-key
+install_slurm() { red install slurm --yes --set mem=512 --set max_workers=3 --set drain_timeout=10 "$@" >installed; }
+submit() { s sbatch --parsable "$@"; }
+job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x $2"; }
+nodes() { s sinfo -h -N -o %N | { grep node || true; }; }
+no_workers() { eventually "red job status >jobs && ! grep dispatch- jobs && red ps >tasks && ! grep 'dispatch-.*RUNNING' tasks"; }
+explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr slurm/head | tail -n 60; tail work/*; }
+trap '[ "$FUNCNAME" ] || { echo "line $LINENO has failed"; explain || true; } >&2' ERR
+`
+
+// Slurm's commands work from no nodes on, for a team without any rights. Jobs that can't run say why, and get no workers.
+func TestSlurm(t *testing.T) {
+	runPool(t, t.TempDir(), "", slurmPrelude+`
+		install_slurm --set idle_timeout=3
+		s sinfo
+		s srun sh -c 'echo "first on $SLURMD_NODENAME as $(id -un)"'
+		job_is $(submit --wrap 'echo no shared folder') COMPLETED
+		no_workers
+
+		install_slurm --set idle_timeout=3 --set shared=/mnt/tmp/work
+		refused 'CPU count per node' submit --cpus-per-task 2 --wrap true
+		refused 'Memory specification' submit --mem 500 --wrap true
+		refused 'More processors' submit --nodes 4 --wrap true
+		held=$(submit --hold --wrap true)
+		submit --dependency afterok:$held --wrap true
+		sleep 3
+		[ -z "$(red job status | grep dispatch-)" ]
+		s scancel --me
+
+		array=$(submit --array 1-9 --wrap 'sleep 2; echo $((SLURM_ARRAY_TASK_ID * SLURM_ARRAY_TASK_ID)) $SLURMD_NODENAME')
+		sum=$(submit --dependency afterok:$array --wrap "awk '{ s += \$1 } END { print \"squares:\", s }' slurm-${array}_*.out")
+		job_is $sum COMPLETED
+		cat work/slurm-$sum.out
+		echo "nodes of the array: $(cut -d ' ' -f 2 work/slurm-${array}_*.out | sort -u | wc -l)"
+		wide=$(submit --nodes 3 --wrap 'srun printenv SLURMD_NODENAME')
+		job_is $wide COMPLETED
+		echo "nodes of the wide job: $(sort -u work/slurm-$wide.out | grep -c ^node)"
+		no_workers
+		[ -z "$(nodes)" ]
+
+		install_slurm --set shared=/mnt/tmp/work
+		s srun python3 -c 'print("fits:", len(b"x" * (300 << 20)) >> 20)'
+		node=$(nodes)
+		s sinfo -h -n $node -o 'size: %c CPU, %m MB'
+		refused 'exceeded its memory of 384 MB' s srun python3 -c 'b"x" * (2000 << 20)'
+		many=$(submit --wrap 'for n in 1 2 3 4; do python3 -c "import time; x = b\"x\" * (200 << 20); time.sleep(3)" & done; wait')
+		job_is $many COMPLETED
+		grep -m 1 'exceeded its memory' work/slurm-$many.out
+		[ "$(s srun printenv SLURMD_NODENAME)" = $node ]
+
+		red job stop slurm/head
+		eventually "! { on 1 pgrep -x 'slurmd|munged|slurmctld' || on 2 pgrep -x 'slurmd|munged|slurmctld'; }"`,
+		`^first on node1 as nobody$`, `^squares: 285$`, `^nodes of the array: 3$`, `^nodes of the wide job: 3$`, `^fits: 300$`,
+		`^size: 1 CPU, 384 MB$`)
+}
+
+// Jobs survive the loss of their worker, the head and the job scheduler. Borrowed nodes go back, and the idle one goes first.
+func TestSlurmFaults(t *testing.T) {
+	runPool(t, t.TempDir(), "", slurmPrelude+`
+		cat >work/job <<-'END'
+		#!/bin/bash
+		trap 'echo "$1 got SIGTERM" >>$1.log; exit 1' TERM
+		echo "$1 started, restarts: ${SLURM_RESTART_COUNT:-0}" >>$1.log
+		until [ -e $1.end ]; do sleep 0.2; done
+		END
+		started() { eventually "grep '$1 started, restarts: $2' work/$1.log"; }
+		finish() { touch work/$1.end; job_is $2 COMPLETED; cat work/$1.log; }
+		kill_all() { for n in 1 2; do for pid in $(on $n pgrep -x $1); do on $n kill -KILL $pid; done; done; }
+		install_slurm --set shared=/mnt/tmp/work --set idle_timeout=600
+
+		as admin quota set red --limit cpus:0.5
+		a=$(submit /mnt/tmp/work/job a)
+		eventually "s sinfo -h -R -o %E | grep -i 'node1 waits: '"
+		cat attempt
+		red queue; s bash -c 'time getent hosts spare1; hostname; cat /etc/hosts /etc/resolv.conf'
+		s scancel $a
+		no_workers
+		a=$(submit /mnt/tmp/work/job a)
+		as admin quota set red --limit cpus:none
+		started a 0
+
+		kill_all slurmd
+		started a 1
+
+		queued=$(submit --dependency afterok:$a --wrap 'echo still queued')
+		node=$(nodes)
+		red job restart slurm/head
+		restart jobs 1
+		finish a $a
+		job_is $queued COMPLETED
+		[ "$(nodes)" = $node ]
+
+		b=$(submit /mnt/tmp/work/job b)
+		started b 0
+		sleep 6 # until slurmctld has saved that
+		kill_all slurmctld
+		finish b $b
+		[ "$(grep -c started work/b.log)" = 1 ]
+
+		red job stop slurm/head
+		eventually "! { on 1 pgrep -x slurmd || on 2 pgrep -x slurmd; }"
+		as admin quota set blue --guarantee cpus:3 --lend cpus:3 --notice 20s
+		install_slurm --set shared=/mnt/tmp/work --set idle_timeout=600
+		c=$(submit /mnt/tmp/work/job c)
+		started c 0
+		busy=$(nodes)
+		d=$(submit --nodes 2 /mnt/tmp/work/job d)
+		started d 0
+		finish d $d
+		sleep 3 # until the head has reported the idle workers
+		owner() { printf 'job "owner" {\n count = %s\n task {\n cpus = 1\n command = "sleep 1000"\n }\n}\n' $1 | as blue-dev job run -; }
+		owner 2
+		[ "$(nodes)" = $busy ]
+		[ "$(cat work/c.log)" = 'c started, restarts: 0' ]
+		owner 3
+		job_is $c PENDING
+		[ -z "$(nodes)" ]
+		as blue-dev job stop owner
+		started c 1
+		finish c $c`,
+		`^a started, restarts: 1$`, `^c got SIGTERM\nc started, restarts: 1$`)
+}
