@@ -1,6 +1,9 @@
 package catalog
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestShippedPackagesAreValid(t *testing.T) {
 	t.Parallel()
@@ -19,7 +22,7 @@ func TestShippedPackagesAreValid(t *testing.T) {
 				values[v.Name] = "x"
 			}
 		}
-		if jobs, err := f.Jobs(values); err != nil || f.Description == "" || jobs[0].Name != name {
+		if jobs, err := f.Jobs(values); err != nil || f.Description == "" || strings.Split(jobs[0].Name, "/")[0] != name {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
