@@ -175,6 +175,20 @@ func TestQueueWithinQuota(t *testing.T) {
 	m.expect(m.seen["preemptions"], "2")
 }
 
+func TestJobSaysThatItLacksQuota(t *testing.T) {
+	t.Parallel()
+	m := newMarket(t, 1, 8, 1)
+	team := m.teams[0]
+	team.quota = map[string]float64{"cpus": 12}
+	m.submit(team, batchJob("first", 3, 4, 100, preemptible))
+	m.pass(5)
+	m.submit(team, batchJob("second", 1, 4, 1000, preemptible))
+	m.pass(10)
+	m.expect(team.state.Job("second").Waiting, "the team's quota limit has no room for another instance")
+	m.pass(120)
+	m.expect(m.running(), "map[second:1]")
+}
+
 func TestGangWaitsForSharedQuota(t *testing.T) {
 	t.Parallel()
 	m := newMarket(t, 1, 8, 2)

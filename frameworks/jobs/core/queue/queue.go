@@ -142,14 +142,26 @@ func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 		func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
 }
 
-// explainQueue says if a job has room, but must leave it to the head or to other teams.
+// explainQueue says if a job has room, but lacks quota, or must leave the room to the head or to other teams.
 func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
-	if q.booking != nil && allowed != nil && p.Within(allowed).BestFor(d.Indexes[0]) == nil {
+	switch {
+	case e.Queued && q.lacksQuota(&d.Version.Spec):
+		e.Waiting = "the team's quota limit has no room for another instance"
+	case q.booking != nil && allowed != nil && p.Within(allowed).BestFor(d.Indexes[0]) == nil:
 		e.Waiting = q.keptFor()
-	} else if q.isHeldBack(&d.Version.Spec, 1) {
+	case q.isHeldBack(&d.Version.Spec, 1):
 		e.Waiting = guaranteedToOthers
 	}
+}
+
+// lacksQuota reports whether one more instance would exceed the team's limit. Other pools don't count toward it.
+func (q *Queue) lacksQuota(s *job.Spec) bool {
+	if q.limit == fleet.Unlimited() || len(s.Roles)+len(s.Task.Revocable) > 0 {
+		return false
+	}
+	_, quota := q.Present()
+	return !quota.Admits("", fleet.NeedOf(&s.Task))
 }
 
 // ExplainPreemption says if the head only waits for other jobs' instances to end.
