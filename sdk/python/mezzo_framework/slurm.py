@@ -9,6 +9,8 @@ import logging
 import math
 import os
 import re
+import signal
+import sys
 import time
 from fractions import Fraction
 from pathlib import Path
@@ -101,6 +103,8 @@ class Autoscaler:
         self.pool, self.workers, self.parameters, self.counter = pool, workers, parameters, counter
         self.phases: dict[str, tuple[Phase, float]] = {}
         """Each worker's phase, and when that began."""
+        self.new: set[str] = set()
+        """The workers that this head has started, and that haven't had a node yet."""
         self.returned: set[str] = set()
         self.paused_until = 0.0
         self.failure = self.reason = ""
@@ -118,8 +122,8 @@ class Autoscaler:
         fields = ",".join(name + ":|" for name in QUEUE_FIELDS)
         self._scale(nodes_needed(slurm("squeue", "--noheader", "--states=PENDING", "--Format", fields), self.pool))
         self.workers.mark_idle(self._in(Phase.IDLE))
-        waiting = self._in(Phase.WAITING)
-        causes = [f"{w.id} waits: {w.message}" for w in workers if w.id in waiting and w.message and self._age(w.id) > 2]
+        late = [id for id in self._in(Phase.WAITING) if self._age(id) > LAUNCH_LAG]
+        causes = [f"{w.id} waits: {w.message}" for w in workers if w.id in late and w.message]
         self.explain(self.failure if time.monotonic() < self.paused_until else next(iter(causes), SPARE))
 
     def explain(self, reason: str) -> None:
@@ -134,6 +138,7 @@ class Autoscaler:
         listed, before = self.workers.list(), self.phases
         self.returned &= {w.id for w in listed}
         workers = [w for w in listed if w.id not in self.returned]
+        self.new &= {w.id for w in workers} - nodes.keys()
         self.phases = {}
         for w in workers:
             phase = phase_of(w, nodes.get(w.id), self.parameters["REVISION"])
@@ -155,6 +160,7 @@ class Autoscaler:
             cause = worker.message or "its node is down"
             if has_node:
                 remove_node(worker.id, cause)
+            if worker.id not in self.new:
                 log.warning("%s was lost: %s", worker.id, cause)
                 self._return(worker.id)
             else:
@@ -193,8 +199,10 @@ class Autoscaler:
     def _start(self) -> None:
         number = int(self.counter.read_text() or 0) + 1 if self.counter.exists() else 1
         self.counter.write_text(str(number))
-        self.workers.start(f"node{number}", {**self.parameters, "NODE": f"node{number}"})
-        log.info("asked for node%d", number)
+        id = f"node{number}"
+        self.workers.start(id, {**self.parameters, "NODE": id})
+        self.new.add(id)
+        log.info("asked for %s", id)
 
 
 def worker_parameters() -> dict[str, str]:
@@ -207,29 +215,36 @@ def worker_parameters() -> dict[str, str]:
     }
 
 
+def _step(scaler: Autoscaler) -> None:
+    ready = HOME / "ready"
+    if not ready.exists():
+        scaler.explain(SPARE)
+        slurm("scontrol", "update", "PartitionName=main", "State=UP")
+        ready.touch()
+    try:
+        scaler.step()
+    except Error as e:
+        scaler.explain(f"ask the job scheduler: {e}")
+
+
 def main() -> None:
     """Run slurmctld and the loop until SIGTERM, or until a daemon ends."""
     pool = Pool.from_environment()
     scaler = Autoscaler(pool, Workers.from_environment()["worker"], worker_parameters(), Path("state/last-node"))
-    munged, stop = prepare(pool, "127.0.0.1")
+    munged = prepare(pool, "127.0.0.1")
     slurmctld = spawn("slurmctld", "-D")
-    ready = HOME / "ready"
-    while not stop.wait(1):
-        if slurmctld.poll() is not None or munged.poll() is not None:
-            raise SystemExit("slurmctld or munged has ended")
-        try:
-            if not ready.exists():
-                scaler.explain(SPARE)
-                slurm("scontrol", "update", "PartitionName=main", "State=UP")
-                ready.touch()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    try:
+        while slurmctld.poll() is None and munged.poll() is None:
             try:
-                scaler.step()
-            except Error as e:
-                scaler.explain(f"ask the job scheduler: {e}")
-        except SlurmError as e:
-            log.warning("%s", e)
-    slurmctld.terminate()  # it saves the queue
-    slurmctld.wait()
+                _step(scaler)
+            except SlurmError as e:
+                log.warning("%s", e)
+            time.sleep(1)
+        sys.exit("slurmctld or munged has ended")
+    finally:
+        slurmctld.terminate()  # it saves the queue
+        slurmctld.wait()
 
 
 if __name__ == "__main__":

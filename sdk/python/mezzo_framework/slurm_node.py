@@ -1,4 +1,4 @@
-"""Runs one worker of the package slurm: a dynamic node that keeps its jobs within their memory, and drains on SIGTERM."""
+"""Runs a worker of the package slurm: a dynamic node that keeps jobs within their memory, and drains on SIGTERM."""
 
 import contextlib
 import logging
@@ -94,22 +94,25 @@ def guard_memory(pool: Pool) -> None:
         time.sleep(min(max(free / (FILL_RATE * pool.cpus), 0.01), 1))
 
 
-def jobs_on(node: str) -> list[str]:
-    """Return the IDs of the jobs that run or are ending on a node."""
-    return slurm("squeue", "--noheader", "--nodelist", node, "--format", "%A").split()
+def known_nodes() -> list[str]:
+    """Return the names of the controller's nodes."""
+    return slurm("sinfo", "--noheader", "--Node", "--format", "%N").split()
 
 
 def drain(node: str, timeout: float) -> None:
     """Requeue the node's jobs, wait until they have handled Slurm's SIGTERM, and delete the node."""
     deadline = time.monotonic() + timeout
     set_state(node, "DRAIN", "Mezzo is stopping the worker")
-    for job in jobs_on(node):
-        try:
-            slurm("scontrol", "requeue", job)
-        except SlurmError:  # it's interactive, or has --no-requeue
-            with contextlib.suppress(SlurmError):
+    # A plain job ID could mean a whole array.
+    squeue = ("squeue", "--noheader", "--nodelist", node, "--Format", "JobArrayID:|,BatchFlag:|,Requeue:")
+    for line in slurm(*squeue).split():
+        job, batch, requeue = line.split("|")
+        with contextlib.suppress(SlurmError):  # it has ended, or another of its nodes was faster
+            if batch != "0" and requeue != "0":
+                slurm("scontrol", "requeue", "Incomplete", job)
+            else:
                 slurm("scancel", job)
-    while jobs_on(node) and time.monotonic() < deadline:
+    while slurm(*squeue) and time.monotonic() < deadline:
         time.sleep(0.2)
     remove_node(node, "Mezzo has stopped the worker")
 
@@ -117,11 +120,12 @@ def drain(node: str, timeout: float) -> None:
 def main() -> None:
     """Run the node that the job's parameters name."""
     pool, node = Pool.from_environment(), os.environ["NODE"]
-    munged, stop = prepare(pool, os.environ["HEAD"])
+    stop = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stop.set())
+    munged = prepare(pool, os.environ["HEAD"])
     while True:
         with contextlib.suppress(SlurmError):
-            nodes = slurm("sinfo", "--noheader", "--Node", "--format", "%N").split()
-            if node in nodes:  # this worker ran before, at another address
+            if node in known_nodes():  # this worker ran before, at another address
                 remove_node(node, "the worker has started again")
             break
         if stop.wait(0.5):
@@ -133,7 +137,7 @@ def main() -> None:
         if slurmd.poll() is not None or munged.poll() is not None:
             raise SystemExit("slurmd or munged has ended")
     try:
-        if node in slurm("sinfo", "--noheader", "--Node", "--format", "%N").split():
+        if node in known_nodes():
             drain(node, pool.drain_timeout + 2)
     except SlurmError as e:
         log.warning("drain node: %s", e)

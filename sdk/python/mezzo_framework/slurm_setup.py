@@ -3,14 +3,12 @@
 import logging
 import os
 import pwd
-import signal
 import subprocess
-import threading
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
-# Each task has its own /dev/shm. It's the only private folder with the same path in all tasks, with or without an image.
+# /dev/shm is the only private folder that has the same path in all tasks, with or without an image.
 HOME = Path("/dev/shm/slurm")
 
 # The spare nodes never run. Slurm checks new jobs against them, so it can accept or refuse a job while there are no
@@ -27,8 +25,6 @@ StateSaveLocation={home}/sandbox/state
 SlurmdSpoolDir={home}/sandbox/spool
 SlurmctldPidFile={home}/slurmctld.pid
 SlurmdPidFile={home}/slurmd.pid
-JobCompType=jobcomp/filetxt
-JobCompLoc={home}/sandbox/state/completed
 MailProg=/bin/true
 CliFilterPlugins=lua
 ProctrackType=proctrack/linuxproc
@@ -135,16 +131,14 @@ def spawn(*command: str) -> "subprocess.Popen[bytes]":
         raise SystemExit(f"{command[0]} isn't installed here; see docs/slurm.md") from None
 
 
-def prepare(pool: Pool, controller: str) -> tuple["subprocess.Popen[bytes]", threading.Event]:
-    """Write the configuration and start munged. Return it, and an event that SIGTERM sets."""
+def prepare(pool: Pool, controller: str) -> "subprocess.Popen[bytes]":
+    """Write the configuration, start munged, and return its process."""
     logging.basicConfig(level=logging.INFO, format="mezzo: %(message)s")
-    stop = threading.Event()
-    signal.signal(signal.SIGTERM, lambda *_: stop.set())
     os.environ["PATH"] += ":/usr/local/sbin:/usr/sbin"
     HOME.mkdir(0o755)
     (HOME / "sandbox").symlink_to(Path.cwd())
     _write_conf(pool, controller)
-    return _start_munge(), stop
+    return _start_munge()
 
 
 def _write_conf(pool: Pool, controller: str) -> None:
@@ -160,9 +154,9 @@ def _write_conf(pool: Pool, controller: str) -> None:
     (HOME / "slurm.conf").write_text(conf)
     folder = os.environ["POOL_FOLDER"] or HOME / "sandbox"
     (HOME / "cli_filter.lua").write_text(CLI_FILTER.format(sandbox=Path.cwd(), folder=folder))
-    # Slurm needs a file for each GPU. It only counts them, since the task can open no GPUs but its own.
+    # Slurm needs a device for each GPU. It only counts them, since the task can open no GPUs but its own.
     for n in range(pool.gpus):
-        (HOME / f"gpu{n}").touch()
+        (HOME / f"gpu{n}").symlink_to(os.devnull)
     (HOME / "gres.conf").write_text("".join(f"Name=gpu File={HOME}/gpu{n}\n" for n in range(pool.gpus)))
 
 
