@@ -123,13 +123,14 @@ const handleVersion = 2
 type handle struct {
 	Root        string `json:"root"` // the configured root may change
 	OOMScoreAdj int    `json:"oom_score_adj,omitempty"`
-	Devices     bool   `json:"devices,omitempty"`   // the container's devices are to be limited
-	Class       uint32 `json:"class,omitempty"`     // of network packets
-	Owner       string `json:"owner,omitempty"`     // the container whose cgroups this one shares
-	Tenant      string `json:"tenant,omitempty"`    // the principal, or the framework if it has none
-	Account     string `json:"account,omitempty"`   // see group
-	Memory      int64  `json:"memory,omitempty"`    // how many bytes it has requested at its start
-	WithSwap    int64  `json:"with_swap,omitempty"` // see settings
+	Devices     bool   `json:"devices,omitempty"`     // the container's devices are to be limited
+	Class       uint32 `json:"class,omitempty"`       // of network packets
+	Owner       string `json:"owner,omitempty"`       // the container whose cgroups this one shares
+	Tenant      string `json:"tenant,omitempty"`      // the principal, or the framework if it has none
+	Account     string `json:"account,omitempty"`     // see group
+	Memory      int64  `json:"memory,omitempty"`      // how many bytes it has requested at its start
+	WithSwap    int64  `json:"with_swap,omitempty"`   // see settings
+	SurviveOOM  bool   `json:"survive_oom,omitempty"` // see surviveLabel
 }
 
 // open decodes a container's handle. Without a handle, it uses the current configuration.
@@ -248,6 +249,7 @@ func (i *Isolator) Prepare(ctx context.Context, s isolator.Spec) (isolator.Plan,
 	h, err := newHandle(handle{
 		Root: g.root, OOMScoreAdj: set.oomScoreAdj(memoryOf(s.Resources.NonRevocable()), i.machine), Devices: i.config.LimitDevices, Class: class,
 		Tenant: tenant, Account: g.account, Memory: memoryOf(s.Resources), WithSwap: set.withSwap,
+		SurviveOOM: s.Labels[surviveLabel] == "true",
 	})
 	if err != nil {
 		return isolator.Plan{}, err
@@ -379,11 +381,11 @@ func (i *Isolator) Status(_ context.Context, r isolator.StatusRequest) (map[stri
 
 // Cleanup kills the container's processes and removes its cgroups. After Cleanup, Watch can still report that the container ran out of memory.
 func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error {
-	g, _, err := i.open(r.Container)
+	g, h, err := i.open(r.Container)
 	if err != nil {
 		return err
 	}
-	i.checkMemory(g)
+	i.checkMemory(g, h)
 	if err := i.remove(ctx, g); err != nil {
 		return err
 	}

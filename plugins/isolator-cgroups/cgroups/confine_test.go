@@ -46,6 +46,22 @@ func TestOutOfMemory(t *testing.T) {
 	}
 }
 
+func TestSurviveOutOfMemory(t *testing.T) {
+	t.Parallel()
+	r := newFixture(t)
+	spec := r.spec("survive", 100, 32000)
+	spec.Labels = map[string]string{surviveLabel: "true"}
+	c := r.prepare(spec)
+	told := c.watch(t.Context())
+	c.run("tail /dev/zero; sleep 1000")
+	g := group{root: r.config.Root, instance: r.instance, id: "survive"}
+	until(t, "the kill", func() bool { return r.i.hierarchy.outOfMemory(g).kills > 0 })
+	c.clean()
+	if l, ok := receive(t, told); ok {
+		t.Errorf("got limitation %+v, want none", l)
+	}
+}
+
 // A container that runs out of memory while nobody watches it is reported later.
 func TestOutOfMemoryBetween(t *testing.T) {
 	t.Parallel()

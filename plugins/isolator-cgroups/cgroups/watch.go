@@ -47,13 +47,16 @@ func (i *Isolator) recordOf(g group) *record {
 	return v
 }
 
+// surviveLabel lets a task go on after the kernel has killed one of its processes at the memory limit.
+const surviveLabel = "survive_oom"
+
 // checkMemory returns a limitation if the container has run out of memory.
-func (i *Isolator) checkMemory(g group) *isolator.Limitation {
+func (i *Isolator) checkMemory(g group, h handle) *isolator.Limitation {
 	v := i.recordOf(g)
 	report := i.hierarchy.outOfMemory(g)
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if v.reached == nil && report.kills > 0 {
+	if v.reached == nil && report.kills > 0 && !h.SurviveOOM {
 		l := report.limitation()
 		v.reached = &l
 	}
@@ -112,14 +115,14 @@ func (i *Isolator) Watch(ctx context.Context, r isolator.WatchRequest, emit func
 	signals, stop, err := i.hierarchy.watch(g)
 	if err == nil {
 		defer stop()
-	} else if i.checkMemory(g) == nil {
+	} else if i.checkMemory(g, h) == nil {
 		i.close(g) // the container is unknown
 		return sdk.Errorf(sdk.NotFound, "watch the cgroup of container %s: %w", c.ID, err)
 	}
 	i.countPressure(g, v)
 	m := i.enroll(g, h)
 	defer i.drop(m)
-	if reached := i.wait(ctx, g, v, signals, m.evicted); reached != nil {
+	if reached := i.wait(ctx, g, h, v, signals, m.evicted); reached != nil {
 		if err := emit(*reached); err != nil {
 			return err
 		}
@@ -177,11 +180,13 @@ func (i *Isolator) addCounts(u *isolator.Usage, g group) {
 }
 
 // wait returns the limitation when there is one, or nil if the container is cleaned up without one.
-func (i *Isolator) wait(ctx context.Context, g group, v *record, signals <-chan struct{}, evicted <-chan isolator.Limitation) *isolator.Limitation {
+func (i *Isolator) wait(ctx context.Context, g group, h handle, v *record, signals <-chan struct{},
+	evicted <-chan isolator.Limitation,
+) *isolator.Limitation {
 	var again <-chan time.Time
 	checks := 0
 	for {
-		if reached := i.checkMemory(g); reached != nil {
+		if reached := i.checkMemory(g, h); reached != nil {
 			return reached
 		}
 		select {
