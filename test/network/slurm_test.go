@@ -2,20 +2,34 @@
 
 package network
 
-import "testing"
+import (
+	"compress/gzip"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+)
 
 // slurmPrelude helps with a Slurm cluster of the team red. Each machine has two CPUs, so three workers fit beside the head.
 const slurmPrelude = `
 mkdir -m 777 work
 red() { as red-dev "$@"; }
-s() { red exec slurm/head -- "$@"; }
+head=slurm/head
+s() { red exec $head -- "$@"; }
 head -c 48 /dev/urandom | base64 | red job secret set slurm-munge-key
 install_slurm() { red install slurm --yes --set mem=512 --set max_workers=3 --set drain_timeout=10 "$@" >installed; }
 submit() { s sbatch --parsable "$@"; }
 job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x $2"; }
 nodes() { s sinfo -h -N -o %N | { grep node || true; }; }
 no_workers() { eventually "red job status >jobs && ! grep dispatch- jobs && red ps >tasks && ! grep 'dispatch-.*RUNNING' tasks"; }
-explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr slurm/head | tail -n 60; tail work/*; }
+explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr $head | tail -n 60; tail work/*; }
 trap '[ "$FUNCNAME" ] || { echo "line $LINENO has failed"; explain || true; } >&2' ERR
 `
 
@@ -35,7 +49,8 @@ func TestSlurm(t *testing.T) {
 		held=$(submit --hold --wrap true)
 		submit --dependency afterok:$held --wrap true
 		sleep 3
-		[ -z "$(red job status | grep dispatch-)" ]
+		red job status >jobs
+		[ -z "$(sed -n /dispatch-/p jobs)" ]
 		s scancel --me
 
 		array=$(submit --array 1-9 --wrap 'sleep 2; echo $((SLURM_ARRAY_TASK_ID * SLURM_ARRAY_TASK_ID)) $SLURMD_NODENAME')
@@ -57,6 +72,7 @@ func TestSlurm(t *testing.T) {
 		many=$(submit --wrap 'for n in 1 2 3 4; do python3 -c "import time; x = b\"x\" * (200 << 20); time.sleep(3)" & done; wait')
 		job_is $many COMPLETED
 		grep -m 1 'exceeded its memory' work/slurm-$many.out
+		refused Killed s srun python3 -c 'import mmap; m = mmap.mmap(-1, 1 << 30); m[::4096] = bytes(1 << 18)' # only the kernel counts this
 		[ "$(s srun printenv SLURMD_NODENAME)" = $node ]
 
 		red job stop slurm/head
@@ -81,9 +97,8 @@ func TestSlurmFaults(t *testing.T) {
 
 		as admin quota set red --limit cpus:0.5
 		a=$(submit /mnt/tmp/work/job a)
-		eventually "s sinfo -h -R -o %E | grep -i 'node1 waits: '"
+		eventually "s sinfo -h -R -o %E | grep -i 'node1 waits: .*quota'"
 		cat attempt
-		red queue; s bash -c 'time getent hosts spare1; hostname; cat /etc/hosts /etc/resolv.conf'
 		s scancel $a
 		no_workers
 		a=$(submit /mnt/tmp/work/job a)
@@ -128,6 +143,82 @@ func TestSlurmFaults(t *testing.T) {
 		[ -z "$(nodes)" ]
 		as blue-dev job stop owner
 		started c 1
-		finish c $c`,
-		`^a started, restarts: 1$`, `^c got SIGTERM\nc started, restarts: 1$`)
+		finish c $c
+
+		e=$(submit --array 7 --nodes 2 /mnt/tmp/work/job e)
+		started e 0
+		owner 3
+		job_is $e PENDING
+		as blue-dev job stop owner
+		started e 1
+		finish e $e`,
+		`^a started, restarts: 1$`, `^c got SIGTERM\nc started, restarts: 1$`, `^e got SIGTERM\ne started, restarts: 1$`)
+}
+
+// slurmImageFiles writes a tar archive with the machine's Slurm, munge, Python and shell.
+const slurmImageFiles = `
+cd /
+files=$(echo bin/sh usr/bin/{python3,sbatch,scancel,scontrol,sinfo,squeue,srun,true} usr/sbin/{munged,slurmctld,slurmd,slurmstepd})
+files+=" bin/true $(echo usr/lib/*/slurm-wlm/*.so usr/lib/python3.*/lib-dynload/*.so)"
+libraries=$(ldd $files 2>/dev/null | grep -o '[[:space:]]/[^ ]*' | cut -c 3- | sort -u)
+tar -ch --hard-dereference --exclude 'config-3*' --exclude test $files $libraries usr/lib/python3.* etc/passwd etc/group >"$1"
+`
+
+// With an image, Slurm runs in a user namespace, under another name, and has the shared folder at /shared.
+func TestSlurmImage(t *testing.T) {
+	shared, files := t.TempDir(), filepath.Join(t.TempDir(), "files.tar")
+	if out, err := exec.CommandContext(t.Context(), "bash", "-ec", slurmImageFiles, "bash", files).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	layer, err := tarball.LayerFromFile(files, tarball.WithCompressionLevel(gzip.NoCompression))
+	if err != nil {
+		t.Fatal(err)
+	}
+	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: runtime.GOOS, Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}})
+	if err == nil {
+		image, err = mutate.AppendLayers(image, layer)
+	}
+	if err == nil {
+		err = tarball.WriteToFile(filepath.Join(shared, "hpc:latest.tar"), name.MustParseReference("hpc:latest"), image)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	runPool(t, shared, "", slurmPrelude+`
+		printf 'team "red" {\n members = ["red-dev"]\n host_paths = ["/mnt/tmp/work"]\n}\n' >red.hcl
+		as admin team apply --yes red.hcl
+		head=lab/slurm/head
+		install_slurm --name lab --set image=hpc --set shared=/mnt/tmp/work
+		job=$(printf '#!/bin/sh\nsrun sh -c "echo in $PWD as $SLURM_JOB_USER"' | red exec -i $head -- sbatch --parsable --nodes 2)
+		job_is $job COMPLETED
+		cat work/slurm-$job.out
+		refused 'exceeded its memory' s srun python3 -c 'b"x" * (2000 << 20)'`,
+		`^in /shared as root\nin /shared as root$`)
+}
+
+// The head asks for as many nodes as the pending jobs would fill. The lines are as squeue prints them.
+func TestSlurmNodesNeeded(t *testing.T) {
+	t.Parallel()
+	const count = `import sys
+from mezzo_framework.slurm import Pool, nodes_needed
+print(nodes_needed(sys.argv[1], Pool(cpus=4, mem=4608, gpus=2, max_workers=9, idle_timeout=0, drain_timeout=0)))`
+	for queue, want := range map[string]string{
+		"": "0",
+		"Priority|1|1-9|OK|1|1|1|cpu=1,mem=1G|N/A|N/A|N/A|":            "3",
+		"Priority|1|1-99%5|OK|1|1|1|cpu=1,mem=1G|N/A|N/A|N/A|":         "2",
+		"Priority|1|1,5-20:5|NO|1|1|1|cpu=1,mem=1G|N/A|N/A|N/A|":       "5",
+		"Priority|1|1-4|OK|1|3|1|cpu=3,mem=3G|N/A|N/A|N/A|":            "4",
+		"Priority|1|1-4|OK|1|1|1|cpu=1,mem=2.50G|N/A|N/A|N/A|":         "4",
+		"Priority|1|1-4|OK|1|1|1|cpu=1,mem=100M|gres:gpu:1|N/A|N/A|":   "2",
+		"Priority|1|N/A|OK|1|6|6|cpu=6,mem=100M|N/A|N/A|gres:gpu:1|":   "3",
+		"Resources|1|N/A|OK|3|3|3|cpu=3,mem=3G|N/A|N/A|N/A|":           "3",
+		"JobArrayTaskLimit|1|3-9%2|OK|1|1|1|cpu=1,mem=1G|N/A|N/A|N/A|": "0",
+		"ReqNodeNotAvail|N/A|N/A|OK|1|1|1|cpu=1,mem=1G|N/A|N/A|N/A|":   "0",
+	} {
+		cmd := exec.CommandContext(t.Context(), "python3", "-B", "-c", count, queue)
+		cmd.Dir = "../../sdk/python"
+		if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != want {
+			t.Errorf("%s: got %s (%v), want %s", queue, out, err, want)
+		}
+	}
 }

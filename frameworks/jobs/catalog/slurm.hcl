@@ -139,6 +139,9 @@ job "slurm/worker" {
     files    = python_modules("slurm_node")
     command  = "cd \"$MESOS_SANDBOX\" && exec python3 -B -m mezzo_framework.slurm_node"
 
+    # A job that fills the worker's memory must not end the node.
+    labels = { survive_oom = "true" }
+
     # After the jobs' time, the node has five more seconds to leave.
     kill_timeout = "${var.drain_timeout}s5s"
 

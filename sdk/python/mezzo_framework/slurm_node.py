@@ -85,7 +85,7 @@ def _kill(job: str, pid: int, limit: int) -> None:
 
 
 def guard_memory(pool: Pool) -> None:
-    """Look again before the jobs could fill the task's memory, since that would end the node.
+    """Look again before the jobs could fill the task's memory, since the kernel might then kill the wrong job.
 
     Slurm's own ways don't work here: cgroups need root, and OverMemoryKill looks only once a second.
     """

@@ -21,7 +21,7 @@ SlurmdUser={user}
 DebugFlags=NO_CONF_HASH
 # A requeued job waits until its credential has expired.
 AuthInfo=socket={home}/munge.socket,cred_expire=10
-StateSaveLocation={home}/sandbox/state
+StateSaveLocation={home}/sandbox/state/slurmctld
 SlurmdSpoolDir={home}/sandbox/spool
 SlurmctldPidFile={home}/slurmctld.pid
 SlurmdPidFile={home}/slurmd.pid
