@@ -62,7 +62,7 @@ class MezzoCluster(Cluster):
         self._start_timeout = parse_timedelta(start_timeout)
         self._wanted = _count(n_workers)
         self._ids = (f"w{n}" for n in itertools.count(1))
-        self.workers: dict[str, float] = {}  # when each planned worker was asked for, by its name
+        self.workers: dict[str, float] = {}  # when each planned worker was asked for or last ran, by its name
         self._processing: dict[str, int] = {}  # the number of tasks on each worker that has joined
         self._head: Job = {}  # the instance that runs the scheduler
         self._reported: set[str] = set()
@@ -259,7 +259,9 @@ class MezzoCluster(Cluster):
         if worker.state == State.ENDED:
             del self.workers[worker.id]
             self._report(f"replacing a worker that has ended: {worker.message}")
-        elif worker.state == State.WAITING and time.monotonic() - self.workers[worker.id] > _QUIET_SECONDS:
+        elif worker.state != State.WAITING:
+            self.workers[worker.id] = time.monotonic()
+        elif time.monotonic() - self.workers[worker.id] > _QUIET_SECONDS:
             self._report(f"a worker waits: {worker.message or 'it is starting'}")
 
     def _report(self, problem: str) -> None:

@@ -1,6 +1,7 @@
 """What a member of the team red does with Dask. dask_test.go runs the function that the first argument names."""
 
 import asyncio
+import inspect
 import os
 import signal
 import socket
@@ -11,6 +12,7 @@ import time
 from collections.abc import Callable
 
 import dask.array
+import distributed.utils
 from distributed import Client, Event, get_worker
 from mezzo_framework import jobs
 from mezzo_framework.dask import MezzoCluster
@@ -71,6 +73,11 @@ def held(name: str) -> str:
     return get_worker().name
 
 
+def routes_asked_for() -> str:
+    """Dask remembers for which hosts this process has looked up its own address."""
+    return str(list(inspect.getclosurevars(distributed.utils._get_ip).nonlocals["cache"]))
+
+
 def adapting() -> None:
     with MezzoCluster(cores=1, memory="700MiB", env={"GREETING": "hello"}) as cluster, Client(cluster) as client:
         assert not dispatches(cluster)
@@ -81,6 +88,9 @@ def adapting() -> None:
             assert (worker["nthreads"], worker["memory_limit"]) == (1, 700 << 20), worker
         assert dask.array.arange(1_000_000, chunks=50_000).sum().compute() == 499_999_500_000
         assert client.submit(os.getenv, "GREETING").result() == "hello"
+        asked = [routes_asked_for(), client.run_on_scheduler(routes_asked_for)]
+        asked += [*client.run(routes_asked_for).values(), *client.run(routes_asked_for, nanny=True).values()]
+        assert "8.8.8.8" not in str(asked) and "10." in asked[-1], asked
         numbers, names = zip(*client.gather(naps), strict=True)
         assert numbers == tuple(range(60)) and len(set(names)) == 2, names
         del naps
