@@ -26,10 +26,10 @@ s() { red exec $head -- "$@"; }
 head -c 48 /dev/urandom | base64 | red job secret set slurm-munge-key
 install_slurm() { red install slurm --yes --set mem=512 --set max_workers=3 --set drain_timeout=10 "$@" >installed; }
 submit() { s sbatch --parsable "$@"; }
-job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x $2"; }
+job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x -e $2 -e FAILED" && grep -qx $2 attempt || { explain; return 1; }; }
 nodes() { s sinfo -h -N -o %N | { grep node || true; }; }
 no_workers() { eventually "red job status >jobs && ! grep dispatch- jobs && red ps >tasks && ! grep 'dispatch-.*RUNNING' tasks"; }
-explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr $head | tail -n 60; tail work/*; }
+explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr $head | tail -n 60; red logs --stderr ${head%head}worker | tail -n 60; tail work/*; }
 trap '[ "$FUNCNAME" ] || { echo "line $LINENO has failed"; explain || true; } >&2' ERR
 `
 
@@ -159,7 +159,7 @@ func TestSlurmFaults(t *testing.T) {
 const slurmImageFiles = `
 cd /
 files=$(echo bin/sh usr/bin/{python3,sbatch,scancel,scontrol,sinfo,squeue,srun,true} usr/sbin/{munged,slurmctld,slurmd,slurmstepd})
-files+=" bin/true $(echo usr/lib/*/slurm-wlm/*.so usr/lib/python3.*/lib-dynload/*.so)"
+files+=" bin/true $(echo lib/*/libgcc_s.so.1 usr/lib/*/slurm-wlm/*.so usr/lib/python3.*/lib-dynload/*.so)"
 libraries=$(ldd $files 2>/dev/null | grep -o '[[:space:]]/[^ ]*' | cut -c 3- | sort -u)
 tar -ch --hard-dereference --exclude 'config-3*' --exclude test $files $libraries usr/lib/python3.* etc/passwd etc/group >"$1"
 `

@@ -152,6 +152,8 @@ def _write_conf(pool: Pool, controller: str) -> None:
         settings=os.environ["POOL_SETTINGS"],
     )
     (HOME / "slurm.conf").write_text(conf)
+    # slurmd always loads a plugin for cgroups. This one does nothing unless it's used, while the other needs systemd.
+    (HOME / "cgroup.conf").write_text("CgroupPlugin=cgroup/v1\n")
     folder = os.environ["POOL_FOLDER"] or HOME / "sandbox"
     (HOME / "cli_filter.lua").write_text(CLI_FILTER.format(sandbox=Path.cwd(), folder=folder))
     # Slurm needs a device for each GPU. It only counts them, since the task can open no GPUs but its own.
