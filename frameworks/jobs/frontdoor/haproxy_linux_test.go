@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -63,6 +64,8 @@ func startProxy(t *testing.T, table *Table) *proxy {
 	plain.Close()
 	secure.Close()
 	p.write(table)
+	// Under nohup, the script would inherit that SIGHUP is ignored, and a shell can't trap such a signal.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	p.script = exec.CommandContext(t.Context(), "sh", filepath.Join(p.dir, job.DoorScript))
 	p.script.Env = append(os.Environ(), "HAPROXY="+program)
 	p.script.Cancel = func() error { return p.script.Process.Signal(syscall.SIGTERM) }
