@@ -11,7 +11,8 @@ import (
 )
 
 // FindNewestTask is like FindTask. But if ref is the name of several tasks of one principal, it returns the newest one that runs. If none
-// runs, that's the newest one that is about to, or else the newest one that has ended. among is how many tasks matched.
+// runs, that's the newest one that is about to, or else the newest one that has ended. among is how many tasks it chose from: those that have
+// ended count only if all have.
 func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *mesos.Task, among int, err error) {
 	task, s, among, err := c.findNewest(ctx, ref, owner)
 	if err != nil {
@@ -41,6 +42,9 @@ func (c *Client) findNewest(ctx context.Context, ref, owner string) (task *mesos
 	if len(found) < 2 || !namesakes(ref, found, principals) {
 		task, err = onlyTask(ref, found, principals)
 		return task, s, 1, err
+	}
+	if slices.ContainsFunc(found, func(t *mesos.Task) bool { return liveness(t) > 0 }) {
+		found = slices.DeleteFunc(found, func(t *mesos.Task) bool { return liveness(t) == 0 })
 	}
 	starts := map[*mesos.Task]float64{}
 	for _, t := range found {
