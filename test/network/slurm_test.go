@@ -39,6 +39,7 @@ func TestSlurm(t *testing.T) {
 		install_slurm --set idle_timeout=3
 		s sinfo
 		s srun sh -c 'echo "first on $SLURMD_NODENAME as $(id -un)"'
+		s srun sh -c 'mktemp | grep ^/dev/shm/slurm/sandbox/tmp/'
 		job_is $(submit --wrap 'echo no shared folder') COMPLETED
 		no_workers
 

@@ -79,7 +79,7 @@ locals {
     mkdir -p tmp
     ln -s "$MESOS_SANDBOX/tmp" /dev/shm/tmp
     export HOME="$MESOS_SANDBOX" PATH="${var.bin == "" ? "" : "${var.bin}:"}$PATH"
-    export RAY_AUTH_MODE=token RAY_TMPDIR=/dev/shm/tmp RAY_USAGE_STATS_ENABLED=0
+    export RAY_AUTH_MODE=token TMPDIR=/dev/shm/tmp RAY_TMPDIR=/dev/shm/tmp RAY_USAGE_STATS_ENABLED=0
   END
 }
 

@@ -82,6 +82,7 @@ locals {
 
   env = {
     SLURM_CONF         = "/dev/shm/slurm/slurm.conf"
+    TMPDIR             = "/dev/shm/slurm/sandbox/tmp"
     POOL_IMAGE         = var.image
     POOL_CPUS          = var.cpus
     POOL_MEM           = var.mem

@@ -21,6 +21,11 @@ PORT = 8786
 
 _MIB = 1 << 20
 
+# Dask imports code from its temporary folder, and tasks without an image share /tmp with other teams. So that folder
+# is in the sandbox. The link keeps the paths of sockets short enough.
+_TMPDIR = "/dev/shm/tmp"
+_MAKE_TMPDIR = f'mkdir -p "$MESOS_SANDBOX/tmp" && ln -s "$MESOS_SANDBOX/tmp" {_TMPDIR} || exit'
+
 
 @dataclass(frozen=True, kw_only=True)
 class Options:
@@ -130,9 +135,9 @@ class Group:
         return {
             **extra,
             "image": options.image or "",
-            "command": "\n".join([*options.job_script_prologue, start]),
+            "command": "\n".join([_MAKE_TMPDIR, *options.job_script_prologue, start]),
             "networks": ["cluster"],
-            "env": {**extra.get("env", {}), **options.env, "MEZZO_DASK_SETTINGS": encoded},
+            "env": {"TMPDIR": _TMPDIR, **extra.get("env", {}), **options.env, "MEZZO_DASK_SETTINGS": encoded},
             "files": {**extra.get("files", {}), "dask_node.py": (files(__package__) / "dask_node.py").read_text()},
             "secret": [*extra.get("secret", []), {"name": self.name, "file": "dask.pem"}],
         }

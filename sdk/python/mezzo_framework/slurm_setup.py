@@ -137,6 +137,7 @@ def prepare(pool: Pool, controller: str) -> "subprocess.Popen[bytes]":
     os.environ["PATH"] += ":/usr/local/sbin:/usr/sbin"
     HOME.mkdir(0o755)
     (HOME / "sandbox").symlink_to(Path.cwd())
+    Path("tmp").mkdir(exist_ok=True)  # the jobs' TMPDIR, because other teams may share /tmp
     _write_conf(pool, controller)
     return _start_munge()
 

@@ -88,6 +88,8 @@ def adapting() -> None:
             assert (worker["nthreads"], worker["memory_limit"]) == (1, 700 << 20), worker
         assert dask.array.arange(1_000_000, chunks=50_000).sum().compute() == 499_999_500_000
         assert client.submit(os.getenv, "GREETING").result() == "hello"
+        for path in (client.run_on_scheduler(lambda: sys.path), *client.run(lambda: sys.path).values()):
+            assert not [folder for folder in path if folder.startswith("/tmp/dask")], path  # other teams write there
         asked = [routes_asked_for(), client.run_on_scheduler(routes_asked_for)]
         asked += [*client.run(routes_asked_for).values(), *client.run(routes_asked_for, nanny=True).values()]
         assert "8.8.8.8" not in str(asked) and "10." in asked[-1], asked
