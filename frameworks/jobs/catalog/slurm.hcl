@@ -62,6 +62,11 @@ variable "volume" {
   default     = "slurm"
 }
 
+variable "dns_domain" {
+  description = "The job scheduler's dns_domain, in which workers look up the head"
+  default     = "mezzo"
+}
+
 variable "head_cpus" {
   description = "CPUs of the head, which runs slurmctld and your commands"
   type        = number
@@ -91,6 +96,7 @@ locals {
     POOL_IDLE_TIMEOUT  = var.idle_timeout
     POOL_DRAIN_TIMEOUT = var.drain_timeout
     POOL_SETTINGS      = var.settings
+    POOL_DNS_DOMAIN    = var.dns_domain
     POOL_FOLDER        = local.mount ? "/shared" : var.shared
   }
 }

@@ -210,7 +210,7 @@ def worker_parameters() -> dict[str, str]:
     path = reversed(os.environ["MEZZO_JOB"].split("/"))
     variables = repr(sorted(item for item in os.environ.items() if item[0].startswith("POOL_")))
     return {
-        "HEAD": ".".join([*path, os.environ["MEZZO_TEAM"], "mezzo"]),
+        "HEAD": ".".join([*path, os.environ["MEZZO_TEAM"], os.environ["POOL_DNS_DOMAIN"].strip(".")]),
         "REVISION": hashlib.sha256(variables.encode()).hexdigest()[:12],
     }
 
