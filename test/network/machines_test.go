@@ -19,12 +19,13 @@ power_on() { boot $1; on $1 ip route add default via 10.7.0.254; }
 # power_off N ends all processes of a machine at once, and with them its interfaces and firewall rules.
 power_off() { ip link del to$1; kill -KILL ${first[$1]}; wait ${command[$1]} || true; unset first[$1]; }
 
-# cluster N FLAGS sets up N machines. m1 is the master, and gets the flags. The agents find their images in the folder shared.
+# cluster N FLAGS sets up N machines. m1 is the master, and gets the flags. The others get $JOIN_FLAGS.
+# The agents find their images in the folder shared.
 cluster() {
 	local n
 	for n in $(seq $1); do power_on $n; done
 	serve 1 init "${@:2}" >/dev/null
-	for n in $(seq 2 $1); do launch $n join $(sed -n 's/^  mezzo cluster join //p' out1); done
+	for n in $(seq 2 $1); do launch $n join $(sed -n 's/^  mezzo cluster join //p' out1) $JOIN_FLAGS; done
 	for n in $(seq $1); do
 		until [ -s out$n ]; do kill -0 ${command[$n]}; sleep 0.1; done
 		on $n sed -i '/^agent {/a images { registry = "/mnt/tmp/shared" }' $dir/agent.hcl
