@@ -63,6 +63,18 @@ func (w *world) traceMasterEvent(who string, event master.Event) {
 		t("ChangeRoles").num("reply", uint64(e.Reply)).end()
 	case master.KillTask:
 		t("KillTask").str("framework", e.Framework).str("task", e.Task).end()
+	case master.AuthorizerDown:
+		t("AuthorizerDown").end()
+	case master.AuthorizerReady:
+		t("AuthorizerReady").end()
+	default:
+		w.traceAllocatorEvent(t, e)
+	}
+}
+
+// traceAllocatorEvent records an event that comes from the allocator, and passes any other on.
+func (w *world) traceAllocatorEvent(t func(what string) *tracer, event master.Event) {
+	switch e := event.(type) {
 	case master.Allocations:
 		allocations(t("Allocations").num("generation", e.Generation), e).end()
 	case master.Notices:
@@ -84,10 +96,6 @@ func (w *world) traceMasterEvent(who string, event master.Event) {
 		t("AllocatorReady").num("generation", e.Generation).end()
 	case master.AllocatorDown:
 		t("AllocatorDown").end()
-	case master.AuthorizerDown:
-		t("AuthorizerDown").end()
-	case master.AuthorizerReady:
-		t("AuthorizerReady").end()
 	default:
 		w.traceMaintenance(t, e)
 	}
