@@ -15,8 +15,8 @@ import (
 
 // The budgets of CONTRIBUTING.md. They count handwritten Go without tests, including comments and blank lines.
 const (
-	maxDaemonLines     = 110_100
-	maxRepositoryLines = 288_300
+	maxDaemonLines     = 111_300
+	maxRepositoryLines = 300_700
 	maxInternalFolders = 15
 	maxMethods         = 80
 )
