@@ -205,8 +205,8 @@ docs: ## build the manual as a site with search, into site/ (needs pip and npm)
 generate-check: generate ## fail if generated files are outdated
 	git diff --exit-code -- '*.pb.go' '*_gen.go'
 
-bench: build ## run the benchmarks in docs/benchmarks.md
-	@scripts/deps benchmarks web
+bench: build libmesos ## run the benchmarks in docs/benchmarks.md
+	@scripts/deps benchmarks web pools
 	@scripts/bench
 
 deps: ## install what the tests need, except Wine, Flink and the machines for deployments
