@@ -76,8 +76,17 @@ func TestSlurm(t *testing.T) {
 		refused Killed s srun python3 -c 'import mmap; m = mmap.mmap(-1, 1 << 30); m[::4096] = bytes(1 << 18)' # only the kernel counts this
 		[ "$(s srun printenv SLURMD_NODENAME)" = $node ]
 
+		last=$(submit --wrap 'trap "echo saved >>last; exit" TERM; echo started >>last; [ $SLURM_RESTART_COUNT ] || sleep 300 & wait')
+		eventually '[ -s work/last ]'
 		red job stop slurm/head
-		eventually "! { on 1 pgrep -x 'slurmd|munged|slurmctld' || on 2 pgrep -x 'slurmd|munged|slurmctld'; }"`,
+		eventually "! { on 1 pgrep -x 'slurmd|munged|slurmctld' || on 2 pgrep -x 'slurmd|munged|slurmctld'; }"
+		install_slurm --set shared=/mnt/tmp/work
+		job_is $last COMPLETED
+		echo last job: $(cat work/last)
+
+		install_slurm --set shared=/mnt/tmp/typo --detach
+		eventually "red logs --stderr --all slurm/head | grep 'the shared folder /mnt/tmp/typo is missing'"`,
+		`^last job: started saved started$`,
 		`^first on node1 as nobody$`, `^squares: 285$`, `^nodes of the array: 3$`, `^nodes of the wide job: 3$`, `^fits: 300$`,
 		`^size: 1 CPU, 384 MB$`)
 }

@@ -93,7 +93,9 @@ class Client:
                     problems[url] = e
             self._urls = list(dict.fromkeys(self._listed() + urls))
             if time.monotonic() >= deadline and set(self._urls) <= set(problems):
-                raise Error("no job scheduler answers: " + "; ".join(f"{url}: {e}" for url, e in problems.items()))
+                causes = "; ".join(f"{url}: {e}" for url, e in problems.items())
+                advice = "" if self.login.headers() else "; if the cluster is elsewhere, run 'mezzo login'"
+                raise Error(f"no job scheduler answers: {causes}{advice}")
             time.sleep(_PAUSE_SECONDS)
 
     def _listed(self) -> list[str]:

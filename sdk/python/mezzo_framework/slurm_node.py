@@ -6,6 +6,7 @@ import os
 import re
 import resource
 import signal
+import socket
 import threading
 import time
 from collections import defaultdict
@@ -117,6 +118,33 @@ def drain(node: str, timeout: float) -> None:
     remove_node(node, "Mezzo has stopped the worker")
 
 
+def end_jobs(timeout: float) -> None:
+    """Give the jobs SIGTERM and their time, without a controller. The next controller requeues them."""
+    deadline = time.monotonic() + timeout
+    # A controller that is still shutting down must not hear that the jobs have ended.
+    for name in Path("/proc").glob("[0-9]*/comm"):
+        with contextlib.suppress(OSError):
+            if name.read_text() == "slurmstepd\n":
+                os.kill(int(name.parent.name), signal.SIGSTOP)
+    for processes in job_processes().values():
+        for process in processes:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process.pid, signal.SIGTERM)
+    while any(job_processes().values()) and time.monotonic() < deadline:
+        time.sleep(0.2)
+
+
+def leave(node: str, head: str, timeout: float) -> None:
+    """End the node's jobs in an orderly way, through the controller if there is one."""
+    try:
+        socket.gethostbyname(head)  # Slurm's commands would keep trying for too long
+        if node in known_nodes():
+            drain(node, timeout)
+    except (OSError, SlurmError) as e:
+        log.warning("ending the jobs without the head: %s", e)
+        end_jobs(timeout)
+
+
 def main() -> None:
     """Run the node that the job's parameters name."""
     pool, node = Pool.from_environment(), os.environ["NODE"]
@@ -136,11 +164,7 @@ def main() -> None:
     while not stop.wait(0.5):
         if slurmd.poll() is not None or munged.poll() is not None:
             raise SystemExit("slurmd or munged has ended")
-    try:
-        if node in known_nodes():
-            drain(node, pool.drain_timeout + 2)
-    except SlurmError as e:
-        log.warning("drain node: %s", e)
+    leave(node, os.environ["HEAD"], pool.drain_timeout + 2)
 
 
 if __name__ == "__main__":

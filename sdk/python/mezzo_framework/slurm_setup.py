@@ -135,6 +135,10 @@ def prepare(pool: Pool, controller: str) -> "subprocess.Popen[bytes]":
     """Write the configuration, start munged, and return its process."""
     logging.basicConfig(level=logging.INFO, format="mezzo: %(message)s")
     os.environ["PATH"] += ":/usr/local/sbin:/usr/sbin"
+    folder = os.environ["POOL_FOLDER"]
+    if folder and not (Path(folder).is_dir() and os.access(folder, os.W_OK | os.X_OK)):
+        # Slurm would only say JobLaunchFailure.
+        raise SystemExit(f"the shared folder {folder} is missing on this machine, or the team's user can't write to it")
     HOME.mkdir(0o755)
     (HOME / "sandbox").symlink_to(Path.cwd())
     Path("tmp").mkdir(exist_ok=True)  # the jobs' TMPDIR, because other teams may share /tmp
