@@ -77,9 +77,10 @@ func checkReports(b *bench) {
 	a.settled()
 	ctx, cancel := b.call()
 	defer cancel()
-	shares, sharesErr := a.client.Shares(ctx, &allocatorv1.SharesRequest{})
+	reports := allocatorv1.NewReportServiceClient(a.conn)
+	shares, sharesErr := reports.Shares(ctx, &allocatorv1.SharesRequest{})
 	now := time.Now()
-	usage, usageErr := a.client.Usage(ctx, allocatorconv.UsageRequestToProto(allocator.UsageRequest{Since: now.Add(-time.Hour), Until: now}))
+	usage, usageErr := reports.Usage(ctx, allocatorconv.UsageRequestToProto(allocator.UsageRequest{Since: now.Add(-time.Hour), Until: now}))
 	for method, err := range map[string]error{"Shares": sharesErr, "Usage": usageErr} {
 		if err != nil && status.Code(err) != codes.Unimplemented {
 			b.errorf("%s: %v", method, err)

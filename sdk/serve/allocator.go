@@ -18,6 +18,7 @@ import (
 // allocatorServer serves an Allocator. Only one Run is active at a time: a new one ends the one before it.
 type allocatorServer struct {
 	allocatorv1.UnimplementedAllocatorServiceServer
+	allocatorv1.UnimplementedReportServiceServer
 	allocator allocator.Allocator
 	base      *base
 	documents <-chan struct{} // says that the allocator's shared documents have changed; nil if it reads none

@@ -24,13 +24,14 @@ import (
 type host struct {
 	t        *testing.T
 	client   allocatorv1.AllocatorServiceClient
+	reports  allocatorv1.ReportServiceClient
 	stream   allocatorv1.AllocatorService_RunClient
 	sequence uint64
 }
 
 func runAllocator(t *testing.T, p *plugin) *host {
 	t.Helper()
-	h := &host{t: t, client: allocatorv1.NewAllocatorServiceClient(p)}
+	h := &host{t: t, client: allocatorv1.NewAllocatorServiceClient(p), reports: allocatorv1.NewReportServiceClient(p)}
 	h.reopen()
 	return h
 }

@@ -98,8 +98,8 @@ func TestReportsAreOptional(t *testing.T) {
 		h := runAllocator(t, startConfigured(t, name, `{}`))
 		h.snapshot()
 		h.untilProgress()
-		_, shares := h.client.Shares(t.Context(), &allocatorv1.SharesRequest{})
-		_, usage := h.client.Usage(t.Context(), &allocatorv1.UsageRequest{})
+		_, shares := h.reports.Shares(t.Context(), &allocatorv1.SharesRequest{})
+		_, usage := h.reports.Usage(t.Context(), &allocatorv1.UsageRequest{})
 		if status.Code(shares) != codes.Unimplemented || status.Code(usage) != codes.Unimplemented {
 			t.Errorf("%s: got errors %v and %v, want Unimplemented", name, shares, usage)
 		}

@@ -57,7 +57,7 @@ func (s *allocatorServer) Explain(ctx context.Context, r *allocatorv1.ExplainReq
 	})
 }
 
-// Shares implements allocatorv1.AllocatorServiceServer.
+// Shares implements allocatorv1.ReportServiceServer.
 func (s *allocatorServer) Shares(ctx context.Context, _ *allocatorv1.SharesRequest) (*allocatorv1.SharesResponse, error) {
 	reporter, ok := s.allocator.(allocator.ShareReporter)
 	if !ok {
@@ -69,7 +69,7 @@ func (s *allocatorServer) Shares(ctx context.Context, _ *allocatorv1.SharesReque
 	})
 }
 
-// Usage implements allocatorv1.AllocatorServiceServer.
+// Usage implements allocatorv1.ReportServiceServer.
 func (s *allocatorServer) Usage(ctx context.Context, p *allocatorv1.UsageRequest) (*allocatorv1.UsageResponse, error) {
 	accountant, ok := s.allocator.(allocator.Accountant)
 	if !ok {

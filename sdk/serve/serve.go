@@ -72,6 +72,7 @@ func EventAllocator[C any, T allocator.Allocator](name, version string, construc
 			server.documents = d.documents.changed
 		}
 		allocatorv1.RegisterAllocatorServiceServer(s, server)
+		allocatorv1.RegisterReportServiceServer(s, server)
 	}
 	run(d)
 }

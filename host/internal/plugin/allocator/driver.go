@@ -48,6 +48,7 @@ type Driver struct {
 	filters filters
 	conn    *plugin.Conn
 	client  allocatorv1.AllocatorServiceClient
+	reports allocatorv1.ReportServiceClient
 
 	mu         sync.Mutex
 	generation uint64 // the current one; 0 while the plugin isn't connected
@@ -97,6 +98,7 @@ func New(p *plugin.Plugin, m Master, logger *slog.Logger) *Driver {
 		conn:   p.WaitingConn(),
 		client: allocatorv1.NewAllocatorServiceClient(p.Conn()),
 
+		reports:  allocatorv1.NewReportServiceClient(p.Conn()),
 		progress: make(chan struct{}),
 
 		watchInterval: watchInterval, stuckAfter: stuckAfter,
@@ -201,13 +203,13 @@ func (d *Driver) Explain(ctx context.Context, framework string) (contract.Explan
 
 // Shares asks the plugin who waits, lends and borrows. If the plugin can't tell, the error's code is sdk.Unimplemented.
 func (d *Driver) Shares(ctx context.Context) ([]contract.Share, error) {
-	response, err := d.client.Shares(ctx, &allocatorv1.SharesRequest{})
+	response, err := d.reports.Shares(ctx, &allocatorv1.SharesRequest{})
 	return allocatorconv.SharesFromProto(response), d.plugin.Wrap(err)
 }
 
 // Usage asks the plugin what frameworks have used. If the plugin doesn't record that, the error's code is sdk.Unimplemented.
 func (d *Driver) Usage(ctx context.Context, r contract.UsageRequest) (contract.Usage, error) {
-	response, err := d.client.Usage(ctx, allocatorconv.UsageRequestToProto(r))
+	response, err := d.reports.Usage(ctx, allocatorconv.UsageRequestToProto(r))
 	return allocatorconv.UsageFromProto(response), d.plugin.Wrap(err)
 }
 

@@ -4727,10 +4727,11 @@ const file_mezzo_allocator_v1_allocator_proto_rawDesc = "" +
 	" CONSTRAINT_PREDICATE_TEXT_EQUALS\x10\x03\x12(\n" +
 	"$CONSTRAINT_PREDICATE_TEXT_NOT_EQUALS\x10\x04\x12%\n" +
 	"!CONSTRAINT_PREDICATE_TEXT_MATCHES\x10\x05\x12)\n" +
-	"%CONSTRAINT_PREDICATE_TEXT_NOT_MATCHES\x10\x062\xd1\x02\n" +
+	"%CONSTRAINT_PREDICATE_TEXT_NOT_MATCHES\x10\x062\xb2\x01\n" +
 	"\x10AllocatorService\x12J\n" +
 	"\x03Run\x12\x1e.mezzo.allocator.v1.RunRequest\x1a\x1f.mezzo.allocator.v1.RunResponse(\x010\x01\x12R\n" +
-	"\aExplain\x12\".mezzo.allocator.v1.ExplainRequest\x1a#.mezzo.allocator.v1.ExplainResponse\x12O\n" +
+	"\aExplain\x12\".mezzo.allocator.v1.ExplainRequest\x1a#.mezzo.allocator.v1.ExplainResponse2\xae\x01\n" +
+	"\rReportService\x12O\n" +
 	"\x06Shares\x12!.mezzo.allocator.v1.SharesRequest\x1a\".mezzo.allocator.v1.SharesResponse\x12L\n" +
 	"\x05Usage\x12 .mezzo.allocator.v1.UsageRequest\x1a!.mezzo.allocator.v1.UsageResponseBIZGgithub.com/mezzo-cluster/mezzo/sdk/proto/mezzo/allocator/v1;allocatorv1b\x06proto3"
 
@@ -4943,12 +4944,12 @@ var file_mezzo_allocator_v1_allocator_proto_depIdxs = []int32{
 	38,  // 107: mezzo.allocator.v1.Framework.ConstraintsEntry.value:type_name -> mezzo.allocator.v1.RoleConstraints
 	3,   // 108: mezzo.allocator.v1.AllocatorService.Run:input_type -> mezzo.allocator.v1.RunRequest
 	52,  // 109: mezzo.allocator.v1.AllocatorService.Explain:input_type -> mezzo.allocator.v1.ExplainRequest
-	55,  // 110: mezzo.allocator.v1.AllocatorService.Shares:input_type -> mezzo.allocator.v1.SharesRequest
-	59,  // 111: mezzo.allocator.v1.AllocatorService.Usage:input_type -> mezzo.allocator.v1.UsageRequest
+	55,  // 110: mezzo.allocator.v1.ReportService.Shares:input_type -> mezzo.allocator.v1.SharesRequest
+	59,  // 111: mezzo.allocator.v1.ReportService.Usage:input_type -> mezzo.allocator.v1.UsageRequest
 	43,  // 112: mezzo.allocator.v1.AllocatorService.Run:output_type -> mezzo.allocator.v1.RunResponse
 	53,  // 113: mezzo.allocator.v1.AllocatorService.Explain:output_type -> mezzo.allocator.v1.ExplainResponse
-	56,  // 114: mezzo.allocator.v1.AllocatorService.Shares:output_type -> mezzo.allocator.v1.SharesResponse
-	60,  // 115: mezzo.allocator.v1.AllocatorService.Usage:output_type -> mezzo.allocator.v1.UsageResponse
+	56,  // 114: mezzo.allocator.v1.ReportService.Shares:output_type -> mezzo.allocator.v1.SharesResponse
+	60,  // 115: mezzo.allocator.v1.ReportService.Usage:output_type -> mezzo.allocator.v1.UsageResponse
 	112, // [112:116] is the sub-list for method output_type
 	108, // [108:112] is the sub-list for method input_type
 	108, // [108:108] is the sub-list for extension type_name
@@ -5008,7 +5009,7 @@ func file_mezzo_allocator_v1_allocator_proto_init() {
 			NumEnums:      3,
 			NumMessages:   73,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_mezzo_allocator_v1_allocator_proto_goTypes,
 		DependencyIndexes: file_mezzo_allocator_v1_allocator_proto_depIdxs,

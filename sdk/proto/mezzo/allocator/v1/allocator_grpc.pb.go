@@ -23,8 +23,6 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	AllocatorService_Run_FullMethodName     = "/mezzo.allocator.v1.AllocatorService/Run"
 	AllocatorService_Explain_FullMethodName = "/mezzo.allocator.v1.AllocatorService/Explain"
-	AllocatorService_Shares_FullMethodName  = "/mezzo.allocator.v1.AllocatorService/Shares"
-	AllocatorService_Usage_FullMethodName   = "/mezzo.allocator.v1.AllocatorService/Usage"
 )
 
 // AllocatorServiceClient is the client API for AllocatorService service.
@@ -41,12 +39,6 @@ type AllocatorServiceClient interface {
 	// Explain says why a framework isn't offered more. It returns UNAVAILABLE until the plugin has a
 	// snapshot.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
-	// Shares says who waits, who lends and who borrows. It's optional: a plugin without it returns UNIMPLEMENTED. It returns
-	// UNAVAILABLE until the plugin has a snapshot.
-	Shares(ctx context.Context, in *SharesRequest, opts ...grpc.CallOption) (*SharesResponse, error)
-	// Usage says what frameworks have used. It's optional: a plugin that doesn't record usage returns UNIMPLEMENTED. It returns
-	// UNAVAILABLE until the plugin has a snapshot.
-	Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error)
 }
 
 type allocatorServiceClient struct {
@@ -80,26 +72,6 @@ func (c *allocatorServiceClient) Explain(ctx context.Context, in *ExplainRequest
 	return out, nil
 }
 
-func (c *allocatorServiceClient) Shares(ctx context.Context, in *SharesRequest, opts ...grpc.CallOption) (*SharesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SharesResponse)
-	err := c.cc.Invoke(ctx, AllocatorService_Shares_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *allocatorServiceClient) Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(UsageResponse)
-	err := c.cc.Invoke(ctx, AllocatorService_Usage_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // AllocatorServiceServer is the server API for AllocatorService service.
 // All implementations must embed UnimplementedAllocatorServiceServer
 // for forward compatibility.
@@ -114,12 +86,6 @@ type AllocatorServiceServer interface {
 	// Explain says why a framework isn't offered more. It returns UNAVAILABLE until the plugin has a
 	// snapshot.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
-	// Shares says who waits, who lends and who borrows. It's optional: a plugin without it returns UNIMPLEMENTED. It returns
-	// UNAVAILABLE until the plugin has a snapshot.
-	Shares(context.Context, *SharesRequest) (*SharesResponse, error)
-	// Usage says what frameworks have used. It's optional: a plugin that doesn't record usage returns UNIMPLEMENTED. It returns
-	// UNAVAILABLE until the plugin has a snapshot.
-	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
 	mustEmbedUnimplementedAllocatorServiceServer()
 }
 
@@ -135,12 +101,6 @@ func (UnimplementedAllocatorServiceServer) Run(grpc.BidiStreamingServer[RunReque
 }
 func (UnimplementedAllocatorServiceServer) Explain(context.Context, *ExplainRequest) (*ExplainResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Explain not implemented")
-}
-func (UnimplementedAllocatorServiceServer) Shares(context.Context, *SharesRequest) (*SharesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Shares not implemented")
-}
-func (UnimplementedAllocatorServiceServer) Usage(context.Context, *UsageRequest) (*UsageResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Usage not implemented")
 }
 func (UnimplementedAllocatorServiceServer) mustEmbedUnimplementedAllocatorServiceServer() {}
 func (UnimplementedAllocatorServiceServer) testEmbeddedByValue()                          {}
@@ -188,42 +148,6 @@ func _AllocatorService_Explain_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
-func _AllocatorService_Shares_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SharesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(AllocatorServiceServer).Shares(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: AllocatorService_Shares_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(AllocatorServiceServer).Shares(ctx, req.(*SharesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _AllocatorService_Usage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(UsageRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(AllocatorServiceServer).Usage(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: AllocatorService_Usage_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(AllocatorServiceServer).Usage(ctx, req.(*UsageRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // AllocatorService_ServiceDesc is the grpc.ServiceDesc for AllocatorService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -235,14 +159,6 @@ var AllocatorService_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Explain",
 			Handler:    _AllocatorService_Explain_Handler,
 		},
-		{
-			MethodName: "Shares",
-			Handler:    _AllocatorService_Shares_Handler,
-		},
-		{
-			MethodName: "Usage",
-			Handler:    _AllocatorService_Usage_Handler,
-		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -252,5 +168,159 @@ var AllocatorService_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
+	Metadata: "mezzo/allocator/v1/allocator.proto",
+}
+
+const (
+	ReportService_Shares_FullMethodName = "/mezzo.allocator.v1.ReportService/Shares"
+	ReportService_Usage_FullMethodName  = "/mezzo.allocator.v1.ReportService/Usage"
+)
+
+// ReportServiceClient is the client API for ReportService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ReportService has an allocator's optional reports. A plugin doesn't list it. It's a service of its own because another
+// method in a released one would break Go programs that implement its client's interface.
+type ReportServiceClient interface {
+	// Shares says who waits, who lends and who borrows. It's optional: a plugin without it returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Shares(ctx context.Context, in *SharesRequest, opts ...grpc.CallOption) (*SharesResponse, error)
+	// Usage says what frameworks have used. It's optional: a plugin that doesn't record usage returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error)
+}
+
+type reportServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewReportServiceClient(cc grpc.ClientConnInterface) ReportServiceClient {
+	return &reportServiceClient{cc}
+}
+
+func (c *reportServiceClient) Shares(ctx context.Context, in *SharesRequest, opts ...grpc.CallOption) (*SharesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SharesResponse)
+	err := c.cc.Invoke(ctx, ReportService_Shares_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *reportServiceClient) Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UsageResponse)
+	err := c.cc.Invoke(ctx, ReportService_Usage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ReportServiceServer is the server API for ReportService service.
+// All implementations must embed UnimplementedReportServiceServer
+// for forward compatibility.
+//
+// ReportService has an allocator's optional reports. A plugin doesn't list it. It's a service of its own because another
+// method in a released one would break Go programs that implement its client's interface.
+type ReportServiceServer interface {
+	// Shares says who waits, who lends and who borrows. It's optional: a plugin without it returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Shares(context.Context, *SharesRequest) (*SharesResponse, error)
+	// Usage says what frameworks have used. It's optional: a plugin that doesn't record usage returns UNIMPLEMENTED. It returns
+	// UNAVAILABLE until the plugin has a snapshot.
+	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
+	mustEmbedUnimplementedReportServiceServer()
+}
+
+// UnimplementedReportServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedReportServiceServer struct{}
+
+func (UnimplementedReportServiceServer) Shares(context.Context, *SharesRequest) (*SharesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Shares not implemented")
+}
+func (UnimplementedReportServiceServer) Usage(context.Context, *UsageRequest) (*UsageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Usage not implemented")
+}
+func (UnimplementedReportServiceServer) mustEmbedUnimplementedReportServiceServer() {}
+func (UnimplementedReportServiceServer) testEmbeddedByValue()                       {}
+
+// UnsafeReportServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ReportServiceServer will
+// result in compilation errors.
+type UnsafeReportServiceServer interface {
+	mustEmbedUnimplementedReportServiceServer()
+}
+
+func RegisterReportServiceServer(s grpc.ServiceRegistrar, srv ReportServiceServer) {
+	// If the following call panics, it indicates UnimplementedReportServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ReportService_ServiceDesc, srv)
+}
+
+func _ReportService_Shares_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SharesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReportServiceServer).Shares(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ReportService_Shares_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReportServiceServer).Shares(ctx, req.(*SharesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ReportService_Usage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UsageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReportServiceServer).Usage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ReportService_Usage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReportServiceServer).Usage(ctx, req.(*UsageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ReportService_ServiceDesc is the grpc.ServiceDesc for ReportService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ReportService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "mezzo.allocator.v1.ReportService",
+	HandlerType: (*ReportServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Shares",
+			Handler:    _ReportService_Shares_Handler,
+		},
+		{
+			MethodName: "Usage",
+			Handler:    _ReportService_Usage_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "mezzo/allocator/v1/allocator.proto",
 }
