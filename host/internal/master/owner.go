@@ -44,8 +44,8 @@ func (m *Master) checkOwner(id, principal string) error {
 		return mesosErrorf("Framework has been removed")
 	}
 	// Otherwise, a tenant could leave tasks on agents under the next framework's ID, and that framework would get no offers there.
-	if o == nil && strings.HasPrefix(id, m.cfg.ID+"-") {
-		return mesosErrorf("Framework IDs that begin with the master's ID are reserved: choose another one, or subscribe without an ID")
+	if _, ours := m.frameworkNumber(id); ours && o == nil {
+		return mesosErrorf("Framework IDs that are the master's ID and a number are reserved: choose another one, or subscribe without an ID")
 	}
 	if o != nil && o.Principal != principal {
 		return mesosErrorf("Updating 'FrameworkInfo.principal' is unsupported; the framework belongs to another principal")
@@ -56,9 +56,16 @@ func (m *Master) checkOwner(id, principal string) error {
 // forgotten reports whether this master assigned an id to a framework that has since been removed and has no owner record. Agents may
 // still have its tasks, so nobody may claim the id, and their reports don't bring the framework back.
 func (m *Master) forgotten(id string) bool {
+	n, ours := m.frameworkNumber(id)
+	return ours && n < m.nextFramework && m.owners.get(id) == nil
+}
+
+// frameworkNumber returns the number in an id of the form that this master issues. An id that goes on after the number
+// isn't one of those: Spark's dispatcher names each driver by adding to its own id.
+func (m *Master) frameworkNumber(id string) (n uint64, ours bool) {
 	number, found := strings.CutPrefix(id, m.cfg.ID+"-")
 	n, err := strconv.ParseUint(number, 10, 64)
-	return found && err == nil && n < m.nextFramework && m.owners.get(id) == nil
+	return n, found && err == nil
 }
 
 // claim subscribes a framework once the registry has recorded the owner of its id.

@@ -275,6 +275,9 @@ func TestForgottenIDIsNotGivenAway(t *testing.T) {
 	if stream, _ := r.subscribe(of("web", r.m.cfg.ID+"-0002")); !strings.Contains(r.refused(stream), "reserved") {
 		t.Errorf("the ID of the next framework: %s", r.refused(stream))
 	}
+	if err := r.m.checkOwner(id+"-driver-1", "web"); err != nil {
+		t.Errorf("an ID like those of Spark's dispatcher: %v", err)
+	}
 }
 
 // An agent that was taken over can't evict a framework that has chosen its own id, except shortly after a failover.
