@@ -138,7 +138,7 @@ func TestStatusExplainsTheNetwork(t *testing.T) {
 		says 'Problem.*agents are (disconnected|unreachable)'
 		says 'Problem.*used up.*gone'
 		as admin cluster leave m3 --yes
-		as blue-dev job restart on-m2
+		eventually 'as blue-dev job restart on-m2' # the blocks are freed a moment after the machine has left
 		as blue-dev exec on-m2 -- busybox hostname -i
 		eventually 'as admin status'
 		power_on 3 # so that its agent removes its cgroups, which all machines here share`,
