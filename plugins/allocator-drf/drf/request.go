@@ -103,7 +103,7 @@ func (a *Allocator) setWaiting(now time.Time, u allocator.Waiting) {
 	}
 }
 
-// setRequest replaces a client's request. It keeps its place in line.
+// setRequest replaces a client's request. The new request keeps the old one's place in line.
 func (a *Allocator) setRequest(c *client, in allocator.Request) {
 	r := c.request
 	if r == nil {

@@ -244,7 +244,8 @@ func (p *price) compare(o *price, left int) int {
 	return cmp.Or(cmp.Compare(float64(p.tasks)/mine, float64(o.tasks)/theirs), o.oldest.Compare(p.oldest))
 }
 
-// overQuota returns how much of its need the quotas don't allow the owner yet. It takes back no more than its guarantee.
+// overQuota returns the part of an owner's need that the quotas don't allow yet. An owner never takes back more than its
+// guarantee.
 func (d *draft) overQuota(o *owner) vector {
 	one, allowed := o.client.node.quota, make(vector, len(o.need))
 	for name := range allowed {

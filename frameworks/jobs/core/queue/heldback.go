@@ -22,7 +22,8 @@ func (q *Queue) heldBackFrom(s *job.Spec) fleet.Amounts {
 	return q.standing.HeldBack.Plus(q.standing.Borrowable)
 }
 
-// withoutHeldBack lowers the allowance of a projection by what is held back. The team can always have the rest of its own guarantee.
+// withoutHeldBack takes the room that is kept for other roles' guarantees out of quota. The unused part of the team's own
+// guarantee always stays in it.
 func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []occupant, quota *placement.Allowance) {
 	held := q.heldBackFrom(s)
 	if held == (fleet.Amounts{}) {
