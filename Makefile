@@ -109,7 +109,7 @@ linux-packages: programs libmesos ## build a deb, an rpm, an image, an SBOM and 
 	$(if $(CROSS),env -u CC $(MAKE) programs GOARCH=)
 	@VERSION='$(VERSION)' DIST='$(DIST)' WINDOWS='$(WINDOWS)' PLUGINS='$(PLUGINS) $(notdir $(wildcard $(BIN)/isolator-gpu))' BIN=$(BIN) scripts/packages
 
-deployments: ## test the packages, the Ansible role and the cloud-init files on Debian machines (needs root)
+deployments: ## test the packages and the Ansible role on Debian machines (needs root)
 	@scripts/deployments
 
 demo: ## start a cluster, run five tasks, and stop it (KEEP=1 leaves it running)
