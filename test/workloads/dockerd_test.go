@@ -37,7 +37,7 @@ func startDocker(t *testing.T) *docker {
 	dir, err := os.MkdirTemp("", "docker") // the path of a socket must be short
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
-	usr := installed(t, "docker/usr")
+	usr := installed(t, "../docker.io/usr")
 	d := &docker{dir: dir, client: filepath.Join(usr, "bin", "docker"), env: []string{
 		fmt.Sprintf("PATH=%s/bin:%[1]s/sbin:%s", usr, os.Getenv("PATH")), "HOME=" + dir, "DOCKER_HOST=unix://" + dir + "/docker.sock",
 	}}

@@ -1,7 +1,8 @@
 //go:build linux
 
 // Package workloads runs ordinary work with the defaults: PostgreSQL, Redis and nginx in images that are shaped like the stock ones,
-// and the same images on Docker and on Mezzo. Run the script install first. All tests share a network namespace of their own.
+// and the same images on Docker and on Mezzo. Run `scripts/deps workloads` first.
+// All tests share a network namespace of their own.
 package workloads
 
 import (
@@ -40,7 +41,7 @@ func installed(t *testing.T, pattern string) string {
 	must(t, err)
 	found, err := filepath.Glob(filepath.Join(cache, "mezzo-test", "workloads", pattern))
 	if err != nil || len(found) == 0 {
-		t.Fatalf("%s is missing: run test/workloads/install", pattern)
+		t.Fatalf("%s is missing: run scripts/deps workloads", pattern)
 	}
 	return found[0]
 }

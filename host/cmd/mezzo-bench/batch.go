@@ -16,11 +16,11 @@ import (
 // runBatch submits a batch job, and returns how many seconds it takes until its status is as wanted.
 func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec, every time.Duration, reached func(*api.Status) bool) (float64, error) {
 	began := time.Now()
-	spec.Name, spec.Type = "bench", job.Batch
+	spec.Name, spec.Type = cmp.Or(spec.Name, "bench"), job.Batch
 	err := s.Post(ctx, "/v1/jobs", job.Submission{Jobs: []job.Spec{spec}}, new(any))
 	for status := new(api.Status); err == nil && !reached(status); {
 		status = new(api.Status)
-		err = cmp.Or(backoff.Sleep(ctx, every), s.Get(ctx, "/v1/jobs/bench?brief", status))
+		err = cmp.Or(backoff.Sleep(ctx, every), s.Get(ctx, "/v1/jobs/"+spec.Name+"?brief", status))
 		if f := status.LastFailure; f != nil {
 			err = fmt.Errorf("instance %d has failed: %s", f.Index, f.Message)
 		}

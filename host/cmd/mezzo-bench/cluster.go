@@ -212,7 +212,12 @@ func freePorts(n int) ([]string, error) {
 
 // get reads a path of one of the listeners.
 func get(ctx context.Context, address, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
+	return call(ctx, http.MethodGet, address, path, nil)
+}
+
+// call sends a request, and returns the response's body. Any status but 200 is an error.
+func call(ctx context.Context, method, address, path string, content io.Reader) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, content)
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +228,7 @@ func get(ctx context.Context, address, path string) ([]byte, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("GET %s: %s", path, resp.Status)
+		err = fmt.Errorf("%s %s: %s: %.200s", method, path, resp.Status, body)
 	}
 	return body, err
 }

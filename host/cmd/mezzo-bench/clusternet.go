@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,33 +23,40 @@ func newClusterNetwork(r *report, bin *string) *cobra.Command {
 a network of their own. The three take turns on one agent, and the figures are medians. The whole
 benchmark runs in its own network namespace. Requires root and the Debian packages
 containernetworking-plugins and iptables.`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			leak.OwnNetwork()
 			ctx, cancel := context.WithTimeout(cmd.Context(), 20*time.Minute)
 			defer cancel()
-			dir, err := os.MkdirTemp("", "mezzo-bench-cni-")
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-			if _, err := writeBridge(dir); err != nil {
-				return err
-			}
-			c, err := startClusterWith(ctx, *bin, containers, `plugin "hook" "cluster" {}`+"\n", cniPlugin(dir)+`plugin "isolator" "cluster" {}`+"\n")
-			if err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, c.stopWithNetwork()) }()
-			figures, err := compareNetworks(ctx, c, containers, max(rounds, 1))
-			if err != nil {
-				return fmt.Errorf("%w%s", err, c.logTail())
-			}
-			return r.print(append(c.configuration(), "CNI plugins: bridge with host-local, portmap, firewall"), figures)
+			return withNetworks(ctx, *bin, containers, func(c *cluster) error {
+				figures, err := compareNetworks(ctx, c, containers, max(rounds, 1))
+				if err != nil {
+					return fmt.Errorf("%w%s", err, c.logTail())
+				}
+				return r.print(append(c.configuration(), bridgePlugins), figures)
+			})
 		},
 	}
 	cmd.Flags().IntVar(&containers, "containers", containers, "how many containers to launch at once")
 	cmd.Flags().IntVar(&rounds, "rounds", rounds, "how often to measure each network")
 	return cmd
+}
+
+// withNetworks runs a cluster that has the network cluster and a CNI bridge while something is measured.
+func withNetworks(ctx context.Context, bin string, containers int, measure func(*cluster) error) (err error) {
+	dir, err := os.MkdirTemp("", "mezzo-bench-cni-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if _, err := writeBridge(dir); err != nil {
+		return err
+	}
+	isolators := cniPlugin(dir) + `plugin "isolator" "cluster" {}` + "\n"
+	c, err := startClusterWith(ctx, bin, containers, `plugin "hook" "cluster" {}`+"\n", isolators)
+	if err != nil {
+		return err
+	}
+	return errors.Join(measure(c), c.stopWithNetwork())
 }
 
 // compareNetworks measures the networks in turns, so that a change of the machine's speed hits all of them.
@@ -73,7 +79,7 @@ func compareNetworks(ctx context.Context, c *cluster, containers, rounds int) ([
 		}
 	}
 	compare := func(what string, seconds map[string][]float64) []figure {
-		middle := func(network string) float64 { return slices.Sorted(slices.Values(seconds[network]))[rounds/2] }
+		middle := func(network string) float64 { return median(seconds[network]) }
 		return []figure{
 			{"cluster_" + what + "_seconds", "s", middle(clusternet.Name), fmt.Sprintf("%.2f", middle(bridgeName)/3)},
 			{"bridge_" + what + "_seconds", "s", middle(bridgeName), ""},

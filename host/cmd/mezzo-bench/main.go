@@ -38,7 +38,7 @@ in the same run.`,
 	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newRecovery(r, bin), newNetworks(r, bin), newContainers(r, bin), newCrun(r, bin),
 		newPull(r, bin), newAllocator(r, bin), newFilters(r), newQuota(r), newFailover(r, bin), newSim(r))
 	root.AddCommand(newGroups(r, bin), newExecutors(r, bin))
-	root.AddCommand(newExec(r, bin), newClusterNetwork(r, bin))
+	root.AddCommand(newExec(r, bin), newClusterNetwork(r, bin), newNomad(r, bin), newDocker(r, bin))
 	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newSoak(r, bin), newLarge(r, bin), newDocuments(r, bin), newLeases(r, bin))
 	root.AddCommand(newAuthorizer(r, bin), newPolicyDiff(r, bin), newPs(r, bin))
 	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newGang(r, bin), newService(r, bin))

@@ -55,7 +55,7 @@ and iptables.`,
 			if err != nil {
 				return fmt.Errorf("%w%s", err, c.logTail())
 			}
-			return r.print(append(c.configuration(), "CNI plugins: bridge with host-local, portmap, firewall"), []figure{
+			return r.print(append(c.configuration(), bridgePlugins), []figure{
 				{"cni_add_seconds", "s", add, ""},
 				{"launch_seconds", "s", launch, fmt.Sprintf("%.2f", add*1.25)},
 				{"cni_del_seconds", "s", del, ""},
@@ -73,6 +73,8 @@ func cniPlugin(configDir string) string {
 
 // bridgeName is the name of bridgeNetwork.
 const bridgeName = "bench"
+
+const bridgePlugins = "CNI plugins: bridge with host-local, portmap, firewall"
 
 const bridgeNetwork = `{"cniVersion": "1.0.0", "name": "bench", "plugins": [
 	{"type": "bridge", "bridge": "bench0", "isGateway": true, "ipMasq": true, "ipam": {

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/test/leak"
+)
+
+// peer is another system that does the same work as Mezzo, for comparison.
+type peer struct {
+	program string // its command line client
+	dir     string
+	env     []string
+	daemon  *exec.Cmd
+}
+
+// isolate moves the benchmark into namespaces from which a peer can't reach any network, and whose cgroups and files
+// are removed afterward. It runs the program again, so call it first.
+func isolate() error {
+	leak.OwnNetwork()
+	interfaces, err := net.Interfaces()
+	for _, i := range interfaces { // OwnNetwork trusts an environment variable
+		if i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp {
+			return fmt.Errorf("this benchmark needs a network with only loopback, but %s is up", i.Name)
+		}
+	}
+	if err == nil {
+		leak.Contain()
+	}
+	return err
+}
+
+// startPeer runs the script that starts a peer's daemons, with an empty /run and in a PID namespace of their own.
+// program is the path of the peer's client among what scripts/deps installs. Call isolate before.
+func (c *cluster) startPeer(program, script string, args ...string) (*peer, error) {
+	cache, err := os.UserCacheDir()
+	p := &peer{program: filepath.Join(cache, "mezzo-test", program), dir: filepath.Join(c.dir, "peer")}
+	if _, missing := os.Stat(p.program); cmp.Or(err, missing) != nil {
+		return nil, fmt.Errorf("find the peer: %w (run scripts/deps benchmarks)", cmp.Or(err, missing))
+	}
+	path := fmt.Sprintf("PATH=%s:%[1]s/../sbin:%s", filepath.Dir(p.program), os.Getenv("PATH"))
+	p.env = []string{path, "HOME=" + p.dir, "TMPDIR=" + p.dir, "DOCKER_HOST=unix://" + p.dir + "/docker.sock"}
+	script = "exec >log 2>&1; mount -t proc proc /proc; mount -t tmpfs tmpfs /run\n" + script
+	p.daemon = exec.Command("sh", append([]string{"-ec", script, "peer"}, args...)...)
+	p.daemon.Dir, p.daemon.Env = p.dir, p.env
+	p.daemon.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
+	if err := os.Mkdir(p.dir, 0o755); err != nil {
+		return nil, err
+	}
+	return p, p.daemon.Start()
+}
+
+// stop ends all of the peer's processes, and with them its mounts. It adds the end of the peer's log to a failure.
+func (p *peer) stop(failure error) error {
+	_, _ = p.daemon.Process.Kill(), p.daemon.Wait()
+	if failure == nil {
+		return nil
+	}
+	log, err := os.ReadFile(filepath.Join(p.dir, "log"))
+	return errors.Join(fmt.Errorf("%w\nthe peer's log:\n%s", failure, log[max(0, len(log)-2000):]), err)
+}
+
+func (p *peer) command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, p.program, args...)
+	cmd.Env = p.env
+	return cmd
+}
+
+// await repeats a command of the peer's client until it succeeds and prints something, and returns that.
+func (p *peer) await(ctx context.Context, args ...string) (string, error) {
+	for began := time.Now(); ; {
+		out, err := p.command(ctx, args...).CombinedOutput()
+		if text := strings.TrimSpace(string(out)); err == nil && text != "" {
+			return text, nil
+		}
+		if backoff.Sleep(ctx, 250*time.Millisecond) != nil || time.Since(began) > time.Minute {
+			return "", fmt.Errorf("the peer isn't ready: %q printed %q", args, out)
+		}
+	}
+}
