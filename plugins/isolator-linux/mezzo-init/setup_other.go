@@ -15,6 +15,8 @@ import (
 
 func hide() error { return nil }
 
+func awaitContainer() error { return nil }
+
 func dropRights(*initproto.Plan, bool) error { return nil }
 
 func signConnections(*initproto.Plan) (bool, error) { return false, nil }
