@@ -4,6 +4,8 @@
 package main
 
 import (
+	"runtime"
+
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cgroups/cgroups"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
@@ -13,6 +15,7 @@ import (
 const version = "0.1.0"
 
 func main() {
+	runtime.GOMAXPROCS(1) // waking another thread takes longer than most steps of a call; system calls still run side by side
 	ram.ReturnWhenIdle()
 	serve.Isolator("cgroups", version, cgroups.New,
 		serve.Doc("Limits containers with control groups, version 1 or 2: cpu, memory, pids and devices."))

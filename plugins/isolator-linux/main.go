@@ -5,6 +5,8 @@
 package main
 
 import (
+	"runtime"
+
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/internal/version"
@@ -15,6 +17,7 @@ import (
 
 func main() {
 	resolver.Main()
+	runtime.GOMAXPROCS(1) // waking another thread takes longer than most steps of a call; system calls still run side by side
 	kernel.Reserve()
 	ram.ReturnWhenIdle()
 	serve.Isolator("linux", version.Mezzo(), linux.New, serve.Abilities(linux.Abilities...),
