@@ -49,6 +49,7 @@ type container struct {
 	stopWatching context.CancelFunc
 	changing     sync.Mutex // keeps the isolators' Update and Cleanup from overlapping
 	placing      turn.Lines // see inSandbox
+	vacated      bool       // the runtime has said that no process is left; set before the cleanup begins
 	// isolating is closed when the isolators are asked for their plans, and isolated is closed once they have confined the first process. The
 	// channels stay open if the launch fails earlier, or if the container was recovered.
 	isolating, isolated chan struct{}

@@ -182,6 +182,7 @@ func (p *process) waitOnce() (status isolator.ExitStatus, err error) {
 	if here && !i.builtIn && p.lives(ctx) {
 		return status, i.Launcher.Bug("it says that container %s has ended, but its first process %d is running", p.c.id, p.pid)
 	}
+	p.c.vacated = err == nil
 	return status, nil
 }
 

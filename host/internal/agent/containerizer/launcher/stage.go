@@ -47,7 +47,7 @@ func (l *Launcher) stages() []stage {
 		{name: "prepare nesting", prepare: l.prepareNesting},
 		{name: "prepare hosts", prepare: l.prepareHosts},
 		{name: "name token files", prepare: nameTokenFiles},
-		{name: "prepare socket", prepare: prepareSocket, cleanUp: l.cleanUpRuntime}, // which ends the processes, so it goes first
+		{name: "prepare socket", prepare: prepareSocket},
 	}
 }
 
@@ -65,6 +65,11 @@ func (l *Launcher) stagesOf(c *container) []stage {
 func (l *Launcher) cleanUp(c *container, report func()) error {
 	report = sync.OnceFunc(report)
 	errs := removeJunctions(c.record.Job.Junctions) // before the volumes that they lead to
+	// The runtime goes first, because it ends the processes. If it has seen them end, it only has files left, and the report needn't wait.
+	runtimeLast := c.vacated && c.parent == nil && l.config.Namespaces
+	if !runtimeLast {
+		errs = errors.Join(errs, l.cleanUpRuntime(c))
+	}
 	for _, s := range slices.Backward(l.stagesOf(c)) {
 		if s.unnoticed {
 			report()
@@ -74,6 +79,9 @@ func (l *Launcher) cleanUp(c *container, report func()) error {
 		}
 	}
 	report()
+	if runtimeLast {
+		errs = errors.Join(errs, l.cleanUpRuntime(c))
+	}
 	// Wait for calls that inSandbox has abandoned. Each keeps a thread blocked for as long as another container holds a folder's lock.
 	done, err := c.placing.Take(l.ctx, "", 1)
 	if err == nil {
