@@ -12,6 +12,9 @@ import (
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
 func newCrun(r *report, bin *string) *cobra.Command {
@@ -61,14 +64,33 @@ func besideCrun(ctx context.Context, c *cluster, n int) (mezzo, crun float64, er
 			return 0, 0, err
 		}
 		mezzo += finished.Seconds()
-		began := time.Now()
-		run := exec.CommandContext(ctx, "crun", "run", "--bundle", bundle, fmt.Sprintf("mezzo-bench-%d-%d", os.Getpid(), i))
-		if out, err := run.CombinedOutput(); err != nil {
-			return 0, 0, fmt.Errorf("crun run: %w: %s", err, out)
+		took, err := runCrun(ctx, bundle, fmt.Sprintf("mezzo-bench-%d-%d", os.Getpid(), i))
+		if err != nil {
+			return 0, 0, err
 		}
-		crun += time.Since(began).Seconds()
+		crun += took.Seconds()
 	}
 	return mezzo, crun, nil
+}
+
+// runCrun times one container. crun gets a mount namespace first, because it mounts its own program for a moment. In the agent's
+// namespace, that would make the runtime discard the mezzo-init that it has started ahead of time.
+func runCrun(ctx context.Context, bundle, id string) (took time.Duration, err error) {
+	err = kernel.OnOwnThread(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+			return fmt.Errorf("make a mount namespace: %w", err)
+		}
+		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+			return fmt.Errorf("keep crun's mounts in its namespace: %w", err)
+		}
+		began := time.Now()
+		if out, err := exec.CommandContext(ctx, "crun", "run", "--bundle", bundle, id).CombinedOutput(); err != nil {
+			return fmt.Errorf("crun run: %w: %s", err, out)
+		}
+		took = time.Since(began)
+		return nil
+	})
+	return took, err
 }
 
 // writeBundle makes an OCI bundle with the image's files. The rest of it is what crun suggests.
