@@ -3,6 +3,7 @@
 package linux_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,6 +40,21 @@ func numbered() (next func() string) {
 	return func() string { n++; return "c" + itoa(n) }
 }
 
+// privateFolder returns a folder whose later mounts don't spread to other mount namespaces.
+func privateFolder(t *testing.T) string {
+	t.Helper()
+	top := t.TempDir()
+	if err := syscall.Mount("none", top, "tmpfs", 0, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(top, syscall.MNT_DETACH) })
+	folder := filepath.Join(top, "folder")
+	if err := errors.Join(syscall.Mount("", top, "", syscall.MS_PRIVATE, ""), os.Mkdir(folder, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	return folder
+}
+
 func TestSparesAreLikeOthers(t *testing.T) { //nolint:paralleltest // see above
 	describe := func(id string) string {
 		return `grep -E '^(Umask|Uid|Gid|Sig[BI]|Cap|NoNewPrivs)' /proc/self/status; cat /proc/self/limits /proc/self/timerslack_ns
@@ -72,8 +88,7 @@ func TestUselessSpares(t *testing.T) { //nolint:paralleltest // see above
 		"new mount": func(_ int, folder string) error { return syscall.Mount("none", folder, "tmpfs", 0, "") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, folder, next := newRig(t), t.TempDir(), numbered()
-			t.Cleanup(func() { _ = syscall.Unmount(folder, syscall.MNT_DETACH) })
+			r, folder, next := newRig(t), privateFolder(t), numbered()
 			r.runToEnd(r.shell(next(), "true"))
 			spare := awaitSpare(t)
 			if err := spoil(spare, folder); err != nil {
