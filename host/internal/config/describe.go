@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -192,11 +193,7 @@ func shownObject(t *pluginv1.Type, object map[string]any) string {
 	for _, a := range t.GetAttributes() {
 		types[a.GetName()] = a.GetType()
 	}
-	names := make([]string, 0, len(object))
-	for name := range object {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(object))
 	parts := make([]string, 0, len(names))
 	for _, name := range names {
 		inner := t.GetElement()

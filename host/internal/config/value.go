@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/big"
 	"regexp"
@@ -168,11 +169,7 @@ func members(v cty.Value, expr hcl.Expression) (names []string, values map[strin
 		}
 	}
 	values = v.AsValueMap()
-	for name := range values {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names, values, exprs
+	return slices.Sorted(maps.Keys(values)), values, exprs
 }
 
 func isObject(v cty.Value) bool { return v.Type().IsObjectType() || v.Type().IsMapType() }

@@ -451,3 +451,16 @@ func TestLargeBatchesTakeSeveralSteps(t *testing.T) {
 		t.Fatalf("there are %d offers after a new generation, and were %d before", got, n)
 	}
 }
+
+// OfferMessage returns an outstanding offer as it was sent to its framework, or nil.
+func (s *State) OfferMessage(id string) *mesos.Offer {
+	o := s.Offer(id)
+	if o == nil {
+		return nil
+	}
+	f, a := s.Framework(o.Framework), s.Agent(o.Agent)
+	if f == nil || a == nil {
+		return nil
+	}
+	return offerMessage(f, a, o, s.executors)
+}

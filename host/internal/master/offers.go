@@ -173,19 +173,6 @@ func offerMessage(f *Framework, a *Agent, o *Offer, executors *rows[Executor]) *
 	return msg
 }
 
-// OfferMessage returns an outstanding offer as it was sent to its framework, or nil.
-func (s *State) OfferMessage(id string) *mesos.Offer {
-	o := s.Offer(id)
-	if o == nil {
-		return nil
-	}
-	f, a := s.Framework(o.Framework), s.Agent(o.Agent)
-	if f == nil || a == nil {
-		return nil
-	}
-	return offerMessage(f, a, o, s.executors)
-}
-
 // dropOffer removes an offer. Its resources stay as they are.
 func (m *Master) dropOffer(o *Offer) {
 	m.offers.remove(o.ID)

@@ -7,6 +7,7 @@ package about
 import (
 	"context"
 	"iter"
+	"maps"
 	"net/http"
 	"runtime/debug"
 	"slices"
@@ -160,19 +161,10 @@ func (d *Daemon) FlagsVisible(ctx context.Context, who auth.Principal) (bool, er
 // WriteFlags writes the settings as the field `flags`.
 func (d *Daemon) WriteFlags(doc *document.Writer) {
 	doc.Begin("flags")
-	for _, name := range d.flagNames() {
+	for _, name := range slices.Sorted(maps.Keys(d.Flags)) {
 		doc.Str(name, d.Flags[name])
 	}
 	doc.End()
-}
-
-func (d *Daemon) flagNames() []string {
-	names := make([]string, 0, len(d.Flags))
-	for name := range d.Flags {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
 }
 
 // FlagMessages returns the settings as messages, sorted by name, if the caller may see them.
@@ -181,7 +173,7 @@ func (d *Daemon) FlagMessages(ctx context.Context, who auth.Principal) ([]*mesos
 		return nil, err
 	}
 	var out []*mesos.Flag
-	for _, name := range d.flagNames() {
+	for _, name := range slices.Sorted(maps.Keys(d.Flags)) {
 		value := d.Flags[name]
 		out = append(out, &mesos.Flag{Name: &name, Value: &value})
 	}

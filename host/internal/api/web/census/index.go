@@ -10,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/feed"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // interval is how often an Index takes the master's changes.
@@ -144,12 +145,7 @@ func (x *Index) pause(ctx context.Context) bool {
 		}
 	}
 	x.mu.Unlock()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(interval):
-		return true
-	}
+	return backoff.Sleep(ctx, interval) == nil
 }
 
 // keepSight is how long a Sight lasts after somebody has last asked for it.
