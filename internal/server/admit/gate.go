@@ -14,6 +14,7 @@ type Gate struct {
 	mu       sync.Mutex
 	classes  [classes]class
 	accounts map[accountKey]*account
+	spare    *account // an empty one; most accounts last for a single request
 	ledger
 	stats stats
 }
@@ -76,11 +77,7 @@ func (g *Gate) admit(ctx context.Context, c Class, principal string, cost int64,
 		return t, nil
 	}
 	g.mu.Lock()
-	key := accountKey{principal, c == Strangers}
-	if t.account = g.accounts[key]; t.account == nil {
-		t.account = &account{key: key}
-		g.accounts[key] = t.account
-	}
+	t.account = g.accountOf(accountKey{principal, c == Strangers})
 	g.enter(t, cost)
 	t.cost, t.width = cost, 1+int(min(cost/seatBytes, int64(g.config.Seats[c]*3/8))) // two of the largest leave room for small ones
 	if err := g.wait(t, request); err != nil {
@@ -88,6 +85,18 @@ func (g *Gate) admit(ctx context.Context, c Class, principal string, cost int64,
 		return nil, err
 	}
 	return t, nil
+}
+
+// accountOf returns an account, and opens it if necessary.
+func (g *Gate) accountOf(key accountKey) *account {
+	if g.accounts[key] == nil {
+		if g.spare == nil {
+			g.spare = &account{}
+		}
+		g.spare.key = key
+		g.accounts[key], g.spare = g.spare, nil
+	}
+	return g.accounts[key]
 }
 
 // wait takes the ticket's seats and cost, as soon as it may. The caller holds the lock, and wait releases it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -83,14 +84,7 @@ func (m *Mux) Handle(routes ...Route) {
 }
 
 // Paths returns the registered paths, sorted.
-func (m *Mux) Paths() []string {
-	paths := make([]string, 0, len(m.routes))
-	for p := range m.routes {
-		paths = append(paths, p)
-	}
-	slices.Sort(paths)
-	return paths
-}
+func (m *Mux) Paths() []string { return slices.Sorted(maps.Keys(m.routes)) }
 
 // daemonHeader is a response header that names the daemon: master or slave(1). Masters and agents answer some of the
 // same calls, so a client with the wrong address wouldn't notice otherwise.
@@ -138,8 +132,7 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	case route.Exempt:
 		return route.Handler(w, r, who)
 	}
-	ctx, stop := whileValid(r.Context(), who)
-	defer stop()
+	ctx := r.Context()
 	if m.Audit != nil && route.Realm != "" { // strangers mustn't be able to fill the audit trail
 		ctx = audit.Follow(ctx)
 		defer func() { m.Audit.Conclude(ctx, r, who, forbiddenText(err)) }()
@@ -148,6 +141,7 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if err != nil {
 		return err
 	}
+	defer watchCredentials(ticket, who)()
 	return server.Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
 		if route.Realm != "" {
 			defer route.Body.admit(w, r)()

@@ -32,13 +32,14 @@ func (e *Endpoint) acknowledge(r *http.Request, c caller, stream master.StreamID
 	if err := e.Throttles.wait(r.Context(), c.principal, scheduler.Call_ACKNOWLEDGE); err != nil {
 		return err
 	}
-	call = &scheduler.Call{Type: call.Type, Acknowledge: call.GetAcknowledge()} // it outlives its ticket, and other fields can be large
+	*call = scheduler.Call{Type: call.Type, Acknowledge: call.GetAcknowledge()} // it outlives its ticket, and other fields can be large
 	number := e.acknowledged.Add(1)
 	early := number-e.handled.Load() <= maxUnhandled
+	framework, principal := c.framework, c.who.Name // so that Event doesn't move c to the heap
 	err := e.Changes.Send(context.WithoutCancel(r.Context()), change.Change{
 		Wait: queued.wait, Queued: queued.done, Unanswered: early,
 		Event: func(reply master.ReplyID) master.Event {
-			return master.Call{Framework: c.framework, Stream: stream, Call: call, Principal: c.who.Name, Reply: reply}
+			return master.Call{Framework: framework, Stream: stream, Call: call, Principal: principal, Reply: reply}
 		},
 	})
 	if !early {

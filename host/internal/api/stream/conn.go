@@ -1,10 +1,12 @@
 package stream
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net"
+	"sync"
 )
 
 // Listener accepts connections of type *Conn.
@@ -38,20 +40,27 @@ type Conn struct {
 
 	// more is set while another event follows at once.
 	more bool
-	held []byte
+	held *bytes.Buffer // from buffers; nil if nothing is held
 }
+
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
 	if !c.more && c.held == nil {
 		return c.Conn.Write(p)
 	}
-	if c.held = append(c.held, p...); c.more && len(c.held) < pieceSize {
+	if c.held == nil {
+		c.held, _ = buffers.Get().(*bytes.Buffer)
+		c.held.Reset()
+	}
+	if c.held.Write(p); c.more && c.held.Len() < pieceSize {
 		return len(p), nil
 	}
 	all := c.held
 	c.held = nil
-	if _, err := c.Conn.Write(all); err != nil {
+	defer buffers.Put(all)
+	if _, err := c.Conn.Write(all.Bytes()); err != nil {
 		return 0, err
 	}
 	return len(p), nil

@@ -172,6 +172,10 @@ func (all nodes) leave(other *node) error {
 	return err
 }
 
+func (all nodes) knowEachOther() bool {
+	return !slices.ContainsFunc(all, func(n *node) bool { return len(n.Addresses()) != len(all) })
+}
+
 func TestGrowAndShrink(t *testing.T) {
 	t.Parallel()
 	all := newNodes(t, 1).run()
@@ -183,11 +187,13 @@ func TestGrowAndShrink(t *testing.T) {
 		must(t, all.join(n))
 		must(t, all.join(n))
 		eventually(t, "it has the registry", func() bool { return n.has("first") })
+		eventually(t, "all have its address", all.knowEachOther)
 	}
 	for range 2 {
 		leader := all.admit("more")
 		must(t, all.leave(leader))
 		all = all.without(leader)
+		eventually(t, "all have dropped its address", all.knowEachOther)
 	}
 	all[0].halt()
 	says(t, all.leave(all[1]), "the cluster would stop (1 of 2 healthy, 2 needed")

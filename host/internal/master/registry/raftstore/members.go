@@ -64,10 +64,23 @@ func (s *Store) IsMember() bool {
 	return member
 }
 
-// Addresses returns the registry's entries of the current members. It asks nobody.
+// appliedServers is the result of servers at an index of the log.
+type appliedServers struct {
+	index   uint64
+	servers []raft.Server
+}
+
+// Addresses returns the registry's entries of the current members. It asks nobody, and is cheap enough to call for each request. It may
+// lack a change that isn't committed yet.
 func (s *Store) Addresses() (all []registry.Member) {
-	for _, m := range s.servers() {
-		if entry, known := s.fsm.member(string(m.ID)); known {
+	<-s.started
+	known := s.applied.Load()
+	if index := s.raft.AppliedIndex(); known == nil || known.index != index {
+		known = &appliedServers{index, s.servers()}
+		s.applied.Store(known)
+	}
+	for _, m := range known.servers {
+		if entry, found := s.fsm.member(string(m.ID)); found {
 			all = append(all, entry)
 		}
 	}

@@ -94,6 +94,7 @@ type Store struct {
 	// epoch is the number of the latest epoch that has begun.
 	epoch   atomic.Uint64
 	sharing sharing
+	applied atomic.Pointer[appliedServers]
 	// changing is held while members change.
 	changing sync.Mutex
 
