@@ -38,6 +38,7 @@ type bystander struct {
 	processes []leak.Process
 	plugins   []leak.Process
 	memory    map[string]int
+	floodTime time.Duration // 0 for the usual one
 }
 
 // newBystander starts the bystander's task, and measures the cluster before the attack.

@@ -4,6 +4,7 @@ package hostile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -57,7 +58,7 @@ func (b *bystander) flood(address, class, principal string, requests ...request)
 	var mu sync.Mutex
 	outcomes := map[string]int{}
 	b.endures(func() {
-		ctx, stop := context.WithTimeout(b.t.Context(), floodTime)
+		ctx, stop := context.WithTimeout(b.t.Context(), cmp.Or(b.floodTime, floodTime))
 		defer stop()
 		defer client.CloseIdleConnections()
 		var all sync.WaitGroup
@@ -260,7 +261,9 @@ func TestFloodOfStreams(t *testing.T) {
 			header: append(mallory.Header(), "Mesos-Stream-Id", f.Stream, "Content-Type", cluster.Protobuf.Media),
 		})
 	}
-	b.flood(c.Address, "streams", mallory.Principal, requests...)
+	b.floodTime = 2 * floodTime // events fill the ledger slowly, and the heap is largest after that
+	// A stream becomes a read as soon as it creates its first event, so that's the class in which it's shed.
+	b.flood(c.Address, "reads", mallory.Principal, requests...)
 }
 
 // Strangers begin to sign in while the identity provider doesn't answer, and guess secrets. Others can still sign in, and keep their sessions.

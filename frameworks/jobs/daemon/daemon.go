@@ -69,6 +69,7 @@ func (c *Config) serve(ctx context.Context, options store.Options, shared *docum
 	}
 	defer func() { err = errors.Join(err, t.server.Audit.Close()) }()
 	group, running := errgroup.WithContext(ctx)
+	ram.Pace(running, ram.Thrifty, func() int64 { return t.server.Gate.Stats().Bytes })
 	// Listen first: a second scheduler that was started by mistake must end before it subscribes.
 	if err := errors.Join(c.serveAPI(running, group, t, log), c.serveDNS(running, group, t, log)); err != nil {
 		group.Go(func() error { return err })

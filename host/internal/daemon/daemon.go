@@ -165,6 +165,7 @@ func RunMaster(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+	ram.Pace(ctx, ram.Generous, func() int64 { return m.gate.Stats().Bytes })
 	reloadOnHangup(ctx, hangups, o, h, conf.PluginDir, kind.OfMaster())
 	return m.run(ctx)
 }
@@ -199,6 +200,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+	ram.Pace(ctx, ram.Thrifty, func() int64 { return a.gate.Stats().Bytes })
 	h, err := startPlugins(ctx, o, a.pluginSettings(kind.OfAgent(), false))
 	if err != nil {
 		return errors.Join(o.unlessStopped(err), a.close())

@@ -1,4 +1,4 @@
-// Package ram says how much memory the machine has and this process may use, and keeps the heap small. It imports nothing of ours.
+// Package ram says how much memory the machine has and this process may use, and sizes the heap. It imports nothing of ours.
 package ram
 
 import (
