@@ -35,9 +35,6 @@ func From(ctx context.Context) *Ticket {
 // Context returns the request's context. It ends with a *Refusal as its cause if the request is shed, and when the ticket is done.
 func (t *Ticket) Context() context.Context { return t.ctx }
 
-// Cancel ends the request's context. The request keeps its seats and bytes until Done. Cancel is safe for concurrent use.
-func (t *Ticket) Cancel() { t.cancel(nil) }
-
 // Hold adds bytes to the ledger that the request has allocated, such as a decoded call or unread events. A negative number gives them back.
 // Hold never waits. If the ledger is full, requests of the largest principal are shed. If this is one of them, Hold returns the refusal.
 func (t *Ticket) Hold(bytes int64) error {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 // SessionChallenge is the challenge for the scripts of a page. With that of basic authentication, the browser would open its own
@@ -42,13 +41,21 @@ func Unauthorized(r *http.Request, challenge string, err error) *Error {
 // watchAfter is how long a request is open before its credentials are watched. Most have ended by then.
 const watchAfter = 100 * time.Millisecond
 
-// watchCredentials cancels a request when the principal's credentials end. Call stop when the handler has returned.
-func watchCredentials(ticket *admit.Ticket, who auth.Principal) (stop func() bool) {
-	return time.AfterFunc(watchAfter, func() {
-		if mayEnd := !who.Expires.IsZero() || who.Revoked != nil; mayEnd && outlives(ticket.Context(), who) {
-			ticket.Cancel()
+// whileValid returns a context that ends with the principal's credentials. Call stop when the handler has returned.
+func whileValid(ctx context.Context, who auth.Principal) (_ context.Context, stop func()) {
+	if who.Expires.IsZero() && who.Revoked == nil {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	watch := time.AfterFunc(watchAfter, func() {
+		if outlives(ctx, who) {
+			cancel()
 		}
-	}).Stop
+	})
+	return ctx, func() {
+		watch.Stop()
+		cancel()
+	}
 }
 
 // recheck is how often the credentials of an open request are checked again.

@@ -132,7 +132,8 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	case route.Exempt:
 		return route.Handler(w, r, who)
 	}
-	ctx := r.Context()
+	ctx, stop := whileValid(r.Context(), who)
+	defer stop()
 	if m.Audit != nil && route.Realm != "" { // strangers mustn't be able to fill the audit trail
 		ctx = audit.Follow(ctx)
 		defer func() { m.Audit.Conclude(ctx, r, who, forbiddenText(err)) }()
@@ -141,7 +142,6 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if err != nil {
 		return err
 	}
-	defer watchCredentials(ticket, who)()
 	return server.Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
 		if route.Realm != "" {
 			defer route.Body.admit(w, r)()
