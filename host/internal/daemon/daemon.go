@@ -247,6 +247,7 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return errors.Join(err, a.close())
 	}
+	ram.Pace(ctx, ram.Thrifty, func() int64 { return m.gate.Stats().Bytes + a.gate.Stats().Bytes })
 	a.besideMaster = true
 	if len(a.conf.Masters) == 0 {
 		a.local = m.agents
