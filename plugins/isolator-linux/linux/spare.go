@@ -38,7 +38,7 @@ type spares struct {
 	runtime *initclient.Runtime
 
 	mu    sync.Mutex
-	flags uintptr       // the namespaces of the last launch that could have used a spare; 0 if there was none
+	flags uintptr       // the namespaces of the last launch; 0 if that couldn't have used a spare
 	delay time.Duration // is added to sparePause, and doubles with each wasted spare
 	ready *spare
 	timer *time.Timer // set while a spare is ordered or ready
@@ -62,12 +62,15 @@ func (s *system) StartInit(i initclient.Init) (*proc.Process, *os.File, error) {
 
 // take hands a container over to the spare, or returns nil.
 func (s *spares) take(i initclient.Init) *spare {
-	// Sessions have no flags. Moving a process into a cgroup of version 2 takes longer than starting one there.
-	if i.Flags == 0 || i.Cgroup != "" || len(i.Name) > initproto.SpareArgLen {
+	if i.Flags == 0 || len(i.Name) > initproto.SpareArgLen { // sessions have no flags
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if i.Cgroup != "" { // moving a process into a cgroup of version 2 takes longer than starting one there
+		s.flags = 0
+		return nil
+	}
 	taken := s.ready
 	if s.flags = i.Flags; taken == nil || taken.flags != i.Flags {
 		return nil
@@ -85,15 +88,12 @@ func (s *spares) take(i initclient.Init) *spare {
 func (s *spares) order() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.timer == nil && s.flags != 0 {
-		s.timer = time.AfterFunc(sparePause+s.delay, s.start)
+	if flags := s.flags; s.timer == nil && flags != 0 {
+		s.timer = time.AfterFunc(sparePause+s.delay, func() { s.start(flags) })
 	}
 }
 
-func (s *spares) start() {
-	s.mu.Lock()
-	flags := s.flags
-	s.mu.Unlock()
+func (s *spares) start(flags uintptr) {
 	started, _ := startSpare(s.runtime, flags) // launches can do without, and report their own problems
 	s.mu.Lock()
 	defer s.mu.Unlock()
