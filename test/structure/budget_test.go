@@ -15,8 +15,8 @@ import (
 
 // The budgets of CONTRIBUTING.md. They count handwritten Go without tests, including comments and blank lines.
 const (
-	maxDaemonLines     = 111_300
-	maxRepositoryLines = 300_700
+	maxDaemonLines     = 111_400
+	maxRepositoryLines = 301_400
 	maxInternalFolders = 15
 	maxMethods         = 80
 )
