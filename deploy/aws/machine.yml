@@ -46,13 +46,16 @@ runcmd:
 
     set -- --address {{ ds.meta_data.local_ipv4 }} --timeout 10m \
       --attribute zone={{ v1.availability_zone }} --attribute instance_type={{ ds.meta_data.instance_type }}
-    if [ '${COMMAND}' = init ]; then
-      mezzo cluster init --output json "$@" >/dev/null # the output has a token, and would go to the instance's console
-    else
-      # The masters may be electing a leader. It's safe to repeat the command.
-      for pause in 10 30 60 120 none; do
-        if printf %s "$token" | mezzo cluster join --join-token-file - "$@"; then break; fi
-        [ $pause != none ] || exit 1
-        sleep $pause
-      done
-    fi
+    set_up() {
+      if [ '${COMMAND}' = init ]; then
+        mezzo cluster init --output json "$@" >/dev/null # the output has a token, and would go to the instance's console
+      else
+        printf %s "$token" | mezzo cluster join --join-token-file - "$@"
+      fi
+    }
+    # The masters may be electing a leader, or a busy instance may start a plugin too slowly. It's safe to repeat both commands.
+    for pause in 10 30 60 120 none; do
+      if set_up "$@"; then break; fi
+      [ $pause != none ] || exit 1
+      sleep $pause
+    done
