@@ -105,7 +105,13 @@ func TestReleasePlugins(t *testing.T) {
 		"volume-local": nil, "volume-tmpfs": nil, "oversubscription-slack": nil,
 		"logger-archive": nil, "hook-site": nil, "secret-files": nil, "authenticator-tokens": nil,
 	}
-	if !fromOldest() {
+	if fromOldest() { // its volumes take their whole size at once, and the checks make dozens
+		small := strings.Replace(string(text), `plugin "volume" "local" {}`, `plugin "volume" "local" {
+			config { size = "16MiB" }
+		}`, 1)
+		cluster.Write(t, filepath.Dir(local), "small.hcl", small)
+		verified["volume-local"] = []string{"--config", filepath.Join(filepath.Dir(local), "small.hcl")}
+	} else {
 		verified["isolator-linux"] = nil
 	}
 	for plugin, flags := range verified {
