@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"runtime"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
@@ -17,6 +18,7 @@ const version = "0.1.0"
 func main() {
 	runtime.GOMAXPROCS(1) // waking another thread takes longer than most steps of a call; system calls still run side by side
 	ram.ReturnWhenIdle()
+	ram.Pace(context.Background(), ram.Bursty, func() int64 { return 0 })
 	serve.Isolator("cgroups", version, cgroups.New,
 		serve.Doc("Limits containers with control groups, version 1 or 2: cpu, memory, pids and devices."))
 }

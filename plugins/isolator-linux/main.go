@@ -5,6 +5,7 @@
 package main
 
 import (
+	"context"
 	"runtime"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
@@ -20,6 +21,7 @@ func main() {
 	runtime.GOMAXPROCS(1) // waking another thread takes longer than most steps of a call; system calls still run side by side
 	kernel.Reserve()
 	ram.ReturnWhenIdle()
+	ram.Pace(context.Background(), ram.Bursty, func() int64 { return 0 })
 	serve.Isolator("linux", version.Mezzo(), linux.New, serve.Abilities(linux.Abilities...),
 		serve.Doc("Runs containers in the namespaces of Linux. Agents load it by themselves, so it needs no block."))
 }

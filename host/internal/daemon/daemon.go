@@ -200,7 +200,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	ram.Pace(ctx, ram.Thrifty, func() int64 { return a.gate.Stats().Bytes })
+	ram.Pace(ctx, ram.Bursty, func() int64 { return a.gate.Stats().Bytes })
 	h, err := startPlugins(ctx, o, a.pluginSettings(kind.OfAgent(), false))
 	if err != nil {
 		return errors.Join(o.unlessStopped(err), a.close())

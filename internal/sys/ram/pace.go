@@ -8,16 +8,22 @@ import (
 	"runtime/metrics"
 )
 
-// Values for the argument most of Pace. Like GOGC, they are percentages of the live heap.
+// Pacing says when a program takes memory to save CPU time.
+type Pacing int
+
 const (
-	// Thrifty is Go's default. It's for programs that share a machine with tasks.
-	Thrifty = 100
-	// Generous takes memory to save CPU time.
-	Generous = 400
+	// Thrifty never does.
+	Thrifty Pacing = iota
+	// Bursty does while the heap is small. It's for programs that share a machine with tasks, and use ReturnWhenIdle.
+	Bursty
+	// Generous does while memory is plentiful, except for a small heap, so that an idle daemon stays small.
+	Generous
 )
 
 const (
-	// smallHeap is the size up to which a heap keeps Go's default, so that an idle daemon stays small.
+	// usualPercent is Go's default for GOGC, and mostPercent is the highest value that Pace sets.
+	usualPercent, mostPercent = 100, 400
+	// smallHeap is the largest heap that counts as small. It's also the most garbage that Bursty allows such a heap.
 	smallHeap = 16 << 20
 	// plenty is the size up to which garbage may fill the heap. It leaves room below the threat model's 512 MB.
 	plenty = 400 << 20
@@ -26,9 +32,9 @@ const (
 // Pace decides after each garbage collection when the next one is due, until ctx ends. It does nothing if GOGC is set.
 // A process can have only one Pace at a time.
 //
-// While memory is plentiful, garbage may take up to most percent of the live heap. Otherwise, Go's default of 100 applies, but not to
-// the bytes that requests hold, which inFlight returns. So a flood of requests doesn't take twice its size.
-func Pace(ctx context.Context, most int64, inFlight func() int64) {
+// Unless the Pacing allows more garbage, Go's default applies, but not to the bytes that requests hold, which inFlight returns.
+// So a flood of requests doesn't take twice its size.
+func Pace(ctx context.Context, p Pacing, inFlight func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -36,17 +42,23 @@ func Pace(ctx context.Context, most int64, inFlight func() int64) {
 		samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/gogc:percent"}}
 		metrics.Read(samples)
 		live := int64(samples[0].Value.Uint64() + samples[1].Value.Uint64()) //nolint:gosec // it fits
-		percent := garbagePercent(live, inFlight(), debug.SetMemoryLimit(-1), most)
+		percent := p.percent(live, inFlight(), debug.SetMemoryLimit(-1))
 		if uint64(percent) != samples[2].Value.Uint64() { //nolint:gosec // it's positive
 			debug.SetGCPercent(int(percent)) // this stops the world
 		}
 	})
 }
 
-// garbagePercent returns the value of GOGC for a live heap. limit is GOMEMLIMIT.
-func garbagePercent(live, inFlight, limit, most int64) int64 {
-	if live <= smallHeap {
-		return Thrifty
+// percent returns the value of GOGC for a live heap. limit is GOMEMLIMIT.
+func (p Pacing) percent(live, inFlight, limit int64) int64 {
+	most := int64(usualPercent)
+	switch small := live <= smallHeap; {
+	case small && p == Bursty:
+		return min(100*smallHeap/max(live, 1), mostPercent)
+	case small:
+		return usualPercent
+	case p == Generous:
+		most = mostPercent
 	}
 	usual := max(live-inFlight, live/2)
 	spare := min(min(plenty, limit/2)-live-inFlight, live*most/100)

@@ -14,8 +14,10 @@ import (
 func TestGarbagePercent(t *testing.T) {
 	const mib, none = 1 << 20, math.MaxInt64 >> 20
 	for _, c := range []struct {
-		name                              string
-		live, inFlight, limit, most, want int64
+		name                  string
+		live, inFlight, limit int64
+		pacing                Pacing
+		want                  int64
 	}{
 		{"before anything is live", 0, 0, none, Generous, 100},
 		{"idle", 3, 0, none, Generous, 100},
@@ -24,13 +26,16 @@ func TestGarbagePercent(t *testing.T) {
 		{"large", 1000, 0, none, Generous, 100},
 		{"thrifty", 50, 0, none, Thrifty, 100},
 		{"thrifty with some requests", 50, 30, none, Thrifty, 100},
+		{"bursty and tiny", 2, 0, none, Bursty, 400},
+		{"bursty and small", 8, 0, none, Bursty, 200},
+		{"bursty and larger", 50, 0, none, Bursty, 100},
 		{"low limit", 100, 0, 500, Generous, 150},
 		{"at the limit", 100, 0, 100, Generous, 100},
 		{"a flood begins", 100, 80, none, Generous, 220},
 		{"flooded", 250, 192, none, Generous, 50},
 		{"large and flooded", 1000, 190, none, Generous, 81},
 	} {
-		if got := garbagePercent(c.live*mib, c.inFlight*mib, c.limit*mib, c.most); got != c.want {
+		if got := c.pacing.percent(c.live*mib, c.inFlight*mib, c.limit*mib); got != c.want {
 			t.Errorf("%s: got %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -60,13 +65,13 @@ func TestPace(t *testing.T) {
 
 	t.Setenv("GOGC", "77")
 	Pace(ctx, Generous, inFlight.Load)
-	if got := gogc(Generous, 10); got != own {
+	if got := gogc(mostPercent, 10); got != own {
 		t.Fatalf("GOGC is %d, so the environment doesn't win", got)
 	}
 
 	t.Setenv("GOGC", "")
 	Pace(ctx, Generous, inFlight.Load)
-	if got := gogc(Generous, 1000); got != Generous {
+	if got := gogc(mostPercent, 1000); got != mostPercent {
 		t.Errorf("GOGC is %d with plenty of memory", got)
 	}
 	inFlight.Store(plenty)
@@ -76,7 +81,7 @@ func TestPace(t *testing.T) {
 
 	stop()
 	inFlight.Store(0)
-	if got := gogc(Generous, 10); got != 50 {
+	if got := gogc(mostPercent, 10); got != 50 {
 		t.Errorf("GOGC has changed to %d after the context ended", got)
 	}
 }
