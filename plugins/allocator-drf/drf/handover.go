@@ -16,7 +16,7 @@ func (a *Allocator) offerRoom(now time.Time, r *request, stakes []*stake) error 
 			return err
 		}
 	}
-	r.handed = r.claims
+	r.handed, r.joinUntil = r.claims, time.Time{}
 	a.awaitUse(now, r)
 	return nil
 }
@@ -82,6 +82,9 @@ func (a *Allocator) offerAgain(now time.Time, r *request) error {
 		r.handed = nil
 		return nil
 	}
+	if waits, err := a.awaitRest(now, r, stakes); waits || err != nil {
+		return err
+	}
 	for _, s := range stakes {
 		s.repeats++
 		s.agent.dropFilters(r.client)
@@ -90,6 +93,25 @@ func (a *Allocator) offerAgain(now time.Time, r *request) error {
 		}
 	}
 	return nil
+}
+
+// awaitRest keeps returned room for an interval while the framework has more of it on the same agent, and reports whether it does. Offers
+// that are returned together can arrive one by one, and repeating each at once would never join them.
+func (a *Allocator) awaitRest(now time.Time, r *request, stakes []*stake) (bool, error) {
+	split := slices.ContainsFunc(stakes, func(s *stake) bool { return !s.offered.atMost(s.want).isZero() })
+	if split && r.joinUntil.IsZero() {
+		r.joinUntil = now.Add(a.settings.interval)
+	}
+	if !split || !now.Before(r.joinUntil) {
+		r.joinUntil = time.Time{}
+		return false, nil
+	}
+	for _, s := range stakes {
+		if err := a.keep(r.client, s); err != nil {
+			return false, fmt.Errorf("keep returned resources on agent %s: %w", s.agent.ID, err)
+		}
+	}
+	return true, nil
 }
 
 func (a *agent) dropFilters(c *client) {

@@ -166,7 +166,7 @@ func (a *Allocator) keep(c *client, s *stake) error {
 
 // unkeep releases what is kept for a request. Its plan stays.
 func (a *Allocator) unkeep(r *request) {
-	for _, c := range r.claims {
+	for _, c := range slices.Concat(r.claims, r.handed) {
 		if c.kept.IsEmpty() {
 			continue
 		}

@@ -43,12 +43,13 @@ type request struct {
 
 	// ticket is its place in line while room is kept for it, and otherwise 0. Lower tickets take room from higher ones, so two
 	// requests never wait for each other.
-	ticket  uint64
-	claims  []*claim  // its plan
-	pinned  bool      // the plan stays as it is; see pin
-	retryAt time.Time // when to make a new plan
-	attempt attempt
-	handed  []*claim // the plan that it was offered, while offerAgain may repeat that
+	ticket    uint64
+	claims    []*claim  // its plan
+	pinned    bool      // the plan stays as it is; see pin
+	retryAt   time.Time // when to make a new plan
+	attempt   attempt
+	handed    []*claim  // the plan that it was offered, while offerAgain may repeat that
+	joinUntil time.Time // see awaitRest; zero if it isn't waiting
 }
 
 // piece is an allocator.Piece with numbers instead of names.
@@ -114,6 +115,7 @@ func (a *Allocator) setRequest(c *client, in allocator.Request) {
 	if r.since = in.Since; slices.EqualFunc(r.asked, in.Pieces, samePiece) {
 		return
 	}
+	a.unkeep(r) // only handed knows of some room
 	r.asked, r.pinned, r.handed, r.retryAt = in.Pieces, false, nil, time.Time{}
 	if r.ticket == 0 && r.state != requestOffered {
 		r.state = requestNew
