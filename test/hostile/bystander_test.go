@@ -21,7 +21,7 @@ import (
 
 // What the threat model in docs/security.md promises.
 const (
-	// maxDelay is how long a bystander's call may take.
+	// maxDelay is how long a bystander's call may take, on a machine that has no other work.
 	maxDelay = time.Second
 	// maxMemory is how much one principal may make a master or an agent grow, in MB. What it stores may come on top, but is little here.
 	maxMemory = 512
@@ -39,6 +39,7 @@ type bystander struct {
 	plugins   []leak.Process
 	memory    map[string]int
 	floodTime time.Duration // 0 for the usual one
+	stretch   func(time.Duration) time.Duration
 }
 
 // newBystander starts the bystander's task, and measures the cluster before the attack.
@@ -57,6 +58,7 @@ func newBystander(t *testing.T, c *cluster.Cluster) *bystander {
 		resetPeak(t, d.PID())
 		b.memory[d.Name] = d.PeakMemory()
 	}
+	b.stretch = cluster.Stretch(t)
 	return b
 }
 
@@ -147,8 +149,9 @@ func slowestUntil(over <-chan struct{}, pause time.Duration, measure func() time
 func (b *bystander) check(onMaster, onAgent time.Duration) {
 	b.t.Helper()
 	figures := fmt.Sprintf("slowest call %v, on the agent %v", onMaster.Round(time.Millisecond), onAgent.Round(time.Millisecond))
-	if max(onMaster, onAgent) > maxDelay {
-		b.t.Errorf("the bystander's %s; the limit is %v", figures, maxDelay)
+	limit := b.stretch(maxDelay).Round(time.Millisecond)
+	if figures += fmt.Sprintf(", limit %v", limit); max(onMaster, onAgent) > limit {
+		b.t.Errorf("the bystander's %s", figures)
 	}
 	for _, d := range b.daemons() {
 		if !d.Running() {

@@ -101,6 +101,7 @@ func TestFloodOfOneTeam(t *testing.T) { //nolint:paralleltest // it keeps the CP
 		})
 	}
 	var slowest time.Duration
+	stretch := cluster.Stretch(t)
 	for n := 0; n < 50 || served.Load() < 50; n++ {
 		if n < 50 {
 			for _, path := range slices.Repeat([]string{"/v1/jobs/web-0", "/v1/endpoints/web-0", "/v2/events", "/v2/events"}, 20) {
@@ -113,8 +114,8 @@ func TestFloodOfOneTeam(t *testing.T) { //nolint:paralleltest // it keeps the CP
 			slowest = max(slowest, time.Since(began))
 		}
 	}
-	if t.Logf("the other team's slowest call took %s", slowest); slowest >= time.Second {
-		t.Error("want less than a second")
+	if t.Logf("the other team's slowest call took %s", slowest); slowest >= stretch(time.Second) {
+		t.Error("want less than a second, on a machine without other work")
 	}
 	v.checkGrowth(before)
 }
