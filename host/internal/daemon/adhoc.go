@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/adhoc"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
 )
 
 // recoverLaunched recovers the containers that clients have launched. It returns the others, which are the state machine's.
@@ -20,11 +21,21 @@ func (a *agentDaemon) recoverLaunched(ctx context.Context, found []containerizer
 	return others
 }
 
+// cleanupPatience is how long an agent that leaves waits for isolators to clean up. One of them may be down.
+const cleanupPatience = 10 * time.Second
+
 // endLaunched destroys the containers that clients have launched, when the agent leaves the cluster.
 func (a *agentDaemon) endLaunched(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.conf.LaunchTimeout)
 	defer cancel()
-	return a.launched.Shutdown(ctx)
+	err := a.launched.Shutdown(ctx)
+	// No later agent would finish the cleanup, and nothing has waited for that of containers without a task.
+	if c, ok := a.containers.(*launcher.Launcher); ok {
+		ctx, stop := context.WithTimeout(ctx, cleanupPatience)
+		defer stop()
+		c.AwaitCleanup(ctx)
+	}
+	return err
 }
 
 // Launched returns the containers that clients have launched, for the API.
