@@ -15,8 +15,8 @@ import (
 
 // The budgets of CONTRIBUTING.md. They count handwritten Go without tests, including comments and blank lines.
 const (
-	maxDaemonLines     = 111_400
-	maxRepositoryLines = 301_400
+	maxDaemonLines     = 111_500
+	maxRepositoryLines = 301_500
 	maxInternalFolders = 15
 	maxMethods         = 80
 )

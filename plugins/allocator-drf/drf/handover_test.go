@@ -1,0 +1,67 @@
+package drf
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/allocator"
+)
+
+// A framework that can't combine offers returns them, to get them as one.
+func TestReturnedRoomIsOfferedAgain(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	p.ask("big", "b", 1, "cpus:6")
+	p.ask("small", "a", 1, "cpus:1")
+	for range 6 {
+		p.end(0)
+	}
+	if len(p.held) < 2 || p.heldTasks("big", 6) != 1 {
+		t.Fatalf("got the offers %v, want 6 cpus in several", p.held)
+	}
+	for range maxRepeats {
+		p.declineHeld()
+		if p.step(); len(p.held) != 1 || p.heldTasks("big", 6) != 1 {
+			t.Fatalf("got the offers %v, want 6 cpus in one", p.held)
+		}
+	}
+	if p.wait(4); len(p.tasks) != 8 {
+		t.Errorf("got %d small tasks, want 8", len(p.tasks))
+	}
+}
+
+// The master passes on each offer of a DECLINE by itself.
+func TestRoomThatReturnsInPartsIsJoined(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	p.ask("big", "b", 1, "cpus:6")
+	p.ask("small", "a", 1, "cpus:1")
+	for range 6 {
+		p.end(0)
+	}
+	first, rest := p.held[:1], p.held[1:]
+	for _, p.held = range [][]allocator.Allocation{first, rest} {
+		p.declineHeld()
+		p.step()
+	}
+	if len(rest) == 0 || len(p.held) != 1 || p.heldTasks("big", 6) != 1 {
+		t.Fatalf("after returning %v and then %v: got the offers %v, want 6 cpus in one", first, rest, p.held)
+	}
+}
+
+func TestChangedRequestKeepsNoReturnedRoom(t *testing.T) {
+	t.Parallel()
+	p := newBusyPool(t, 1, 8)
+	p.ask("big", "b", 1, "cpus:6")
+	p.ask("small", "a", 1, "cpus:1")
+	for range 6 {
+		p.end(0)
+	}
+	p.decline(p.held[0], time.Hour)
+	p.held = p.held[1:]
+	p.step()
+	p.ask("big", "b", 1, "cpus:9")
+	if p.wait(4); len(p.tasks) != 8 {
+		t.Errorf("got %d small tasks, want 8", len(p.tasks))
+	}
+}
