@@ -27,7 +27,7 @@ const (
 	sparePause = 3 * time.Millisecond
 	// spareLife is how long a spare waits for a container.
 	spareLife = time.Minute
-	// spareCheck is how often its mounts are checked. Its copy of them would keep a file system busy that the machine has unmounted.
+	// spareCheck is how often the runtime looks for changed mounts. A spare would keep an unmounted file system busy.
 	spareCheck = 200 * time.Millisecond
 	// longestSparePause is for spares that keep being wasted. With some networks and volumes, every launch changes the mounts.
 	longestSparePause = 5 * time.Second
