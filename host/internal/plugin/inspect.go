@@ -21,9 +21,14 @@ func Inspect(ctx context.Context, o Options, s Spec) (_ *Description, err error)
 	if s, err = o.fetch(ctx, s); err != nil {
 		return nil, err
 	}
+	binary, err := o.openProgram(s)
+	if err != nil {
+		return nil, err
+	}
+	defer binary.Close()
 	ctx, cancel := context.WithTimeout(ctx, o.StartTimeout)
 	defer cancel()
-	i, err := describedInstance(ctx, o, s, newOutput(o.Logger))
+	i, err := describedInstance(ctx, o, s, binary, newOutput(o.Logger))
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/handshake"
@@ -45,9 +46,14 @@ func newInstance(ctx context.Context, o Options, s Spec, log *output) (_ *instan
 	if s, err = o.fetch(ctx, s); err != nil {
 		return nil, err
 	}
+	binary, err := o.openProgram(s)
+	if err != nil {
+		return nil, err
+	}
+	defer binary.Close()
 	ctx, cancel := context.WithTimeout(ctx, o.StartTimeout)
 	defer cancel()
-	i, err := describedInstance(ctx, o, s, log)
+	i, err := describedInstance(ctx, o, s, binary, log)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +81,8 @@ func isLinuxRuntime(d *Description) bool {
 }
 
 // describedInstance starts a process and asks it to describe itself.
-func describedInstance(ctx context.Context, o Options, s Spec, log *output) (_ *instance, err error) {
-	l, err := launch(ctx, o, s, log)
+func describedInstance(ctx context.Context, o Options, s Spec, binary *process.Binary, log *output) (_ *instance, err error) {
+	l, err := launch(ctx, o, s, binary, log)
 	if err != nil {
 		return nil, err
 	}

@@ -42,18 +42,12 @@ type link struct {
 	user    int // see process.Spec.DynamicID
 }
 
-// launch starts the program and does the handshake with it. Its errors name the binary.
-func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err error) {
-	l := &link{output: log}
-	defer func() {
-		if err != nil {
-			l.end(o)
-		}
-	}()
+// openProgram opens and hashes the program. Each start does this: if the file was replaced, it mustn't run under the old checksum.
+// Hashing is the host's work, and can take seconds on a slow machine, so it must come before StartTimeout begins.
+func (o Options) openProgram(s Spec) (*process.Binary, error) {
 	if s.Plain && !process.UnixSockets {
 		return nil, s.at("tls", errors.New("plugins use TCP on this system, which requires TLS; remove tls"))
 	}
-	// Open and hash the file at each start: if it was replaced, it mustn't run under the old checksum.
 	binary, err := s.openBinary()
 	switch {
 	case errors.Is(err, process.ErrChecksum):
@@ -62,12 +56,22 @@ func launch(ctx context.Context, o Options, s Spec, log *output) (_ *link, err e
 		return nil, s.at("binary", fmt.Errorf("%w%s; install it there, or set plugin_dir, or binary in the plugin's block", err, s.siblings()))
 	case err != nil:
 		return nil, s.at("binary", err)
-	}
-	defer binary.Close()
-	if s.SHA256 == "" && o.RequireChecksum && !s.BuiltIn {
+	case s.SHA256 == "" && o.RequireChecksum && !s.BuiltIn:
+		_ = binary.Close() // it was only read
 		return nil, s.at("sha256", fmt.Errorf("no sha256 is configured for %s: run `mezzo plugin lock FILE` to pin all plugins of a configuration, "+
 			"or sha256sum %s to get it", s.Binary, s.Binary))
 	}
+	return binary, nil
+}
+
+// launch starts the program and does the handshake with it. Its errors name the binary.
+func launch(ctx context.Context, o Options, s Spec, binary *process.Binary, log *output) (_ *link, err error) {
+	l := &link{output: log}
+	defer func() {
+		if err != nil {
+			l.end(o)
+		}
+	}()
 	l.sha256, l.binary = binary.SHA256, binary.Path
 	if o.UsersDir != "" { // if something has removed it from /tmp, anybody can create it again
 		if err := MakeShared(o.UsersDir); err != nil {

@@ -118,7 +118,7 @@ type Options struct {
 	// Documents is the daemon's copy of the shared documents. The default is an empty one.
 	Documents *replica.Replica
 
-	StartTimeout   time.Duration // until a process is configured; default 30 s
+	StartTimeout   time.Duration // from starting a process until it is configured; default 30 s
 	StopTimeout    time.Duration // for each step of stopping; default 5 s
 	DrainTimeout   time.Duration // for calls in flight when a plugin is replaced; default 30 s
 	PinTimeout     time.Duration // for pins when a plugin is replaced; default 1 s
