@@ -51,13 +51,14 @@ func TestAWS(t *testing.T) {
 		ip address add 169.254.169.254/32 dev cluster
 		ssh() { command ssh -F ~/.ssh/config "$@"; }
 		mkfs.ext4 -q -d $MEZZO_DEBIAN $CLOUD/disk 4G
+		debugfs -w -R 'rm /etc/resolv.conf' $CLOUD/disk # cloud-init would wait over a minute for a name server that isn't there
 		printf '%s\n' 'interface cluster' 'start 10.0.0.100' 'end 10.0.0.100' "lease_file $HOME/leases" "pidfile $HOME/dhcp.pid" \
 			'option subnet 255.255.255.0' 'option router 10.0.0.254' \
 			'static_lease 02:00:00:00:00:05 10.0.0.5' 'static_lease 02:00:00:00:00:06 10.0.0.6' \
 			'static_lease 02:00:00:00:00:07 10.0.0.7' >~/dhcp.conf`, folder)
 	s.start("busybox udhcpd -f ~/dhcp.conf 2>/dev/null")
 	defer func() {
-		if logs := s.run("kill $(cat $CLOUD/*.pid); grep -ahE 'mezzo|WARNING' $CLOUD/*.log | tail -n 100"); t.Failed() {
+		if logs := s.run("kill $(cat $CLOUD/*.pid); for log in $CLOUD/*.log; do grep -aE 'mezzo|WARNING' $log | tail -n 15; done"); t.Failed() {
 			t.Log(logs)
 		}
 	}()
