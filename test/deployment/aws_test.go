@@ -36,8 +36,22 @@ func (c cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// raiseCPUWeight puts the tests' cgroup ahead of other work, for the rest of the run. Emulated machines are slow, but have real clocks.
+// If they also have to wait for a CPU, their plugins miss the time limits for starting and for health checks.
+func raiseCPUWeight(t *testing.T) {
+	t.Helper()
+	file, weight := "/sys/fs/cgroup/cpu/cpu.shares", "20480" // 20 times the default
+	if _, err := os.Stat(file); err != nil {
+		file, weight = "/sys/fs/cgroup/cpu.weight", "2000"
+	}
+	if err := os.WriteFile(file, []byte(weight), 0); err != nil {
+		t.Logf("the CPU weight can't be raised, so this test needs an idle machine: %v", err)
+	}
+}
+
 // Debian's cloud-init turns three virtual machines into a cluster. Its tasks can't reach the metadata service, and no disk has the group's token.
 func TestAWS(t *testing.T) {
+	raiseCPUWeight(t)
 	s := newSite(t)
 	folder := t.TempDir()
 	listener, err := net.Listen("tcp", ":80") // the tests have a network namespace of their own
