@@ -42,7 +42,7 @@ story() {
 // composeOnDocker runs the story on a machine with a Docker daemon of its own.
 const composeOnDocker = `
 power_on 9
-tools() { on 9 env PATH=$cache/workloads/docker/usr/bin:$cache/workloads/docker/usr/sbin:$cache/compose/bin:$PATH DOCKER_HOST=unix:///run/docker.sock "$@"; }
+tools() { on 9 env PATH=$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$cache/compose/bin:$PATH DOCKER_HOST=unix:///run/docker.sock "$@"; }
 printf '%s\n' 'version = 2' 'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]' >containerd.toml
 echo '{"containerd": "/run/containerd/containerd.sock", "deprecated-key-path": "/run/key.json"}' >daemon.json
 tools containerd --config containerd.toml >log-containerd 2>&1 &
