@@ -51,7 +51,7 @@ func OpenZooKeeper(c ZooKeeper, log *slog.Logger) (*State, error) {
 func connect(c ZooKeeper, log *slog.Logger) (*zooKeeper, error) {
 	servers, root, _ := strings.Cut(c.Servers, "/")
 	c.Node = path.Join("/", root, c.Node)
-	conn, _, err := zk.Connect(strings.Split(servers, ","), c.Timeout, zk.WithHostProvider(zookeeper.NewHostProvider()),
+	conn, _, err := zk.Connect(strings.Split(servers, ","), c.Timeout, zk.WithHostProvider(zookeeper.NewHostProvider()), zk.WithDialer(zookeeper.Dial),
 		zk.WithLogger(slog.NewLogLogger(log.Handler(), slog.LevelWarn)), zk.WithLogInfo(false))
 	if err != nil {
 		return nil, fmt.Errorf("connect to ZooKeeper at %q: %w", c.Servers, err)

@@ -91,7 +91,7 @@ func (u URL) Connect(ctx context.Context, sessionTimeout time.Duration) (*zk.Con
 		return nil, err
 	}
 	conn, _, err := zk.Connect(u.Servers, sessionTimeout,
-		zk.WithHostProvider(hosts), zk.WithLogger(log.New(io.Discard, "", 0)), zk.WithMaxConnBufferSize(64<<10))
+		zk.WithHostProvider(hosts), zk.WithDialer(Dial), zk.WithLogger(log.New(io.Discard, "", 0)), zk.WithMaxConnBufferSize(64<<10))
 	if err != nil {
 		return nil, err
 	}
