@@ -19,7 +19,6 @@ import (
 
 // A volume with reserved space keeps what is written to it while another task has filled the disk.
 func TestVolumeSurvivesFullDisk(t *testing.T) {
-	t.Parallel()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -21,7 +21,6 @@ func (m *machine) list() []volume.Info {
 }
 
 func TestListedUsage(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t, Config{})
 	m.must(store(m.mount("data", "100MiB"), "file", 20*mib))
 	for _, when := range []string{"mounted", "unmounted"} {
@@ -33,7 +32,6 @@ func TestListedUsage(t *testing.T) {
 }
 
 func TestFolderIsDeletedOnlyWhenUnused(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t, Config{Size: new(sdk.Bytes(0))})
 	path, outside := m.mount("data", ""), t.TempDir()
 	m.must(store(outside, "kept", 1))
@@ -52,7 +50,6 @@ func TestFolderIsDeletedOnlyWhenUnused(t *testing.T) {
 
 // A volume whose space is reserved keeps it, whatever the setting is later.
 func TestReservedVolumeStaysReserved(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t, Config{Reserve: true})
 	m.mount("data", "20MiB")
 	m.unmount("data")

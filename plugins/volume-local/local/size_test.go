@@ -19,6 +19,9 @@ import (
 const mib = 1 << 20
 
 // machine is the plugin on a small disk of its own.
+//
+// Tests that mount images must not run in parallel. Until a new child process has started its program, it has copies of the
+// files that other tests have open. That keeps their volumes mounted, and their deleted files on the disk.
 type machine struct {
 	*Volumes
 	t    *testing.T
@@ -92,7 +95,6 @@ func (m *machine) expectRoom(folder string, fits, fails int) {
 }
 
 func TestVolumeHasATenthOfTheDiskAndTakesWhatItUses(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t, Config{})
 	path := m.mount("data", "")
 	if all, free, _ := space(m.disk); all-free > 2*mib {
@@ -105,7 +107,6 @@ func TestVolumeHasATenthOfTheDiskAndTakesWhatItUses(t *testing.T) {
 }
 
 func TestVolumeGrowsAndNeverShrinks(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t, Config{})
 	path := m.mount("data", "10MiB")
 	m.must(store(path, "kept", mib))
@@ -119,7 +120,6 @@ func TestVolumeGrowsAndNeverShrinks(t *testing.T) {
 
 // Only a plugin with CAP_SYS_RESOURCE can grow a mounted volume. Others say so, and finish at the next mount.
 func TestVolumeInUseGrows(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t, Config{})
 	path := m.mount("data", "10MiB")
 	m.must(store(path, "kept", mib))
@@ -137,7 +137,6 @@ func TestVolumeInUseGrows(t *testing.T) {
 
 // Without reserved space, a full disk makes fsync fail. What was stored before is safe.
 func TestSparseVolumeOnFullDisk(t *testing.T) {
-	t.Parallel()
 	m := newMachine(t, Config{})
 	path := m.mount("data", "50MiB")
 	m.must(store(path, "kept", 4*mib))
@@ -154,7 +153,6 @@ func TestSparseVolumeOnFullDisk(t *testing.T) {
 }
 
 func TestRefusedSizes(t *testing.T) {
-	t.Parallel()
 	for _, c := range []struct {
 		config     Config
 		size, says string
@@ -183,7 +181,6 @@ func TestRefusedSizes(t *testing.T) {
 
 // The default size fits the limits that the operator has set.
 func TestDefaultSize(t *testing.T) {
-	t.Parallel()
 	const gib = 1 << 30
 	for want, c := range map[int64]Config{
 		100 * gib: {},
