@@ -29,7 +29,7 @@ func (a *agentDaemon) endLaunched(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.conf.LaunchTimeout)
 	defer cancel()
 	err := a.launched.Shutdown(ctx)
-	// No later agent would finish the cleanup, and nothing has waited for that of containers without a task.
+	// Isolators may still be cleaning up containers that had no task. The agent won't come back, so it has to wait for them now.
 	if c, ok := a.containers.(*launcher.Launcher); ok {
 		ctx, stop := context.WithTimeout(ctx, cleanupPatience)
 		defer stop()

@@ -33,7 +33,7 @@ const (
 // A process can have only one Pace at a time.
 //
 // Unless the Pacing allows more garbage, Go's default applies, but not to the bytes that requests hold, which inFlight returns.
-// Otherwise, a flood of requests would take twice as much memory as the gate has allowed it.
+// Otherwise, a flood of requests would take twice as much memory as the gate allows.
 func Pace(ctx context.Context, p Pacing, inFlight func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return

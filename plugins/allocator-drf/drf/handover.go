@@ -96,7 +96,7 @@ func (a *Allocator) offerAgain(now time.Time, r *request) error {
 }
 
 // awaitRest keeps returned room for an interval while the framework has more of it on the same agent, and reports whether it does. Offers
-// that are returned together can arrive one by one, and repeating each at once would never join them.
+// that are declined together can arrive one by one. If each were offered again immediately, they would never be joined.
 func (a *Allocator) awaitRest(now time.Time, r *request, stakes []*stake) (bool, error) {
 	split := slices.ContainsFunc(stakes, func(s *stake) bool { return !s.offered.atMost(s.want).isZero() })
 	if split && r.joinUntil.IsZero() {

@@ -7,15 +7,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// A framework that can't combine offers returns them, to get them as one.
-func TestReturnedRoomIsOfferedAgain(t *testing.T) {
-	t.Parallel()
+// newPoolWithOfferedRoom returns a pool in which the framework big has been offered the 6 CPUs that it asked for, in several offers.
+func newPoolWithOfferedRoom(t *testing.T) *busyPool {
+	t.Helper()
 	p := newBusyPool(t, 1, 8)
 	p.ask("big", "b", 1, "cpus:6")
 	p.ask("small", "a", 1, "cpus:1")
 	for range 6 {
 		p.end(0)
 	}
+	return p
+}
+
+// If a framework can't combine offers, it declines them and gets a single offer instead.
+func TestReturnedRoomIsOfferedAgain(t *testing.T) {
+	t.Parallel()
+	p := newPoolWithOfferedRoom(t)
 	if len(p.held) < 2 || p.heldTasks("big", 6) != 1 {
 		t.Fatalf("got the offers %v, want 6 cpus in several", p.held)
 	}
@@ -30,15 +37,10 @@ func TestReturnedRoomIsOfferedAgain(t *testing.T) {
 	}
 }
 
-// The master passes on each offer of a DECLINE by itself.
+// When a framework declines several offers at once, the master passes them to the allocator one at a time.
 func TestRoomThatReturnsInPartsIsJoined(t *testing.T) {
 	t.Parallel()
-	p := newBusyPool(t, 1, 8)
-	p.ask("big", "b", 1, "cpus:6")
-	p.ask("small", "a", 1, "cpus:1")
-	for range 6 {
-		p.end(0)
-	}
+	p := newPoolWithOfferedRoom(t)
 	first, rest := p.held[:1], p.held[1:]
 	for _, p.held = range [][]allocator.Allocation{first, rest} {
 		p.declineHeld()
@@ -51,12 +53,7 @@ func TestRoomThatReturnsInPartsIsJoined(t *testing.T) {
 
 func TestChangedRequestKeepsNoReturnedRoom(t *testing.T) {
 	t.Parallel()
-	p := newBusyPool(t, 1, 8)
-	p.ask("big", "b", 1, "cpus:6")
-	p.ask("small", "a", 1, "cpus:1")
-	for range 6 {
-		p.end(0)
-	}
+	p := newPoolWithOfferedRoom(t)
 	p.decline(p.held[0], time.Hour)
 	p.held = p.held[1:]
 	p.step()

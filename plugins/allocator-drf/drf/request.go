@@ -115,7 +115,7 @@ func (a *Allocator) setRequest(c *client, in allocator.Request) {
 	if r.since = in.Since; slices.EqualFunc(r.asked, in.Pieces, samePiece) {
 		return
 	}
-	a.unkeep(r) // only handed knows of some room
+	a.unkeep(r) // do this before clearing handed, or the room kept for it would never be released
 	r.asked, r.pinned, r.handed, r.retryAt = in.Pieces, false, nil, time.Time{}
 	if r.ticket == 0 && r.state != requestOffered {
 		r.state = requestNew
