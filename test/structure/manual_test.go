@@ -12,12 +12,14 @@ import (
 	"testing"
 )
 
+const manualIndex = "docs/README.md"
+
 var (
 	codeBlock  = regexp.MustCompile("(?ms)^ *```.*?^ *```")
 	inlineCode = regexp.MustCompile("`[^`\n]*`")
 	link       = regexp.MustCompile(`\[([^\]]*)\]\(([^)\s]+)\)`)
 	heading    = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	tableRow   = regexp.MustCompile(`(?m)^\| \*\*.+\*\* \|.*\|$`)
+	indexEntry = regexp.MustCompile(`(?m)^- \[[^\]]+\]\(([^)#]+)\)`)
 	notInSlug  = regexp.MustCompile(`[^\pL\pN _-]`)
 	// mention matches a page that a program or a configuration names.
 	mention   = regexp.MustCompile(`\b(docs/[\w/-]+|[A-Z]{6,})\.md(#[\w-]+)?`)
@@ -110,29 +112,47 @@ func TestMentionedPagesExist(t *testing.T) {
 	}
 }
 
-// The README links to what people look for most.
-func TestReadmeHasShortcuts(t *testing.T) {
+// The README offers a few ways in, and leaves the rest to the index.
+func TestReadmeHasFewLinks(t *testing.T) {
 	t.Parallel()
-	first := linksOf(t, "README.md")
+	const maxLinks = 16
+	links := slices.DeleteFunc(linksOf(t, "README.md"), func(target string) bool { return !strings.Contains(target, ".md") })
+	if len(links) > maxLinks {
+		t.Errorf("the README links to %d pages, and may link to %d: list the others in %s", len(links), maxLinks, manualIndex)
+	}
+	if !slices.Contains(links, manualIndex) {
+		t.Errorf("the README has no link to %s", manualIndex)
+	}
+}
+
+// The index links to what people look for most.
+func TestIndexHasShortcuts(t *testing.T) {
+	t.Parallel()
+	first := linksOf(t, manualIndex)
 	for _, want := range []string{
 		"docs/reference/policy-input.md#input", "docs/docker.md#run-postgresql-redis-and-nginx", "docs/masters.md#replace-a-master",
 		"docs/plugins.md#ship-a-plugin", "docs/troubleshooting.md#a-task-doesnt-start",
 	} {
 		if !slices.Contains(first, want) {
-			t.Errorf("the README has no link to %s", want)
+			t.Errorf("%s has no link to %s", manualIndex, want)
 		}
 	}
 }
 
-// The README's table of pages is also the site's navigation; see tools/site/hooks.py. The architecture leads to the design pages.
+// The index is also the site's navigation; see tools/site/hooks.py. The architecture leads to the design pages.
 func TestNavigationHasEveryPage(t *testing.T) {
 	t.Parallel()
-	table := strings.Join(tableRow.FindAllString(textOf(t, "README.md"), -1), "\n")
+	entries := map[string]int{manualIndex: 1}
+	for _, m := range indexEntry.FindAllStringSubmatch(textOf(t, manualIndex), -1) {
+		entries[path.Join("docs", m[1])]++
+	}
 	design := linksOf(t, "docs/architecture.md")
 	for _, page := range pages(t) {
-		linked := strings.Contains(table, "]("+page+")") || path.Dir(page) == "docs/design" && slices.Contains(design, page)
-		if strings.HasPrefix(page, "docs/") && !linked {
-			t.Errorf("%s isn't in the navigation: add it to the table of pages in README.md", page)
+		if !strings.HasPrefix(page, "docs/") || path.Dir(page) == "docs/design" && slices.Contains(design, page) {
+			continue
+		}
+		if entries[page] != 1 {
+			t.Errorf("%s must begin one item of the lists in %s, and begins %d", page, manualIndex, entries[page])
 		}
 	}
 }

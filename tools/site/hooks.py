@@ -1,7 +1,7 @@
 """Hooks for MkDocs, which make a site from Markdown that is written for GitHub.
 
-README.md is the front page, and its table of pages is the navigation. A file or folder outside of docs/ gets a page below source/ if
-something links to it. Unless a name says otherwise, paths begin at the top of the repository.
+README.md is the front page, and the lists in docs/README.md are the navigation. A file or folder outside of docs/ gets a page below
+source/ if something links to it. Unless a name says otherwise, paths begin at the top of the repository.
 """
 
 import posixpath
@@ -24,8 +24,9 @@ ASSETS = {
 
 # This also matches code, so that what looks like a link in there is left alone.
 CODE_OR_LINK = re.compile(r"^ *(?P<fence>```+).*?^ *(?P=fence)|`[^`\n]*`|\]\((?P<target>[^)\s#:]+)(?P<anchor>#[^)\s]*)?\)", re.M | re.S)
-TABLE_ROW = re.compile(r"^\| \*\*(.+?)\*\* \|(.*)\|$", re.M)
-LINK = re.compile(r"\[([^\]]+)\]\(([^)]+)\)")
+INDEX = "docs/README.md"
+SECTION = re.compile(r"^## ([^\n]+)\n(.*?)(?=^## |\Z)", re.M | re.S)
+ENTRY = re.compile(r"^- \[([^\]]+)\]\(([^)#]+)\)", re.M)
 NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n"
 
 
@@ -33,6 +34,8 @@ def site_path(path: str) -> str:
     """Return where a file or folder is among the site's sources."""
     if path == "README.md":
         return "index.md"
+    if path == INDEX:
+        return "contents.md"
     if path.startswith("docs/"):
         return path.removeprefix("docs/")
     return "source/" + path.removesuffix(".md") + ".md"
@@ -71,19 +74,20 @@ def markdown_of(path: str) -> str:
 
 
 def on_config(config: MkDocsConfig) -> None:
-    """Make the navigation. The design pages aren't in the README's table, because docs/architecture.md leads to them."""
-    rows = TABLE_ROW.findall(markdown_of("README.md"))
-    if not rows:
-        raise PluginError("README.md has no table of pages")
-    config.nav = [{"Overview": "index.md"}]
-    for section, links in rows:
-        config.nav.append({section: [{title: site_path(path)} for title, path in LINK.findall(links)]})
+    """Make the navigation. The design pages aren't in the index, because docs/architecture.md leads to them."""
+    sections = SECTION.findall(markdown_of(INDEX))
+    if not sections:
+        raise PluginError(f"{INDEX} has no lists of pages")
+    config.nav = [{"Overview": "index.md"}, {"All pages": site_path(INDEX)}]
+    for section, entries in sections:
+        pages = [{title: site_path(posixpath.normpath(f"docs/{path}"))} for title, path in ENTRY.findall(entries)]
+        config.nav.append({section: pages})
     config.nav.append({"Design": [f"design/{page.name}" for page in sorted(TOP.glob("docs/design/*.md"))]})
 
 
 def on_files(files: Files, config: MkDocsConfig) -> None:
     """Add everything that the pages link to, and rewrite their links."""
-    waiting = ["README.md"] + [f"docs/{file.src_uri}" for file in files.documentation_pages()]
+    waiting = ["README.md", INDEX] + [f"docs/{file.src_uri}" for file in files.documentation_pages()]
     seen = set(waiting)
 
     def found(target: str) -> None:

@@ -5,6 +5,7 @@ site_dir: ../../site
 use_directory_urls: false
 strict: true
 hooks: [hooks.py]
+exclude_docs: README.md # MkDocs would make it the front page, so hooks.py adds it under another name
 
 validation:
   omitted_files: warn
