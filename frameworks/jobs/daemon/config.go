@@ -41,7 +41,7 @@ type Config struct {
 	EncryptionKeyFile string `hcl:"encryption_key_file,optional"`
 	// AuditSizeMiB is how many MiB the audit records in data_dir may take, at least 16. By default, it's 256. See docs/audit.md.
 	AuditSizeMiB int64 `hcl:"audit_size_mib,optional"`
-	// MaxUploadMiB is how many MiB one upload may have when it's compressed. By default, it's 100. See docs/uploads.md.
+	// MaxUploadMiB is how many MiB one upload may have when it's compressed. By default, it's 100. See docs/images.md#send-a-folder-with-a-job.
 	MaxUploadMiB int64 `hcl:"max_upload_mib,optional"`
 	// TeamUploadsMiB is how many MiB the uploads of each team may take in data_dir. By default, it's 40 times max_upload_mib.
 	TeamUploadsMiB int64 `hcl:"team_uploads_mib,optional"`

@@ -202,7 +202,7 @@ type Task struct {
 	FrontDoor *FrontDoor `json:"front_door,omitempty" hcl:"front_door,block"`
 	// Fetch downloads a file into the sandbox.
 	Fetch []Fetch `json:"fetch,omitempty" hcl:"fetch,block"`
-	// Uploads are folders or files of your machine that are sent with the job. See docs/uploads.md.
+	// Uploads are folders or files of your machine that are sent with the job. See docs/images.md#send-a-folder-with-a-job.
 	Uploads []Upload `json:"upload,omitempty" hcl:"upload,block"`
 	// Volumes are mounted at their paths.
 	Volumes []Volume `json:"volume,omitempty" hcl:"volume,block"`
