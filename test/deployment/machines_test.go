@@ -12,7 +12,7 @@ import (
 )
 
 // The numbers of the virtual machines. master1 has Docker, ufw and systemd-resolved.
-// agent1 has firewalld, dnsmasq, and iptables rules that end by rejecting everything.
+// agent1 has firewalld, dnsmasq, iptables rules that end by rejecting everything, and a kernel without the module nft_socket.
 const master1, agent1 = 1, 2
 
 const stopFirewalls = "systemctl stop firewalld; netfilter-persistent flush"
@@ -57,6 +57,8 @@ func (s *site) runProject() project {
 	s.expect(s.on(master1, "cd shop; mezzo job run compose.yaml"), `port 8080 is at \S+:8080`, 2)
 	p := s.findProject()
 	s.awaitProject(p)
+	s.expect(s.on(master1, "cat /proc/modules"), `(?m)^nft_socket `, 1)
+	s.expect(s.on(agent1, "cat /proc/modules"), `(?m)^nft_socket `, 0)
 	s.checkDoctor()
 	s.checkDocker()
 	s.checkNoRouting()
