@@ -40,7 +40,7 @@ func TestMachines(t *testing.T) {
 	project := s.runProject()
 	s.disturb(project)
 	s.leave(before)
-	s.restore()
+	s.restore(project)
 }
 
 func (s *site) formCluster() {
@@ -112,14 +112,14 @@ func (s *site) leave(before [3]state) {
 	}
 }
 
-// restore starts the cluster again on master1, which gets its jobs and its volume back.
-func (s *site) restore() {
+// restore starts the cluster again on master1, whose service answers again with the data in its volume.
+func (s *site) restore(p project) {
 	s.step("restore")
 	printed := s.on(master1, "mezzo cluster init --restore cluster.backup --key cluster.key --address master1")
 	s.openFirewalls(master1, printed) // it's still open
 	s.on(master1, loginLine.FindString(printed)+" --principal admin --secret-file admin-secret; mezzo cluster leave agent1 --yes")
 	s.expect(printed, "has its local volumes again: default_shop_web", 1)
-	s.expect(s.on(master1, "mezzo job status shop/web"), "shop/web: version 1 ", 1)
+	s.awaitOutput("curl -sS -m 60 10.0.0.1:8080/cgi-bin/id", p.web)
 }
 
 func (s *site) step(name string) {

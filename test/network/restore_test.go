@@ -122,6 +122,31 @@ func TestClusterRestoredElsewhere(t *testing.T) {
 		`^the volume has kept$`, `^the next writer was alone$`, `^secret-text uploaded-text on m5$`, `3 of 3 healthy`, `"uploads": 1`)
 }
 
+// The only master leaves, and starts the cluster again from a backup. Its service returns at once, with its volume.
+func TestClusterRestoredOnTheSameMachine(t *testing.T) {
+	t.Parallel()
+	runMachines(t, t.TempDir(), restorePrelude+`
+		cluster 1; teams shop
+		as shop-dev job run - <<-'END'
+		job "db" {
+		  update { healthy_for = "0s" }
+		  task {
+		    command = "echo started >>data/starts; exec sleep 1000"
+		    volume "data" { name = "shop_db" }
+		  }
+		}
+		END
+		as admin cluster backup cluster.backup
+		on 1 cat $dir/cluster.key >key
+		on 1 mezzo cluster leave --dir $dir --yes --force
+		wait ${command[1]}
+		serve 1 init --restore cluster.backup --key key
+		eventually 'as shop-dev exec db -- sed -n 2p data/starts | grep started'
+		eventually 'as admin status'
+		cat log1`,
+		`has its local volumes again: shop_db`)
+}
+
 // A backup or a restore that fails says why, loses nothing, and can be repeated.
 func TestClusterRestoreBadInput(t *testing.T) {
 	runMachines(t, t.TempDir(), restorePrelude+`

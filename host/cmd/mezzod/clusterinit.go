@@ -142,19 +142,23 @@ func (s *setUpFlags) checkRestore(from machine.Source) error {
 }
 
 func describeRestore(r machine.Result) string {
-	return fmt.Sprintf(`The cluster is ready, as it was at %[1]s. Its web UI is at https://%[5]s.
-All users have the secrets that they had then. To sign in, run:
-
-  mezzo login %[5]s --fingerprint %[3]s
-
-The backup has these machines: %[4]s.
+	var others string
+	if len(r.Agents) > 0 {
+		others = fmt.Sprintf(`The backup has these machines: %s.
 On each one that has survived, run this, with --dir and --foreground if it uses them:
 
-  mezzo cluster follow %[2]s
+  mezzo cluster follow %s
 
 Remove each lost one with "mezzo cluster leave NAME", so that its services start elsewhere.
-The files in this machine's configuration are new. Repeat any edits that you had made.
-`, r.Restored.Local().Format("2006-01-02 15:04 MST"), r.Masters[0], r.Fingerprint, strings.Join(r.Agents, ", "), forClients(r))
+`, strings.Join(r.Agents, ", "), r.Masters[0])
+	}
+	return fmt.Sprintf(`The cluster is ready, as it was at %[1]s. Its web UI is at https://%[2]s.
+All users have the secrets that they had then. To sign in, run:
+
+  mezzo login %[2]s --fingerprint %[3]s
+
+%[4]sThe files in this machine's configuration are new. Repeat any edits that you had made.
+`, r.Restored.Local().Format("2006-01-02 15:04 MST"), forClients(r), r.Fingerprint, others)
 }
 
 func (s *setUpFlags) describeInit(r machine.Result) string {
@@ -165,7 +169,8 @@ func (s *setUpFlags) describeInit(r machine.Result) string {
 		return describeRestore(r)
 	}
 	readiness := "ready"
-	if doctor.Failed(r.Findings) {
+	untried := func(f doctor.Finding) bool { return f.Check == "container" && f.State != doctor.OK }
+	if doctor.Failed(r.Findings) || slices.ContainsFunc(r.Findings, untried) {
 		readiness = "running"
 	}
 	var withoutSystemd string

@@ -125,11 +125,33 @@ func (s restoring) fill(ctx context.Context, r *record) error {
 		return err
 	}
 	s.backup.moveTo(r, time.Now())
+	if err := s.retireFormerAgents(r); err != nil {
+		return err
+	}
 	if err := s.Create(settings.Master, slog.New(slog.DiscardHandler), s.backup.Snapshot); err != nil {
 		return fmt.Errorf("restore the registry: %w", err)
 	}
 	if err := s.runProgram(ctx, "mezzo-jobs", "job", "scheduler", "restore", "--", s.configFile(scheduler), cmp.Or(s.JobsFile, s.File)); err != nil {
 		return fmt.Errorf("restore the jobs: %w", err)
+	}
+	return nil
+}
+
+// retireFormerAgents marks the agents that this machine used to run as gone. They never return, so the master shouldn't wait for them.
+func (s restoring) retireFormerAgents(r *record) error {
+	for _, former := range s.formerAgents() {
+		if !former.belongedTo(r.Fingerprint) || hasTasksIn(former.dir) {
+			continue
+		}
+		ids, _ := os.ReadDir(filepath.Join(former.dir, "slaves")) // an agent that had no task has no such folder
+		for _, id := range ids {
+			if _, known := s.backup.State.Certificates[id.Name()]; !known {
+				continue
+			}
+			if err := s.backup.State.Apply(registry.MarkGone{ID: id.Name(), At: time.Now()}); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
