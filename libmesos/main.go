@@ -1,5 +1,5 @@
 // Libmesos is built as libmesos.so, which replaces Mesos's native library for frameworks in Java and Python. It speaks the v1 HTTP
-// API. See docs/libmesos.md.
+// API. See docs/migration.md#frameworks-that-load-libmesos.
 //
 // This package exports the C functions that the Python binding calls. Their requests and answers are JSON, with bytes in base64.
 package main

@@ -26,5 +26,5 @@ plugin "authorizer" "opa" {
   }
 }
 
-# Runs tasks with an image in Windows containers; see docs/windows-containers.md.
+# Runs tasks with an image in Windows containers; see docs/windows.md#windows-containers.
 # plugin "isolator" "hcs" {}

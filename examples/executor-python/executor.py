@@ -2,7 +2,7 @@
 """A custom executor that uses only the executor API, in JSON, and Python's standard library.
 
 It runs the data of each task as a line of shell, echoes messages, and survives restarts of its agent.
-docs/executors.md says how to launch it.
+docs/frameworks.md#custom-executors says how to launch it.
 """
 
 import base64

@@ -1,7 +1,7 @@
 //go:build unix
 
 // Command executor is a custom executor that uses only the executor API, in protobuf. It runs the data of each task as a line
-// of shell, echoes messages, and survives restarts of its agent. docs/executors.md says how to launch it.
+// of shell, echoes messages, and survives restarts of its agent. docs/frameworks.md#custom-executors says how to launch it.
 package main
 
 import (

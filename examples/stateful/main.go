@@ -1,5 +1,5 @@
 // Command stateful is a framework for a service that keeps data. It runs three replicas on different agents, each with reserved
-// resources and a persistent volume. A replica that ends is started again on its volume. See docs/persistent-volumes.md.
+// resources and a persistent volume. A replica that ends is started again on its volume. See docs/volumes.md#persistent-volumes.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Package jni exports the native methods of Mesos's Java classes. It converts between Java's objects and Go's values, and leaves
-// everything else to the packages driver and state. docs/libmesos.md lists the entry points.
+// everything else to the packages driver and state. docs/reference/compatibility.md lists the entry points.
 //
 // While a Java exception is pending, almost no JNI function may be called. So the methods of env panic, and each entry point
 // defers env.catch, which returns to Java with the exception.

@@ -169,4 +169,4 @@ func fetchSealed(ctx context.Context, c *client.Client) ([]byte, error) {
 	return backup.Sealed, nil
 }
 
-var errNotFromInit = errors.New("the cluster wasn't set up by `mezzo cluster init`; see docs/backup-parts.md")
+var errNotFromInit = errors.New("the cluster wasn't set up by `mezzo cluster init`; see docs/backup.md#back-up-the-parts")

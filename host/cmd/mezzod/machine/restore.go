@@ -83,7 +83,7 @@ func (s restoring) resume(r *record) error {
 		return nil
 	}
 	return fmt.Errorf("this machine already belongs to the cluster at %s. Nothing changed. To start its daemons, run %s. "+
-		"To restore the backup, use a new machine, or see docs/backup-parts.md for how to restore in place", r.Masters[0], s.command("join"))
+		"To restore the backup, use a new machine, or see docs/backup.md#back-up-the-parts for how to restore in place", r.Masters[0], s.command("join"))
 }
 
 // prepare starts from nothing each time.
