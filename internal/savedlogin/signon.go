@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/hosttest"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 // daemons watches the masters, agents and job schedulers themselves.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/mezzo-cluster/mezzo/host/hosttest"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 // target finds the number of the machine that gets a fault.

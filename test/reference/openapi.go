@@ -14,7 +14,7 @@ const apiDescription = "Runs and shows the jobs of a Mezzo cluster. Sign in as a
 // openAPI returns the description of the job scheduler's API.
 func openAPI() string {
 	checkRoutes(jobRoutes, parseFiles(jobsAPIDir))
-	s := newSchemas(append(parseFiles(jobsDir), parseFiles("internal/server/team/group")...), omittedFields)
+	s := newSchemas(append(parseFiles(jobsDir), parseFiles("internal/cluster/team/group")...), omittedFields)
 	paths := map[string]object{}
 	for _, r := range jobRoutes {
 		method, path, _ := strings.Cut(strings.ReplaceAll(r.pattern, "...}", "}"), " ")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 

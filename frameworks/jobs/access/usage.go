@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
 // Ledger returns what the jobs that the caller may view have used until now. Of a job that was purged, the policies see only the name.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 

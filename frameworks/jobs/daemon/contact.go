@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"

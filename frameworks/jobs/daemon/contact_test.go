@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 // A scheduler neither gives up the lead nor offers to take it until its contact has been the same for a while.

@@ -9,7 +9,7 @@ import (
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
 // State is everything that the scheduler stores about a team. Neither it nor anything in it is ever modified.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
 // UsageReport is what jobs have used in some time.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
 func atHour(n int) time.Time { return time.Date(2030, 6, 15, n, 0, 0, 0, time.UTC) }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

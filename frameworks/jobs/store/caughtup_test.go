@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
 )
 
 // startFollower returns a new store, and a function that plays its leader. That function sends the entries up to last, says which are

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	hours "github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	hours "github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
 func TestRecordsSurviveEncoding(t *testing.T) {

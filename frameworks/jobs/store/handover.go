@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 // HandOver asks another voter that is fit to become the leader, and returns its address. It returns "" if there is none, or if this

@@ -3,7 +3,7 @@ package store
 import (
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 func TestHandOverOnlyToAFitScheduler(t *testing.T) {

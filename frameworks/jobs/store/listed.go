@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 )
 
 // listedGroup has schedulers that follow one list.

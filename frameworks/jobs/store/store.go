@@ -17,9 +17,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
 )
 
 // ErrNotLeader means that this scheduler doesn't lead, or no longer does. A change may have been committed anyway.

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginallocator "github.com/mezzo-cluster/mezzo/host/internal/plugin/allocator"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 // checkSecurity asks the cluster how it's set up, and returns what it lacks.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // comparison finds the daemons of one kind that differ from a reference in one respect.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // alikeDaemons returns two daemons of each kind that don't differ.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 )
 
 // policies has the flags that all policy commands share.

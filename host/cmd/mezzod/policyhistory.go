@@ -13,7 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 )
 
 func newPolicyHistory(p *policies) *cobra.Command {

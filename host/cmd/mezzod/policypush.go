@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

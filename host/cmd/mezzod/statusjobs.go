@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )

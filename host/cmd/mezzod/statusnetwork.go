@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )

@@ -14,9 +14,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 

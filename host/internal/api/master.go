@@ -19,10 +19,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/signin"
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
 )
 
 // realmScheduler is the authentication realm of schedulers. The name is Mesos's.

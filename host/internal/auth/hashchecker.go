@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 

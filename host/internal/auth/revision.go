@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // LoginRevisions returns the fields Logins and Secrets of replica.Revisions for an authenticator. Without a key, secrets is empty.

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginauthenticator "github.com/mezzo-cluster/mezzo/host/internal/plugin/authenticator"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )

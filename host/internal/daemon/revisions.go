@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

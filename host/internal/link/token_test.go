@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // signingMaster answers with the agent and the task as a token. The audience can make it refuse, fail or hang.

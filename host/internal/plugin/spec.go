@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/cgroup"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 

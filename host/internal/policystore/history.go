@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

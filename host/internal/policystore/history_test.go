@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/configs"
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

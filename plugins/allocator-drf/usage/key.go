@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 

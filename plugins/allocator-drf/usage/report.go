@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 

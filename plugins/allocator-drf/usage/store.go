@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/ledger"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

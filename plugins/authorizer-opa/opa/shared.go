@@ -11,7 +11,7 @@ import (
 
 	"github.com/open-policy-agent/opa/v1/loader"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

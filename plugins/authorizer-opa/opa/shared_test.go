@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/document"

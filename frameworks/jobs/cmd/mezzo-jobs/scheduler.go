@@ -17,10 +17,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
+	schedulers "github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/backupfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/journal"
-	schedulers "github.com/mezzo-cluster/mezzo/internal/server/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 )
 
 const addFrameworkHelp = `Gives a team's own frameworks, such as Spark, what they need to use the cluster. It adds a login that has the team's name

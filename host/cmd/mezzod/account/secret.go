@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
 )
 
 // minSecret is the length of the shortest secret that somebody may choose, in characters.

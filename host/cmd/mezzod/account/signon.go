@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
 
 // handshakeTime is how long a master may take for a TLS handshake.

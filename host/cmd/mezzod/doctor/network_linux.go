@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 type clusterSettings struct {

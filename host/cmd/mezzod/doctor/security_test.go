@@ -9,8 +9,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 // test/network checks a real cluster, with the settings of a new one and of an old one.

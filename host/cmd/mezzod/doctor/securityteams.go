@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
 const applyTeams = "mezzo team apply teams.hcl"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/probe"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	daemons "github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/configs"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
 
 // A test can't set the machine's clock, so this master only claims another time.

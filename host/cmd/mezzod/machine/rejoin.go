@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 )
 

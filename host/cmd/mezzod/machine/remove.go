@@ -14,9 +14,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
-	"github.com/mezzo-cluster/mezzo/internal/server/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )

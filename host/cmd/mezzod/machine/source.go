@@ -18,10 +18,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/backupfile"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
 // Format returns a file that declares a cluster's teams, so that applying it changes nothing. It leaves out IDs and defaults.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
 // keys yields the fields of a team by their keys, which are the same in the file and in the document. The values can be set.

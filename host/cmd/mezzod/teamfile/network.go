@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 )
 
 const (

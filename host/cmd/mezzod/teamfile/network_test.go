@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
 func TestWarningsAboutHosts(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 )
 
 // Cluster is what a cluster has now.

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 )
 
 // File is what a teams.hcl declares.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 )
 
 // parse takes a semicolon for the end of a line.

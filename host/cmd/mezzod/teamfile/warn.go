@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 )
 
 // Warnf adds a warning, unless the plan has it already.

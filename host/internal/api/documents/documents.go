@@ -1,4 +1,4 @@
-// Package documents serves the shared documents on the leading master. internal/server/replica has the client. It imports the registry,
+// Package documents serves the shared documents on the leading master. internal/cluster/replica has the client. It imports the registry,
 // host/internal/auth and other packages of host/internal/api.
 package documents
 
@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bearer"
-	"github.com/mezzo-cluster/mezzo/internal/server/user"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 )
 
 // In a single sign-on from a terminal, the browser may be on another machine. So the provider sends it to the usual callback, which shows

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )

@@ -16,8 +16,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 func (m *master) certificate() *x509.Certificate {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
 
 // Joined describes the cluster that a machine has joined, or would join.

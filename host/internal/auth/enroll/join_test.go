@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
 
 // joinAll lets machines join at once, and returns those that have succeeded.

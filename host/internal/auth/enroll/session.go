@@ -18,7 +18,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
-	"github.com/mezzo-cluster/mezzo/internal/server/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
-	"github.com/mezzo-cluster/mezzo/internal/server/team"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )

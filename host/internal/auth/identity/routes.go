@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 

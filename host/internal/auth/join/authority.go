@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 

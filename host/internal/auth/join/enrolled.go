@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // The documents have no leader, so a request that gets as far as the write is answered with status 503.

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

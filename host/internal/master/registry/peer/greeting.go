@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // Status is what a master says about itself. Fields may be added, but never changed.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 )
 
 // greetingTime is how long a new connection may take for the handshake and the greeting.

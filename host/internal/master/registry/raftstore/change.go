@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 )
 
 const testKey = "0123456789abcdef0123456789abcdef"

@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/bolt"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
 )
 

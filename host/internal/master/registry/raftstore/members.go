@@ -11,8 +11,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // The roles of members.

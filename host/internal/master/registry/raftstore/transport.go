@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
-	"github.com/mezzo-cluster/mezzo/internal/server/raftfix"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 

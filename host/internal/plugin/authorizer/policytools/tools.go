@@ -9,8 +9,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
-	"github.com/mezzo-cluster/mezzo/internal/server/replica"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
