@@ -21,7 +21,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonhead"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
@@ -274,7 +274,7 @@ func (s *Store) save(key string, i *Image) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteUnsynced(s.description(key), b)
+	return atomicfile.WriteUnsynced(s.description(key), b)
 }
 
 // Close waits until pulls have ended. Nobody may wait for one any more.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // FolderVariable names the environment variable that replaces the user's configuration folder for Mezzo.
@@ -94,10 +94,10 @@ func write(file string, data []byte) error {
 		return err
 	}
 	if err = os.MkdirAll(dir, 0o700); err == nil {
-		err = durable.SaveBackup(filepath.Join(dir, file), data)
+		err = atomicfile.SaveBackup(filepath.Join(dir, file), data)
 	}
 	if err == nil {
-		err = durable.SyncDir(dir)
+		err = atomicfile.SyncDir(dir)
 	}
 	if err != nil {
 		return fmt.Errorf("save the login: %w; to use another folder, set %s", err, FolderVariable)

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // A scheduler encrypts whole entries and snapshots on their way to its own disk. So no field that holds a secret can be missed, and each
@@ -60,7 +60,7 @@ func finishCopy(dataDir string) error {
 	if keyID(dataDir, storeDir) == "" {
 		return fmt.Errorf("%s hasn't been replaced: move it back to %s", in(replacedDir), in(storeDir))
 	}
-	if err := durable.SyncDir(dataDir); err != nil {
+	if err := atomicfile.SyncDir(dataDir); err != nil {
 		return err
 	}
 	return os.RemoveAll(in(replacedDir))
@@ -106,7 +106,7 @@ func (f *folder) copyTo(dir string) (err error) {
 	if err := cmp.Or(err, f.copyLog(to), f.copySnapshot(to)); err != nil {
 		return err
 	}
-	return cmp.Or(to.db.writeFile(filepath.Join(dir, keyIDFile), []byte(f.options.Keys[0].id)), durable.SyncDir(f.options.Dir))
+	return cmp.Or(to.db.writeFile(filepath.Join(dir, keyIDFile), []byte(f.options.Keys[0].id)), atomicfile.SyncDir(f.options.Dir))
 }
 
 func (f *folder) copyLog(to *folder) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 const (
@@ -59,10 +59,10 @@ func (d *database) StoreLogs(logs []*raft.Log) error {
 
 func (d *database) writeFile(path string, data []byte) error {
 	next := filepath.Join(d.dir, "next-entry") // Raft stores from one goroutine
-	if err := durable.Replace(path, next, data); err != nil {
+	if err := atomicfile.Replace(path, next, data); err != nil {
 		return err
 	}
-	return durable.SyncDir(d.dir)
+	return atomicfile.SyncDir(d.dir)
 }
 
 // GetLog implements raft.LogStore.

@@ -24,7 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 const (
@@ -201,7 +201,7 @@ func (f *Folder) install(temp, team, digest string) error {
 	if err := os.Rename(temp, f.path(team, digest)); err != nil {
 		return errors.Join(err, os.Remove(temp))
 	}
-	return errors.Join(durable.SyncDir(f.dir(team)), durable.SyncDir(f.Dir), durable.SyncDir(filepath.Dir(f.Dir))) // the folders may be new
+	return errors.Join(atomicfile.SyncDir(f.dir(team)), atomicfile.SyncDir(f.Dir), atomicfile.SyncDir(filepath.Dir(f.Dir))) // the folders may be new
 }
 
 // Check returns an error if a team can't add an upload of some size.

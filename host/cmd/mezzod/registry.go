@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -74,7 +74,7 @@ func saveBackup(path string, data []byte) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	return durable.SaveBackup(path, data)
+	return atomicfile.SaveBackup(path, data)
 }
 
 // decodeBackup decodes the result of reading a backup.

@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // The limits on what a registry can make a daemon keep in memory, and write to its disk.
@@ -116,13 +116,13 @@ func (p Place) store(files signed, st *Statement, platforms []string, program fu
 		return err
 	}
 	for _, platform := range platforms {
-		if err := durable.Stream(p.program(st, platform).Path, 0o755, func(w io.Writer) error { return program(platform, w) }); err != nil {
+		if err := atomicfile.Stream(p.program(st, platform).Path, 0o755, func(w io.Writer) error { return program(platform, w) }); err != nil {
 			_ = os.Remove(dir) // only if it's empty
 			return err
 		}
 	}
 	save := func(name string, content []byte) error {
-		return durable.Stream(filepath.Join(dir, name), 0o644, func(w io.Writer) error {
+		return atomicfile.Stream(filepath.Join(dir, name), 0o644, func(w io.Writer) error {
 			_, err := w.Write(content)
 			return err
 		})

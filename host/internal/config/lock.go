@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
@@ -144,7 +144,7 @@ func (l *Lock) Write(path string) (string, error) {
 		return "", fmt.Errorf("encode lock file: %w", err)
 	}
 	file := LockPath(path)
-	if err := durable.Write(file, data, 0o644); err != nil {
+	if err := atomicfile.Write(file, data, 0o644); err != nil {
 		return "", fmt.Errorf("write lock file: %w", err)
 	}
 	return file, nil

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -57,12 +57,12 @@ func (f folder) write(u document.Update) error {
 	errs := []error{os.MkdirAll(string(f), 0o700)}
 	for _, d := range u.Put {
 		data, _ := json.Marshal(d) // every document can be encoded
-		errs = append(errs, durable.Replace(f.path(d.Key), filepath.Join(string(f), "next"), data))
+		errs = append(errs, atomicfile.Replace(f.path(d.Key), filepath.Join(string(f), "next"), data))
 	}
 	for _, key := range u.Removed {
 		errs = append(errs, os.RemoveAll(f.path(key)))
 	}
-	if err := errors.Join(append(errs, durable.SyncDir(string(f)))...); err != nil {
+	if err := errors.Join(append(errs, atomicfile.SyncDir(string(f)))...); err != nil {
 		return fmt.Errorf("save the copy of the shared documents: %w", err)
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 
 	"github.com/open-policy-agent/opa/v1/bundle"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/remote"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
@@ -153,7 +153,7 @@ func (s *Source) Keep(b *Bundle) error {
 	if b.archive == nil {
 		return nil
 	}
-	return durable.Write(s.kept, b.archive, 0o600)
+	return atomicfile.Write(s.kept, b.archive, 0o600)
 }
 
 // Kept returns the bundle that was saved last, after verifying it again.

@@ -19,7 +19,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 const (
@@ -290,7 +290,7 @@ func (b *addressBook) save() error {
 		return err
 	}
 	for _, c := range b.containers {
-		err = errors.Join(err, durable.WriteUnsynced(filepath.Join(c.folder, bookName), text))
+		err = errors.Join(err, atomicfile.WriteUnsynced(filepath.Join(c.folder, bookName), text))
 	}
 	b.unsaved = err != nil
 	return err

@@ -34,7 +34,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -82,7 +82,7 @@ type Zone struct {
 
 func (r *Record) save(folder string) error {
 	text, _ := json.Marshal(r) // it has only numbers, strings and addresses
-	return durable.WriteUnsynced(filepath.Join(folder, recordName), text)
+	return atomicfile.WriteUnsynced(filepath.Join(folder, recordName), text)
 }
 
 // Service is the plugin's side. Set its fields before the first call. It's then safe for concurrent use.

@@ -10,7 +10,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 const identityFile = "wireguard.json"
@@ -39,7 +39,7 @@ func newIdentity(dir, agentID string) (identity, error) {
 	}
 	id := identity{AgentID: agentID, PrivateKey: key[:]}
 	data, _ := json.Marshal(id) // only plain values
-	if err := durable.Write(filepath.Join(dir, identityFile), data, 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(dir, identityFile), data, 0o600); err != nil {
 		return identity{}, fmt.Errorf("save the WireGuard key: %w", err)
 	}
 	return id, nil

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -93,7 +93,7 @@ func (s store) save(c isolator.Container, r *record) error {
 	if err := os.MkdirAll(s.folder(c), 0o700); err != nil {
 		return err
 	}
-	return durable.WriteUnsynced(filepath.Join(s.folder(c), recordName), b)
+	return atomicfile.WriteUnsynced(filepath.Join(s.folder(c), recordName), b)
 }
 
 func (s store) remove(c isolator.Container) error { return os.RemoveAll(s.folder(c)) }

@@ -19,7 +19,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -102,7 +102,7 @@ func (i *Isolator) saveTenant(c isolator.Container, t tenant) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.WriteUnsynced(filepath.Join(i.folder(c), tenantName), b); err != nil {
+	if err := atomicfile.WriteUnsynced(filepath.Join(i.folder(c), tenantName), b); err != nil {
 		return err
 	}
 	i.families.set(c.ID, t)

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -91,5 +91,5 @@ func (i *Isolator) save(c isolator.Container, r *record) error {
 	if err != nil {
 		return err
 	}
-	return durable.Write(filepath.Join(i.folder(c), recordName), b, 0o600)
+	return atomicfile.Write(filepath.Join(i.folder(c), recordName), b, 0o600)
 }

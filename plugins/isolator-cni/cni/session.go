@@ -13,7 +13,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/version"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // session runs the CNI plugins of one connection. It implements invoke.Exec.
@@ -77,7 +77,7 @@ func mapsUDP(runtimeConfig json.RawMessage) bool {
 }
 
 func (s *session) keep(result json.RawMessage) error {
-	return durable.WriteUnsynced(s.file, result)
+	return atomicfile.WriteUnsynced(s.file, result)
 }
 
 // kept returns the last result, or nil if there is none or this version of the configuration doesn't have results at DEL.

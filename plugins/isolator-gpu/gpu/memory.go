@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // memory is the list of GPUs that an agent had when it last started. A broken GPU can disappear from the machine. Without this
@@ -64,5 +64,5 @@ func (m memory) save(gpus []string, attributes map[string]string) error {
 	if err != nil {
 		return err
 	}
-	return durable.Write(m.file, data, 0o600)
+	return atomicfile.Write(m.file, data, 0o600)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/Microsoft/hcsshim"
 	"golang.org/x/sys/windows"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-hcs/layer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -60,7 +60,7 @@ func (c container) write(name string, value any) error {
 	if err != nil {
 		return err
 	}
-	return patiently(func() error { return durable.WriteUnsynced(c.path(name), text) })
+	return patiently(func() error { return atomicfile.WriteUnsynced(c.path(name), text) })
 }
 
 func (c container) read(name string, value any) error {

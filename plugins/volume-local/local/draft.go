@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/plugins/volume-local/archive"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
@@ -115,7 +115,7 @@ func (v *Volumes) move(from, name string) error {
 	if err := os.Rename(from, filepath.Join(v.folder, name)); err != nil {
 		return err
 	}
-	return errors.Join(durable.SyncDir(v.folder), durable.SyncDir(filepath.Dir(v.folder))) // the folder may be new, too
+	return errors.Join(atomicfile.SyncDir(v.folder), atomicfile.SyncDir(filepath.Dir(v.folder))) // the folder may be new, too
 }
 
 // headroom returns how much of a disk copies leave free, so that the volumes on it keep working.

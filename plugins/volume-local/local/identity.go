@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
@@ -31,7 +31,7 @@ func idOf(path string, info os.FileInfo) string {
 	if attribute(path, folderID) == "" {
 		random := make([]byte, 16)
 		_, _ = rand.Read(random) // it never fails
-		if unix.Setxattr(path, folderID, []byte(formatUUID(random)), unix.XATTR_CREATE) == nil && durable.SyncDir(path) != nil {
+		if unix.Setxattr(path, folderID, []byte(formatUUID(random)), unix.XATTR_CREATE) == nil && atomicfile.SyncDir(path) != nil {
 			_ = unix.Removexattr(path, folderID) // nobody may learn an ID that a power cut could take back
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
@@ -147,7 +147,7 @@ func (v *Volumes) RenameVolume(ctx context.Context, r volume.RenameVolumeRequest
 
 func (v *Volumes) rename(ctx context.Context, r volume.RenameVolumeRequest) error {
 	if _, err := find(filepath.Join(v.folder, r.To), r.ID); err == nil && r.ID != "" {
-		return durable.SyncDir(v.folder) // an earlier call may have ended before this step
+		return atomicfile.SyncDir(v.folder) // an earlier call may have ended before this step
 	}
 	path := filepath.Join(v.folder, r.Volume)
 	info, err := find(path, r.ID)

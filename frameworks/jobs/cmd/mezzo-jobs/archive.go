@@ -16,7 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -145,7 +145,7 @@ func replaceFile(file string, write func(io.Writer) error) error {
 	if err := os.Rename(temp.Name(), file); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(file))
+	return atomicfile.SyncDir(filepath.Dir(file))
 }
 
 func (a *app) newVolumeImport() *cobra.Command {

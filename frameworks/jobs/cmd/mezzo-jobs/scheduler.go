@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/backupfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/journal"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
@@ -157,7 +157,7 @@ func (a *app) backup(ctx context.Context, args []string) error {
 	if err := a.client.Get(ctx, "/v1/backup", &backup); err != nil {
 		return err
 	}
-	err := durable.SaveBackup(args[0], backup)
+	err := atomicfile.SaveBackup(args[0], backup)
 	if err == nil && store.IsEncrypted(backup) {
 		say("Saved %s. It's encrypted, so keep a copy of encryption_key_file in another place.", args[0])
 	} else if err == nil {

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 )
 
@@ -71,7 +71,7 @@ func (l *frameworkLogin) storedSecret() (string, error) {
 
 // writeSecret writes no newline, because some frameworks send the whole file.
 func (l *frameworkLogin) writeSecret(secret string) error {
-	if err := durable.Write(l.secretFile(), []byte(secret), 0o600); err != nil {
+	if err := atomicfile.Write(l.secretFile(), []byte(secret), 0o600); err != nil {
 		return fmt.Errorf("write the secret: %w; run the command again with --new-secret", err)
 	}
 	return nil
@@ -94,11 +94,11 @@ func (l *frameworkLogin) writeSettings() error {
 		return fmt.Errorf("%s isn't this cluster's CA; choose another folder", l.file(caFile))
 	}
 	if l.ca != "" {
-		if err := durable.Write(l.file(caFile), []byte(l.ca), 0o644); err != nil {
+		if err := atomicfile.Write(l.file(caFile), []byte(l.ca), 0o644); err != nil {
 			return err
 		}
 	}
-	return durable.Write(l.file(envFile), []byte(l.script(folder)), 0o644)
+	return atomicfile.Write(l.file(envFile), []byte(l.script(folder)), 0o644)
 }
 
 func (l *frameworkLogin) heading() string {

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/backupfile"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -41,11 +41,11 @@ func Backup(ctx context.Context, c *client.Client, path string) (Saved, error) {
 	if err != nil {
 		return saved, fmt.Errorf("save backup: %w", err)
 	}
-	err = durable.StreamThrough(partial, path, func(w io.Writer) error { return saved.write(ctx, c, w) })
+	err = atomicfile.StreamThrough(partial, path, func(w io.Writer) error { return saved.write(ctx, c, w) })
 	if err != nil {
 		return saved, fmt.Errorf("%w. %s is unchanged", err, path)
 	}
-	return saved, durable.SyncDir(filepath.Dir(path))
+	return saved, atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // createPartial returns a new, locked file next to a backup. It removes those of earlier commands that were killed.

@@ -17,7 +17,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
@@ -147,7 +147,7 @@ func exists(path string) bool {
 
 // writeFile replaces a file completely, or not at all.
 func writeFile(path string, data []byte, mode os.FileMode) error {
-	if err := durable.Write(path, data, mode); err != nil {
+	if err := atomicfile.Write(path, data, mode); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil

@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // syncFolders puts the names of a new machine's files and folders on disk. Their writers have synced their content, but a power loss
 // could still drop a new folder, and nothing is written again once the record has left the state preparing.
 func (m *Machine) syncFolders() error {
-	err := errors.Join(durable.SyncDir(m.config), durable.SyncDir(m.data))
+	err := errors.Join(atomicfile.SyncDir(m.config), atomicfile.SyncDir(m.data))
 	for _, dir := range m.dataDirs() {
 		if exists(dir) {
 			err = errors.Join(err, syncTree(dir))
@@ -27,7 +27,7 @@ func (m *Machine) syncFolders() error {
 		return fmt.Errorf("sync the machine's folders: %w", err)
 	}
 	for _, dir := range []string{m.config, m.data} {
-		_ = durable.SyncDir(filepath.Dir(dir)) // a user with --dir may not be allowed to read it
+		_ = atomicfile.SyncDir(filepath.Dir(dir)) // a user with --dir may not be allowed to read it
 	}
 	return nil
 }
@@ -41,7 +41,7 @@ func syncTree(dir string) error {
 		case name == "lost+found" || strings.HasPrefix(name, asideMark):
 			return fs.SkipDir
 		}
-		return durable.SyncDir(filepath.Join(dir, name))
+		return atomicfile.SyncDir(filepath.Join(dir, name))
 	})
 }
 

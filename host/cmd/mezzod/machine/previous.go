@@ -15,7 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/configs"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -162,7 +162,7 @@ func setAside(paths ...string) (folders []string, _ error) {
 			err = moveContent(folder, path)
 		}
 		if err == nil { // or a power cut could undo the move, but not the removal of the record from another disk
-			err = errors.Join(durable.SyncDir(folder), durable.SyncDir(filepath.Dir(folder)))
+			err = errors.Join(atomicfile.SyncDir(folder), atomicfile.SyncDir(filepath.Dir(folder)))
 		}
 		if err != nil {
 			return folders, fmt.Errorf("set %s aside: %w", path, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // formerAgent is the folder that the agent had until the machine left a cluster.
@@ -89,7 +89,7 @@ func (m *Machine) takeVolumes(former formerAgent) error {
 	if err := renameDurably(volumePlugin(former.dir), plugin); err != nil {
 		return err
 	}
-	return durable.SyncDir(m.dataDir(agent))
+	return atomicfile.SyncDir(m.dataDir(agent))
 }
 
 // mergeVolumes adds a former agent's volumes to newer ones. If both have a name, the newer volume keeps it, since jobs have used that last.
@@ -122,5 +122,5 @@ func renameDurably(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	return errors.Join(durable.SyncDir(filepath.Dir(to)), durable.SyncDir(filepath.Dir(from)))
+	return errors.Join(atomicfile.SyncDir(filepath.Dir(to)), atomicfile.SyncDir(filepath.Dir(from)))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsimple"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // listingTime keeps a dead agent from holding up its removal.
@@ -85,7 +85,7 @@ func (m *Machine) linkVolumeFolder() error {
 	if err := os.Symlink(configured, link); err != nil {
 		return fmt.Errorf("note where the volumes are: %w", err)
 	}
-	return durable.SyncDir(filepath.Dir(link))
+	return atomicfile.SyncDir(filepath.Dir(link))
 }
 
 // explainVolumes says what becomes of this machine's volumes when it leaves.

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonhead"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
@@ -155,7 +155,7 @@ func (s *Shipper) save(r record) error {
 	if err = cmp.Or(err, os.MkdirAll(s.folder, 0o700)); err != nil {
 		return err
 	}
-	return durable.WriteUnsynced(s.path(r), data)
+	return atomicfile.WriteUnsynced(s.path(r), data)
 }
 
 // fitting returns the labels that fit into a call.

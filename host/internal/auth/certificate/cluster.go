@@ -16,7 +16,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // CA is the CA of a cluster that renews its masters' certificates by itself. Both parts are in DER.
@@ -135,8 +135,8 @@ func Save(path string, data []byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	if err := durable.SaveBackup(path, data); err != nil {
+	if err := atomicfile.SaveBackup(path, data); err != nil {
 		return err
 	}
-	return durable.SyncDir(dir)
+	return atomicfile.SyncDir(dir)
 }

@@ -13,7 +13,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // Store is where an agent keeps what it gets for a token.
@@ -91,8 +91,8 @@ func (s Store) Save(key any, cert, clusterCAs []byte) (*x509.Certificate, error)
 	for _, ca := range cas {
 		bundle = append(bundle, encode("CERTIFICATE", ca.Raw)...)
 	}
-	if err = durable.Write(s.CAFile, bundle, 0o600); err == nil {
-		err = durable.Write(s.File, own, 0o600)
+	if err = atomicfile.Write(s.CAFile, bundle, 0o600); err == nil {
+		err = atomicfile.Write(s.File, own, 0o600)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("store certificate: %w", err)

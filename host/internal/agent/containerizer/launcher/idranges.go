@@ -15,7 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
@@ -131,8 +131,8 @@ func rangesOfAccounts() (map[uint32]bool, error) {
 
 // writeDurably writes a file that is whole or missing after a crash, in a folder that may be new.
 func writeDurably(path, text string) error {
-	if err := durable.Write(path, []byte(text), 0o600); err != nil {
+	if err := atomicfile.Write(path, []byte(text), 0o600); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(filepath.Dir(path)))
+	return atomicfile.SyncDir(filepath.Dir(filepath.Dir(path)))
 }

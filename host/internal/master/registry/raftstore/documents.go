@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -192,7 +192,7 @@ func (s *Store) saveRecoveryToken(secret []byte) error {
 	}
 	token, path := RecoveryPrefix+hex.EncodeToString(key), RecoveryFile(s.dir)
 	s.sharing.token.Store(token)
-	if err := durable.Write(path, []byte(token+"\n"), 0o600); err != nil {
+	if err := atomicfile.Write(path, []byte(token+"\n"), 0o600); err != nil {
 		return fmt.Errorf("save the recovery token: %w", err)
 	}
 	return nil

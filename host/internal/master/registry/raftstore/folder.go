@@ -17,7 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/bolt"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
-	"github.com/mezzo-cluster/mezzo/internal/sys/durable"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // The names of the files in a registry's folder, and of the values next to the log. Raft has chosen the last three.
@@ -207,7 +207,7 @@ func serverID(dir string) (_ string, known bool, err error) {
 }
 
 func writeSynced(path, text string) error {
-	if err := durable.Write(path, []byte(text), 0o600); err != nil {
+	if err := atomicfile.Write(path, []byte(text), 0o600); err != nil {
 		return fmt.Errorf("write server id: %w", err)
 	}
 	return nil

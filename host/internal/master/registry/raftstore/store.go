@@ -1,5 +1,5 @@
 // Package raftstore stores the registry with Raft (hashicorp/raft and an embedded bbolt log), elects the leading master, and
-// changes the members. It may import the Raft library, internal/cluster/raftfix and replica, sdk/document, internal/sys/durable, host/internal/bolt, host/internal/master/registry, host/internal/telemetry/timing and internal/version, and nothing else of
+// changes the members. It may import the Raft library, internal/cluster/raftfix and replica, sdk/document, internal/sys/atomicfile, host/internal/bolt, host/internal/master/registry, host/internal/telemetry/timing and internal/version, and nothing else of
 // the host.
 package raftstore
 

@@ -1,5 +1,5 @@
-// Package durable writes files so that a crash leaves either the old content or the new one. It imports only the standard library.
-package durable
+// Package atomicfile writes files so that a crash leaves either the old content or the new one. It imports only the standard library.
+package atomicfile
 
 import (
 	"errors"
