@@ -5,7 +5,7 @@ package cluster
 import (
 	"errors"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -13,17 +13,17 @@ import (
 var ErrUndecided = errors.New("undecided")
 
 // Checker returns the client with which the job scheduler asks the master about its callers.
-func (c *Cluster) Checker() *signin.Checker {
+func (c *Cluster) Checker() *remoteauth.Checker {
 	c.T.Helper()
 	masters, err := leader.New(leader.Config{Masters: []string{c.Address}})
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	return signin.New(signin.Config{Masters: masters, Unavailable: ErrUndecided})
+	return remoteauth.New(remoteauth.Config{Masters: masters, Unavailable: ErrUndecided})
 }
 
 // Authorize asks the master what the policies allow somebody.
-func (c *Cluster) Authorize(who Login, q signin.Question) signin.Answer {
+func (c *Cluster) Authorize(who Login, q remoteauth.Question) remoteauth.Answer {
 	c.T.Helper()
 	credentials := ""
 	if header := who.Header(); header != nil {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -24,8 +24,8 @@ deny contains "read-only" if { input.subject.principal == "web"; input.access ==
 deny contains "hidden" if { input.kind == "job"; input.object.name == "payroll" }
 `
 
-func aboutJobs(action authorizer.Action, names ...string) signin.Question {
-	q := signin.Question{Action: action}
+func aboutJobs(action authorizer.Action, names ...string) remoteauth.Question {
+	q := remoteauth.Question{Action: action}
 	for _, name := range names {
 		q.Objects = append(q.Objects, map[string]any{"team": "web", "name": name, "membership": "member"})
 	}
@@ -41,19 +41,19 @@ func TestAuthorizeJobs(t *testing.T) {
 	c := cluster.Start(t, s)
 
 	got := c.Authorize(webTeam, aboutJobs(authorizer.RunJob, "shop"))
-	if got.GovernsJobs || got.Revision == "" || got.CacheSeconds != 0 || got.Decisions[0] != (signin.Decision{Reason: "read-only"}) {
+	if got.GovernsJobs || got.Revision == "" || got.CacheSeconds != 0 || got.Decisions[0] != (remoteauth.Decision{Reason: "read-only"}) {
 		t.Errorf("run_job without the marker: %+v", got)
 	}
 	got = c.Authorize(webTeam, aboutJobs(authorizer.ViewSecret, "password"))
 	if !got.Decisions[0].Allowed || got.CacheSeconds == 0 {
 		t.Errorf("view_secret without the marker: %+v", got)
 	}
-	many := aboutJobs(authorizer.ViewJob, append(slices.Repeat([]string{"shop"}, signin.MaxObjects-1), "payroll")...)
-	if d := c.Authorize(webTeam, many).Decisions; !d[0].Allowed || d[len(d)-1] != (signin.Decision{Reason: "hidden"}) {
+	many := aboutJobs(authorizer.ViewJob, append(slices.Repeat([]string{"shop"}, remoteauth.MaxObjects-1), "payroll")...)
+	if d := c.Authorize(webTeam, many).Decisions; !d[0].Allowed || d[len(d)-1] != (remoteauth.Decision{Reason: "hidden"}) {
 		t.Errorf("the first of many decisions is %+v, and the last %+v", d[0], d[len(d)-1])
 	}
 	filter := c.Authorize(webTeam, aboutJobs(authorizer.ViewJob)).Filter
-	if filter == nil || !filter.Eval(authorizer.FieldsOf(many.Objects[0])) || filter.Eval(authorizer.FieldsOf(many.Objects[signin.MaxObjects-1])) {
+	if filter == nil || !filter.Eval(authorizer.FieldsOf(many.Objects[0])) || filter.Eval(authorizer.FieldsOf(many.Objects[remoteauth.MaxObjects-1])) {
 		t.Errorf("the filter is %+v", filter)
 	}
 	saysAll(t, c.Mezzo("status"), 0, "the policies don't govern jobs", "governs_jobs := true")
@@ -98,7 +98,7 @@ func TestAuthorizeWithVendorsAuthorizer(t *testing.T) {
 	if got := c.Authorize(webTeam, aboutJobs(authorizer.RunJob, "shop")); got.GovernsJobs || !got.Decisions[0].Allowed {
 		t.Errorf("run_job: got %+v", got)
 	}
-	identity := signin.Question{Action: authorizer.IssueIdentity, Objects: []map[string]any{{"audience": "vault"}}}
+	identity := remoteauth.Question{Action: authorizer.IssueIdentity, Objects: []map[string]any{{"audience": "vault"}}}
 	if got := c.Authorize(webTeam, identity); got.Decisions[0].Allowed {
 		t.Errorf("issue_identity: got %+v", got)
 	}
@@ -107,7 +107,7 @@ func TestAuthorizeWithVendorsAuthorizer(t *testing.T) {
 
 func authorizeWithSession(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	r := cluster.Ask(t, http.MethodPost, c.Address, signin.SessionPath, "", nil, webTeam.Header()...)
+	r := cluster.Ask(t, http.MethodPost, c.Address, remoteauth.SessionPath, "", nil, webTeam.Header()...)
 	cookie, err := http.ParseSetCookie(r.Header.Get("Set-Cookie"))
 	if err != nil {
 		t.Fatalf("sign in: %v: %+v", err, r)
@@ -133,13 +133,13 @@ func authorizeBadInput(t *testing.T, c *cluster.Cluster) {
 		`{"action": "run_task", ` + fmt.Sprintf(framework, "") + `}`:                          http.StatusOK,
 		objects(`null, {"name": null, "task": [[]]}`):                                         http.StatusOK,
 		objects(`{"a": ` + strings.Repeat("[", 9000) + strings.Repeat("]", 9000) + `}`):       http.StatusBadRequest,
-		objects(strings.Repeat("{},", signin.MaxObjects) + "{}"):                              http.StatusRequestEntityTooLarge,
+		objects(strings.Repeat("{},", remoteauth.MaxObjects) + "{}"):                          http.StatusRequestEntityTooLarge,
 	} {
-		if r := cluster.Ask(t, http.MethodPost, c.Address, signin.AuthorizePath, "application/json", []byte(body), webTeam.Header()...); r.Status != want {
+		if r := cluster.Ask(t, http.MethodPost, c.Address, remoteauth.AuthorizePath, "application/json", []byte(body), webTeam.Header()...); r.Status != want {
 			t.Errorf("%.100s: got %d %.200s, want %d", body, r.Status, r.Body, want)
 		}
 	}
-	if r := cluster.Ask(t, http.MethodPost, c.Address, signin.AuthorizePath, "application/json", []byte(objects(""))); r.Status != http.StatusUnauthorized {
+	if r := cluster.Ask(t, http.MethodPost, c.Address, remoteauth.AuthorizePath, "application/json", []byte(objects(""))); r.Status != http.StatusUnauthorized {
 		t.Errorf("without credentials, got %d %s", r.Status, r.Body)
 	}
 }
@@ -179,7 +179,7 @@ func TestAuthorizeLaunches(t *testing.T) {
 		cluster.Shell("raw", "true", docker(&mesos.Parameter{Key: new("cap-add"), Value: new("NET_RAW")})),
 		cluster.Shell("labeled", "true", labeled),
 	}
-	got := c.Authorize(webTeam, signin.Question{Action: authorizer.RunTask, Framework: f.Info, Tasks: tasks}).Decisions
+	got := c.Authorize(webTeam, remoteauth.Question{Action: authorizer.RunTask, Framework: f.Info, Tasks: tasks}).Decisions
 	for i, want := range []string{"", "", "no root", "no raw packets", "not your namespace"} {
 		if got[i].Allowed != (want == "") || !strings.Contains(got[i].Reason, want) {
 			t.Fatalf("%s: got %+v, want %q", tasks[i].GetName(), got[i], want)
@@ -194,11 +194,11 @@ func TestAuthorizeLaunches(t *testing.T) {
 	}
 
 	executor := &mesos.ExecutorInfo{Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: new("pod")}}
-	pod := signin.Question{Action: authorizer.RunTask, Framework: f.Info, Executor: executor, Tasks: []*mesos.TaskInfo{tasks[0], tasks[2]}}
+	pod := remoteauth.Question{Action: authorizer.RunTask, Framework: f.Info, Executor: executor, Tasks: []*mesos.TaskInfo{tasks[0], tasks[2]}}
 	if got := c.Authorize(webTeam, pod).Decisions; !got[0].Allowed || got[1].Allowed {
 		t.Errorf("a pod: got %+v", got)
 	}
-	identities := signin.Question{
+	identities := remoteauth.Question{
 		Action: authorizer.IssueIdentity, Framework: f.Info, Tasks: tasks[:1], Objects: []map[string]any{{"audience": "vault"}, {"audience": "aws"}},
 	}
 	if got := c.Authorize(webTeam, identities).Decisions; !got[0].Allowed || got[1].Allowed {

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	login "github.com/mezzo-cluster/mezzo/internal/cluster/user"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
@@ -175,7 +175,7 @@ func TestTokenOfAHeadEndsWithItsAuthorsRights(t *testing.T) {
 	await(http.StatusForbidden, list, "that user has been removed")
 
 	question := []byte(`{"action": "view_job", "subject": {"principal": "operator"}}`)
-	r := cluster.Ask(t, "POST", s.Address, signin.AuthorizePath, "application/json", question, loginOf("bob").Header()...)
+	r := cluster.Ask(t, "POST", s.Address, remoteauth.AuthorizePath, "application/json", question, loginOf("bob").Header()...)
 	if r.Status != http.StatusForbidden || !strings.Contains(r.Body, "Only a job scheduler") {
 		t.Errorf("a user has asked about another: %d %s", r.Status, r.Body)
 	}

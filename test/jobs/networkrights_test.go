@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -52,13 +52,13 @@ func (s *sharedSite) onJob(who, command, name, body string) cluster.Result {
 }
 
 // decisionAboutLabel returns what the master says if a framework other than the scheduler gives the network a label.
-func (s *sharedSite) decisionAboutLabel(key, value string) signin.Decision {
+func (s *sharedSite) decisionAboutLabel(key, value string) remoteauth.Decision {
 	task := cluster.Shell("labeled", "true", cluster.User("nobody"))
 	task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: []*mesos.NetworkInfo{
 		{Name: new(clusternet.Name), Labels: &mesos.Labels{Labels: []*mesos.Label{{Key: &key, Value: &value}}}},
 	}}
 	framework := &mesos.FrameworkInfo{Name: new("own"), User: new("nobody"), Principal: new("old"), Role: new("legacy")}
-	question := signin.Question{Action: authorizer.RunTask, Framework: framework, Tasks: []*mesos.TaskInfo{task}}
+	question := remoteauth.Question{Action: authorizer.RunTask, Framework: framework, Tasks: []*mesos.TaskInfo{task}}
 	return s.Authorize(cluster.Login{Principal: "old", Secret: "old-secret"}, question).Decisions[0]
 }
 

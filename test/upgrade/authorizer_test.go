@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -66,11 +66,11 @@ func checkWithoutJobActions(t *testing.T, c *cluster.Cluster, operator, web, car
 		{operator, authorizer.StopJob, ""},
 		{operator, authorizer.IssueIdentity, "the authorizer doesn't know identities; upgrade it"},
 	} {
-		got := c.Authorize(q.who, signin.Question{Action: q.action, Objects: []map[string]any{job}})
-		if want := (signin.Decision{Allowed: q.denied == "", Reason: q.denied}); got.GovernsJobs || got.Revision == "" || got.Decisions[0] != want {
+		got := c.Authorize(q.who, remoteauth.Question{Action: q.action, Objects: []map[string]any{job}})
+		if want := (remoteauth.Decision{Allowed: q.denied == "", Reason: q.denied}); got.GovernsJobs || got.Revision == "" || got.Decisions[0] != want {
 			t.Errorf("%s by %s: got %+v, want %+v", q.action, q.who.Principal, got, want)
 		}
-		if f := c.Authorize(q.who, signin.Question{Action: q.action}).Filter; f == nil || f.Eval(authorizer.FieldsOf(job)) != (q.denied == "") {
+		if f := c.Authorize(q.who, remoteauth.Question{Action: q.action}).Filter; f == nil || f.Eval(authorizer.FieldsOf(job)) != (q.denied == "") {
 			t.Errorf("%s by %s: the filter is %+v", q.action, q.who.Principal, f)
 		}
 	}

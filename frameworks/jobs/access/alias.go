@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -38,7 +38,7 @@ func (t *Team) decideAliases(ctx context.Context, steps []step, all []verdict) e
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(claims, signin.MaxObjects) {
+	for some := range slices.Chunk(claims, remoteauth.MaxObjects) {
 		objects := make([]object, len(some))
 		for n, c := range some {
 			objects[n] = c.renamed()

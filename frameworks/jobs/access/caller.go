@@ -6,13 +6,13 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
 // Caller is who has sent a request.
 type Caller struct {
-	signin.Identity
+	remoteauth.Identity
 
 	// Credentials is the value of the request's Authorization header.
 	Credentials string

@@ -10,7 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -19,8 +19,8 @@ import (
 
 // askAsTeam returns a way to ask the masters with a team's own credentials.
 func askAsTeam(t *scheduler.Team) Authorize {
-	master := &signin.Checker{Config: signin.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
-	return func(ctx context.Context, _ string, q signin.Question) (signin.Answer, error) {
+	master := &remoteauth.Checker{Config: remoteauth.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
+	return func(ctx context.Context, _ string, q remoteauth.Question) (remoteauth.Answer, error) {
 		answer, err := master.Authorize(ctx, "", q)
 		if isAboutCaller(err) { // not wrapped: a status such as 401 would be about the team's credentials, and not the caller's
 			err = fmt.Errorf("%w: ask the policies as team %s: %s", job.ErrUnavailable, t.Name, err.Error())
@@ -36,7 +36,7 @@ type claimant struct {
 }
 
 func newClaimant(t *scheduler.Team, revision string) claimant {
-	self := Caller{Identity: signin.Identity{Principal: t.Principal}}
+	self := Caller{Identity: remoteauth.Identity{Principal: t.Principal}}
 	policies := NewPolicies(askAsTeam(t), &atomic.Int64{})
 	return claimant{policies.Team(t, self, Standing{Membership: authorizer.MembershipMember}, ""), revision}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -58,7 +58,7 @@ func (w *claimWatch) pass(ctx context.Context, teams string) error {
 	if len(jobs) == 0 {
 		return nil
 	}
-	answer, err := w.team.policies.askMaster(ctx, w.team.caller, signin.Question{Action: authorizer.ViewJob})
+	answer, err := w.team.policies.askMaster(ctx, w.team.caller, remoteauth.Question{Action: authorizer.ViewJob})
 	if err != nil || answer.Revision == "" {
 		return err
 	}

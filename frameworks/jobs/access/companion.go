@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -19,7 +19,7 @@ func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts [
 	for len(verdicts) < len(objects) {
 		var copies []object // only those for about one question, because each job can have dozens
 		starts := []int{0}
-		for n := len(verdicts); n < len(objects) && len(copies) < signin.MaxObjects; n++ {
+		for n := len(verdicts); n < len(objects) && len(copies) < remoteauth.MaxObjects; n++ {
 			copies = append(copies, forEachTask(objects[n])...)
 			starts = append(starts, len(copies))
 		}

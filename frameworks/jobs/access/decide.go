@@ -7,8 +7,8 @@ import (
 	"net/http"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -22,7 +22,7 @@ type verdict struct {
 }
 
 // conclude combines the policies' decision with the caller's standing.
-func conclude(a signin.Answer, d signin.Decision, action authorizer.Action, o object) verdict {
+func conclude(a remoteauth.Answer, d remoteauth.Decision, action authorizer.Action, o object) verdict {
 	if !a.GovernsJobs && !o.standing().allows(action, o) {
 		return verdict{revision: a.Revision}
 	}
@@ -36,14 +36,14 @@ func (p *Policies) decide(ctx context.Context, c Caller, action authorizer.Actio
 		if err != nil {
 			return nil, err
 		}
-		answer, err := p.ask(ctx, c, signin.Question{Action: action, Objects: batch})
+		answer, err := p.ask(ctx, c, remoteauth.Question{Action: action, Objects: batch})
 		if err != nil {
 			return nil, err
 		}
 		for _, d := range answer.Decisions {
 			o := objects[len(all)]
 			if !answer.GovernsJobs && c.lacksSharedRight(action, o.standing(), answer.Revision != "") {
-				d = signin.Decision{Reason: adminsOnly}
+				d = remoteauth.Decision{Reason: adminsOnly}
 			}
 			all = append(all, conclude(answer, d, action, o))
 		}
@@ -54,13 +54,13 @@ func (p *Policies) decide(ctx context.Context, c Caller, action authorizer.Actio
 // nextBatch returns the fields of as many objects as fit in a question, and at least those of the first.
 func nextBatch(objects []object) (batch []map[string]any, _ error) {
 	size := 0
-	for _, o := range objects[:min(len(objects), signin.MaxObjects)] {
+	for _, o := range objects[:min(len(objects), remoteauth.MaxObjects)] {
 		fields := fieldsOf(o)
 		text, err := json.Marshal(fields)
 		if err != nil {
 			return nil, fmt.Errorf("describe a job for the policies: %w", err)
 		}
-		if size += len(text); size > signin.MaxQuestion/4 && len(batch) > 0 {
+		if size += len(text); size > remoteauth.MaxQuestion/4 && len(batch) > 0 {
 			break
 		}
 		batch = append(batch, fields)
@@ -69,20 +69,20 @@ func nextBatch(objects []object) (batch []map[string]any, _ error) {
 }
 
 // filter is like decide, with the answer to a question without objects. If that has a predicate, the master isn't asked again.
-func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Action, a signin.Answer, objects []object) ([]verdict, error) {
+func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Action, a remoteauth.Answer, objects []object) ([]verdict, error) {
 	if a.Filter == nil {
 		return p.decide(ctx, c, action, objects)
 	}
 	all := make([]verdict, len(objects))
 	for n, o := range objects {
-		all[n] = conclude(a, signin.Decision{Allowed: a.Filter.Eval(o)}, action, o)
+		all[n] = conclude(a, remoteauth.Decision{Allowed: a.Filter.Eval(o)}, action, o)
 	}
 	return all, nil
 }
 
 // SeesWhole reports for each of a caller's teams whether the caller may view its jobs, whatever their names.
 func (p *Policies) SeesWhole(ctx context.Context, c Caller, teams []*Team) ([]bool, error) {
-	answer, err := p.ask(ctx, c, signin.Question{Action: authorizer.ViewJob})
+	answer, err := p.ask(ctx, c, remoteauth.Question{Action: authorizer.ViewJob})
 	if err != nil {
 		return nil, err
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -20,7 +20,7 @@ import (
 
 // absentCaller returns somebody who hasn't sent a request, for questions to the masters.
 func absentCaller(t *scheduler.Team, g *job.Grantor) Caller {
-	who := signin.Identity{Principal: g.Principal, Groups: g.Groups, Claims: g.Claims}
+	who := remoteauth.Identity{Principal: g.Principal, Groups: g.Groups, Claims: g.Claims}
 	return Caller{Identity: who, team: t.Name, via: askAsTeam(t)}
 }
 
@@ -34,7 +34,7 @@ func (c Caller) subject() *server.Principal {
 
 // userOf returns an absent caller as the shared logins have that user now, or nil.
 func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, error) {
-	answer, err := p.ask(ctx, c, signin.Question{Action: authorizer.ViewJob})
+	answer, err := p.ask(ctx, c, remoteauth.Question{Action: authorizer.ViewJob})
 	return answer.User, err
 }
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -17,7 +17,7 @@ func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) er
 	for _, s := range runs {
 		v := s.object.(*jobObject).version //nolint:forcetypeassert // onVersion makes no others
 		reasons, err := t.foreseeLaunch(ctx, v)
-		if errors.Is(err, signin.ErrNotSupported) {
+		if errors.Is(err, remoteauth.ErrNotSupported) {
 			return nil
 		} else if err != nil { // not wrapped: a status such as 401 would be about the team's credentials, and not the caller's
 			return fmt.Errorf("%w: ask the policies about the tasks of job %s: %s", job.ErrUnavailable, s.job, err.Error())
@@ -31,9 +31,9 @@ func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) er
 
 // foreseeLaunch returns why an instance of a version couldn't start, or get its tokens.
 func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []string, _ error) {
-	master := signin.Checker{Config: signin.Config{Masters: t.team.Masters, Unavailable: job.ErrUnavailable}}
+	master := remoteauth.Checker{Config: remoteauth.Config{Masters: t.team.Masters, Unavailable: job.ErrUnavailable}}
 	tasks, executor := t.team.Preview(v)
-	launch := signin.Question{Action: authorizer.RunTask, Framework: t.team.FrameworkInfo(), Tasks: tasks, Executor: executor}
+	launch := remoteauth.Question{Action: authorizer.RunTask, Framework: t.team.FrameworkInfo(), Tasks: tasks, Executor: executor}
 	answer, err := master.Authorize(ctx, "", launch)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []str
 		if len(audiences) == 0 {
 			continue
 		}
-		tokens := signin.Question{Action: authorizer.IssueIdentity, Framework: launch.Framework, Tasks: []*mesos.TaskInfo{task}}
+		tokens := remoteauth.Question{Action: authorizer.IssueIdentity, Framework: launch.Framework, Tasks: []*mesos.TaskInfo{task}}
 		for _, audience := range audiences {
 			tokens.Objects = append(tokens.Objects, map[string]any{"audience": audience, "team": t.Name(), "job": v.Spec.Name})
 		}
@@ -67,4 +67,4 @@ func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []str
 // noRule stands in for the reason of a denial that has none.
 const noRule = "no rule of the policies allows it"
 
-func reasonOf(d signin.Decision) string { return cmp.Or(d.Reason, noRule) }
+func reasonOf(d remoteauth.Decision) string { return cmp.Or(d.Reason, noRule) }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -26,8 +26,8 @@ func TestWhichRightsOutlastTheStartOfAnOutage(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var epoch atomic.Int64
 			var down error
-			p := NewPolicies(func(context.Context, string, signin.Question) (signin.Answer, error) {
-				return signin.Answer{GovernsJobs: true, Decisions: []signin.Decision{{Allowed: true}}}, down
+			p := NewPolicies(func(context.Context, string, remoteauth.Question) (remoteauth.Answer, error) {
+				return remoteauth.Answer{GovernsJobs: true, Decisions: []remoteauth.Decision{{Allowed: true}}}, down
 			}, &epoch)
 			if permit, err := p.ForScheduler(t.Context(), Caller{}, "", Metrics); err != nil || !permit.Allowed() {
 				t.Fatalf("%s: the policies' answer doesn't count: %v", name, err)
@@ -44,12 +44,12 @@ func TestWhichRightsOutlastTheStartOfAnOutage(t *testing.T) {
 
 func TestItIsNoOutageWhileOthersGetAnswers(t *testing.T) {
 	var p *Policies
-	p = NewPolicies(func(ctx context.Context, credentials string, _ signin.Question) (signin.Answer, error) {
+	p = NewPolicies(func(ctx context.Context, credentials string, _ remoteauth.Question) (remoteauth.Answer, error) {
 		if credentials == "other" {
-			return signin.Answer{GovernsJobs: true}, nil
+			return remoteauth.Answer{GovernsJobs: true}, nil
 		}
-		_, err := p.ask(ctx, Caller{Credentials: "other"}, signin.Question{Action: authorizer.ViewJob})
-		return signin.Answer{}, errors.Join(err, context.DeadlineExceeded)
+		_, err := p.ask(ctx, Caller{Credentials: "other"}, remoteauth.Question{Action: authorizer.ViewJob})
+		return remoteauth.Answer{}, errors.Join(err, context.DeadlineExceeded)
 	}, &atomic.Int64{})
 	if _, err := p.ForScheduler(t.Context(), Caller{}, authorizer.MembershipMonitor, Metrics); !errors.Is(err, job.ErrUnavailable) {
 		t.Errorf("got %v, want that membership doesn't decide", err)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -35,8 +35,8 @@ const (
 	maxAnswers = 2000
 )
 
-// Authorize asks a master, as signin.Checker does.
-type Authorize func(ctx context.Context, credentials string, q signin.Question) (signin.Answer, error)
+// Authorize asks a master, as remoteauth.Checker does.
+type Authorize func(ctx context.Context, credentials string, q remoteauth.Question) (remoteauth.Answer, error)
 
 // Policies asks the cluster's policies. It's safe for concurrent use.
 type Policies struct {
@@ -54,7 +54,7 @@ type answerKey [sha256.Size]byte
 
 // remembered is an answer about a read. After it has expired, only essential reads use it, and only during an outage.
 type remembered struct {
-	signin.Answer
+	remoteauth.Answer
 
 	until time.Time
 	epoch int64
@@ -62,7 +62,7 @@ type remembered struct {
 
 // inOutage returns what stands in for the answer to a question that nobody can decide now. If the last answer is old, or the teams have
 // changed since, the caller may have lost the rights in it. Then only its denials count.
-func (r remembered) inOutage(q signin.Question, epoch int64) remembered {
+func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	switch {
 	case r.until.IsZero():
 		r.Answer = noRules(q)
@@ -79,7 +79,7 @@ func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
 }
 
 // ask returns the answer to a question. An error that wraps job.ErrUnavailable means that nobody can decide now.
-func (p *Policies) ask(ctx context.Context, c Caller, q signin.Question) (signin.Answer, error) {
+func (p *Policies) ask(ctx context.Context, c Caller, q remoteauth.Question) (remoteauth.Answer, error) {
 	if c.HeadOf != nil { // see Team.grants
 		return noRules(q), nil
 	}
@@ -96,12 +96,12 @@ func (p *Policies) ask(ctx context.Context, c Caller, q signin.Question) (signin
 	ticket.Pause()
 	answer, err := p.askInTurn(ctx, c, q, key, cacheable)
 	if shed := ticket.Resume(admit.Reads); shed != nil {
-		return signin.Answer{}, shed
+		return remoteauth.Answer{}, shed
 	}
 	return answer, err
 }
 
-func (p *Policies) askInTurn(ctx context.Context, c Caller, q signin.Question, key answerKey, cacheable bool) (signin.Answer, error) {
+func (p *Policies) askInTurn(ctx context.Context, c Caller, q remoteauth.Question, key answerKey, cacheable bool) (remoteauth.Answer, error) {
 	absent, answered := p.absent.Load(), p.answered.Load()
 	optional, patience := isEssential(q) || absent, askTime
 	if optional {
@@ -117,7 +117,7 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q signin.Question, k
 	if fresh {
 		return next.Answer, nil
 	}
-	epoch, answer := p.epoch.Load(), signin.Answer{}
+	epoch, answer := p.epoch.Load(), remoteauth.Answer{}
 	if err == nil {
 		answer, err = p.askMaster(ctx, c, q)
 	}
@@ -137,13 +137,13 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q signin.Question, k
 	return next.Answer, nil
 }
 
-func (p *Policies) askMaster(ctx context.Context, c Caller, q signin.Question) (signin.Answer, error) {
+func (p *Policies) askMaster(ctx context.Context, c Caller, q remoteauth.Question) (remoteauth.Answer, error) {
 	authorize := p.authorize
 	if c.via != nil {
 		authorize = c.via
 	}
 	answer, err := authorize(ctx, c.Credentials, q)
-	if errors.Is(err, signin.ErrNotSupported) {
+	if errors.Is(err, remoteauth.ErrNotSupported) {
 		answer, err = noRules(q), nil
 	}
 	if err == nil {
@@ -160,7 +160,7 @@ func (p *Policies) recall(key answerKey) (_ remembered, fresh bool) {
 }
 
 // keyOf returns the key for the answer to a question, if that can be remembered. Changes are always asked about.
-func keyOf(c Caller, q signin.Question) (_ answerKey, cacheable bool) {
+func keyOf(c Caller, q remoteauth.Question) (_ answerKey, cacheable bool) {
 	if !isRead(q.Action) || len(q.Objects) > 1 {
 		return answerKey{}, false
 	}
@@ -174,7 +174,7 @@ func isRead(action authorizer.Action) bool {
 
 // isEssential reports whether a read must work during an outage, because it keeps traffic flowing or helps to end the outage. It then
 // gets the last answer, or else the caller's standing decides.
-func isEssential(q signin.Question) bool {
+func isEssential(q remoteauth.Question) bool {
 	if q.Action == authorizer.ViewScheduler && len(q.Objects) == 1 {
 		return q.Objects[0]["part"] == Metrics || q.Objects[0]["part"] == Members
 	}
@@ -195,12 +195,12 @@ func undecided(err error) error {
 }
 
 // noRules returns the answer of policies that say nothing about jobs.
-func noRules(q signin.Question) signin.Answer {
-	answer := signin.Answer{Filter: new(authorizer.Always()), CacheSeconds: freshTime.Seconds()}
+func noRules(q remoteauth.Question) remoteauth.Answer {
+	answer := remoteauth.Answer{Filter: new(authorizer.Always()), CacheSeconds: freshTime.Seconds()}
 	for range q.Objects {
-		answer.Decisions = append(answer.Decisions, signin.Decision{Allowed: true})
+		answer.Decisions = append(answer.Decisions, remoteauth.Decision{Allowed: true})
 	}
 	return answer
 }
 
-func hasPolicies(a signin.Answer) bool { return a.GovernsJobs || a.Revision != "" }
+func hasPolicies(a remoteauth.Answer) bool { return a.GovernsJobs || a.Revision != "" }

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -26,7 +26,7 @@ type Team struct {
 	outside string
 
 	// filter is the answer about view_job, which the request got at filtered.
-	filter   signin.Answer
+	filter   remoteauth.Answer
 	filtered time.Time
 }
 
@@ -88,7 +88,7 @@ func (t *Team) sees(ctx context.Context, objects ...object) ([]verdict, error) {
 		return make([]verdict, len(objects)), nil
 	}
 	if time.Since(t.filtered) >= freshTime {
-		answer, err := t.policies.ask(ctx, t.caller, signin.Question{Action: authorizer.ViewJob})
+		answer, err := t.policies.ask(ctx, t.caller, remoteauth.Question{Action: authorizer.ViewJob})
 		if err != nil {
 			return nil, err
 		}

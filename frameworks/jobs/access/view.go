@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -166,7 +166,7 @@ func (t *Team) sift(ctx context.Context, action authorizer.Action, objects []obj
 	if t.policies == nil {
 		return make([]verdict, len(objects)), nil
 	}
-	answer, err := t.policies.ask(ctx, t.caller, signin.Question{Action: action})
+	answer, err := t.policies.ask(ctx, t.caller, remoteauth.Question{Action: action})
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -68,9 +68,9 @@ func TestLongCredentialsDontReachTheMaster(t *testing.T) {
 	}
 	h := (&Server{Masters: masters}).Handler()
 	for length, want := range map[int]int{
-		signin.MaxCredentials:     http.StatusForbidden, // the master has accepted them, but there is no team
-		signin.MaxCredentials + 1: http.StatusRequestHeaderFieldsTooLarge,
-		20 << 10:                  http.StatusRequestHeaderFieldsTooLarge,
+		remoteauth.MaxCredentials:     http.StatusForbidden, // the master has accepted them, but there is no team
+		remoteauth.MaxCredentials + 1: http.StatusRequestHeaderFieldsTooLarge,
+		20 << 10:                      http.StatusRequestHeaderFieldsTooLarge,
 	} {
 		r, w := httptest.NewRequest(http.MethodGet, "/v1/jobs", nil), httptest.NewRecorder()
 		r.Header.Set("Authorization", strings.Repeat("x", length))

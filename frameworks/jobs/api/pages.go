@@ -10,8 +10,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/internal/server/webui"
 )
 
@@ -59,7 +59,7 @@ func (s *Server) pageAtMaster(r *http.Request) string {
 	ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
 	defer cancel()
 	master, err := s.signIn.LeadingMaster(ctx)
-	if err != nil || signin.IsLoopback(master.Host) && !signin.IsLoopback(r.Host) {
+	if err != nil || remoteauth.IsLoopback(master.Host) && !remoteauth.IsLoopback(r.Host) {
 		return ""
 	}
 	query := r.URL.Query()

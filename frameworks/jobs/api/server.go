@@ -26,8 +26,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -58,7 +58,7 @@ type Server struct {
 	// Audit records changes, backups and refusals.
 	Audit *audit.Auditor
 
-	signIn   *signin.Checker
+	signIn   *remoteauth.Checker
 	policies *access.Policies
 	roster   atomic.Pointer[Roster]
 	// rosters counts the calls of SetRoster.
@@ -70,9 +70,9 @@ type Server struct {
 
 // Handler returns the API. Call it once.
 func (s *Server) Handler() http.Handler {
-	s.signIn = signin.New(signin.Config{
+	s.signIn = remoteauth.New(remoteauth.Config{
 		Masters: s.Masters, Transport: s.Peers, Gate: s.Gate, Insecure: s.Insecure, Unavailable: job.ErrUnavailable,
-		Remember: func(who signin.Identity) bool { return s.Roster().lists(access.Caller{Identity: who}) },
+		Remember: func(who remoteauth.Identity) bool { return s.Roster().lists(access.Caller{Identity: who}) },
 	})
 	s.policies = access.NewPolicies(s.signIn.Authorize, &s.rosters)
 	s.wrongSecrets = newWrongSecrets()
@@ -94,7 +94,7 @@ func (s *Server) Handler() http.Handler {
 			handler(s.serveHead).ServeHTTP(w, r)
 			return
 		}
-		signin.UseSession(r, s.Masters)
+		remoteauth.UseSession(r, s.Masters)
 		mux.ServeHTTP(w, r)
 	}), isRead)
 }
@@ -111,7 +111,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"GET /v1/teams":              handler(s.listTeams),
 		"GET /v1/usage":              handler(s.serveUsage),
 		upload.Pattern:               handler(s.serveUpload),
-		signin.SessionPath:           s.forStrangers(s.signIn.Serve),
+		remoteauth.SessionPath:       s.forStrangers(s.signIn.Serve),
 		"/":                          handler(s.serveTeam),
 	}
 	maps.Copy(all, s.pages())
@@ -265,7 +265,7 @@ func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	refused := rest.Error{Status: http.StatusServiceUnavailable}
 	switch {
 	case errors.As(err, &refused) && refused.Status == http.StatusUnauthorized:
-		w.Header().Set("WWW-Authenticate", signin.Challenge(r, "mezzo-jobs"))
+		w.Header().Set("WWW-Authenticate", remoteauth.Challenge(r, "mezzo-jobs"))
 	case errors.Is(err, job.ErrInvalid):
 		refused.Status = http.StatusBadRequest
 	case errors.Is(err, job.ErrNotFound):

@@ -20,8 +20,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -37,41 +37,41 @@ func TestWhichTeamGetsARequest(t *testing.T) {
 	}
 	inWeb := []string{"web"}
 	for name, c := range map[string]struct {
-		who       signin.Identity
+		who       remoteauth.Identity
 		teams     int
 		named     string
 		endpoints bool
 		want      string // a team or a status
 	}{
-		"an admin who is a team's principal":   {signin.Identity{Principal: "operator", Groups: inWeb}, 2, "", false, "ops"},
-		"an admin who is a member":             {signin.Identity{Principal: "alice"}, 2, "", false, "ops"},
-		"an admin who names another team":      {signin.Identity{Principal: "alice"}, 2, "web", false, "web"},
-		"an admin without a team":              {signin.Identity{Principal: "root"}, 2, "", false, "400"},
-		"an admin of the only team":            {signin.Identity{Principal: "root"}, 1, "", false, "web"},
-		"a member of two teams":                {signin.Identity{Principal: "bob", Groups: inWeb}, 2, "", false, "400"},
-		"a member of two teams who names one":  {signin.Identity{Principal: "bob", Groups: inWeb}, 2, "ops", false, "ops"},
-		"a member who names another team":      {signin.Identity{Principal: "bob"}, 2, "web", false, "web"},
-		"a balancer of one team":               {signin.Identity{Principal: "envoy"}, 2, "", true, "ops"},
-		"a balancer of two teams":              {signin.Identity{Principal: "haproxy"}, 2, "", true, "400"},
-		"a balancer that is another's member":  {signin.Identity{Principal: "envoy", Groups: inWeb}, 2, "", true, "400"},
-		"a balancer that asks for other paths": {signin.Identity{Principal: "envoy"}, 2, "", false, "403"},
-		"a deployer":                           {signin.Identity{Principal: "ci"}, 2, "", false, "web"},
-		"a deployer that is another's member":  {signin.Identity{Principal: "ci", Groups: []string{"ops"}}, 2, "", false, "400"},
-		"a viewer":                             {signin.Identity{Principal: "vera"}, 2, "", false, "web"},
-		"a viewer that is another's member":    {signin.Identity{Principal: "vera", Groups: []string{"ops"}}, 2, "", false, "ops"},
-		"an outsider whom a rule shows a team": {signin.Identity{Principal: "auditor"}, 2, "", false, "ops"},
-		"an outsider of the only team":         {signin.Identity{Principal: "mallory"}, 1, "", false, "web"},
-		"an outsider who names no real team":   {signin.Identity{Principal: "mallory"}, 1, "nope", false, "403"},
-		"an anonymous client":                  {signin.Identity{}, 2, "", false, "403"},
+		"an admin who is a team's principal":   {remoteauth.Identity{Principal: "operator", Groups: inWeb}, 2, "", false, "ops"},
+		"an admin who is a member":             {remoteauth.Identity{Principal: "alice"}, 2, "", false, "ops"},
+		"an admin who names another team":      {remoteauth.Identity{Principal: "alice"}, 2, "web", false, "web"},
+		"an admin without a team":              {remoteauth.Identity{Principal: "root"}, 2, "", false, "400"},
+		"an admin of the only team":            {remoteauth.Identity{Principal: "root"}, 1, "", false, "web"},
+		"a member of two teams":                {remoteauth.Identity{Principal: "bob", Groups: inWeb}, 2, "", false, "400"},
+		"a member of two teams who names one":  {remoteauth.Identity{Principal: "bob", Groups: inWeb}, 2, "ops", false, "ops"},
+		"a member who names another team":      {remoteauth.Identity{Principal: "bob"}, 2, "web", false, "web"},
+		"a balancer of one team":               {remoteauth.Identity{Principal: "envoy"}, 2, "", true, "ops"},
+		"a balancer of two teams":              {remoteauth.Identity{Principal: "haproxy"}, 2, "", true, "400"},
+		"a balancer that is another's member":  {remoteauth.Identity{Principal: "envoy", Groups: inWeb}, 2, "", true, "400"},
+		"a balancer that asks for other paths": {remoteauth.Identity{Principal: "envoy"}, 2, "", false, "403"},
+		"a deployer":                           {remoteauth.Identity{Principal: "ci"}, 2, "", false, "web"},
+		"a deployer that is another's member":  {remoteauth.Identity{Principal: "ci", Groups: []string{"ops"}}, 2, "", false, "400"},
+		"a viewer":                             {remoteauth.Identity{Principal: "vera"}, 2, "", false, "web"},
+		"a viewer that is another's member":    {remoteauth.Identity{Principal: "vera", Groups: []string{"ops"}}, 2, "", false, "ops"},
+		"an outsider whom a rule shows a team": {remoteauth.Identity{Principal: "auditor"}, 2, "", false, "ops"},
+		"an outsider of the only team":         {remoteauth.Identity{Principal: "mallory"}, 1, "", false, "web"},
+		"an outsider who names no real team":   {remoteauth.Identity{Principal: "mallory"}, 1, "nope", false, "403"},
+		"an anonymous client":                  {remoteauth.Identity{}, 2, "", false, "403"},
 	} {
 		s, got := &Server{}, ""
 		s.roster.Store(&Roster{Teams: both[:c.teams], Admins: []string{"operator", "alice", "root"}})
-		s.policies = access.NewPolicies(func(context.Context, string, signin.Question) (signin.Answer, error) {
+		s.policies = access.NewPolicies(func(context.Context, string, remoteauth.Question) (remoteauth.Answer, error) {
 			filter := authorizer.Never()
 			if c.who.Principal == "auditor" {
 				filter = authorizer.Compare(authorizer.Eq, authorizer.Field("team"), authorizer.Const(authorizer.StringValue("ops")))
 			}
-			return signin.Answer{GovernsJobs: true, Filter: &filter}, nil
+			return remoteauth.Answer{GovernsJobs: true, Filter: &filter}, nil
 		}, &s.rosters)
 		path := "/"
 		if c.endpoints {
@@ -105,9 +105,9 @@ func TestWaitingRequestEndsWithItsCredentials(t *testing.T) {
 		team.Routes.HandleFunc("DELETE /job", func(http.ResponseWriter, *http.Request) { t.Error("the request was served") })
 		expires := time.Now().Add(5 * time.Second)
 		masters := pipedMasters(t, func(w http.ResponseWriter, _ *http.Request) {
-			who := signin.Identity{Principal: "web", Expires: expires}
+			who := remoteauth.Identity{Principal: "web", Expires: expires}
 			if !time.Now().Before(expires) {
-				who = signin.Identity{Problem: "the credentials have expired"}
+				who = remoteauth.Identity{Problem: "the credentials have expired"}
 			}
 			_ = rest.Reply(w, who, nil)
 		})
@@ -174,7 +174,7 @@ func TestOnlyListedPrincipalsAreRemembered(t *testing.T) {
 	}})
 	s.Handler()
 	for principal, want := range map[string]bool{"operator": true, "web": true, "alice": true, "proxy": true, "mallory": false} {
-		if got := s.signIn.Remember(signin.Identity{Principal: principal}); got != want {
+		if got := s.signIn.Remember(remoteauth.Identity{Principal: principal}); got != want {
 			t.Errorf("%s is remembered: %v", principal, got)
 		}
 	}

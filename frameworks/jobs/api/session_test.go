@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -18,7 +18,7 @@ func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 	t.Parallel()
 	leading := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := origin.CookieName(origin.SessionCookie, r.Host, true)
-		if r.URL.Path == signin.AuthorizePath {
+		if r.URL.Path == remoteauth.AuthorizePath {
 			fmt.Fprint(w, `{"filter": {"op": "true"}}`)
 		} else if r.Method == http.MethodPost {
 			http.SetCookie(w, &http.Cookie{Name: name, Value: "ID", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
@@ -50,7 +50,7 @@ func TestSessionsAreWithTheLeadingMaster(t *testing.T) {
 			(&Server{Masters: masters, Peers: peers}).Handler().ServeHTTP(w, r) // another scheduler each time
 			return w
 		}
-		if got := send(http.MethodPost, signin.SessionPath, http.Header{}).Header().Get("Set-Cookie"); got != want {
+		if got := send(http.MethodPost, remoteauth.SessionPath, http.Header{}).Header().Get("Set-Cookie"); got != want {
 			t.Errorf("the cookie is %q, want %q", got, want)
 		}
 		cookie, _, _ := strings.Cut(want, ";")

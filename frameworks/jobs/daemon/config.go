@@ -22,7 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
@@ -167,13 +167,13 @@ func (c *Config) Normalize() error {
 	c.Listen, c.DNSDomain = cmp.Or(c.Listen, DefaultAddress), cmp.Or(strings.ToLower(strings.Trim(c.DNSDomain, ".")), "mezzo")+"."
 	c.Advertise, c.RaftAdvertise = cmp.Or(c.Advertise, c.Listen), cmp.Or(c.RaftAdvertise, c.RaftListen)
 	exposed := func(master string) bool {
-		return !strings.HasPrefix(master, "https://") && (c.CAFile == "" || strings.HasPrefix(master, "http://")) && !signin.IsLoopback(strings.TrimPrefix(master, "http://"))
+		return !strings.HasPrefix(master, "https://") && (c.CAFile == "" || strings.HasPrefix(master, "http://")) && !remoteauth.IsLoopback(strings.TrimPrefix(master, "http://"))
 	}
 	masters, err := address.Expand(strings.Join(c.Masters, ","))
 	switch {
 	case err != nil:
 		return fmt.Errorf("read the masters' addresses: %w", err)
-	case !c.Insecure && !signin.IsLoopback(c.Listen) && c.CertFile == "":
+	case !c.Insecure && !remoteauth.IsLoopback(c.Listen) && c.CertFile == "":
 		return fmt.Errorf("other machines can reach %s: set cert_file and key_file, or insecure = true", c.Listen)
 	case !c.Insecure && slices.ContainsFunc(strings.Split(masters, ","), exposed):
 		return errors.New("credentials and secrets would travel to the masters unencrypted: set ca_file, or insecure = true")
@@ -199,7 +199,7 @@ func (c *Config) checkRaft() error {
 		return errors.New("several schedulers need raft_listen, raft_key_file, and raft_peers that include this one's raft_listen or raft_advertise")
 	case len(slices.Compact(slices.Sorted(slices.Values(c.RaftPeers)))) != len(c.RaftPeers):
 		return errors.New("raft_peers has an address twice")
-	case host == "" || net.ParseIP(host).IsUnspecified() || signin.IsLoopback(c.Advertise) && !signin.IsLoopback(c.RaftAdvertise):
+	case host == "" || net.ParseIP(host).IsUnspecified() || remoteauth.IsLoopback(c.Advertise) && !remoteauth.IsLoopback(c.RaftAdvertise):
 		return fmt.Errorf("the other schedulers can't reach %s: set listen or advertise to an address of this machine", c.Advertise)
 	}
 	slices.Sort(c.RaftPeers) // all must agree on the first

@@ -24,7 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -134,7 +134,7 @@ func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) 
 		return nil, err
 	}
 	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
-	exposed := c.Insecure && !signin.IsLoopback(c.Listen)
+	exposed := c.Insecure && !remoteauth.IsLoopback(c.Listen)
 	server := &api.Server{Store: s, Insecure: exposed, Gate: api.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
 		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,

@@ -9,7 +9,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -57,7 +57,7 @@ func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.Tas
 func checkReach(s *job.Spec, api string) error {
 	u, err := url.Parse(api)
 	_, ownWay := s.Task.Env["MEZZO_SCHEDULER"]
-	if err != nil || !s.IsHead() || ownWay || len(s.Task.Networks) == 0 || !signin.IsLoopback(u.Host) {
+	if err != nil || !s.IsHead() || ownWay || len(s.Task.Networks) == 0 || !remoteauth.IsLoopback(u.Host) {
 		return nil //nolint:nilerr // only a known address can be out of reach
 	}
 	return fmt.Errorf("%w %q: a task with dispatches calls the scheduler, but that listens only on %s, as in `mezzo local`, "+

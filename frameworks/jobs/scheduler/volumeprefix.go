@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
@@ -85,7 +85,7 @@ func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (prefix strin
 	if t.Principal == "" {
 		return "", true, nil
 	}
-	question, candidates := signin.Question{Action: authorizer.RunTask, Framework: t.FrameworkInfo()}, t.usualPrefixes()
+	question, candidates := remoteauth.Question{Action: authorizer.RunTask, Framework: t.FrameworkInfo()}, t.usualPrefixes()
 	for _, prefix := range candidates {
 		probe := job.Spec{Name: sample.Name, Task: job.Task{
 			Command: "true", Image: sample.Task.Image, User: sample.Task.User, Volumes: []job.Volume{{Path: "data", Name: prefix + "0"}},
@@ -96,11 +96,11 @@ func (t *Team) volumePrefix(ctx context.Context, sample *job.Spec) (prefix strin
 		tasks, _ := t.Preview(&job.Version{Spec: probe, ImageDefaults: true})
 		question.Tasks = append(question.Tasks, tasks...)
 	}
-	master := signin.Checker{Config: signin.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
+	master := remoteauth.Checker{Config: remoteauth.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
 	answer, err := master.Authorize(ctx, "", question)
-	if err != nil && !errors.Is(err, signin.ErrNotSupported) { // not wrapped: a status such as 401 wouldn't be about the caller
+	if err != nil && !errors.Is(err, remoteauth.ErrNotSupported) { // not wrapped: a status such as 401 wouldn't be about the caller
 		return "", false, fmt.Errorf("%w: ask the policies for the prefix of the team's volumes: %s", job.ErrUnavailable, err.Error())
 	}
-	first := slices.IndexFunc(answer.Decisions, func(d signin.Decision) bool { return d.Allowed })
+	first := slices.IndexFunc(answer.Decisions, func(d remoteauth.Decision) bool { return d.Allowed })
 	return candidates[max(first, 0)], first >= 0 || len(answer.Decisions) == 0, nil
 }

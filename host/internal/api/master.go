@@ -22,7 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
 // realmScheduler is the authentication realm of schedulers. The name is Mesos's.
@@ -132,7 +132,7 @@ func NewMaster(c MasterConfig) *Master {
 		Path: scheduler.LaunchesPath, Exact: true, Methods: []string{http.MethodGet}, Realm: masterapi.RealmRead,
 		Handler: endpoint.LeaderOnly(c.Leadership, calls.Launches),
 	}, endpoint.Route{
-		Path: signin.AuthorizePath, Exact: true, Methods: []string{http.MethodPost}, Realm: masterapi.RealmRead,
+		Path: remoteauth.AuthorizePath, Exact: true, Methods: []string{http.MethodPost}, Realm: masterapi.RealmRead,
 		Class: endpoint.In(admit.Reads), Apart: " (authorize)", Handler: endpoint.LeaderOnly(c.Leadership, calls.Consult),
 	})
 	if c.Proxy != nil {

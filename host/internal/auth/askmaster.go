@@ -8,17 +8,17 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // AskMaster accepts the credentials that the masters accept, so that an agent needs no logins of its own.
-type AskMaster struct{ checker *signin.Checker }
+type AskMaster struct{ checker *remoteauth.Checker }
 
 // NewAskMaster returns an authenticator that asks through a client without credentials.
 func NewAskMaster(masters *leader.Client, gate *admit.Gate) AskMaster {
-	everybody := func(signin.Identity) bool { return true }
-	return AskMaster{signin.New(signin.Config{Masters: masters, Gate: gate, Remember: everybody, Unavailable: ErrCantAuthenticate})}
+	everybody := func(remoteauth.Identity) bool { return true }
+	return AskMaster{remoteauth.New(remoteauth.Config{Masters: masters, Gate: gate, Remember: everybody, Unavailable: ErrCantAuthenticate})}
 }
 
 // Authenticate implements Authenticator.
@@ -39,7 +39,7 @@ func (a AskMaster) Authenticate(r *http.Request) (Principal, error) {
 }
 
 // identify returns an error that is ErrCantAuthenticate unless the masters have refused the credentials.
-func (a AskMaster) identify(ctx context.Context, remote, credentials string) (signin.Identity, error) {
+func (a AskMaster) identify(ctx context.Context, remote, credentials string) (remoteauth.Identity, error) {
 	who, err := a.checker.Identify(ctx, remote, credentials)
 	refusal, refused := errors.AsType[server.Error](err)
 	switch {

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -84,7 +84,7 @@ func isAdministrator(name string, u user.User, teams team.Document) bool {
 func teamsOf(name string, u user.User, teams team.Document) []string {
 	names := []string{}
 	for _, teamName := range slices.Sorted(maps.Keys(teams.Teams)) {
-		if teamName == name || (signin.Identity{Principal: name, Groups: u.Groups}).In(teams.Teams[teamName].People()) {
+		if teamName == name || (remoteauth.Identity{Principal: name, Groups: u.Groups}).In(teams.Teams[teamName].People()) {
 			names = append(names, teamName)
 		}
 	}
@@ -109,7 +109,7 @@ func mentions(name string, teams team.Document) (places []string) {
 
 // isUnused reports whether the masters are known to ignore the users.
 func (d directory) isUnused(ctx context.Context) bool {
-	_, err := d.client().Get(ctx, nil, signin.LoginsPath+"?known=none")
+	_, err := d.client().Get(ctx, nil, remoteauth.LoginsPath+"?known=none")
 	return leader.IsStatus(err, http.StatusNotFound)
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/address"
 )
@@ -99,7 +99,7 @@ func (c *loginCommand) target(ctx context.Context, args []string) (l savedlogin.
 		l.CA, err = c.findCA(ctx, master)
 	case c.fingerprint != "":
 		err = cli.UsageError{Err: errors.New("an address with http:// has no CA to check against --fingerprint")}
-	case !signin.IsLoopback(master.Host):
+	case !remoteauth.IsLoopback(master.Host):
 		fmt.Fprintln(cli.Messages(ctx), "Warning: with http://, your secret isn't encrypted, and nothing proves that the master is the right one.")
 	}
 	return l, err
@@ -142,7 +142,7 @@ func (c *loginCommand) signIn(ctx context.Context, l *savedlogin.Login) error {
 	}
 	defer masters.Close()
 	var ways signInWays
-	if err := (&client.Client{Client: masters}).GetJSON(ctx, nil, signin.SessionPath, &ways); err != nil {
+	if err := (&client.Client{Client: masters}).GetJSON(ctx, nil, remoteauth.SessionPath, &ways); err != nil {
 		return err
 	}
 	given := c.options.Login

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
 // chooseAddress fills in the address at which the daemons listen. That is the operator's, unless it stands for another one.
@@ -145,7 +145,7 @@ func checkAddress(r *record) error {
 			"If a router translates it to this machine's, pass it as --public-address", r.Address, errors.Unwrap(err))
 	}
 	defer l.Close()
-	if signin.IsLoopback(l.Addr().String()) && len(r.Masters) > 0 && !signin.IsLoopback(r.Masters[0]) {
+	if remoteauth.IsLoopback(l.Addr().String()) && len(r.Masters) > 0 && !remoteauth.IsLoopback(r.Masters[0]) {
 		return fmt.Errorf("%s is a loopback address, which other machines can't reach; pass another --address, or none", r.Address)
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
@@ -24,10 +24,10 @@ import (
 // reuseTime is how long a client may use an answer about a read again. It's short, because clients don't hear of new policies.
 const reuseTime = 2 * time.Second
 
-// Consult serves signin.AuthorizePath: it says what the policies allow the caller. Nothing happens, so there is no audit record.
+// Consult serves remoteauth.AuthorizePath: it says what the policies allow the caller. Nothing happens, so there is no audit record.
 func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
-	var q signin.EncodedQuestion
-	done, err := endpoint.ReadJSON(r, signin.MaxQuestion, &q)
+	var q remoteauth.EncodedQuestion
+	done, err := endpoint.ReadJSON(r, remoteauth.MaxQuestion, &q)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Prin
 	if err != nil {
 		return err
 	}
-	answer := signin.Answer{GovernsJobs: ruling.Jobs == authorizer.JobsGoverned, Filter: ruling.Filter, Revision: ruling.Revision}
+	answer := remoteauth.Answer{GovernsJobs: ruling.Jobs == authorizer.JobsGoverned, Filter: ruling.Filter, Revision: ruling.Revision}
 	if q.Subject != nil {
 		logins, _ := e.Logins.Get() // an invalid document has no users
 		if u, found := logins.Users[q.Subject.Name]; found {
@@ -50,7 +50,7 @@ func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Prin
 		}
 	}
 	for _, d := range ruling.Decisions {
-		answer.Decisions = append(answer.Decisions, signin.Decision(d))
+		answer.Decisions = append(answer.Decisions, remoteauth.Decision(d))
 	}
 	if q.Action.Access("") == authorizer.Read && (!e.Control.Enabled() || time.Until(ruling.ValidUntil) > reuseTime) {
 		answer.CacheSeconds = reuseTime.Seconds()
@@ -59,11 +59,11 @@ func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Prin
 	return json.NewEncoder(w).Encode(answer)
 }
 
-func (e *Endpoint) consult(ctx context.Context, who auth.Principal, q *signin.EncodedQuestion) (auth.Ruling, error) {
+func (e *Endpoint) consult(ctx context.Context, who auth.Principal, q *remoteauth.EncodedQuestion) (auth.Ruling, error) {
 	info, _ := authorizer.ActionByName(string(q.Action))
 	switch {
-	case max(len(q.Objects), len(q.Tasks)) > signin.MaxObjects:
-		return auth.Ruling{}, endpoint.Errorf(http.StatusRequestEntityTooLarge, "A question can have %d objects or tasks", signin.MaxObjects)
+	case max(len(q.Objects), len(q.Tasks)) > remoteauth.MaxObjects:
+		return auth.Ruling{}, endpoint.Errorf(http.StatusRequestEntityTooLarge, "A question can have %d objects or tasks", remoteauth.MaxObjects)
 	case q.Action == authorizer.RunTask && (len(q.Tasks) == 0 || len(q.Objects) > 0):
 		return auth.Ruling{}, endpoint.BadRequest("Expecting 'tasks' and 'framework' instead of 'objects' for run_task")
 	case q.Action == authorizer.RunTask:
@@ -102,7 +102,7 @@ func deeperThan(levels int, value any) bool {
 }
 
 // couldLaunch decides about a question's tasks as an ACCEPT would.
-func (e *Endpoint) couldLaunch(ctx context.Context, who auth.Principal, q *signin.EncodedQuestion) (auth.Ruling, error) {
+func (e *Endpoint) couldLaunch(ctx context.Context, who auth.Principal, q *remoteauth.EncodedQuestion) (auth.Ruling, error) {
 	tasks, err := intended(who, q)
 	if err != nil {
 		return auth.Ruling{}, err
@@ -124,9 +124,9 @@ func (e *Endpoint) couldLaunch(ctx context.Context, who auth.Principal, q *signi
 }
 
 // addTask sets the field "task" of a question's objects.
-func addTask(who auth.Principal, q *signin.EncodedQuestion) error {
-	if len(q.Objects)*(len(q.Tasks[0])+len(q.Framework)+len(q.Executor)) > signin.MaxQuestion {
-		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "Each object gets a copy of the task, and together they can have %d bytes", signin.MaxQuestion)
+func addTask(who auth.Principal, q *remoteauth.EncodedQuestion) error {
+	if len(q.Objects)*(len(q.Tasks[0])+len(q.Framework)+len(q.Executor)) > remoteauth.MaxQuestion {
+		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "Each object gets a copy of the task, and together they can have %d bytes", remoteauth.MaxQuestion)
 	}
 	tasks, err := intended(who, q)
 	if err != nil {
@@ -142,7 +142,7 @@ func addTask(who auth.Principal, q *signin.EncodedQuestion) error {
 }
 
 // intended returns what a question's tasks would launch on some Linux agent, in the first role of their framework.
-func intended(who auth.Principal, q *signin.EncodedQuestion) (launchParts, error) {
+func intended(who auth.Principal, q *remoteauth.EncodedQuestion) (launchParts, error) {
 	info := &mesos.FrameworkInfo{}
 	if err := endpoint.DecodeJSON(q.Framework, info); err != nil {
 		return nil, endpoint.BadRequest("Expecting a FrameworkInfo in 'framework': %v", err)
@@ -169,7 +169,7 @@ func intended(who auth.Principal, q *signin.EncodedQuestion) (launchParts, error
 	}, call.GetAccept()), nil
 }
 
-func intendedOperation(q *signin.EncodedQuestion) (*mesos.Offer_Operation, error) {
+func intendedOperation(q *remoteauth.EncodedQuestion) (*mesos.Offer_Operation, error) {
 	tasks := make([]*mesos.TaskInfo, len(q.Tasks))
 	for i, text := range q.Tasks {
 		tasks[i] = &mesos.TaskInfo{}

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	checker "github.com/mezzo-cluster/mezzo/internal/server/signin"
+	checker "github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
-	checker "github.com/mezzo-cluster/mezzo/internal/server/signin"
+	checker "github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
 // Config says how people can sign in.

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
-	"github.com/mezzo-cluster/mezzo/internal/server/signin"
+	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
 // schedulerTime is how long a job scheduler may take. It's shorter than the patience of a page.
@@ -25,7 +25,7 @@ func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	if !found || len(listed.Schedulers) == 0 || who.IsAnonymous() { // a scheduler trusts anonymous clients on its own machine
 		return endpoint.NotFound()
 	}
-	if signin.UseSession(r, nil); r.Header.Get("Authorization") == "" { // it would take the viewer for one of those
+	if remoteauth.UseSession(r, nil); r.Header.Get("Authorization") == "" { // it would take the viewer for one of those
 		return endpoint.Unauthorized(r, "", auth.ErrNoCredentials)
 	}
 	body, err := endpoint.ReadBody(r)

@@ -1,8 +1,8 @@
-// Package signin finds out who has sent a request by asking the masters, for a server that has no accounts of its own, such as the job
+// Package remoteauth finds out who has sent a request by asking the masters, for a server that has no accounts of its own, such as the job
 // scheduler or an agent. It remembers their answers for a while, so that known clients can go on while no master answers.
 //
 // It imports other packages of internal/server and sdk/leader, and nothing of the host or of a framework.
-package signin
+package remoteauth
 
 import (
 	"context"
