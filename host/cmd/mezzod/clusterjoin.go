@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 )
 
 const (
@@ -50,7 +50,7 @@ func newClusterJoin(o *cli.Options) *cobra.Command {
 }
 
 // readJoinToken returns the token from the argument, the file or the environment, or nil if there is none.
-func readJoinToken(stdin io.Reader, argument, file string) (*enroll.Token, error) {
+func readJoinToken(stdin io.Reader, argument, file string) (*bootstrap.Token, error) {
 	text := os.Getenv(tokenVariable)
 	_ = os.Unsetenv(tokenVariable) // plugins and tasks must not inherit it
 	switch {
@@ -70,15 +70,15 @@ func readJoinToken(stdin io.Reader, argument, file string) (*enroll.Token, error
 	case text == "":
 		return nil, nil
 	}
-	return enroll.ParseToken(text)
+	return bootstrap.ParseToken(text)
 }
 
-func parseJoinToken(r io.Reader) (*enroll.Token, error) {
+func parseJoinToken(r io.Reader) (*bootstrap.Token, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxTokenFile))
 	if err != nil {
 		return nil, fmt.Errorf("read the token: %w", err)
 	}
-	return enroll.ParseToken(string(text))
+	return bootstrap.ParseToken(string(text))
 }
 
 func (s *setUpFlags) describeJoin(r machine.Result) string {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 )
 
@@ -47,7 +47,7 @@ can't be shown again. Machines that have joined don't need their token anymore, 
 			return err
 		}
 		defer c.Masters.Close()
-		token, err := enroll.CreateToken(cmd.Context(), c, options)
+		token, err := bootstrap.CreateToken(cmd.Context(), c, options)
 		if err != nil {
 			return fmt.Errorf("create token: %w", err)
 		}
@@ -58,10 +58,10 @@ can't be shown again. Machines that have joined don't need their token anymore, 
 }
 
 // tokenOptions turns the flags into options, which may be invalid.
-func tokenOptions(master bool, uses string) enroll.TokenOptions {
-	options := enroll.DefaultTokenOptions()
+func tokenOptions(master bool, uses string) bootstrap.TokenOptions {
+	options := bootstrap.DefaultTokenOptions()
 	if master {
-		options = enroll.TokenOptions{Role: join.MasterRole, Uses: 1, TTL: masterTokenTTL}
+		options = bootstrap.TokenOptions{Role: join.MasterRole, Uses: 1, TTL: masterTokenTTL}
 	}
 	switch uses {
 	case "":
@@ -74,7 +74,7 @@ func tokenOptions(master bool, uses string) enroll.TokenOptions {
 	return options
 }
 
-func printToken(o *cli.Options, cmd *cobra.Command, t *enroll.Token, uses int) error {
+func printToken(o *cli.Options, cmd *cobra.Command, t *bootstrap.Token, uses int) error {
 	if o.Output == "json" {
 		return o.Print(cmd.OutOrStdout(), cli.Rows{Value: map[string]any{
 			"token": t.String(), "id": t.ID, "role": t.Role, "uses": uses, "expires": t.Expires, "fingerprint": t.Fingerprint,
@@ -105,7 +105,7 @@ func newClusterTokenList(o *cli.Options) *cobra.Command {
 			return err
 		}
 		defer c.Masters.Close()
-		tokens, err := enroll.ListTokens(cmd.Context(), c)
+		tokens, err := bootstrap.ListTokens(cmd.Context(), c)
 		if err != nil {
 			return fmt.Errorf("list tokens: %w", err)
 		}
@@ -135,12 +135,12 @@ func newClusterTokenRevoke(o *cli.Options) *cobra.Command {
 			return err
 		}
 		defer c.Masters.Close()
-		id, err := enroll.RevokeToken(cmd.Context(), c, strings.Join(a, ""))
+		id, err := bootstrap.RevokeToken(cmd.Context(), c, strings.Join(a, ""))
 		if err != nil {
 			return fmt.Errorf("revoke token: %w", err)
 		}
 		if o.Output == "json" {
-			return o.Print(cmd.OutOrStdout(), cli.Rows{Value: map[string]any{"id": id, "state": enroll.Revoked}})
+			return o.Print(cmd.OutOrStdout(), cli.Rows{Value: map[string]any{"id": id, "state": bootstrap.Revoked}})
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "Revoked token %s. Machines that have joined with it stay in the cluster.\n", id)
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
@@ -53,7 +53,7 @@ func readRights(ctx context.Context, o *cli.Options, c *client.Client, cluster *
 			cluster.Limited = append(cluster.Limited, role)
 		}
 	}
-	if cluster.Tokens, err = enroll.ListTokens(ctx, teams.documents); err != nil {
+	if cluster.Tokens, err = bootstrap.ListTokens(ctx, teams.documents); err != nil {
 		return fmt.Errorf("list tokens: %w", err)
 	}
 	return nil

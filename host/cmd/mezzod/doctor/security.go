@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/mod/semver"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
@@ -25,7 +25,7 @@ type Cluster struct {
 	// Teams are the shared teams. Limited has the roles whose quota has a limit.
 	Teams   team.Document
 	Limited []string
-	Tokens  []enroll.TokenStatus
+	Tokens  []bootstrap.TokenStatus
 	// RefusedTasks describes the running tasks that the policies wouldn't allow now. TasksErr says why those are unknown.
 	RefusedTasks []string
 	TasksErr     error
@@ -137,7 +137,7 @@ func checkSecrets(c Cluster) (found []Finding) {
 		}
 	}
 	for _, t := range c.Tokens {
-		if t.State == enroll.Valid && (t.Uses == join.Unlimited || time.Until(t.Expires) > longToken) {
+		if t.State == bootstrap.Valid && (t.Uses == join.Unlimited || time.Until(t.Expires) > longToken) {
 			const problem = "until %s, whoever has the token %s can add a machine, and read the secrets of its tasks; revoke it once you don't need it"
 			found = append(found, warning("mezzo cluster token revoke "+quote(t.ID), problem, t.Expires.Format(time.DateOnly), t.ID))
 		}

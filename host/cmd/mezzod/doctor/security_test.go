@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
@@ -42,8 +42,8 @@ func TestSecurityFindings(t *testing.T) {
 		{"quota", teams(map[string]team.Team{"a": {Role: "limited", Networks: apart}, "b": {Networks: apart}}), Warning, "b can use all"},
 		{"one team needs no quota", teams(map[string]team.Team{"a": {Networks: apart}}), OK, "no team has a right"},
 		{"plain secrets", Cluster{Schedulers: []group.Member{{About: group.About{API: "m1", Unencrypted: true}}}}, Error, "the job scheduler m1"},
-		{"long token", Cluster{Tokens: []enroll.TokenStatus{{ID: "abc", State: enroll.Valid, Uses: 5, Expires: time.Now().AddDate(1, 0, 0)}}}, Warning, "token abc"},
-		{"revoked token", Cluster{Tokens: []enroll.TokenStatus{{State: enroll.Revoked}}}, OK, "no token for machines"},
+		{"long token", Cluster{Tokens: []bootstrap.TokenStatus{{ID: "abc", State: bootstrap.Valid, Uses: 5, Expires: time.Now().AddDate(1, 0, 0)}}}, Warning, "token abc"},
+		{"revoked token", Cluster{Tokens: []bootstrap.TokenStatus{{State: bootstrap.Revoked}}}, OK, "no token for machines"},
 	} {
 		found := Security(test.cluster)
 		if !slices.ContainsFunc(found, func(f Finding) bool { return f.State == test.state && strings.Contains(f.Detail, test.want) }) {

@@ -13,7 +13,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
@@ -151,9 +151,9 @@ func (m *Machine) values(r *record) map[string]string {
 		"JOBS": r.at(jobsPort), "GROUP": r.at(groupPort),
 		"MASTER_DATA": m.dataDir(master), "AGENT_DATA": m.dataDir(agent), "JOBS_DATA": m.dataDir(scheduler),
 		"KEY":      m.keyFile(),
-		"TLS_CERT": filepath.Join(m.tlsDir(), enroll.CertFile),
-		"TLS_KEY":  filepath.Join(m.tlsDir(), enroll.KeyFile),
-		"TLS_CA":   filepath.Join(m.tlsDir(), enroll.CAFile),
+		"TLS_CERT": filepath.Join(m.tlsDir(), bootstrap.CertFile),
+		"TLS_KEY":  filepath.Join(m.tlsDir(), bootstrap.KeyFile),
+		"TLS_CA":   filepath.Join(m.tlsDir(), bootstrap.CAFile),
 	} {
 		values[name] = literal(cty.StringVal(text))
 	}

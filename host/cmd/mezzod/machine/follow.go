@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	daemons "github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
@@ -72,7 +72,7 @@ func (m *Machine) planFollow(ctx context.Context, r *record, address string, o O
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(address, strconv.Itoa(portOf(r.Masters[0])))
 	}
-	cluster, err := enroll.Recognize(ctx, m.dataDir(agent), address)
+	cluster, err := bootstrap.Recognize(ctx, m.dataDir(agent), address)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (m *Machine) planFollow(ctx context.Context, r *record, address string, o O
 
 // hasLeader reports whether a master of this machine's cluster answers, and has a leader for agents to connect to.
 func (m *Machine) hasLeader(ctx context.Context, master string) bool {
-	return enroll.Serves(ctx, m.dataDir(agent), master, transport.ListenerPath)
+	return bootstrap.Serves(ctx, m.dataDir(agent), master, transport.ListenerPath)
 }
 
 // checkAbandoned returns an error if the machine's masters still work. They then have what has changed since the backup, and the restored

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
@@ -72,7 +72,7 @@ func (f founding) prepare(ctx context.Context, r *record) error {
 	if _, err := setAside(f.dataDir(master), f.dataDir(scheduler)); err != nil {
 		return err
 	}
-	cluster, err := enroll.Found(f.identity(r))
+	cluster, err := bootstrap.Found(f.identity(r))
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (f founding) finish(ctx context.Context, r *record, result *Result) error {
 	}
 	defer c.Close()
 	result.Findings = doctor.Trial{File: f.configFile(agent), Login: c, New: true}.Run(ctx)
-	token, err := enroll.CreateToken(ctx, replica.Client{Masters: c.Client}, enroll.DefaultTokenOptions())
+	token, err := bootstrap.CreateToken(ctx, replica.Client{Masters: c.Client}, bootstrap.DefaultTokenOptions())
 	if err != nil {
 		return fmt.Errorf("create the first token: %w", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -29,7 +29,7 @@ var ErrNoToken = errors.New("this machine needs a token to join; get one with `m
 
 // Join adds this machine to the cluster that a token is for. On a machine that already belongs to that cluster, it only starts the
 // daemons that aren't running. The token may then be nil.
-func (m *Machine) Join(ctx context.Context, token *enroll.Token, o Options) error {
+func (m *Machine) Join(ctx context.Context, token *bootstrap.Token, o Options) error {
 	return m.setUp(ctx, o, joining{m, token})
 }
 
@@ -37,10 +37,10 @@ func (m *Machine) Join(ctx context.Context, token *enroll.Token, o Options) erro
 type joining struct {
 	*Machine
 
-	token *enroll.Token
+	token *bootstrap.Token
 }
 
-func kindOf(t *enroll.Token) Kind {
+func kindOf(t *bootstrap.Token) Kind {
 	if t.Role == join.MasterRole {
 		return MasterKind
 	}
@@ -55,8 +55,8 @@ func (j joining) plan(ctx context.Context, r *record) error {
 	r.Kind, r.Origin, r.Port = kindOf(j.token), byJoin, cmp.Or(r.Port, min(clusterPort, maxPort), DefaultPort)
 	r.Masters, r.Fingerprint = j.token.Masters, j.token.Fingerprint
 	j.chooseAddress(ctx, r)
-	cluster, err := enroll.Try(ctx, j.token, j.identity(r))
-	if errors.Is(err, enroll.ErrUnreachable) {
+	cluster, err := bootstrap.Try(ctx, j.token, j.identity(r))
+	if errors.Is(err, bootstrap.ErrUnreachable) {
 		return withFirewallAdvice(err, r)
 	} else if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (j joining) plan(ctx context.Context, r *record) error {
 }
 
 // checkNewMaster returns the reasons for which the leader would refuse this machine's master.
-func checkNewMaster(ctx context.Context, r *record, cluster enroll.Joined) error {
+func checkNewMaster(ctx context.Context, r *record, cluster bootstrap.Joined) error {
 	switch {
 	case slices.Contains(cluster.Masters, r.at(masterPort)):
 		return fmt.Errorf("the cluster already has a master at %s. If that was this machine, and its data is lost, "+
@@ -102,7 +102,7 @@ func checkSamePorts(r *record, masters []string) error {
 		"For a second master on one machine, pass another --address", theirs)
 }
 
-func clockSkew(ctx context.Context, cluster enroll.Joined) (time.Duration, error) {
+func clockSkew(ctx context.Context, cluster bootstrap.Joined) (time.Duration, error) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(cluster.CA)
 	c, err := leader.New(leader.Config{Masters: cluster.Masters, TLS: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}})
@@ -139,7 +139,7 @@ func (j joining) resume(r *record) error {
 }
 
 func (j joining) prepare(ctx context.Context, r *record) error {
-	cluster, err := enroll.Join(ctx, j.token, j.identity(r))
+	cluster, err := bootstrap.Join(ctx, j.token, j.identity(r))
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -187,7 +187,7 @@ func (m *Machine) endTasks(ctx context.Context, r *record) error {
 
 // deregister revokes the agent's certificate, and takes a master's machine out of both Raft groups.
 func (m *Machine) deregister(ctx context.Context, r *record) error {
-	if err := enroll.Leave(ctx, m.dataDir(agent), m.knownMasters(r)); err != nil {
+	if err := bootstrap.Leave(ctx, m.dataDir(agent), m.knownMasters(r)); err != nil {
 		return fmt.Errorf("revoke the agent's certificate: %w", err)
 	}
 	if r.Kind != MasterKind {

@@ -16,7 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
@@ -85,16 +85,16 @@ func (m *Machine) secretFile() string         { return filepath.Join(m.config, "
 func (m *Machine) tlsDir() string { return filepath.Join(m.data, "tls") }
 
 // identity says where the machine keeps its certificates, and which names they're for.
-func (m *Machine) identity(r *record) enroll.Machine {
-	return enroll.Machine{WorkDir: m.dataDir(agent), TLSDir: m.tlsDir(), KeyFile: m.keyFile(), Hosts: r.hosts()}
+func (m *Machine) identity(r *record) bootstrap.Machine {
+	return bootstrap.Machine{WorkDir: m.dataDir(agent), TLSDir: m.tlsDir(), KeyFile: m.keyFile(), Hosts: r.hosts()}
 }
 
 // caFile returns the file with the cluster's CA.
 func (m *Machine) caFile(r *record) string {
 	if r.Kind == MasterKind {
-		return filepath.Join(m.tlsDir(), enroll.CAFile)
+		return filepath.Join(m.tlsDir(), bootstrap.CAFile)
 	}
-	return enroll.AgentCAFile(m.dataDir(agent))
+	return bootstrap.AgentCAFile(m.dataDir(agent))
 }
 
 // command returns a command line for messages, with --dir if the machine needs it.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/configs"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
@@ -33,7 +33,7 @@ func TestJoinWithWrongClock(t *testing.T) {
 			json.NewEncoder(w).Encode(join.Cluster{CAs: master.Certificate().Raw, Masters: []string{r.Host}})
 		}))
 		defer master.Close()
-		token := &enroll.Token{Role: role, Masters: []string{master.Listener.Addr().String()}, Fingerprint: clusterca.Fingerprint(master.Certificate())}
+		token := &bootstrap.Token{Role: role, Masters: []string{master.Listener.Addr().String()}, Fingerprint: clusterca.Fingerprint(master.Certificate())}
 		dir := filepath.Join(t.TempDir(), "machine")
 		m, err := Open(dir, io.Discard)
 		if err != nil {

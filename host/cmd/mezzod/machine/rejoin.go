@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
@@ -33,7 +33,7 @@ func (m *Machine) formerAgents() (all []formerAgent) {
 		for _, e := range entries {
 			date, aside := strings.CutPrefix(e.Name(), asideMark)
 			if dir := filepath.Join(parent, e.Name(), below); aside && exists(dir) {
-				cas, _ := tlsconfig.ReadCAs(enroll.AgentCAFile(dir)) // without them, it counts as another cluster's
+				cas, _ := tlsconfig.ReadCAs(bootstrap.AgentCAFile(dir)) // without them, it counts as another cluster's
 				all = append(all, formerAgent{dir: dir, date: date, cas: cas})
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 )
 
 // newCA returns the CA of a new cluster as an agent stores it, and the record of a machine in that cluster.
@@ -22,8 +22,8 @@ func newCA(t *testing.T) (string, *record) {
 	t.Helper()
 	m := &Machine{config: t.TempDir(), data: t.TempDir()}
 	r := &record{Settings: Settings{Address: "127.0.0.1"}, Hostname: "localhost"}
-	cluster, err := enroll.Found(m.identity(r))
-	ca, readErr := os.ReadFile(enroll.AgentCAFile(m.dataDir(agent)))
+	cluster, err := bootstrap.Found(m.identity(r))
+	ca, readErr := os.ReadFile(bootstrap.AgentCAFile(m.dataDir(agent)))
 	if err := errors.Join(err, readErr); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
@@ -176,7 +176,7 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 		if !isRevocable(a.Certificate) {
 			return nil
 		}
-		return enroll.Revoke(ctx, replica.Client{Masters: c.Client}, a.Certificate)
+		return bootstrap.Revoke(ctx, replica.Client{Masters: c.Client}, a.Certificate)
 	}
 	// The registry forgets the certificate of an agent that is gone. But one that may be running must first hear that it's to end its tasks.
 	steps := []func() error{revoke, markGone}

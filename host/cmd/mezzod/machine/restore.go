@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -114,7 +114,7 @@ func (s restoring) fill(ctx context.Context, r *record) error {
 	if err := writeFile(s.keyFile(), s.backup.key, 0o600); err != nil {
 		return err
 	}
-	if err := enroll.Refound(s.identity(r), s.backup.ca); err != nil {
+	if err := bootstrap.Refound(s.identity(r), s.backup.ca); err != nil {
 		return err
 	}
 	if err := s.configure(ctx, r); err != nil {

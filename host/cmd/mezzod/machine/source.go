@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
-	"github.com/mezzo-cluster/mezzo/host/internal/auth/enroll"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
@@ -183,11 +183,11 @@ func Equip(masterFile string, backup registry.Snapshot) error {
 	}
 	r, _ := m.load() // a damaged one is for `mezzo cluster` to report
 	ca, err := caIn(backup)
-	if r == nil || r.Kind != MasterKind || err != nil || enroll.HasCertificate(m.dataDir(agent)) {
+	if r == nil || r.Kind != MasterKind || err != nil || bootstrap.HasCertificate(m.dataDir(agent)) {
 		return nil //nolint:nilerr // without a CA, there is nothing to sign with
 	}
 	if err := m.makeFolders(); err != nil {
 		return err
 	}
-	return enroll.Refound(m.identity(r), ca)
+	return bootstrap.Refound(m.identity(r), ca)
 }
