@@ -3,13 +3,13 @@
 package main
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/allocator-drf/drf"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
 )
 
 func main() {
-	ram.LimitHeap()
+	memsize.LimitHeap()
 	serve.EventAllocator("drf", version.Number(), drf.New, serve.Doc("Shares the cluster fairly among roles and frameworks (DRF)."))
 }

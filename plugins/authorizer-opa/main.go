@@ -2,7 +2,7 @@
 package main
 
 import (
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/opa"
 	"github.com/mezzo-cluster/mezzo/sdk/serve"
@@ -10,6 +10,6 @@ import (
 
 func main() {
 	opa.ServeShadow()
-	ram.LimitHeap()
+	memsize.LimitHeap()
 	serve.Authorizer("opa", version.Number(), opa.New, serve.Doc("Decides who can do and see what, with policies in Rego."))
 }

@@ -9,7 +9,7 @@ import (
 	"runtime"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/resolver"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-linux/linux"
@@ -20,8 +20,8 @@ func main() {
 	resolver.Main()
 	runtime.GOMAXPROCS(1) // waking another thread takes longer than most steps of a call; system calls still run side by side
 	kernel.Reserve()
-	ram.ReturnWhenIdle()
-	ram.Pace(context.Background(), ram.Bursty, func() int64 { return 0 })
+	memsize.ReturnWhenIdle()
+	memsize.Pace(context.Background(), memsize.Bursty, func() int64 { return 0 })
 	serve.Isolator("linux", version.Mezzo(), linux.New, serve.Abilities(linux.Abilities...),
 		serve.Doc("Runs containers in the namespaces of Linux. Agents load it by themselves, so it needs no block."))
 }

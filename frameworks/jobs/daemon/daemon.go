@@ -25,8 +25,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/measure"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -35,7 +35,7 @@ const maxConnections = 4000
 
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) error {
-	ram.LimitHeap()
+	memsize.LimitHeap()
 	c.warn(log)
 	shared, err := c.openDocuments()
 	if err != nil {
@@ -73,7 +73,7 @@ func (c *Config) serve(ctx context.Context, options store.Options, shared *docum
 	}
 	defer func() { err = errors.Join(err, t.server.Audit.Close()) }()
 	group, running := errgroup.WithContext(ctx)
-	ram.Pace(running, ram.Thrifty, func() int64 { return t.server.Gate.Stats().Bytes })
+	memsize.Pace(running, memsize.Thrifty, func() int64 { return t.server.Gate.Stats().Bytes })
 	// Listen first: a second scheduler that was started by mistake must end before it subscribes.
 	if err := errors.Join(c.serveAPI(running, group, t, log), c.serveDNS(running, group, t, log)); err != nil {
 		group.Go(func() error { return err })

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -159,7 +159,7 @@ func (a *Agent) DefaultContainer() (*mesos.ContainerInfo, error) {
 
 func decodeAgent(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]byte) (*Agent, hcl.Diagnostics) {
 	a := newAgent()
-	a.MaxPrincipalMemory = agentQuota(ram.Usable())
+	a.MaxPrincipalMemory = agentQuota(memsize.Usable())
 	content, diags := decode(block.Body, eval, a.fields(), append(securityBlocks(), hcl.BlockHeaderSchema{Type: "images"})...)
 	rest, bad := a.takeImages(content, eval)
 	diags = append(diags, bad...)

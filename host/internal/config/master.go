@@ -13,7 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/quota"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -103,7 +103,7 @@ func (m *Master) setAgentShares(v cty.Value) error {
 
 func decodeMaster(block *hcl.Block, eval *hcl.EvalContext, sources map[string][]byte) (*Master, hcl.Diagnostics) {
 	m := newMaster()
-	m.MaxPrincipalMemory = masterQuota(ram.Usable())
+	m.MaxPrincipalMemory = masterQuota(memsize.Usable())
 	content, diags := decode(block.Body, eval, m.fields(), append(securityBlocks(), hcl.BlockHeaderSchema{Type: "rate_limit", LabelNames: []string{"principal"}})...)
 	diags = append(diags, m.takeRateLimits(content, eval)...)
 	bad := decodeSecurity(content, eval, sources, &m.TLS, &m.Authentication)

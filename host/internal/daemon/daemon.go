@@ -22,7 +22,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 )
 
@@ -131,7 +131,7 @@ func (o *Options) begin(ctx context.Context, dataDir string) (err error) {
 	if err := o.observe(ctx); err != nil {
 		return err
 	}
-	ram.LimitHeap()
+	memsize.LimitHeap()
 	for _, w := range o.Settings.Warnings {
 		o.Log.Warn(w)
 	}
@@ -165,7 +165,7 @@ func RunMaster(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	ram.Pace(ctx, ram.Generous, func() int64 { return m.gate.Stats().Bytes })
+	memsize.Pace(ctx, memsize.Generous, func() int64 { return m.gate.Stats().Bytes })
 	reloadOnHangup(ctx, hangups, o, h, conf.PluginDir, kind.OfMaster())
 	return m.run(ctx)
 }
@@ -188,7 +188,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { o.end(err) }()
 	kernel.Reserve()
-	defer ram.ReturnWhenIdle()()
+	defer memsize.ReturnWhenIdle()()
 	if err := secure(ctx, tlsconfig.OfAgent(o.Settings.Agent), o.Log); err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	ram.Pace(ctx, ram.Bursty, func() int64 { return a.gate.Stats().Bytes })
+	memsize.Pace(ctx, memsize.Bursty, func() int64 { return a.gate.Stats().Bytes })
 	h, err := startPlugins(ctx, o, a.pluginSettings(kind.OfAgent(), false))
 	if err != nil {
 		return errors.Join(o.unlessStopped(err), a.close())
@@ -247,7 +247,7 @@ func RunLocal(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return errors.Join(err, a.close())
 	}
-	ram.Pace(ctx, ram.Thrifty, func() int64 { return m.gate.Stats().Bytes + a.gate.Stats().Bytes })
+	memsize.Pace(ctx, memsize.Thrifty, func() int64 { return m.gate.Stats().Bytes + a.gate.Stats().Bytes })
 	a.besideMaster = true
 	if len(a.conf.Masters) == 0 {
 		a.local = m.agents

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/ram"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
@@ -35,7 +35,7 @@ func agentResources(configured, role, workDir string, isolators []*agentIsolator
 	}
 	found := []struct{ name, value string }{
 		{"cpus", fmt.Sprint(runtime.NumCPU())},
-		{"mem", fmt.Sprint(spare(megabytes(uint64(ram.Machine())), 1024, 2048, unknownMem))},
+		{"mem", fmt.Sprint(spare(megabytes(uint64(memsize.Machine())), 1024, 2048, unknownMem))},
 		{"disk", fmt.Sprint(spare(totalDisk(workDir), 5120, 10240, unknownDisk))},
 		{"ports", DefaultPorts},
 	}

@@ -1,5 +1,5 @@
-// Package ram says how much memory the machine has and this process may use, and sizes the heap. It imports nothing of ours.
-package ram
+// Package memsize says how much memory the machine has and this process may use, and sizes the heap. It imports nothing of ours.
+package memsize
 
 import (
 	"io/fs"
