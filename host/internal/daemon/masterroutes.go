@@ -6,12 +6,12 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/about"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/documents"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/metrics"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/scheduler"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/shareddoc"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/signin"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/view"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
@@ -39,7 +39,7 @@ func (m *masterDaemon) routes() error {
 	m.members = &members.API{
 		Leadership: m, Conf: m.conf, Store: m.store, Control: m.control, Audit: m.audit, Advertised: m.advertised, Leading: m.leading,
 	}
-	shared := &documents.API{Leadership: m, Store: m.store, Replica: m.documents, Control: m.control, Audit: m.audit}
+	shared := &shareddoc.API{Leadership: m, Store: m.store, Replica: m.documents, Control: m.control, Audit: m.audit}
 	machines := members.Machines{API: m.members, Documents: m.documents, Revisions: m.agentRevisions}
 	m.ui, m.issuer = m.newUI(), m.newIssuer()
 	plugins := &admin.API{

@@ -1,6 +1,6 @@
-// Package documents serves the shared documents on the leading master. internal/cluster/replica has the client. It imports the registry,
+// Package shareddoc serves the shared documents on the leading master. internal/cluster/replica has the client. It imports the registry,
 // host/internal/auth and other packages of host/internal/api.
-package documents
+package shareddoc
 
 import (
 	"bytes"
