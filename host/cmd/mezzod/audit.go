@@ -121,7 +121,7 @@ func (s auditSource) String() string {
 		text += ", but all those of very busy principals only since " + localTime(s.OldestOverflow)
 	}
 	if s.Lost > 0 {
-		text += fmt.Sprintf(". It couldn't store %s; see its log", count(s.Lost, "record"))
+		text += fmt.Sprintf(". It couldn't store %s; see its log", cli.Count(s.Lost, "record"))
 	}
 	return text + "."
 }

@@ -66,7 +66,7 @@ func (f leaveFlags) confirm(cmd *cobra.Command, w io.Writer) func(string) error 
 		if f.dryRun {
 			return errDryRun
 		}
-		return confirmChange(cmd, f.sure, "Take the machine out of the cluster?")
+		return cli.ConfirmChange(cmd, f.sure, "Take the machine out of the cluster?")
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 )
@@ -33,7 +34,7 @@ can't be shown again. Machines that have joined don't need their token anymore, 
 	master := cmd.Flags().Bool("master", false, "create a single-use token for a master")
 	uses := cmd.Flags().String("uses", "", "how many agents can join: a `number` up to 1000, or unlimited (default 100)")
 	ttl := cmd.Flags().Duration("ttl", 0, "how long machines can join with the token (default 24h, or 1h with --master)")
-	connect := documentClient(o, cmd)
+	connect := clusteradmin.DocumentClient(o, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		options := tokenOptions(*master, *uses)
 		if cmd.Flags().Changed("ttl") {
@@ -98,7 +99,7 @@ func newClusterTokenList(o *cli.Options) *cobra.Command {
 		Long:    "Lists the tokens, without their secrets. The uses of an unlimited token aren't counted, but the audit log has them.",
 		Example: "  mezzo cluster token list",
 	}
-	connect := documentClient(o, cmd)
+	connect := clusteradmin.DocumentClient(o, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := connect()
 		if err != nil {
@@ -128,7 +129,7 @@ func newClusterTokenRevoke(o *cli.Options) *cobra.Command {
 		Long:    "Revokes a token, given its ID or the whole token. Machines that have joined with it stay; remove them with `mezzo cluster leave`.",
 		Example: "  mezzo cluster token revoke 3fa1c09b77e2",
 	}
-	connect := documentClient(o, cmd)
+	connect := clusteradmin.DocumentClient(o, cmd)
 	cmd.RunE = func(cmd *cobra.Command, a []string) error {
 		c, err := connect()
 		if err != nil {

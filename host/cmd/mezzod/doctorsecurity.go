@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/doctor"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/policy"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
@@ -47,7 +48,7 @@ func readRights(ctx context.Context, o *cli.Options, c *client.Client, cluster *
 		return err
 	}
 	cluster.Teams = teams.Teams
-	cluster.RefusedTasks, cluster.TasksErr = teams.refusedTasks(ctx, o, teams.Teams)
+	cluster.RefusedTasks, cluster.TasksErr = policy.RefusedTasks(ctx, o, teams.documents, teams.Teams)
 	for role, quota := range teams.Quotas {
 		if len(quota.Limit) > 0 {
 			cluster.Limited = append(cluster.Limited, role)

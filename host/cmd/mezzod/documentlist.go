@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -24,7 +25,7 @@ func newDocumentList(o *cli.Options) *cobra.Command {
 Private documents aren't listed; 'mezzo registry show' has their names.`,
 		Example: "  mezzo document list",
 	}
-	connect := documentClient(o, cmd)
+	connect := clusteradmin.DocumentClient(o, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := connect()
 		if err != nil {
@@ -51,7 +52,7 @@ func newDocumentGet(o *cli.Options) *cobra.Command {
 The shipped policies allow this only to administrators.`,
 		Example: "  mezzo document get mezzo/teams | jq .",
 	}
-	connect := documentClient(o, cmd)
+	connect := clusteradmin.DocumentClient(o, cmd)
 	cmd.RunE = func(cmd *cobra.Command, a []string) error {
 		key, err := parseDocumentKey(a[0])
 		if err != nil {

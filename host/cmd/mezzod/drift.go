@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
@@ -12,59 +14,60 @@ import (
 type comparison struct {
 	kind string
 	// revision returns what is compared.
-	revision func(daemonSetup) string
+	revision func(clusteradmin.DaemonSetup) string
 	// optional is set if a daemon may have no such thing at all.
 	optional bool
 	// message follows the names of the daemons.
 	message string
 }
 
-func policiesOf(s daemonSetup) string { return s.Policies }
-func teamsOf(s daemonSetup) string    { return s.Teams }
-func loginsOf(s daemonSetup) string   { return s.Logins }
+func policiesOf(s clusteradmin.DaemonSetup) string { return s.Policies }
+func teamsOf(s clusteradmin.DaemonSetup) string    { return s.Teams }
+func loginsOf(s clusteradmin.DaemonSetup) string   { return s.Logins }
 
 // drift returns how daemons differ that should be alike. Problems are differences by which the same request gets different answers.
 // Warnings are differences that an operator may want.
-func drift(daemons []daemonStatus) (problems, warnings []string) {
+func drift(daemons []clusteradmin.DaemonStatus) (problems, warnings []string) {
 	const (
 		otherPolicies = "the policies differ from the leading master's; copy them again, or share them with `mezzo policy push`"
 		otherTeams    = "the shared teams differ from the leading master's; see the daemon's log"
 	)
-	leadingMaster, leadingScheduler := leaderOf(daemons, masterKind), leaderOf(daemons, schedulerKind)
+	leadingMaster, leadingScheduler := leaderOf(daemons, clusteradmin.MasterKind), leaderOf(daemons, clusteradmin.SchedulerKind)
 	problems = compareAll(daemons, leadingMaster,
-		comparison{masterKind, policiesOf, false, otherPolicies},
-		comparison{agentKind, policiesOf, true, otherPolicies},
-		comparison{masterKind, teamsOf, false, otherTeams},
-		comparison{agentKind, teamsOf, true, otherTeams},
-		comparison{schedulerKind, teamsOf, true, otherTeams},
+		comparison{clusteradmin.MasterKind, policiesOf, false, otherPolicies},
+		comparison{clusteradmin.AgentKind, policiesOf, true, otherPolicies},
+		comparison{clusteradmin.MasterKind, teamsOf, false, otherTeams},
+		comparison{clusteradmin.AgentKind, teamsOf, true, otherTeams},
+		comparison{clusteradmin.SchedulerKind, teamsOf, true, otherTeams},
 		comparison{
-			masterKind, func(s daemonSetup) string { return s.Logins + s.Secrets }, false,
+			clusteradmin.MasterKind, func(s clusteradmin.DaemonSetup) string { return s.Logins + s.Secrets }, false,
 			"the logins differ from the leading master's, so a failover changes who can sign in; make the authentication blocks and their files the same",
 		})
 	problems = append(problems, compareAll(daemons, leadingScheduler, comparison{
-		schedulerKind, func(s daemonSetup) string { return s.TeamBlocks }, false,
+		clusteradmin.SchedulerKind, func(s clusteradmin.DaemonSetup) string { return s.TeamBlocks }, false,
 		"the team blocks, admins or monitors differ from the leading job scheduler's; copy them again, and restart the scheduler",
 	})...)
 	warnings = compareAll(daemons, leadingMaster, comparison{
-		agentKind, loginsOf, true, "the users or their groups differ from the leading master's; that's fine if the agent has its own on purpose",
+		clusteradmin.AgentKind, loginsOf, true,
+		"the users or their groups differ from the leading master's; that's fine if the agent has its own on purpose",
 	})
 	return problems, append(warnings, versionDrift(daemons)...)
 }
 
 // leaderOf returns the setup of the leader among the daemons of a kind. If there is none, it isn't Reported.
-func leaderOf(daemons []daemonStatus, kind string) daemonSetup {
-	if i := slices.IndexFunc(daemons, func(d daemonStatus) bool { return d.Kind == kind && d.Leader }); i >= 0 {
-		return daemons[i].daemonSetup
+func leaderOf(daemons []clusteradmin.DaemonStatus, kind string) clusteradmin.DaemonSetup {
+	if i := slices.IndexFunc(daemons, func(d clusteradmin.DaemonStatus) bool { return d.Kind == kind && d.Leader }); i >= 0 {
+		return daemons[i].DaemonSetup
 	}
-	return daemonSetup{}
+	return clusteradmin.DaemonSetup{}
 }
 
 // compareAll returns one line for each comparison that finds daemons, however many they are.
-func compareAll(daemons []daemonStatus, reference daemonSetup, comparisons ...comparison) (lines []string) {
+func compareAll(daemons []clusteradmin.DaemonStatus, reference clusteradmin.DaemonSetup, comparisons ...comparison) (lines []string) {
 	for _, c := range comparisons {
 		var names []string
 		for _, d := range daemons {
-			if d.Kind == c.kind && c.known(reference) && c.known(d.daemonSetup) && c.revision(d.daemonSetup) != c.revision(reference) {
+			if d.Kind == c.kind && c.known(reference) && c.known(d.DaemonSetup) && c.revision(d.DaemonSetup) != c.revision(reference) {
 				names = append(names, d.Name)
 			}
 		}
@@ -73,19 +76,19 @@ func compareAll(daemons []daemonStatus, reference daemonSetup, comparisons ...co
 		case 1:
 			lines = append(lines, fmt.Sprintf("on the %s %s: %s", c.kind, names[0], c.message))
 		default:
-			lines = append(lines, fmt.Sprintf("on the %ss %s: %s", c.kind, someOf(names), c.message))
+			lines = append(lines, fmt.Sprintf("on the %ss %s: %s", c.kind, cli.SomeOf(names), c.message))
 		}
 	}
 	return lines
 }
 
 // known reports whether a daemon has something to compare.
-func (c comparison) known(s daemonSetup) bool {
+func (c comparison) known(s clusteradmin.DaemonSetup) bool {
 	return s.Reported && c.revision(s) != replica.Unknown && (c.revision(s) != "" || !c.optional)
 }
 
 // versionDrift returns a warning if the daemons run different versions, as they do during an upgrade.
-func versionDrift(daemons []daemonStatus) []string {
+func versionDrift(daemons []clusteradmin.DaemonStatus) []string {
 	versions := map[string]bool{}
 	for _, d := range daemons {
 		if d.Version != "" {
@@ -95,5 +98,5 @@ func versionDrift(daemons []daemonStatus) []string {
 	if len(versions) < 2 {
 		return nil
 	}
-	return []string{"the daemons run different versions: " + someOf(slices.Sorted(maps.Keys(versions)))}
+	return []string{"the daemons run different versions: " + cli.SomeOf(slices.Sorted(maps.Keys(versions)))}
 }

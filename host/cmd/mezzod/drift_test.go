@@ -5,18 +5,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // alikeDaemons returns two daemons of each kind that don't differ.
-func alikeDaemons() (all []daemonStatus) {
-	for _, d := range []daemonStatus{
-		{Kind: masterKind, daemonSetup: daemonSetup{Revisions: replica.Revisions{Policies: "p", Teams: "t", Logins: "l", Secrets: "s"}}},
-		{Kind: schedulerKind, daemonSetup: daemonSetup{Revisions: replica.Revisions{Teams: "t"}, TeamBlocks: "b"}},
-		{Kind: agentKind, daemonSetup: daemonSetup{Revisions: replica.Revisions{Policies: "p", Teams: "t", Logins: "l"}}},
+func alikeDaemons() (all []clusteradmin.DaemonStatus) {
+	for _, d := range []clusteradmin.DaemonStatus{
+		{Kind: clusteradmin.MasterKind, DaemonSetup: clusteradmin.DaemonSetup{
+			Revisions: replica.Revisions{Policies: "p", Teams: "t", Logins: "l", Secrets: "s"},
+		}},
+		{Kind: clusteradmin.SchedulerKind, DaemonSetup: clusteradmin.DaemonSetup{Revisions: replica.Revisions{Teams: "t"}, TeamBlocks: "b"}},
+		{Kind: clusteradmin.AgentKind, DaemonSetup: clusteradmin.DaemonSetup{
+			Revisions: replica.Revisions{Policies: "p", Teams: "t", Logins: "l"},
+		}},
 	} {
 		for n := range 2 {
-			d.Name, d.Leader, d.Version, d.Reported = fmt.Sprint(d.Kind[:1], n+1), n == 0 && d.Kind != agentKind, "0.2.0", true
+			d.Name, d.Leader, d.Version, d.Reported = fmt.Sprint(d.Kind[:1], n+1), n == 0 && d.Kind != clusteradmin.AgentKind, "0.2.0", true
 			all = append(all, d)
 		}
 	}
@@ -28,25 +33,28 @@ func TestDrift(t *testing.T) {
 	const leader, follower, scheduler, agent = 0, 1, 3, 5
 	for _, c := range []struct {
 		daemon           int
-		change           func(*daemonSetup)
+		change           func(*clusteradmin.DaemonSetup)
 		problem, warning string
 	}{
-		{agent, func(*daemonSetup) {}, "", ""},
-		{follower, func(s *daemonSetup) { s.Policies = "" }, "on the master m2: the policies differ", ""},
-		{follower, func(s *daemonSetup) { s.Policies = replica.Unknown }, "", ""},
-		{leader, func(s *daemonSetup) { s.Policies = replica.Unknown }, "", ""},
-		{follower, func(s *daemonSetup) { s.Secrets = "x" }, "on the master m2: the logins differ", ""},
-		{follower, func(s *daemonSetup) { s.Teams = "x" }, "on the master m2: the shared teams differ", ""},
-		{follower, func(s *daemonSetup) { *s = daemonSetup{Version: "0.1.0"} }, "", "the daemons run different versions: 0.1.0, 0.2.0"},
-		{scheduler, func(s *daemonSetup) { s.Teams = noTeamsYet }, "on the scheduler s2: the shared teams differ", ""},
-		{scheduler, func(s *daemonSetup) { s.TeamBlocks = "" }, "on the scheduler s2: the team blocks", ""},
-		{agent, func(s *daemonSetup) { s.Policies = "x" }, "on the agent a2: the policies differ", ""},
-		{agent, func(s *daemonSetup) { s.Teams = "x" }, "on the agent a2: the shared teams differ", ""},
-		{agent, func(s *daemonSetup) { s.Logins = "x" }, "", "on the agent a2: the users or their groups differ"},
-		{agent, func(s *daemonSetup) { s.Revisions = replica.Revisions{} }, "", ""},
+		{agent, func(*clusteradmin.DaemonSetup) {}, "", ""},
+		{follower, func(s *clusteradmin.DaemonSetup) { s.Policies = "" }, "on the master m2: the policies differ", ""},
+		{follower, func(s *clusteradmin.DaemonSetup) { s.Policies = replica.Unknown }, "", ""},
+		{leader, func(s *clusteradmin.DaemonSetup) { s.Policies = replica.Unknown }, "", ""},
+		{follower, func(s *clusteradmin.DaemonSetup) { s.Secrets = "x" }, "on the master m2: the logins differ", ""},
+		{follower, func(s *clusteradmin.DaemonSetup) { s.Teams = "x" }, "on the master m2: the shared teams differ", ""},
+		{
+			follower, func(s *clusteradmin.DaemonSetup) { *s = clusteradmin.DaemonSetup{Version: "0.1.0"} },
+			"", "the daemons run different versions: 0.1.0, 0.2.0",
+		},
+		{scheduler, func(s *clusteradmin.DaemonSetup) { s.Teams = noTeamsYet }, "on the scheduler s2: the shared teams differ", ""},
+		{scheduler, func(s *clusteradmin.DaemonSetup) { s.TeamBlocks = "" }, "on the scheduler s2: the team blocks", ""},
+		{agent, func(s *clusteradmin.DaemonSetup) { s.Policies = "x" }, "on the agent a2: the policies differ", ""},
+		{agent, func(s *clusteradmin.DaemonSetup) { s.Teams = "x" }, "on the agent a2: the shared teams differ", ""},
+		{agent, func(s *clusteradmin.DaemonSetup) { s.Logins = "x" }, "", "on the agent a2: the users or their groups differ"},
+		{agent, func(s *clusteradmin.DaemonSetup) { s.Revisions = replica.Revisions{} }, "", ""},
 	} {
 		daemons := alikeDaemons()
-		c.change(&daemons[c.daemon].daemonSetup)
+		c.change(&daemons[c.daemon].DaemonSetup)
 		problems, warnings := drift(daemons)
 		isOnly := func(got []string, want string) bool {
 			return want == "" && len(got) == 0 || want != "" && len(got) == 1 && strings.HasPrefix(got[0], want)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -96,15 +95,4 @@ func inParallel[T any](agents []T, f func(T) error) error {
 		g.Go(func() error { return f(a) })
 	}
 	return g.Wait()
-}
-
-// someOf returns the first of some names, and how many more there are.
-func someOf(names []string) string { return firstOf(names, 10) }
-
-// firstOf is like someOf, with a limit on the number of names.
-func firstOf(names []string, most int) string {
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
 }

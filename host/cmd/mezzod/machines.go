@@ -14,88 +14,18 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
-	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
-
-// The kinds of daemons in `mezzo status`.
-const (
-	masterKind    = "master"
-	schedulerKind = "scheduler"
-	agentKind     = "agent"
-)
-
-// daemonStatus is an element of `daemons` in `mezzo status -o json`.
-type daemonStatus struct {
-	Kind    string `json:"kind"`
-	Name    string `json:"name"`
-	AgentID string `json:"agent_id,omitempty"`
-	Leader  bool   `json:"leader,omitempty"`
-
-	daemonSetup
-}
-
-// daemonSetup is what a daemon runs and uses.
-type daemonSetup struct {
-	Version string `json:"version"`
-	// Reported is false if the revisions are unknown, because the daemon doesn't answer or runs release 0.1.0.
-	Reported bool `json:"reported"`
-
-	replica.Revisions
-
-	// TeamBlocks is the revision of the teams in a job scheduler's own configuration.
-	TeamBlocks string `json:"team_blocks,omitempty"`
-}
-
-func setupOf(version string, r *replica.Revisions) daemonSetup {
-	if r == nil {
-		return daemonSetup{Version: version}
-	}
-	return daemonSetup{Version: version, Reported: true, Revisions: *r}
-}
-
-// readMachines returns the masters and the connected agents, as far as the user may see them.
-func readMachines(ctx context.Context, c *client.Client) ([]daemonStatus, error) {
-	daemons := []daemonStatus{}
-	var masters []raftstore.Member
-	var agents []members.AgentRevisions
-	for path, into := range map[string]any{"/masters": &masters, members.RevisionsPath: &agents} {
-		err := c.GetJSON(ctx, nil, path, into)
-		if err != nil && !leader.IsStatus(err, http.StatusForbidden) && !leader.IsStatus(err, http.StatusNotFound) { // 0.1.0 has no revisions
-			return nil, err
-		}
-	}
-	for _, m := range masters {
-		daemons = append(daemons, daemonStatus{
-			Kind: masterKind, Name: cmp.Or(m.HTTP, m.Raft), Leader: m.Role == raftstore.Leader, daemonSetup: setupOf(m.Version, m.Revisions),
-		})
-	}
-	onHost := map[string]int{}
-	for _, a := range agents {
-		onHost[a.Hostname]++
-	}
-	slices.SortFunc(agents, func(a, b members.AgentRevisions) int {
-		return cmp.Or(cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Port, b.Port))
-	})
-	for _, a := range agents {
-		name := a.Hostname
-		if onHost[name] > 1 {
-			name += fmt.Sprint(":", a.Port)
-		}
-		daemons = append(daemons, daemonStatus{Kind: agentKind, Name: name, AgentID: a.ID, daemonSetup: setupOf(a.Version, a.Revisions)})
-	}
-	return daemons, nil
-}
 
 // guessTimeout is how long status looks for job schedulers in a cluster that may have none. A firewall can drop the attempts.
 const guessTimeout = 4 * time.Second
 
 // readSchedulers returns the job schedulers, if the user may see them, and warnings about those that should answer but don't. It's a
 // problem if the cluster lists some and none answers, or if none of them can run jobs as the leader.
-func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStatus, problems, warnings []string) {
+func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradmin.DaemonStatus, problems, warnings []string) {
 	schedulers := group.Client{Login: c.Client}
 	apis := namedSchedulers()
 	named := len(apis) > 0
@@ -124,7 +54,9 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStat
 		if _, address, isURL := strings.Cut(name, "://"); isURL {
 			name = address
 		}
-		setup := daemonSetup{Version: m.Version, Reported: m.Version != "", Revisions: replica.Revisions{Teams: m.Teams}, TeamBlocks: m.TeamBlocks}
+		setup := clusteradmin.DaemonSetup{
+			Version: m.Version, Reported: m.Version != "", Revisions: replica.Revisions{Teams: m.Teams}, TeamBlocks: m.TeamBlocks,
+		}
 		if m.SharedTeams && m.Teams == "" {
 			setup.Teams = noTeamsYet
 		}
@@ -139,9 +71,11 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []daemonStat
 		if m.MissingUploads > 0 {
 			warnings = append(warnings, fmt.Sprintf("the job scheduler %s can't copy %d of the jobs' uploads; see its log", name, m.MissingUploads))
 		}
-		daemons = append(daemons, daemonStatus{Kind: schedulerKind, Name: name, Leader: m.Role == group.Leader, daemonSetup: setup})
+		daemons = append(daemons, clusteradmin.DaemonStatus{
+			Kind: clusteradmin.SchedulerKind, Name: name, Leader: m.Role == group.Leader, DaemonSetup: setup,
+		})
 	}
-	if len(found) > 0 && !slices.ContainsFunc(daemons, func(d daemonStatus) bool { return d.Leader }) {
+	if len(found) > 0 && !slices.ContainsFunc(daemons, func(d clusteradmin.DaemonStatus) bool { return d.Leader }) {
 		problems = append(problems, "the job schedulers have no leader, so no job can start or change (see `mezzo job scheduler members`)")
 	}
 	return daemons, problems, warnings
@@ -159,30 +93,30 @@ const noTeamsYet = "none"
 const maxAgentRows = 10
 
 // daemonTable returns a table with a row for each master and job scheduler. Agents that are set up alike share a row.
-func daemonTable(daemons []daemonStatus) string {
+func daemonTable(daemons []clusteradmin.DaemonStatus) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	row := func(kind string, s daemonSetup, names string) {
-		cells := slices.Concat([]string{kind}, s.cells(), []string{names})
+	row := func(kind string, s clusteradmin.DaemonSetup, names string) {
+		cells := slices.Concat([]string{kind}, setupCells(s), []string{names})
 		for i := range cells {
 			cells[i] = strings.ReplaceAll(cli.Escape(cells[i]), "\t", " ")
 		}
 		_, _ = fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 	_, _ = fmt.Fprintln(w, "DAEMON\tVERSION\tPOLICIES\tTEAMS\tLOGINS\tMACHINES")
-	alike := map[daemonSetup][]string{}
+	alike := map[clusteradmin.DaemonSetup][]string{}
 	for _, d := range daemons {
-		if d.Kind == agentKind {
-			alike[d.daemonSetup] = append(alike[d.daemonSetup], d.Name)
+		if d.Kind == clusteradmin.AgentKind {
+			alike[d.DaemonSetup] = append(alike[d.DaemonSetup], d.Name)
 		} else {
-			row(d.Kind, d.daemonSetup, d.Name)
+			row(d.Kind, d.DaemonSetup, d.Name)
 		}
 	}
-	setups := slices.SortedFunc(maps.Keys(alike), func(a, b daemonSetup) int {
+	setups := slices.SortedFunc(maps.Keys(alike), func(a, b clusteradmin.DaemonSetup) int {
 		return cmp.Or(len(alike[b])-len(alike[a]), slices.Compare(alike[a], alike[b]))
 	})
 	for _, s := range setups[:min(len(setups), maxAgentRows)] {
-		row(agentKind, s, firstOf(alike[s], 3))
+		row(clusteradmin.AgentKind, s, cli.FirstOf(alike[s], 3))
 	}
 	_ = w.Flush() // a Builder doesn't fail
 	if more := len(setups) - maxAgentRows; more > 0 {
@@ -191,8 +125,8 @@ func daemonTable(daemons []daemonStatus) string {
 	return strings.TrimSuffix(text.String(), "\n")
 }
 
-// cells returns the version, and the beginnings of the revisions of policies, teams and logins.
-func (s daemonSetup) cells() []string {
+// setupCells returns the version, and the beginnings of the revisions of policies, teams and logins.
+func setupCells(s clusteradmin.DaemonSetup) []string {
 	version := fmt.Sprintf("%.40s", cmp.Or(s.Version, "?"))
 	if !s.Reported {
 		return []string{version, "?", "?", "?"}

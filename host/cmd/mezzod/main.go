@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/account"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/policy"
 )
 
 func main() { cli.Main(newRoot()) }
@@ -15,6 +16,6 @@ func newRoot() *cobra.Command {
 	return addVariableFlags(cli.NewRoot(
 		newPod, account.NewLogin, account.NewLogout, newUser, newStatus, newWait, newAudit,
 		newLocal, newCluster, newMaster, newRegistry, newDocument, newIdentity, newAgent,
-		newConfig, newFmt, newDoctor, newTLS, newPlugin, newPolicy, newTeam, newLogLevel, newProfile, newMigrate,
+		newConfig, newFmt, newDoctor, newTLS, newPlugin, policy.NewCommand, newTeam, newLogLevel, newProfile, newMigrate,
 	))
 }

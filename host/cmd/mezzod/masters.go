@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
@@ -105,7 +106,7 @@ func memberChange(o *cli.Options, verb, done string, cmd *cobra.Command) *cobra.
 
 // registryOf returns the settings of the registry in a master's configuration.
 func registryOf(cmd *cobra.Command, path string) (raftstore.Options, error) {
-	conf, err := loadMaster(path)
+	conf, err := clusteradmin.LoadMaster(path)
 	if err != nil {
 		return raftstore.Options{}, err
 	}

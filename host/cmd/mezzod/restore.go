@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
@@ -52,7 +53,7 @@ data_dir, or in the folder that --compare names. If they differ, it lists the di
 
 func (f restoreFlags) restore(cmd *cobra.Command, file, path string) error {
 	out, log := cmd.OutOrStdout(), slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-	conf, err := loadMaster(file)
+	conf, err := clusteradmin.LoadMaster(file)
 	if err != nil {
 		return err
 	}

@@ -113,7 +113,7 @@ func (r *rollout) findTargets(ctx context.Context) error {
 		}
 	}
 	if len(local) > 0 {
-		r.say("Leaving out agents where the plugin has no source: %s", someOf(local))
+		r.say("Leaving out agents where the plugin has no source: %s", cli.SomeOf(local))
 	}
 	switch {
 	case len(r.targets) > 0:
@@ -259,7 +259,7 @@ func (r *rollout) rows() cli.Rows {
 	}
 	rows := cli.Rows{Header: []string{"version", "agents", "names"}, Value: names}
 	for _, version := range slices.Sorted(maps.Keys(names)) {
-		rows.Cells = append(rows.Cells, []string{version, fmt.Sprint(len(names[version])), someOf(names[version])})
+		rows.Cells = append(rows.Cells, []string{version, fmt.Sprint(len(names[version])), cli.SomeOf(names[version])})
 	}
 	return rows
 }
@@ -269,5 +269,5 @@ func namesOf(targets []*target) string {
 	for i, t := range targets {
 		names[i] = t.agent.Name
 	}
-	return someOf(names)
+	return cli.SomeOf(names)
 }

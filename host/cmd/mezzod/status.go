@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -44,7 +45,7 @@ type clusterStatus struct {
 	// Warnings don't make the cluster unhealthy.
 	Warnings []string `json:"warnings"`
 	// Daemons are the masters, job schedulers and connected agents that the user may see.
-	Daemons []daemonStatus `json:"daemons"`
+	Daemons []clusteradmin.DaemonStatus `json:"daemons"`
 
 	// unknownAgents are the silent agents that no problem names.
 	unknownAgents []string
@@ -134,10 +135,10 @@ const settleTime = 3 * time.Second
 // readRevisions adds the daemons and their differences. If they differ, it asks again, because a change may be on its way.
 func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client) error {
 	for began := time.Now(); ; {
-		var machines []daemonStatus
+		var machines []clusteradmin.DaemonStatus
 		var reading errgroup.Group
 		reading.Go(func() (err error) {
-			machines, err = readMachines(ctx, c)
+			machines, err = clusteradmin.ReadMachines(ctx, c)
 			return err
 		})
 		schedulers, down, silent := readSchedulers(ctx, c)
@@ -170,7 +171,7 @@ func (s *clusterStatus) readRefusals(ctx context.Context, c *client.Client) (err
 	}
 	for _, why := range slices.Sorted(maps.Keys(byReason)) {
 		slices.Sort(byReason[why])
-		s.problem(true, "on "+someOf(byReason[why])+": the agent refuses new tasks: "+why)
+		s.problem(true, "on "+cli.SomeOf(byReason[why])+": the agent refuses new tasks: "+why)
 	}
 	return err
 }
@@ -190,7 +191,7 @@ func (s *clusterStatus) notePlugins(agents []*daemonPlugins) {
 		if slices.ContainsFunc(s.Problems, func(known string) bool { return strings.Contains(known, trouble) }) {
 			trouble = key + " has the same problem as on a master"
 		}
-		s.problem(true, "on "+someOf(s.UnhealthyPlugins[key])+": "+trouble+" (see `mezzo plugin list --all`)")
+		s.problem(true, "on "+cli.SomeOf(s.UnhealthyPlugins[key])+": "+trouble+" (see `mezzo plugin list --all`)")
 	}
 }
 
@@ -256,7 +257,7 @@ func (s *clusterStatus) rows() cli.Rows {
 		r.Fact("Warning", w)
 	}
 	if len(s.unknownAgents) > 0 {
-		r.Fact("Unknown", "the plugins of "+someOf(s.unknownAgents)+", which didn't answer (see `mezzo plugin list --all`)")
+		r.Fact("Unknown", "the plugins of "+cli.SomeOf(s.unknownAgents)+", which didn't answer (see `mezzo plugin list --all`)")
 	}
 	r.Fact("Leader", s.Leader+", version "+s.Version)
 	r.Fact("Agents", countsText(s.Agents))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -48,7 +49,7 @@ func (s *clusterStatus) describeInactive(troubles ...agentTrouble) (lines []stri
 		}
 		slices.Sort(names)
 		if len(names) > 0 {
-			lines = append(lines, "on "+someOf(names)+": "+trouble.message)
+			lines = append(lines, "on "+cli.SomeOf(names)+": "+trouble.message)
 		}
 	}
 	return lines
@@ -74,5 +75,5 @@ func (s *clusterStatus) noteSilent(agents []*daemonPlugins) {
 			s.unknownAgents = append(s.unknownAgents, a.Name)
 		}
 	}
-	s.problem(len(frozen) > 0, "on "+someOf(frozen)+": the agent doesn't answer; its machine may be frozen, overloaded or cut off")
+	s.problem(len(frozen) > 0, "on "+cli.SomeOf(frozen)+": the agent doesn't answer; its machine may be frozen, overloaded or cut off")
 }

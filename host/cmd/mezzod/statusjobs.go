@@ -64,8 +64,8 @@ func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) erro
 	for range apis {
 		answer := <-answers
 		if answer.whole {
-			s.problem(len(answer.down) > 0, "services are down: "+someOf(answer.down)+"; `mezzo job status` says why")
-			s.problem(len(answer.stale) > 0, "on "+someOf(answer.stale)+": the front door doesn't get new routes")
+			s.problem(len(answer.down) > 0, "services are down: "+cli.SomeOf(answer.down)+"; `mezzo job status` says why")
+			s.problem(len(answer.stale) > 0, "on "+cli.SomeOf(answer.stale)+": the front door doesn't get new routes")
 			return nil
 		}
 		failure = cmp.Or(failure, answer.failure)

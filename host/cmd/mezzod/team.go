@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
@@ -54,7 +55,7 @@ type teamCluster struct {
 
 // withTeams makes a command read the teams, and then call run.
 func withTeams(o *cli.Options, cmd *cobra.Command, run func(cmd *cobra.Command, args []string, c *teamCluster) error) *cobra.Command {
-	connect := documentClient(o, cmd)
+	connect := clusteradmin.DocumentClient(o, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		documents, err := connect()
 		if err != nil {
@@ -62,7 +63,7 @@ func withTeams(o *cli.Options, cmd *cobra.Command, run func(cmd *cobra.Command, 
 		}
 		defer documents.Masters.Close()
 		c := &teamCluster{documents: documents}
-		if recoverFile(cmd) == "" {
+		if clusteradmin.RecoverFile(cmd) == "" {
 			c.api = &client.Client{Client: documents.Masters}
 		}
 		if err := c.read(cmd.Context()); err != nil {

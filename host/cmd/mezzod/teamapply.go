@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/policy"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
@@ -134,7 +135,7 @@ func (t *teamChange) run(cmd *cobra.Command, c *teamCluster, plan *teamfile.Plan
 	case t.dryRun:
 		return t.o.Print(cmd.OutOrStdout(), cli.Rows{Notes: []string{"This was a dry run, so nothing has changed."}, Value: teamResult{Plan: plan}})
 	case !t.yes:
-		if err := confirmChange(cmd, false, "Apply these changes?"); err != nil {
+		if err := cli.ConfirmChange(cmd, false, "Apply these changes?"); err != nil {
 			return err
 		}
 		if err := t.checkRemovals(ctx, readers, plan); err != nil { // the question may have been open for long
@@ -177,7 +178,7 @@ func (t *teamChange) check(cmd *cobra.Command, c *teamCluster, readers *teamRead
 	if err := plan.CheckReuse(t.reusable); err != nil {
 		return err
 	}
-	if err := checkTeamsLockOut(cmd, c.documents, plan.Teams); err != nil {
+	if err := policy.CheckTeamsLockOut(cmd, c.documents, plan.Teams); err != nil {
 		return err
 	}
 	return t.checkRemovals(cmd.Context(), readers, plan)

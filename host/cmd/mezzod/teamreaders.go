@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/policy"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
@@ -115,7 +116,7 @@ func (r *teamReaders) awaitAuthorizer(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, teamSpreadTime)
 	defer cancel()
 	for {
-		_, now, err := clusterAuthorizer(ctx, r.master)
+		_, now, err := policy.ClusterAuthorizer(ctx, r.master)
 		if err != nil || !now.Loaded.Equal(r.authorizer.Policies.Loaded) || backoff.Sleep(ctx, 50*time.Millisecond) != nil {
 			return
 		}

@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -33,11 +34,12 @@ func (x *push) awaitMachines(ctx context.Context) error {
 	case err != nil:
 		x.warn("It's unknown which machines use the policies: " + err.Error())
 		return cli.ExitError(exitIncomplete)
-	case using[masterKind] == 0 && len(x.result.Behind) == 0:
+	case using[clusteradmin.MasterKind] == 0 && len(x.result.Behind) == 0:
 		x.warn("The policies don't let you see which machines use them.")
 		return nil
 	}
-	x.sayf("It's in force on %s and %s.", count(using[masterKind], "master"), count(using[agentKind], "agent"))
+	x.sayf("It's in force on %s and %s.",
+		cli.Count(using[clusteradmin.MasterKind], "master"), cli.Count(using[clusteradmin.AgentKind], "agent"))
 	if len(x.result.Behind) == 0 {
 		return nil
 	}
@@ -62,7 +64,7 @@ func (x *push) awaitLeader(ctx context.Context) error {
 
 // surveyMachines counts the daemons of each kind that use the revision, and notes the others.
 func (x *push) surveyMachines(ctx context.Context) (using map[string]int, _ error) {
-	daemons, err := readMachines(ctx, x.cluster.client())
+	daemons, err := clusteradmin.ReadMachines(ctx, x.cluster.client())
 	using, x.result.Behind = map[string]int{}, nil
 	for _, d := range daemons {
 		switch {
@@ -86,7 +88,7 @@ func (x *push) showBehind() {
 		byState[state] = append(byState[state], d.Kind+" "+d.Name)
 	}
 	for _, state := range slices.Sorted(maps.Keys(byState)) {
-		x.sayf("%s", cli.Escape(state+": "+someOf(byState[state])))
+		x.sayf("%s", cli.Escape(state+": "+cli.SomeOf(byState[state])))
 	}
 	x.sayf("Their authorizers need shared = true and the name %q. `mezzo plugin list --all` shows whether one has rejected the policies.", x.cluster.Authorizer)
 }

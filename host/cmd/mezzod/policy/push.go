@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
@@ -63,7 +64,7 @@ type pushedJSON struct {
 	Warnings []string                 `json:"warnings,omitempty"`
 	Diff     *policydiff.Report       `json:"diff,omitempty"`
 	// Behind has the connected daemons that don't use the revision.
-	Behind []daemonStatus `json:"behind,omitempty"`
+	Behind []clusteradmin.DaemonStatus `json:"behind,omitempty"`
 }
 
 func newPush(p *policies, cmd *cobra.Command) *push {
@@ -134,7 +135,7 @@ func (x *push) run(ctx context.Context, c *policyCluster, files policyset.Set) e
 		x.sayf("This was a dry run. Nothing was changed.")
 		return x.finish(ctx)
 	}
-	if err := confirmChange(x.cmd, x.yes, "Apply these policies on all machines?"); err != nil {
+	if err := cli.ConfirmChange(x.cmd, x.yes, "Apply these policies on all machines?"); err != nil {
 		return err
 	}
 	_, err = c.documents.Write(ctx, "push revision "+x.result.Revision+" of the policies", changes...)

@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"context"
@@ -73,7 +73,7 @@ func (p *policies) checked(w io.Writer, findings []contract.Finding, strict bool
 		}
 	}
 	err := p.Print(w, cli.Rows{
-		Empty: fmt.Sprintf("%s, %s.", count(out.Errors, "error"), count(out.Warnings, "warning")), Value: out,
+		Empty: fmt.Sprintf("%s, %s.", cli.Count(out.Errors, "error"), cli.Count(out.Warnings, "warning")), Value: out,
 	})
 	if err == nil && (out.Errors > 0 || strict && out.Warnings > 0) {
 		return cli.ExitError(cli.ExitFailed)

@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"cmp"
@@ -81,7 +81,7 @@ func newPolicyPull(p *policies) *cobra.Command {
 			return err
 		}
 		return p.Print(cmd.OutOrStdout(), cli.Rows{
-			Empty: fmt.Sprintf("Saved %s of revision %s in %s.", count(len(files), "file"), files.Revision(), args[0]),
+			Empty: fmt.Sprintf("Saved %s of revision %s in %s.", cli.Count(len(files), "file"), files.Revision(), args[0]),
 			Value: map[string]any{"revision": files.Revision(), "files": files.Names()},
 		})
 	})

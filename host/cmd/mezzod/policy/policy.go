@@ -1,4 +1,7 @@
-package main
+// Package policy has the commands below `mezzo policy`, and the checks with which `mezzo team` asks the policies about a change.
+//
+// Only mezzod imports it.
+package policy
 
 import (
 	"context"
@@ -25,7 +28,8 @@ type policies struct {
 	shared bool
 }
 
-func newPolicy(o *cli.Options) *cobra.Command {
+// NewCommand returns `mezzo policy`.
+func NewCommand(o *cli.Options) *cobra.Command {
 	p := &policies{Options: o}
 	cmd := &cobra.Command{
 		Use: "policy", Short: "Test, check, explain and push policies", GroupID: "check",
@@ -82,12 +86,4 @@ func indented(w io.Writer, text string) {
 		fmt.Fprintf(w, "    %s", line)
 	}
 	fmt.Fprintln(w)
-}
-
-// count returns "1 warning", "2 warnings" and so on.
-func count(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }

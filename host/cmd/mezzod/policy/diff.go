@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"cmp"
@@ -123,10 +123,11 @@ func (p *policies) reportLines(r policydiff.Report, logs, tasks bool) (lines []s
 	lines = append(lines, p.section("Broken lines", broken, r.BrokenCount)...)
 	if c := r.Decisions; logs {
 		lines = append(lines, fmt.Sprintf("%s: %d newly denied, %d newly allowed, %d uncertain, %d unchanged. %s.",
-			count(c.Total, "decision"), c.Denied, c.Allowed, c.Uncertain, c.Unchanged, count(r.BrokenCount, "broken line")))
+			cli.Count(c.Total, "decision"), c.Denied, c.Allowed, c.Uncertain, c.Unchanged, cli.Count(r.BrokenCount, "broken line")))
 	}
 	if c := r.Tasks; tasks && (r.TasksError == "" || c.Total > 0) {
-		lines = append(lines, fmt.Sprintf("%s: %d newly denied, %d uncertain, %d unchanged.", count(c.Total, "running task"), c.Denied, c.Uncertain, c.Unchanged))
+		lines = append(lines, fmt.Sprintf("%s: %d newly denied, %d uncertain, %d unchanged.",
+			cli.Count(c.Total, "running task"), c.Denied, c.Uncertain, c.Unchanged))
 	}
 	return lines
 }

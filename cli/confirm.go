@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"bufio"
@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// confirmChange returns nil if the user agrees to a change that the command has just described. Without a terminal, only --yes agrees.
-func confirmChange(cmd *cobra.Command, yes bool, question string) error {
+// ConfirmChange returns nil if the user agrees to a change that the command has just described. Without a terminal, only --yes agrees.
+func ConfirmChange(cmd *cobra.Command, yes bool, question string) error {
 	if yes {
 		return nil
 	}

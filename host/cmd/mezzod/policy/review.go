@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"context"
@@ -63,11 +63,11 @@ func (x *push) verify(ctx context.Context, t *policytools.Tools) error {
 	}
 	switch {
 	case failed > 0 && !x.cluster.recovering:
-		return fmt.Errorf("%s failed, so nothing was changed", count(failed, "test"))
+		return fmt.Errorf("%s failed, so nothing was changed", cli.Count(failed, "test"))
 	case failed > 0:
-		x.warn(count(failed, "test") + " failed. With --recover, that doesn't stop the push.")
+		x.warn(cli.Count(failed, "test") + " failed. With --recover, that doesn't stop the push.")
 	}
-	x.sayf("Checked revision %s: %s, %s passed.\n", x.result.Revision, count(warnings, "warning"), count(passed, "test"))
+	x.sayf("Checked revision %s: %s, %s passed.\n", x.result.Revision, cli.Count(warnings, "warning"), cli.Count(passed, "test"))
 	return nil
 }
 
@@ -85,14 +85,14 @@ func (x *push) check(ctx context.Context, t *policytools.Tools) (warnings int, _
 		x.sayf("%s\n", diagnostic(f, sources))
 	}
 	if warnings < len(findings) {
-		return 0, fmt.Errorf("the policies have %s, so nothing was changed", count(len(findings)-warnings, "error"))
+		return 0, fmt.Errorf("the policies have %s, so nothing was changed", cli.Count(len(findings)-warnings, "error"))
 	}
 	return warnings, nil
 }
 
 func (x *push) showFiles() {
 	if x.cluster.Files == nil {
-		x.sayf("This is the first push, with %s. It replaces the folder of policies on each machine.\n", count(len(x.files), "file"))
+		x.sayf("This is the first push, with %s. It replaces the folder of policies on each machine.\n", cli.Count(len(x.files), "file"))
 		return
 	}
 	var lines []string

@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"context"
@@ -92,7 +92,7 @@ func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec, path
 		return nil, err
 	}
 	defer c.Close()
-	name, uses, err := clusterAuthorizer(ctx, c)
+	name, uses, err := ClusterAuthorizer(ctx, c)
 	switch {
 	case err != nil:
 		return nil, err
@@ -116,7 +116,7 @@ func (p *policies) hasSharedTeams(cmd *cobra.Command) bool {
 		return false
 	}
 	defer c.Close()
-	if _, uses, err := clusterAuthorizer(cmd.Context(), c); err != nil || !uses.SharedTeams {
+	if _, uses, err := ClusterAuthorizer(cmd.Context(), c); err != nil || !uses.SharedTeams {
 		return false
 	}
 	if _, err = (replica.Client{Masters: c.Client}).Get(cmd.Context(), replica.Teams); leader.IsStatus(err, http.StatusForbidden) {
@@ -126,8 +126,8 @@ func (p *policies) hasSharedTeams(cmd *cobra.Command) bool {
 	return true
 }
 
-// clusterAuthorizer returns the name of the leading master's authorizer, and what it uses. The name is empty if there is none.
-func clusterAuthorizer(ctx context.Context, c *client.Client) (name policystore.Authorizer, uses plugin.Policies, _ error) {
+// ClusterAuthorizer returns the name of the leading master's authorizer, and what it uses. The name is empty if there is none.
+func ClusterAuthorizer(ctx context.Context, c *client.Client) (name policystore.Authorizer, uses plugin.Policies, _ error) {
 	var plugins []plugin.Status
 	if err := c.GetJSON(ctx, nil, "/plugins", &plugins); err != nil {
 		return "", uses, fmt.Errorf("ask the master about its authorizer: %w", err)

@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
@@ -46,13 +47,13 @@ func (c *policyCluster) checkLockOut(ctx context.Context, t *policytools.Tools, 
 	return nil
 }
 
-// checkTeamsLockOut returns an error if a command's user couldn't change the teams again after replacing them with next.
-func checkTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.Document) error {
+// CheckTeamsLockOut returns an error if a command's user couldn't change the teams again after replacing them with next.
+func CheckTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.Document) error {
 	ctx, c := cmd.Context(), &policyCluster{documents: documents}
-	if recoverFile(cmd) != "" {
+	if clusteradmin.RecoverFile(cmd) != "" {
 		return nil
 	}
-	name, uses, err := clusterAuthorizer(ctx, c.client())
+	name, uses, err := ClusterAuthorizer(ctx, c.client())
 	if err != nil || !uses.SharedTeams {
 		return err
 	}

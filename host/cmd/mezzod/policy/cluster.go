@@ -1,4 +1,4 @@
-package main
+package policy
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
@@ -31,14 +32,15 @@ type policyCluster struct {
 
 // onCluster adds --recover to a command, and makes it call run with the cluster's shared policies.
 func (p *policies) onCluster(cmd *cobra.Command, run func(c *policyCluster, args []string) error) *cobra.Command {
-	connect := documentClient(p.Options, cmd)
+	connect := clusteradmin.DocumentClient(p.Options, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		documents, err := connect()
 		if err != nil {
 			return err
 		}
 		defer documents.Masters.Close()
-		c := &policyCluster{documents: documents, recovering: recoverFile(cmd) != "", config: cmp.Or(p.config, recoverFile(cmd))}
+		recoverFile := clusteradmin.RecoverFile(cmd)
+		c := &policyCluster{documents: documents, recovering: recoverFile != "", config: cmp.Or(p.config, recoverFile)}
 		err = c.load(cmd.Context())
 		if !c.recovering && (leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusServiceUnavailable)) {
 			return fmt.Errorf("%w; if no administrator gets in, run this as root on a master's machine, with --recover /etc/mezzo/master.hcl", err)
@@ -49,12 +51,6 @@ func (p *policies) onCluster(cmd *cobra.Command, run func(c *policyCluster, args
 		return run(c, args)
 	}
 	return cmd
-}
-
-// recoverFile returns the value of --recover, which documentClient adds to a command.
-func recoverFile(cmd *cobra.Command) string {
-	file, _ := cmd.Flags().GetString("recover") // a command without the flag doesn't recover
-	return file
 }
 
 func (c *policyCluster) load(ctx context.Context) error {
@@ -70,7 +66,7 @@ func (c *policyCluster) authorizerName(ctx context.Context) (policystore.Authori
 		spec, _, err := toolsOf(c.config, true)
 		return policystore.Authorizer(spec.Name), err
 	}
-	name, uses, err := clusterAuthorizer(ctx, c.client())
+	name, uses, err := ClusterAuthorizer(ctx, c.client())
 	if err == nil && !uses.Shared {
 		return "", notShared(name)
 	}

@@ -1,0 +1,84 @@
+package clusteradmin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/members"
+	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// The kinds of daemons in `mezzo status`.
+const (
+	MasterKind    = "master"
+	SchedulerKind = "scheduler"
+	AgentKind     = "agent"
+)
+
+// DaemonStatus is an element of `daemons` in `mezzo status -o json`.
+type DaemonStatus struct {
+	Kind    string `json:"kind"`
+	Name    string `json:"name"`
+	AgentID string `json:"agent_id,omitempty"`
+	Leader  bool   `json:"leader,omitempty"`
+
+	DaemonSetup
+}
+
+// DaemonSetup is what a daemon runs and uses.
+type DaemonSetup struct {
+	Version string `json:"version"`
+	// Reported is false if the revisions are unknown, because the daemon doesn't answer or runs release 0.1.0.
+	Reported bool `json:"reported"`
+
+	replica.Revisions
+
+	// TeamBlocks is the revision of the teams in a job scheduler's own configuration.
+	TeamBlocks string `json:"team_blocks,omitempty"`
+}
+
+func setupOf(version string, r *replica.Revisions) DaemonSetup {
+	if r == nil {
+		return DaemonSetup{Version: version}
+	}
+	return DaemonSetup{Version: version, Reported: true, Revisions: *r}
+}
+
+// ReadMachines returns the masters and the connected agents, as far as the user may see them.
+func ReadMachines(ctx context.Context, c *client.Client) ([]DaemonStatus, error) {
+	daemons := []DaemonStatus{}
+	var masters []raftstore.Member
+	var agents []members.AgentRevisions
+	for path, into := range map[string]any{"/masters": &masters, members.RevisionsPath: &agents} {
+		err := c.GetJSON(ctx, nil, path, into)
+		if err != nil && !leader.IsStatus(err, http.StatusForbidden) && !leader.IsStatus(err, http.StatusNotFound) { // 0.1.0 has no revisions
+			return nil, err
+		}
+	}
+	for _, m := range masters {
+		daemons = append(daemons, DaemonStatus{
+			Kind: MasterKind, Name: cmp.Or(m.HTTP, m.Raft), Leader: m.Role == raftstore.Leader, DaemonSetup: setupOf(m.Version, m.Revisions),
+		})
+	}
+	onHost := map[string]int{}
+	for _, a := range agents {
+		onHost[a.Hostname]++
+	}
+	slices.SortFunc(agents, func(a, b members.AgentRevisions) int {
+		return cmp.Or(cmp.Compare(a.Hostname, b.Hostname), cmp.Compare(a.Port, b.Port))
+	})
+	for _, a := range agents {
+		name := a.Hostname
+		if onHost[name] > 1 {
+			name += fmt.Sprint(":", a.Port)
+		}
+		daemons = append(daemons, DaemonStatus{Kind: AgentKind, Name: name, AgentID: a.ID, DaemonSetup: setupOf(a.Version, a.Revisions)})
+	}
+	return daemons, nil
+}

@@ -1,0 +1,80 @@
+// Package clusteradmin has what the administrators' commands share: a client for the shared documents, also with --recover, and the
+// revisions of those documents that each daemon uses. Only mezzod's commands import it.
+package clusteradmin
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// DocumentClient adds the flag --recover to a command. The command calls the returned function when it runs, and closes the
+// client's Masters.
+func DocumentClient(o *cli.Options, cmd *cobra.Command) func() (replica.Client, error) {
+	path := cmd.Flags().String("recover", "",
+		"skip logins and policies, as root on a master's machine; `FILE` is that master's configuration")
+	return func() (replica.Client, error) {
+		if *path != "" {
+			conf, err := LoadMaster(*path)
+			if err != nil {
+				return replica.Client{}, err
+			}
+			return recoveryClient(conf)
+		}
+		c, err := o.Client()
+		if err != nil {
+			return replica.Client{}, err
+		}
+		return replica.Client{Masters: c.Client}, nil
+	}
+}
+
+// RecoverFile returns the value of --recover, which DocumentClient adds to a command.
+func RecoverFile(cmd *cobra.Command) string {
+	file, _ := cmd.Flags().GetString("recover") // a command without the flag doesn't recover
+	return file
+}
+
+// LoadMaster returns the master block of a configuration.
+func LoadMaster(path string) (*config.Master, error) {
+	settings, err := config.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	if settings.Master == nil {
+		return nil, fmt.Errorf("%s has no master block", path)
+	}
+	return settings.Master, nil
+}
+
+// recoveryClient returns a client with the recovery token of a master on this machine. That master must be running,
+// and sends the client on to the leader.
+func recoveryClient(conf *config.Master) (replica.Client, error) {
+	token, err := os.ReadFile(daemon.RecoveryFile(conf.DataDir))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return replica.Client{}, fmt.Errorf(
+			"read the recovery token: %w; a master writes it once its cluster has a leader, so start this one first", err)
+	case err != nil:
+		return replica.Client{}, fmt.Errorf("read the recovery token: %w; run this as root", err)
+	}
+	secure, _, err := tlsconfig.Mutual(conf.TLS)
+	if err != nil {
+		return replica.Client{}, err
+	}
+	masters, err := leader.New(leader.Config{
+		Masters: []string{conf.ClientAddress()}, TLS: secure, Token: func() string { return strings.TrimSpace(string(token)) },
+	})
+	return replica.Client{Masters: masters}, err
+}
