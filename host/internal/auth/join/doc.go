@@ -10,7 +10,7 @@
 //
 // Machines can also enroll, with a token from `mezzo cluster token`. The masters keep those tokens in a shared document, so they can count
 // uses. An enrolled agent gets the same kind of certificate, and stores no token. A new master also gets the cluster key, and a
-// certificate from the cluster's CA. Registrar is the masters' side of that, and package enroll the machine's.
+// certificate from the cluster's CA. Registrar is the masters' side of that, and package bootstrap the machine's.
 //
 // The package may import package auth for the audit log, but not the API, the configuration or the daemons.
 package join
