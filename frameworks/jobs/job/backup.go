@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Backup copies a local volume to a repository of restic. Changing it restarts nothing. See docs/volume-backups.md.
+// Backup copies a local volume to a repository of restic. Changing it restarts nothing. See docs/job-volumes.md#back-up-a-volume.
 type Backup struct {
 	// Schedule says when, as for `cron`. Without it, only `mezzo job volume backup` makes backups.
 	Schedule string `json:"schedule,omitempty" hcl:"schedule,optional"`
@@ -141,7 +141,7 @@ var (
 // RepositoryIn returns the repository in one of a team's secrets.
 func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
 	if secrets[name] == nil {
-		return nil, fmt.Errorf("its backups need the secret %.100q; see docs/volume-backups.md", name)
+		return nil, fmt.Errorf("its backups need the secret %.100q; see docs/job-volumes.md#back-up-a-volume", name)
 	}
 	r, err := ParseRepository(secrets[name])
 	if err != nil {
