@@ -110,7 +110,7 @@ func (f *fleet) allRun(version, task string) {
 // follow runs the commands in a section of the guide, for this plugin.
 func (f *fleet) follow(heading string) {
 	f.T.Helper()
-	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/ship-plugins.md"))
+	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/extensions.md"))
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	_, block, found := strings.Cut(section, "```sh\n")
 	if !found {

@@ -168,12 +168,12 @@ func TestSourceHangs(t *testing.T) {
 	s.runs("0.1.0")
 }
 
-// followShipping does what a section of docs/ship-plugins.md says, in dir and for the first agent. It replaces oldnew in the page first.
-func followShipping(t *testing.T, c *cluster.Cluster, dir, heading string, oldnew ...string) {
+// followShipping does what a section of a guide says, in dir and for the first agent. It replaces oldnew in the page first.
+func followShipping(t *testing.T, c *cluster.Cluster, dir, guide, heading string, oldnew ...string) {
 	t.Helper()
 	a := c.Agents[0]
 	local := strings.NewReplacer(append(oldnew, "/etc/mezzo/agent.hcl", a.Config)...)
-	for _, s := range steps(t, "docs/ship-plugins.md", heading) {
+	for _, s := range steps(t, guide, heading) {
 		text, restart := strings.CutSuffix(local.Replace(s.text), "systemctl restart mezzo-agent\n")
 		if s.file != "" {
 			cluster.Write(t, a.Dir, "agent.hcl", c.AgentConfig(a)+text)
@@ -187,19 +187,19 @@ func followShipping(t *testing.T, c *cluster.Cluster, dir, heading string, oldne
 	}
 }
 
-// The commands for publishing, installing and copying in docs/ship-plugins.md work.
+// The commands for publishing, installing and copying in docs/plugins.md and docs/extensions.md work.
 func TestShippingGuide(t *testing.T) {
 	t.Parallel()
 	c, dir := cluster.Start(t, cluster.Site{}), t.TempDir()
 	hosts := []string{"registry.example.com", cluster.StartRegistry(t).Address, "mirror.example.com", cluster.StartRegistry(t).Address}
 	c.Script(t, dir, fmt.Sprintf("mkdir dist; cp %s/hook-site dist/own; cp %s dist/riscv64", cluster.Suite.Bin, riscvVersion(t, "0.1.0")))
-	followShipping(t, c, dir, "Publish a plugin", hosts...)
+	followShipping(t, c, dir, "docs/plugins.md", "Ship a plugin", hosts...)
 	key := strings.Split(fileText(t, filepath.Join(dir, "acme.pub")), "\n")[1]
-	followShipping(t, c, dir, "Install from a source", append(hosts, "RW...", key)...)
+	followShipping(t, c, dir, "docs/extensions.md", "Install from a source", append(hosts, "RW...", key)...)
 	if now := ready(t, c.Agents[0].Address, "hook", 0); now.Version != "0.1.0" {
 		t.Errorf("%+v", now)
 	}
-	followShipping(t, c, dir, "Work without internet access", hosts...)
+	followShipping(t, c, dir, "docs/extensions.md", "Work without internet access", hosts...)
 	// A vendor can test a new build with the block that operators use.
 	mustSay(t, cluster.Command(t, "mezzo", "plugin", "verify", "--config", c.Agents[0].Config, filepath.Join(cluster.Suite.Bin, "hook-site")), 0)
 }

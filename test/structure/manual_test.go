@@ -161,7 +161,7 @@ func TestNavigationHasEveryPage(t *testing.T) {
 func TestGuidesAreShort(t *testing.T) {
 	t.Parallel()
 	const maxWords = 2_500
-	notGuides := []string{"docs/architecture.md", "docs/benchmarks.md", "docs/glossary.md"}
+	notGuides := []string{"docs/architecture.md", "docs/benchmarks.md"}
 	for _, page := range pages(t) {
 		if path.Dir(page) != "docs" || slices.Contains(notGuides, page) {
 			continue

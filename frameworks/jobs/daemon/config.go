@@ -39,7 +39,7 @@ type Config struct {
 	// EncryptionKeyFile is a file outside data_dir with a key that encrypts data_dir and backups. It has a key in each line, in hex or
 	// base64. The first one encrypts, and the others only decrypt. Without it, secrets are stored unencrypted.
 	EncryptionKeyFile string `hcl:"encryption_key_file,optional"`
-	// AuditSizeMiB is how many MiB the audit records in data_dir may take, at least 16. By default, it's 256. See docs/audit.md.
+	// AuditSizeMiB is how many MiB the audit records in data_dir may take, at least 16. By default, it's 256. See docs/security.md#the-audit-trail.
 	AuditSizeMiB int64 `hcl:"audit_size_mib,optional"`
 	// MaxUploadMiB is how many MiB one upload may have when it's compressed. By default, it's 100. See docs/images.md#send-a-folder-with-a-job.
 	MaxUploadMiB int64 `hcl:"max_upload_mib,optional"`

@@ -148,7 +148,7 @@ type Task struct {
 	// Resources are other resources of the agents that the task needs, by name, as in { licenses = 1 }.
 	Resources map[string]float64 `json:"resources,omitempty" hcl:"resources,optional"`
 	// Revocable names the resources to borrow from what other tasks leave unused, as in ["cpus", "mem"]. When they are needed again, the
-	// instance ends at once, and starts again without using a retry. See docs/oversubscription.md.
+	// instance ends at once, and starts again without using a retry. See docs/configure.md#oversubscription.
 	Revocable []string `json:"revocable,omitempty" hcl:"revocable,optional"`
 	// Limits let the task use more than its `cpus` and `mem` while the machine has some to spare, as in { cpus = 4, mem = 2048 }. 0 means no
 	// limit. By default, the limits are what the task gets.

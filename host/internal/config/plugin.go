@@ -27,7 +27,7 @@ type Plugin struct {
 	SHA256 string
 	// Source is where the daemon fetches the program, in place of `binary`: a repository such as "registry.example.com/acme/hook-site", or a
 	// folder that `mezzo plugin publish` or `copy` has filled. Its last part, or the block's name, must be the plugin's name. See
-	// docs/ship-plugins.md.
+	// docs/extensions.md#install-from-a-source.
 	Source string
 	// Version is the exact version to fetch from `source`.
 	Version string

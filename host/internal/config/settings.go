@@ -99,7 +99,7 @@ type Master struct {
 	Cluster string
 	// DataDir is the folder for the master's persistent state: its agents, who owns which framework, quotas and maintenance.
 	DataDir string
-	// AuditSize is how much the audit records in data_dir may take, at least 16MiB. See docs/audit.md.
+	// AuditSize is how much the audit records in data_dir may take, at least 16MiB. See docs/security.md#the-audit-trail.
 	AuditSize int64
 	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
 	// and an agent in one configuration need the same.
