@@ -83,21 +83,33 @@ func anchorsOf(t *testing.T, page string) (anchors []string) {
 	return anchors
 }
 
-func checkTarget(t *testing.T, from, target string) {
+// anchorCache has the anchors of the pages that a test has read, because many links lead to the same long pages.
+type anchorCache map[string][]string
+
+func (c anchorCache) of(t *testing.T, page string) []string {
+	t.Helper()
+	if _, ok := c[page]; !ok {
+		c[page] = anchorsOf(t, page)
+	}
+	return c[page]
+}
+
+func checkTarget(t *testing.T, anchors anchorCache, from, target string) {
 	t.Helper()
 	file, anchor, anchored := strings.Cut(target, "#")
 	if _, err := fs.Stat(os.DirFS("../.."), file); err != nil {
 		t.Errorf("%s points to %s, which doesn't exist", from, file)
-	} else if anchored && !slices.Contains(anchorsOf(t, file), anchor) {
+	} else if anchored && !slices.Contains(anchors.of(t, file), anchor) {
 		t.Errorf("%s points to %s, which has no heading for #%s", from, file, anchor)
 	}
 }
 
 func TestLinks(t *testing.T) {
 	t.Parallel()
+	anchors := anchorCache{}
 	for _, page := range pages(t) {
 		for _, target := range linksOf(t, page) {
-			checkTarget(t, page, target)
+			checkTarget(t, anchors, page, target)
 		}
 	}
 }
@@ -105,9 +117,10 @@ func TestLinks(t *testing.T) {
 // Help, errors, comments and example files name pages that exist.
 func TestMentionedPagesExist(t *testing.T) {
 	t.Parallel()
+	anchors := anchorCache{}
 	for _, file := range repositoryFiles(t) {
 		for _, target := range mention.FindAllString(textOf(t, file), -1) {
-			checkTarget(t, file, target)
+			checkTarget(t, anchors, file, target)
 		}
 	}
 }
