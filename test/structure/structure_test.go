@@ -93,6 +93,12 @@ func TestJobSchedulerIsAnOrdinaryFramework(t *testing.T) {
 	}
 }
 
+// Commands and plugins use what a cluster shares, and they serve no requests.
+func TestClusterDoesntImportServer(t *testing.T) {
+	t.Parallel()
+	forbid(t, list(t, "../..", "./internal/cluster/..."), module+"/internal/server")
+}
+
 // libmesos.so is loaded into other people's processes, and is an ordinary client.
 func TestDriversAreClients(t *testing.T) {
 	t.Parallel()
