@@ -5,6 +5,13 @@
 //
 //	make nemesis SECONDS=600 SEED=7
 //
+// Several runs can share a host. `make test-all PART=gameday` runs three seeds for five minutes each. PART=planted builds Mezzo with
+// each of five bugs, such as a missing fsync, and checks that the test finds it.
+//
+// A failure prints the seed, the broken rule, and a folder with the daemons' logs and timeline.svg, a picture of all faults and
+// requests. Open that in a browser, and point at a red request to see its error. REPORTS=FOLDER keeps the folder after a success, too.
+// It may take several runs to see a failure again. All machines share the host's CPUs, so clients wait longer while it's overloaded.
+//
 // The parts of the test:
 //
 //   - A world is the cluster. Each machine has its own namespaces and disk, and all packets pass through the test's network.
