@@ -32,7 +32,7 @@ doesn't have to be running. To revoke a token, add its ID to revoked_join_tokens
 				return err
 			}
 			if s.Master == nil || s.Master.JoinKeyFile == "" {
-				return fmt.Errorf("%s has no master block with join_key_file: see docs/manual-setup.md#add-machines-with-a-token", file)
+				return fmt.Errorf("%s has no master block with join_key_file: see docs/reference/certificates.md#tokens-in-a-cluster-that-you-set-up-by-hand", file)
 			}
 			authority, err := tlsconfig.JoinAuthority(s.Master)
 			if err != nil {
