@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 )
 
-// Become replaces this process by another program from the same folder, or from ../lib/mezzo if it's only there, as after
-// `make install`. It returns only if that fails.
+// Become replaces this process with another program. It looks in this program's folder, and then in ../lib/mezzo, where
+// `make install` puts programs. It returns only if that fails.
 func Become(program string, arguments []string) error {
 	path, err := programPath(program)
 	if err != nil {

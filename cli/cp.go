@@ -83,7 +83,7 @@ func (c *copyCommand) container(ctx context.Context, found foundTask) (*client.C
 	return (&client.Client{Client: c.client.Client, ByID: true}).FindContainer(ctx, ref.id, ref.framework)
 }
 
-// download uses the task's own tar if it can, because only that sees the files outside the sandbox.
+// download uses the task's own tar if it can, because only that tar sees the files outside the sandbox.
 func (c *copyCommand) download(ctx context.Context, found foundTask, from, to string) error {
 	if !framework.IsTerminal(found.task.GetState()) {
 		box, err := c.container(ctx, found)
@@ -103,7 +103,8 @@ func (c *copyCommand) download(ctx context.Context, found foundTask, from, to st
 	})
 }
 
-// copySides splits both arguments. A job in a group, as in shop/web:data, looks like a local path, so it counts only if the other side is no task.
+// copySides splits both arguments. A job in a group, as in shop/web:data, looks like a local path. So such an argument
+// is read as a task only if the other argument doesn't name a task.
 func copySides(first, second string) (source, from, target, to string) {
 	for _, notInTask := range []string{`/\`, `\`} {
 		source, from = taskPath(first, notInTask)

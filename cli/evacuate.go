@@ -22,7 +22,7 @@ import (
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
-// stopTime is how long frameworks get, after the time to move has passed, to take the rest out of discovery.
+// stopTime is how long frameworks get after the deadline to take their remaining tasks out of service discovery.
 const stopTime = 20 * time.Second
 
 var errReactivated = errors.New("the agent was reactivated")
@@ -34,9 +34,9 @@ type evacuation struct {
 	id, host, ip string
 	// deadline is when the time to move is over.
 	deadline time.Time
-	// deactivated is set once the drain is announced, and noticed once the master may have a notice.
+	// deactivated is set once the drain is announced. noticed is set once the master may have stored a drain notice.
 	deactivated, noticed bool
-	// movers has the IDs of the frameworks to wait for. One that was connected at any time is expected back.
+	// movers has the IDs of the frameworks to wait for. A framework that has been connected at any time is expected to reconnect.
 	movers map[string]bool
 	said   map[string]bool
 	// held is what the latest reports say about a task that must stay for a quorum.
@@ -62,7 +62,7 @@ func (e *evacuation) agent(ctx context.Context) (*operator.Response_GetAgents_Ag
 	return a, err
 }
 
-// say prints a line, unless it has done so before.
+// say prints a line, unless it has already printed the same line.
 func (e *evacuation) say(format string, args ...any) {
 	if line := Escape(fmt.Sprintf(format, args...)); !e.said[line] {
 		e.said[line] = true
@@ -77,7 +77,7 @@ type evacuationState struct {
 	// NoticeDeadline is in Unix nanoseconds, or 0 without a notice. It's nil if the master doesn't know notices.
 	NoticeDeadline *int64 `json:"notice_deadline"`
 
-	// frameworks are those that take part, and have a task on the agent or a report about it.
+	// frameworks are the frameworks that support evacuation and have a task on the agent, or a report about the agent.
 	frameworks []*operator.Response_GetFrameworks_Framework
 	// window is nil unless a drain has put one into the maintenance schedule. planned is set if the machine has other maintenance.
 	window  *mesos.Unavailability
@@ -104,7 +104,7 @@ func (e *evacuation) state(ctx context.Context) (*evacuationState, error) {
 	return s, err
 }
 
-// present has the IDs of the frameworks that still run something on the agent.
+// present returns the IDs of the frameworks that still run something on the agent.
 func (s *evacuationState) present() map[string]bool {
 	present := map[string]bool{}
 	for _, x := range s.Remaining {
@@ -128,8 +128,8 @@ func (s *evacuationState) start() int64 {
 	return *s.NoticeDeadline
 }
 
-// run returns when the frameworks that take part have moved what they can, or their time is up. It fails if a task is held past the
-// deadline.
+// run returns when the frameworks that support evacuation have moved what they can, or their time is up. It fails if a
+// task must still stay for a quorum after the deadline.
 func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 	s, err := e.state(ctx)
 	if refused(err) {
@@ -210,8 +210,8 @@ func (e *evacuation) wait(ctx context.Context, until time.Time) error {
 	}
 }
 
-// look returns what there is to wait for, and keeps the drain announced. Another drain may have replaced or removed the announcement, and a
-// master or a scheduler that needs a window may have taken over.
+// look returns what the drain still waits for, and announces the drain again if needed. Another drain may have replaced
+// or removed the announcement, or an older master or scheduler, which needs a window, may have become the leader.
 func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	a, err := e.agent(ctx)
 	if err != nil {
@@ -231,7 +231,7 @@ func (e *evacuation) look(ctx context.Context) (waiting []string, _ error) {
 	return e.waitingFor(s, s.start()), err
 }
 
-// announceAgain doesn't undo a reactivation that came while the state was read.
+// announceAgain announces the drain, unless somebody has reactivated the agent since the state was read.
 func (e *evacuation) announceAgain(ctx context.Context, s *evacuationState) error {
 	a, err := e.agent(ctx)
 	if err != nil || !a.GetDeactivated() {
@@ -268,7 +268,7 @@ func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
 	return slices.Sorted(maps.Keys(waiting))
 }
 
-// drain sends DRAIN_AGENT. The master refuses that while a drain that was killed, or another one on the machine, is in the schedule.
+// drain sends DRAIN_AGENT. The master refuses the call while the schedule has a window from a killed or concurrent drain.
 func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent) error {
 	for tries := 1; ; tries++ {
 		_, err := e.client.Operator(ctx, &operator.Call{Type: operator.Call_DRAIN_AGENT.Enum(), DrainAgent: drain})

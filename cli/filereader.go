@@ -16,14 +16,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 )
 
-// maxLabel is how many characters of a name come before each line.
+// maxLabel is the maximum length of the name that is printed before each line.
 const maxLabel = 40
 
 // fileReader prints one file of a sandbox, for `mezzo logs` and `mezzo tail`.
 type fileReader struct {
 	sandbox *client.Sandbox
 	file    string
-	// lines is how many to print from the end. If it's negative, that's all, including what rotation has kept.
+	// lines is how many lines to print from the end. A negative number means all lines, including those in rotated files.
 	lines int
 	to    io.Writer
 	flush func() error
@@ -52,7 +52,7 @@ func (r fileReader) follow(ctx context.Context, ended <-chan struct{}, away func
 	return r.sandbox.FollowFrom(ctx, r.to, r.file, offset, ended, away)
 }
 
-// copiers follow several files at once. One that fails doesn't stop the others, unless nobody reads the output any more.
+// copiers follow several files at once. If one copier fails, the others continue, unless nobody reads the output any more.
 type copiers struct {
 	cmd   *cobra.Command
 	group errgroup.Group
@@ -66,7 +66,7 @@ func (c *copiers) begin(ctx context.Context, cmd *cobra.Command) context.Context
 	return ctx
 }
 
-// follow starts to follow a file of the task with a name. It returns a channel that is closed when all of the file is printed.
+// follow starts to follow a file of the named task. It returns a channel that is closed when the whole file is printed.
 func (c *copiers) follow(ctx context.Context, name string, r fileReader, ended <-chan struct{}) <-chan struct{} {
 	done := make(chan struct{})
 	c.group.Go(func() error {
@@ -105,7 +105,7 @@ type labels struct {
 
 func snipLabel(name string) string { return text.Snip(Escape(name), maxLabel, "…") }
 
-// fit makes room for a name.
+// fit widens the column of labels to fit a name.
 func (l *labels) fit(name string) { l.width = max(l.width, min(len(name), maxLabel)) }
 
 func (l *labels) has(name string) bool {
@@ -133,7 +133,7 @@ func wholeLines(out io.Writer, label string) *lineWriter {
 	return &lineWriter{to: out, label: label}
 }
 
-// withoutControls defuses the control sequences with which a task could overwrite the lines of others.
+// withoutControls disables control sequences, which a task could use to overwrite the lines of other tasks.
 func withoutControls(s string) string {
 	return escapeLines(strings.ReplaceAll(harmless().ReplaceAllString(s, ""), "\r", ""))
 }

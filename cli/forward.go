@@ -38,7 +38,7 @@ type forwarding struct {
 
 	client *client.Client
 	ref    string
-	// last is the task that find has returned last. The Forwarder never calls that twice at a time.
+	// last is the task that find returned most recently. It needs no lock, because the Forwarder never calls find concurrently.
 	last *mesos.Task
 }
 
@@ -128,8 +128,8 @@ func (f *forwarding) open(ctx context.Context, ports []*forwardedPort) error {
 	return nil
 }
 
-// find returns the task for new connections. Later tasks must have the first one's name and framework: once a job is gone, its name could
-// mean another team's job, or the beginning of another job's IDs.
+// find returns the task for new connections. Once a job is gone, its name could match another team's job, or the start
+// of another job's task IDs. So later tasks must have the same name and framework as the first task.
 func (f *forwarding) find(ctx context.Context) (*mesos.Task, error) {
 	ref, owner := f.ref, f.owner
 	if f.last != nil {
@@ -165,7 +165,7 @@ func (f *forwarding) announce(p *forwardedPort) {
 	fmt.Fprintf(out, "Forwarding %s to port %s of %s\n", address, p.remote, f.ref)
 }
 
-// accept hands over connections until ctx ends. Errors pass, such as a lack of descriptors.
+// accept passes connections to handle until ctx ends. It continues after errors, such as running out of descriptors.
 func accept(ctx context.Context, l net.Listener, handle func(net.Conn)) {
 	for ctx.Err() == nil {
 		if conn, err := l.Accept(); err == nil {

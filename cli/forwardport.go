@@ -11,9 +11,9 @@ import (
 
 // forwardedPort is one argument of 'mezzo forward'.
 type forwardedPort struct {
-	// local is a number, or empty for the same as in the task. remote is a number or a name.
+	// local is a port number, or empty to use the task's port number. remote is a number or a name.
 	local, remote string
-	// number is what remote means in the first task.
+	// number is the port that remote resolves to in the first task.
 	number    uint16
 	listeners []net.Listener
 }
@@ -37,8 +37,8 @@ func parseForwardedPorts(args []string) (all []*forwardedPort, err error) {
 	return all, nil
 }
 
-// listen listens until ctx ends. Clients take localhost for either 127.0.0.1 or ::1, so it needs both if the machine has them.
-// Otherwise, a client could send its password to another program.
+// listen listens until ctx ends. Clients resolve localhost to either 127.0.0.1 or ::1, so listen needs both addresses
+// if the machine has both. Otherwise, a client could send its password to another program.
 func (p *forwardedPort) listen(ctx context.Context) error {
 	port := p.local
 	if port == "" {

@@ -26,7 +26,7 @@ type jobLookup struct {
 	cmd   *cobra.Command
 	login *leader.Login
 	team  string
-	// framework is the ID of the framework whose task the scheduler has named last.
+	// framework is the framework ID of the last task that the scheduler returned.
 	framework string
 }
 
@@ -73,7 +73,7 @@ func (l *jobLookup) connection() (args []string) {
 	return args
 }
 
-// each calls handle for the tasks that ref and some flags mean. ref is a job, a group, an instance, or one of its tasks.
+// each calls handle for the tasks that ref and flags select. ref is a job, a group, an instance, or a task of an instance.
 func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle func(jobtask.Task) error) error {
 	path, err := programPath("mezzo-jobs")
 	if err != nil {
@@ -112,7 +112,7 @@ func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle
 	return err
 }
 
-// errOnlyJob is for people such as a team's deployers.
+// errOnlyJob is the error for users who may see a job but not its tasks, such as a team's deployers.
 var errOnlyJob = errors.New("you may see this job, but you don't have the right to see its tasks and their files; " +
 	"an administrator can list you as one of the team's viewers, in teams.hcl if the team comes from there")
 
@@ -125,7 +125,7 @@ func (l *jobLookup) hidesTasks(ctx context.Context, c *client.Client) bool {
 	return errors.Is(err, client.ErrNotFound)
 }
 
-// explain replaces an error about something missing if it's the right that is missing. Masters and agents answer the same for both.
+// explain replaces a "not found" error if the real cause is a missing permission. Masters and agents answer alike in both cases.
 func (l *jobLookup) explain(ctx context.Context, c *client.Client, err error) error {
 	if (leader.IsStatus(err, http.StatusNotFound) || errors.Is(err, client.ErrNotFound)) && l.hidesTasks(ctx, c) {
 		return errOnlyJob
@@ -135,10 +135,10 @@ func (l *jobLookup) explain(ctx context.Context, c *client.Client, err error) er
 
 // foundTask is a task and its sandbox.
 type foundTask struct {
-	// task has only IDs if it comes from the scheduler, and then the state TASK_RUNNING or TASK_FINISHED.
+	// task has only its IDs and a state, TASK_RUNNING or TASK_FINISHED, if it comes from the scheduler.
 	task    *mesos.Task
 	sandbox *client.Sandbox
-	// among is how many tasks the master has with that name. It's 0 if the task comes from the scheduler.
+	// among is how many of the master's tasks have the name that was looked up. It's 0 if the task comes from the scheduler.
 	among int
 }
 
@@ -164,7 +164,7 @@ func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework s
 	}
 	task, among, err := c.FindNewestTask(ctx, ref, framework)
 	if framework == "" && schedulerKnowsBetter(ctx, c, ref, task, err) {
-		// If this fails, the master's answer stands: ref may be no job, and the cluster may have no scheduler.
+		// If this fails, use the master's answer: ref might not be a job, and the cluster might not have a scheduler.
 		found, err := l.ask(ctx, c, ref)
 		if err == nil && (!c.ByID || found.task.GetTaskId().GetValue() == ref) || errors.Is(err, errGroup) {
 			return found, err
@@ -187,8 +187,8 @@ func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (foun
 	return found, err
 }
 
-// schedulerKnowsBetter reports whether ref may be a job that the master's answer misses. The master takes the name of a job that it has
-// forgotten for the beginning of another job's IDs, and it doesn't know which of an instance's tasks is the main one.
+// schedulerKnowsBetter reports whether ref may be a job for which the master's answer is wrong. Once the master has forgotten a
+// job, the job's name can match the start of another job's task IDs. The master also doesn't know an instance's main task.
 func schedulerKnowsBetter(ctx context.Context, c *client.Client, ref string, task *mesos.Task, err error) bool {
 	if errors.As(err, new(client.AmbiguousError)) { // commands never choose between the tasks of different teams
 		tasks, err := c.Tasks(ctx)

@@ -124,8 +124,8 @@ type quotaRole struct {
 	Borrow   bool               `json:"borrow,omitempty"`
 }
 
-// withLending adds to roles what they lend and borrow. The master doesn't know that what is lent can come back, so its shortfall is
-// dropped for a lender that waits for nothing.
+// withLending adds to roles what they lend and borrow. The master doesn't know that lent resources can be reclaimed, so
+// withLending drops the shortfall that the master reports for a lender that isn't waiting for anything.
 func withLending(roles []client.Role, shares []allocator.Share) []quotaRole {
 	all := make([]quotaRole, len(roles))
 	for n, r := range roles {

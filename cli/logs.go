@@ -34,7 +34,6 @@ These need the job scheduler:
   mezzo logs --index 7 sweep
   mezzo logs --task proxy shop/web`
 
-// logs is `mezzo logs`.
 type logs struct {
 	framework, file           string
 	lines                     int
@@ -150,7 +149,7 @@ func (l *logs) print(ctx context.Context, sandbox *client.Sandbox, label string)
 	return nil
 }
 
-// printJob prints the tasks that the scheduler names, one after the other. A sandbox that is gone doesn't keep it from the others.
+// printJob prints the output of the tasks that the scheduler names, one after the other. It continues if a sandbox is gone.
 func (l *logs) printJob(ctx context.Context, ref string) error {
 	var failures []error
 	err := l.jobs.each(ctx, ref, l.jobs.choices(), func(t jobtask.Task) error {

@@ -43,7 +43,7 @@ func (l *logs) followJob(ctx context.Context, ref string, flags []string) error 
 	return f.copying.wait(ctx, err)
 }
 
-// isHidden reports whether the user may see only the job of a task.
+// isHidden reports whether the user may see a task's job, but not the task itself.
 func (l *logs) isHidden(ctx context.Context, t jobtask.Task) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the followers know what to do about an agent that is away
 	defer cancel()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ParseMoment reads a time, or how long before now it was. A time without a zone is in that of now.
+// ParseMoment parses a time, or a duration that counts back from now. A time without a zone is in the same zone as now.
 func ParseMoment(text string, now time.Time) (_ time.Time, ok bool) {
 	if ago, ok := parseDuration(text); ok {
 		return now.Add(-ago), true

@@ -9,7 +9,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// sayWhich says which task a name stands for, if it's one among several.
+// sayWhich prints which task was chosen, if several tasks have the name.
 func sayWhich(cmd *cobra.Command, task *mesos.Task, among int) {
 	if among > 1 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "mezzo: %d tasks are called %s; chose %s, the newest in %s\n",

@@ -17,7 +17,7 @@ import (
 // imageUserLabel asks for Docker's rule: users are those of the image, and the default is its USER, or root.
 const imageUserLabel = "image_user"
 
-// leastUser is chosen if a team has several users, because it owns nothing and every machine has it.
+// leastUser is the user to choose if a team has several, because this user owns nothing and exists on every machine.
 const leastUser = "nobody"
 
 func (f *runFlags) addIdentityFlags(fl *pflag.FlagSet) {
@@ -31,7 +31,7 @@ func (f *runFlags) addUser(t *mesos.TaskInfo) error {
 		t.Command.User = &f.user
 	}
 	if f.image != "" && !f.ignoreImageUser {
-		// It comes first so that --label can turn it off.
+		// The label comes first so that --label can override it.
 		t.Labels = &mesos.Labels{Labels: slices.Insert(t.GetLabels().GetLabels(), 0, &mesos.Label{Key: new(imageUserLabel), Value: new("true")})}
 	}
 	return nil
@@ -46,8 +46,8 @@ func asksForImageUser(t *mesos.TaskInfo) bool {
 	return false
 }
 
-// chooseIdentity replaces the framework's default role and user if policies deny them, but allow others. If it can't find out, it leaves them, and
-// the master says what's wrong.
+// chooseIdentity replaces the framework's default role and user if policies deny them, but allow others. If it can't
+// find out what is allowed, it keeps the defaults, and the master says what's wrong.
 func (r *taskRun) chooseIdentity(ctx context.Context, f *runFlags, job client.Job) error {
 	if f.role != "" && f.user != "" {
 		return nil

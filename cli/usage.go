@@ -40,7 +40,6 @@ func usageColumns(by string) []string {
 	}[by]
 }
 
-// usageCommand has the flags of `mezzo usage`.
 type usageCommand struct {
 	by, since, until, step string
 	jobs                   jobLookup
@@ -132,7 +131,7 @@ func readClusterUsage(ctx context.Context, c *client.Client, q allocator.UsageRe
 	return report, err
 }
 
-// readJobUsage asks the job scheduler, through its program, and the master for the prices.
+// readJobUsage gets the usage by running the job scheduler's program, and gets the prices from the master.
 func (u *usageCommand) readJobUsage(ctx context.Context, c *client.Client, q allocator.UsageRequest) (report usageReport, _ error) {
 	path, err := programPath("mezzo-jobs")
 	if err != nil {

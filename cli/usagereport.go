@@ -52,7 +52,7 @@ func (n *usageNames) cells(columns []string) (cells []string) {
 	return cells
 }
 
-// addUp joins the records of the same time that are equal in some columns, sorts them, and gives them their cost.
+// addUp merges the records that have the same time and the same values in columns. It then sorts them and computes their cost.
 func (r *usageReport) addUp(columns []string) {
 	slices.SortStableFunc(r.Records, func(a, b usageRecord) int {
 		return cmp.Or(a.Start.Compare(b.Start), slices.Compare(a.cells(columns), b.cells(columns)))
@@ -179,7 +179,7 @@ func (r *usageReport) writeCSV(w io.Writer, columns []string) error {
 	return csv.NewWriter(w).WriteAll(lines)
 }
 
-// asText keeps a spreadsheet from running a name that a tenant has chosen as a formula.
+// asText escapes a name that a tenant has chosen, so that a spreadsheet doesn't run it as a formula.
 func asText(name string) string {
 	if name = Escape(name); strings.IndexAny(strings.TrimSpace(name), "=+-@") == 0 {
 		return "'" + name

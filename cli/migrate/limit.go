@@ -8,9 +8,9 @@ import (
 // limit is a restriction of tasks that Mesos doesn't have, or has only with certain isolators.
 type limit struct {
 	name string
-	// needs is a block without which the limit doesn't apply. inContainers stands for the Linux launcher.
+	// needs names the block that the limit depends on. The value inContainers stands for the Linux launcher.
 	needs string
-	// had are the isolators with which tasks had the limit before.
+	// had lists the Mesos isolators that already imposed this limit.
 	had  string
 	text string
 }

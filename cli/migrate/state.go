@@ -35,7 +35,7 @@ type Entry struct {
 	Result Result `json:"result"`
 	// Existing is the destination's value, if that is different.
 	Existing string `json:"existing,omitempty"`
-	// Down is set for a machine that is down at the source. It's only scheduled at the destination, where it may have tasks by now.
+	// Down is set if the machine is down at the source. The destination may have tasks there by now, so it only gets the window.
 	Down bool `json:"down,omitempty"`
 
 	// One of these is set.
@@ -95,7 +95,7 @@ func quotaEntries(status *quota.QuotaStatus) (all State) {
 	return all
 }
 
-// amountsText has three decimals, as masters do. It's empty without amounts.
+// amountsText formats amounts with three decimals, as masters do. It returns "" if there are no amounts.
 func amountsText(title string, amounts map[string]*mesos.Value_Scalar) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(amounts)) {
@@ -150,8 +150,8 @@ func (s State) Compare(destination State, overwrite bool) {
 	}
 }
 
-// Write sends the entries that are Copied or Replaced to a Mezzo master, and removes nothing there. The master takes all entries of a kind, or
-// none. It takes guarantees that exceed its cluster, because most agents have yet to move.
+// Write sends the entries that are Copied or Replaced to a Mezzo master, and removes nothing there. The master accepts all
+// entries of a kind, or none. It's told to accept guarantees that exceed its cluster, because most agents have yet to move.
 func (s State) Write(ctx context.Context, c *client.Client) error {
 	quotas, weights, schedule := &master.Call_UpdateQuota{Force: new(true)}, &master.Call_UpdateWeights{}, &maintenance.Schedule{}
 	for _, e := range s {

@@ -103,7 +103,7 @@ var (
 	specifier  = regexp.MustCompile(`%[A-Za-z]`)
 )
 
-// readEnvironment reads the lines Environment= of a service.
+// readEnvironment reads a service's Environment= lines.
 func (m *Migration) readEnvironment(u unit, variables map[string]flag) {
 	for _, f := range u.settings["Environment"] {
 		for _, word := range unitWord.FindAllString(f.value, -1) {
@@ -123,7 +123,7 @@ func (m *Migration) readEnvironment(u unit, variables map[string]flag) {
 
 // The syntax of an EnvironmentFile. Quotes count only at the start of a value, and nothing is expanded.
 var (
-	// fileEntry matches an assignment, with its name, quoted parts and the rest of its value, or else a line.
+	// fileEntry matches an assignment, and captures its name, its quoted parts and the rest of its value. It also matches any other line.
 	fileEntry = regexp.MustCompile(`[ \t]*([A-Za-z_]\w*)[ \t]*=[ \t]*((?:(?:` + quoted + `)[ \t]*)*)((?:[^\\\r\n]|\\(?s:.))*)|[^\r\n]+`)
 
 	quotedPart    = regexp.MustCompile(quoted)

@@ -25,7 +25,7 @@ type cursor struct {
 	rewind  bool   // begin with the oldest rotated file
 }
 
-// start returns a cursor at the beginning of a file. For stdout and stderr, that's in the oldest one that rotation has kept.
+// start returns a cursor at the beginning of a file. For stdout and stderr, it starts in the oldest rotated file.
 func (s *Sandbox) start(name string) *cursor {
 	return &cursor{sandbox: s, name: name, rewind: name == "stdout" || name == "stderr"}
 }
@@ -73,7 +73,7 @@ func (c *cursor) next(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// read returns what follows the cursor in the file with this number, and whether that is the cursor's file.
+// read returns the data after the cursor's offset in the file with rotation number age, and whether that file is the cursor's.
 func (c *cursor) read(ctx context.Context, age int) (data []byte, here bool, err error) {
 	data, size, err := c.sandbox.Read(ctx, c.numbered(age), c.offset-int64(len(c.last)))
 	if age > 0 && leader.IsStatus(err, http.StatusNotFound) {
@@ -83,7 +83,7 @@ func (c *cursor) read(ctx context.Context, age int) (data []byte, here bool, err
 	return data, here && size >= c.offset, err
 }
 
-// search finds the cursor's file among the older ones. If it's gone, or was emptied, the cursor starts again with the newest.
+// search finds the cursor's file among the older files. If the file is gone or was emptied, the cursor restarts in the newest file.
 func (c *cursor) search(ctx context.Context) error {
 	oldest, err := c.oldest(ctx)
 	for age := c.age + 1; age <= oldest && err == nil; age++ {
@@ -102,7 +102,7 @@ func (c *cursor) search(ctx context.Context) error {
 	return err
 }
 
-// advance moves from the end of a rotated file to the next newer one, if that has data. here is false if the files were renamed meanwhile.
+// advance moves from the end of a rotated file to the next newer file, if that file has data. here is false after another rotation.
 func (c *cursor) advance(ctx context.Context) (data []byte, here bool, err error) {
 	data, _, err = c.sandbox.Read(ctx, c.numbered(c.age-1), 0)
 	if err != nil && !leader.IsStatus(err, http.StatusNotFound) {
@@ -117,7 +117,7 @@ func (c *cursor) advance(ctx context.Context) (data []byte, here bool, err error
 	return data, true, nil
 }
 
-// findOldest moves the cursor to the oldest file. Rewinding is over if it's already there.
+// findOldest moves the cursor to the oldest file. If the cursor is already there, it stops rewinding.
 func (c *cursor) findOldest(ctx context.Context) error {
 	oldest, err := c.oldest(ctx)
 	if err == nil {

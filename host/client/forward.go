@@ -70,7 +70,7 @@ func (c *Client) addGroupNetworks(ctx context.Context, task *mesos.Task) error {
 	return err
 }
 
-// innerPort returns where a port of the agent leads.
+// innerPort returns the container port that a port of the agent is forwarded to.
 func innerPort(task *mesos.Task, outer uint32) uint32 {
 	for _, n := range task.GetContainer().GetNetworkInfos() {
 		for _, m := range n.GetPortMappings() {
@@ -111,7 +111,7 @@ func (c *Container) Connect(ctx context.Context, port uint16) (*Tunnel, error) {
 	return &Tunnel{in: resp.Body, out: out, cancel: cancel}, nil
 }
 
-// MayConnect returns an error if the policies or the daemons' releases rule out Connect. The task doesn't notice.
+// MayConnect returns an error if the policies forbid Connect, or a daemon is too old for it. It doesn't connect to the task.
 func (c *Container) MayConnect(ctx context.Context, port uint16) error {
 	resp, err := c.forward(ctx, port, true, leader.Request{})
 	if err == nil {
@@ -153,17 +153,17 @@ func (t *Tunnel) Relay(ctx context.Context, conn net.Conn) error {
 type Forwarder struct {
 	client *Client
 	find   func(context.Context) (*mesos.Task, error)
-	// turn is held while task is read or looked up. So a burst of connections asks the master once.
+	// turn is held while task is read or looked up, so that a burst of connections asks the master only once.
 	turn chan struct{}
 	task *mesos.Task
 }
 
-// NewForwarder returns a Forwarder. It calls find for the first connection, and again when one has failed. That should use FindReadyTask.
+// NewForwarder returns a Forwarder that calls find for the first connection, and after each failure. find should use FindReadyTask.
 func (c *Client) NewForwarder(find func(context.Context) (*mesos.Task, error)) *Forwarder {
 	return &Forwarder{client: c, find: find, turn: make(chan struct{}, 1)}
 }
 
-// Connect opens a connection to a port, as PortOf takes it, which lasts until ctx ends. It stays with one task for as long as that works.
+// Connect opens a connection that lasts until ctx ends; see PortOf for port. It uses the same task until a connection fails.
 func (f *Forwarder) Connect(ctx context.Context, port string) (*Tunnel, error) {
 	task, fresh, err := f.current(ctx, nil)
 	if err != nil {
@@ -188,7 +188,7 @@ func isFinal(err error) bool {
 	return leader.IsStatus(err, http.StatusConflict) || leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusBadRequest)
 }
 
-// current returns the task, and whether it has just been looked up. That happens if there is none, or if it's still the one that has failed.
+// current returns the task, and whether it was just looked up. It looks the task up if none is cached, or the cached task has failed.
 func (f *Forwarder) current(ctx context.Context, failed *mesos.Task) (task *mesos.Task, fresh bool, err error) {
 	select {
 	case f.turn <- struct{}{}:

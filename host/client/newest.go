@@ -11,9 +11,9 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// FindNewestTask is like FindTask. But if ref is the name of several tasks of one principal, it returns the newest one that runs. If none
-// runs, that's the newest one that is about to, or else the newest one that has ended. among is how many tasks it chose from: those that have
-// ended count only if all have.
+// FindNewestTask is like FindTask. But if ref names several tasks of one principal, it returns the newest running task.
+// Without one, it returns the newest task that is starting, or else the newest task that has ended. among is how many
+// tasks it chose from. Tasks that have ended count only if all of the tasks have ended.
 func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *mesos.Task, among int, err error) {
 	task, s, among, err := c.findNewest(ctx, ref, owner, liveness)
 	if err != nil {
@@ -88,7 +88,7 @@ func namesakes(ref string, tasks []*mesos.Task, principals map[string]string) bo
 	})
 }
 
-// liveness ranks tasks by how likely their containers can be reached.
+// liveness ranks tasks by how likely it is that their containers can be reached.
 func liveness(t *mesos.Task) int {
 	switch state := t.GetState(); {
 	case state == mesos.TaskState_TASK_RUNNING:
@@ -127,7 +127,7 @@ func passesChecks(t *mesos.Task) bool {
 	return true
 }
 
-// started returns the time of a task's first status. Checks renew the later ones. A task without a status has just been launched.
+// started returns the time of a task's first status, because checks update later statuses. A task without a status is brand new.
 func started(t *mesos.Task) float64 {
 	first := math.Inf(1)
 	for _, s := range t.GetStatuses() {

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Port is a port of the agent that a task gets. If the task has networks, it's forwarded to the first one.
+// Port is a port of the agent that a task gets. If the task has networks, the port is forwarded to its first network.
 type Port struct {
 	// Agent is the number on the agent. 0 means any free one.
 	Agent uint16
@@ -38,7 +38,7 @@ func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	return all
 }
 
-// unnumberedPorts are where a port without a number comes from, best first. That leaves the others to those who ask for them by number.
+// unnumberedPorts are the ranges to pick an unnumbered port from, best first. The order saves ports that tasks may ask for by number.
 var unnumberedPorts = []func(uint16) bool{
 	func(n uint16) bool { return n >= 31000 && n <= 32000 },
 	func(n uint16) bool { return n >= 1024 },
@@ -82,7 +82,7 @@ func bindPorts(o *framework.Offer, want []Port) (bound []Port, used []*mesos.Res
 	return bound, used, true
 }
 
-// withPorts returns a copy of a task that forwards its ports, and has them in the same variables as a job. The task's own variables win.
+// withPorts returns a copy of a task with its port mappings, and with the port variables that a job gets. Its own variables win.
 func withPorts(task *mesos.TaskInfo, ports []Port) *mesos.TaskInfo {
 	task = proto.CloneOf(task)
 	if len(ports) == 0 {

@@ -39,12 +39,12 @@ func (j Job) Request(agent string) *mesos.Request {
 type Vacancy struct {
 	// Whole is an offer of all that the agent has.
 	Whole *framework.Offer
-	// Free is how many times the job fits into what tasks don't use there, such as 0.5.
+	// Free is how many times the job fits into the agent's unused resources, such as 0.5.
 	Free float64
 }
 
-// Vacancies returns the active agents that could run the job, the emptiest first. restricted is set if the job's constraints rule out
-// an agent. The allocator doesn't know of them, so a request has to name its agents then.
+// Vacancies returns the active agents that could run the job, the emptiest first. restricted is set if the job's constraints
+// rule out an agent. The allocator doesn't know constraints, so in that case a request has to name the agents.
 func (c *Client) Vacancies(ctx context.Context, job Job) (all []Vacancy, restricted bool, err error) {
 	agents, err := c.Agents(ctx)
 	for _, a := range agents {
@@ -106,7 +106,7 @@ func (r *runner) request(ctx context.Context) {
 	}
 }
 
-// whileWaiting calls do with the lock, and returns true, if the job still waits for an offer.
+// whileWaiting reports whether the job is still waiting for an offer. If so, it calls do while holding the lock.
 func (r *runner) whileWaiting(do func()) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

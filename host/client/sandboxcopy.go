@@ -31,8 +31,9 @@ func (l listed) permissions() (bits int64) {
 	return bits
 }
 
-// Download is like Container.Download, but the agent reads the files, so the task needs no tar and may have ended. from starts in the sandbox.
-// Agents don't say where a link leads: a link to a file in the sandbox becomes a copy of that file, and the others are passed to leftOut.
+// Download is like Container.Download, but the agent reads the files, so the task needs no tar and may have ended. from
+// is relative to the sandbox. Agents don't say where a link leads: a link to a file in the sandbox becomes a copy of
+// that file, and other links are passed to leftOut.
 func (s *Sandbox) Download(ctx context.Context, from, to string, leftOut func(link string)) error {
 	inside := from
 	if rest, found := strings.CutPrefix(from+"/", sandboxMount+"/"); found {

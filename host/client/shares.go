@@ -10,7 +10,7 @@ import (
 
 // Shares says who waits, who lends and who borrows.
 type Shares struct {
-	// Allocator is the allocator's name in the masters' configuration. Its shared documents have that owner.
+	// Allocator is the allocator's name in the masters' configuration. It's also the owner of the allocator's shared documents.
 	Allocator string            `json:"allocator"`
 	Roles     []allocator.Share `json:"roles"`
 	// Frameworks has the names of the waiting frameworks, by ID.

@@ -12,7 +12,7 @@ import (
 type LocalVolume struct {
 	Driver string `json:"driver"`
 	Name   string `json:"name"`
-	// ID stays the same for as long as the volume exists. It's empty if the plugin gives its volumes none.
+	// ID stays the same for as long as the volume exists. It's empty if the plugin doesn't assign IDs.
 	ID string `json:"id,omitempty"`
 	// SizeBytes is 0 if nothing limits the volume. UsedBytes is 0 if it isn't known.
 	SizeBytes uint64 `json:"size_bytes"`
