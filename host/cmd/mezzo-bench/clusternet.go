@@ -59,7 +59,7 @@ func withNetworks(ctx context.Context, bin string, containers int, measure func(
 	return errors.Join(measure(c), c.stopWithNetwork())
 }
 
-// compareNetworks measures the networks in turns, so that a change of the machine's speed hits all of them.
+// compareNetworks alternates between the networks, so that a change in the machine's speed affects all of them alike.
 func compareNetworks(ctx context.Context, c *cluster, containers, rounds int) ([]figure, error) {
 	const machine = ""
 	launches, destroys := map[string][]float64{}, map[string][]float64{}

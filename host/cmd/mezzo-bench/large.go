@@ -37,9 +37,9 @@ type large struct {
 const (
 	// largeCalls is how many calls of each kind the framework makes at a time.
 	largeCalls = 16
-	// longTask begins the IDs of its tasks.
+	// longTask is the prefix of the IDs of the framework's tasks.
 	longTask = "long-"
-	// stateSpeedup is how many times as fast as its events the framework reads /state.
+	// stateSpeedup is how many times faster the framework reads /state than it reads its events.
 	stateSpeedup = 10
 )
 
@@ -55,7 +55,7 @@ func (t *tally) add(task int) {
 	}
 }
 
-// await waits until all tasks are counted, or none has been for a minute.
+// await waits until all tasks are counted, or until the count hasn't changed for a minute.
 func (t *tally) await(ctx context.Context) error {
 	last, at := int64(-1), time.Now()
 	err := until(ctx, func() bool {

@@ -93,7 +93,7 @@ func (f *shop) updated(ctx context.Context, s *testScheduler, status *mesos.Task
 	return err
 }
 
-// launch gives n more agents a task, and waits until these run. It keeps the other offers, so that the allocator rests.
+// launch starts a task on each of n more agents, and waits until they run. It holds the other offers, so that the allocator is idle.
 func (f *shop) launch(ctx context.Context, n int) error {
 	for launched, running := 0, 0; launched < n || running < n; {
 		select {
@@ -117,7 +117,7 @@ func (f *shop) launch(ctx context.Context, n int) error {
 	return nil
 }
 
-// timeLeases lets the agents from the index first on ask for a block at once. It returns how long it takes until every agent has all leases.
+// timeLeases has agents[first:] ask for a block at the same time. It returns how long it takes until every agent has all leases.
 func timeLeases(ctx context.Context, agents []crowd.Copy, first int) (time.Duration, error) {
 	began, errs := time.Now(), make([]error, len(agents))
 	var all sync.WaitGroup

@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/pull"
 )
 
-// unprivileged is the ID that root takes before it talks to a registry. Distributions don't assign it. Tasks can run as nobody, and could
-// then end a download.
+// unprivileged is the user ID that root switches to before it talks to a registry. Distributions don't assign this ID.
+// The user nobody won't do, because tasks can run as nobody, and could then kill a download.
 const unprivileged = 65533
 
 // servePlugin does one artifact.Job, and returns the exit status.
@@ -33,7 +33,7 @@ func servePlugin() int {
 	case errors.Is(err, artifact.ErrExists):
 		return artifact.ExitExists
 	}
-	// The advice in errors is written for the pulls of agents. Masters and commands get here, too.
+	// The advice in these errors is written for pulls by agents, but masters and commands also run this code.
 	general := strings.NewReplacer("on the agent, ", "", " on the agent", "", "the agent's ", "", "(images.", "(", " images.", " ")
 	fmt.Fprintln(os.Stderr, shortened(general.Replace(err.Error())))
 	return 1

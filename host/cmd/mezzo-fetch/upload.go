@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
 )
 
-// uploadTransport fetches jobs' uploads. It trusts the cluster's CA besides the machine's, and uses no proxy, because the schedulers are
-// part of the cluster. ownNetwork says that access isn't to the machine's network.
+// uploadTransport fetches jobs' uploads. It trusts the cluster's CA besides the machine's, and uses no proxy, because
+// the schedulers are part of the cluster. ownNetwork is set if access uses the task's own network.
 func uploadTransport(ca []byte, access fetcher.Access, ownNetwork bool) http.RoundTripper {
 	s := schedulers{usual: sync.OnceValue(func() *http.Transport {
 		roots, err := x509.SystemCertPool()
@@ -39,9 +39,9 @@ func trusting(roots *x509.CertPool, ca []byte, access fetcher.Access) *http.Tran
 	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DialContext: dial}
 }
 
-// schedulers connects to the servers that an upload's URI names. A task can write any server there.
+// schedulers connects to the servers that an upload's URI names. A task can put any server into that URI.
 type schedulers struct {
-	// usual is lazy, which spares tasks without uploads the time and memory for reading the machine's certificates.
+	// usual is created lazily, so that tasks without uploads don't spend time and memory on reading the machine's certificates.
 	usual func() *http.Transport
 	// proven is for a scheduler that the task's own network doesn't reach, such as one on loopback. It uses the machine's network, so it
 	// talks only to servers with a certificate of the cluster. It may be nil.

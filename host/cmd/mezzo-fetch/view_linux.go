@@ -46,15 +46,15 @@ func enterView(job *fetcher.Job) (fetcher.Access, error) {
 	return own, <-entered
 }
 
-// visibleFiles is the access of a task from which some folders are hidden. They aren't covered with mounts, because the site's programs
-// and the files with CAs may need them.
+// visibleFiles is the access of a task that must not see some folders. The folders aren't covered with mounts, because
+// the site's programs and the CA files may need them.
 type visibleFiles struct {
 	fetcher.Machine
 
 	hidden []string
 }
 
-// Open implements fetcher.Access. It asks the kernel where the open file is, so links lead to nothing hidden either.
+// Open implements fetcher.Access. It asks the kernel for the open file's real path, so a link can't lead into a hidden folder.
 func (v visibleFiles) Open(name string, id uint32) (*os.File, error) {
 	if err := v.check(filepath.Clean(name)); err != nil { // the same error, whether the file exists or not
 		return nil, err
@@ -82,8 +82,8 @@ func (v visibleFiles) check(path string) error {
 	return nil
 }
 
-// ownNetwork is the access of a task with its own network. Only one thread is in that network, and makes the sockets and processes. The
-// others stay in the machine's, where they can reach a resolver or a proxy at a loopback address.
+// ownNetwork is the access of a task with its own network. Only one thread is in that network, and makes the sockets and
+// processes. The other threads stay in the machine's network, where they can reach a resolver or a proxy at a loopback address.
 type ownNetwork struct {
 	visibleFiles
 
@@ -145,7 +145,7 @@ func (n ownNetwork) moveInside(family, _ string, socket syscall.RawConn) error {
 	})
 }
 
-// renew replaces an unconnected TCP socket with one in this thread's network. A dialer has no other way to take a socket.
+// renew replaces an unconnected TCP socket with a new socket in this thread's network. A dialer can't be given a socket otherwise.
 func renew(fd int, family string) error {
 	domain := unix.AF_INET
 	if family == "tcp6" {

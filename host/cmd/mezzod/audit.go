@@ -16,7 +16,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 )
 
-// auditFlags are the flags of `mezzo audit`.
 type auditFlags struct {
 	by, object, action, since, until, schedulers string
 	denied                                       bool

@@ -25,7 +25,7 @@ import (
 const (
 	// auditTimeout is how long a daemon may take to search its files.
 	auditTimeout = 30 * time.Second
-	// listTimeout is how long the masters may take to list the daemons. Without a leader they never do, but each still has its records.
+	// listTimeout is how long the masters may take to list the daemons. Without a leader they can't, but each can still be searched.
 	listTimeout = 6 * time.Second
 )
 
@@ -54,7 +54,7 @@ type auditSource struct {
 type auditCall struct {
 	audit.Daemon
 
-	// guessed is set if nothing says that a daemon is at that address.
+	// guessed is set if the address is only a guess, so there may be no daemon there.
 	guessed bool
 	result  audit.Result
 	err     error
@@ -138,8 +138,8 @@ func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls 
 	return calls
 }
 
-// findSchedulers returns the schedulers that the user or the shared list names, or else those that may be beside the masters, and the other
-// members of their group.
+// findSchedulers returns the schedulers that the user or the shared list names. If there are none, it tries the
+// masters' machines. It also returns the other members of the schedulers' group.
 func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, named string, masters []*auditCall) (calls []*auditCall) {
 	ctx, cancel := context.WithTimeout(ctx, 2*listTimeout)
 	defer cancel()

@@ -16,7 +16,7 @@ import (
 
 const (
 	tokenVariable = "MEZZO_JOIN_TOKEN" //nolint:gosec // it's only the name
-	// maxTokenFile is far more than any token has.
+	// maxTokenFile limits the size of a token file. Real tokens are far smaller.
 	maxTokenFile = 64 << 10
 )
 

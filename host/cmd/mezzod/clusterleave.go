@@ -25,7 +25,6 @@ that machine comes back, run 'mezzo cluster leave --yes' on it, too.`
 // errDryRun ends a dry run after the explanation.
 var errDryRun = errors.New("dry run")
 
-// leaveFlags are the flags of `mezzo cluster leave`.
 type leaveFlags struct {
 	dir                 string
 	sure, dryRun, force bool

@@ -36,11 +36,11 @@ type daemonPlugins struct {
 	err   error
 }
 
-// errNoAnswer means that a daemon has had all its time, and hasn't answered.
+// errNoAnswer means that a daemon hasn't answered within its timeout.
 var errNoAnswer = errors.New("no answer in time")
 
-// survey asks all agents for their plugins, through the master, and gives each some time. It returns them by name, including those that
-// don't answer.
+// survey asks all agents for their plugins through the master, with a timeout for each agent. It returns the agents
+// sorted by name, including those that don't answer.
 func survey(ctx context.Context, c *client.Client, patience time.Duration) ([]*daemonPlugins, error) {
 	var infos []*mesos.AgentInfo
 	recovered, err := c.EachAgent(ctx, func(a *master.Response_GetAgents_Agent) { infos = append(infos, a.GetAgentInfo()) })
@@ -60,7 +60,7 @@ func survey(ctx context.Context, c *client.Client, patience time.Duration) ([]*d
 		}
 	}
 	slices.SortFunc(agents, func(a, b *daemonPlugins) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	// Name the leader, or the client would take an agent's 503 for an election, and wait.
+	// Address the leader directly. Otherwise, the client would mistake an agent's 503 for an election, and wait.
 	leader := &client.Agent{URL: c.Last()}
 	all, cancel := context.WithTimeoutCause(ctx, surveyTimeout, errors.New("no time was left to ask it"))
 	defer cancel()
@@ -87,7 +87,7 @@ func listPlugins(ctx context.Context, c *client.Client, at *client.Agent, prefix
 	return err
 }
 
-// inParallel calls f for all agents, whatever it returns. It returns the first error.
+// inParallel calls f for all agents, even if some calls fail. It returns the first error.
 func inParallel[T any](agents []T, f func(T) error) error {
 	var g errgroup.Group
 	g.SetLimit(agentsAtOnce)

@@ -17,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// formatter is a run of `mezzo fmt`.
 type formatter struct {
 	check, recursive bool
 	// changed are the files that weren't formatted.

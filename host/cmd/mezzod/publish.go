@@ -33,7 +33,6 @@ for this machine as --describe. VERSION must be the plugin's own. A published ve
 The signature covers plugin.json, with that description and each program's SHA-256. The key is from 'mezzo plugin keygen' or
 'minisign -G'.`
 
-// publisher has the flags of `mezzo plugin publish`.
 type publisher struct {
 	key, passwordFile, describe string
 	plain                       bool
@@ -86,7 +85,7 @@ func (p *publisher) publish(ctx context.Context, destination string, arguments [
 	if st.Version != version {
 		return nil, fmt.Errorf("%s says that it's version %s, not %s", own, st.Version, version)
 	}
-	// The other builds can't be asked. But if this one has the version as plain text, one that lacks it is stale.
+	// Builds for other platforms can't be run here. But if this build contains the version as text, a build that lacks it is stale.
 	if described, err := os.ReadFile(own); err == nil && bytes.Contains(described, []byte(version)) {
 		for platform, content := range programs {
 			if platform != artifact.Any && !bytes.Contains(content, []byte(version)) {

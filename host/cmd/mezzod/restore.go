@@ -134,8 +134,8 @@ func (f restoreFlags) addPrivate(out io.Writer, key *peer.Key, backup registry.S
 	return nil
 }
 
-// keepSchedulers replaces a backup's list of job schedulers with the current one, if there is one. Their Raft group isn't restored, and
-// would drop the members that have joined since the backup.
+// keepSchedulers replaces a backup's list of job schedulers with the current one, if there is one. Their Raft group
+// isn't restored, and with the old list it would drop the members that have joined since the backup.
 func keepSchedulers(restored *registry.Documents, current []document.Document) {
 	at := slices.IndexFunc(current, func(d document.Document) bool { return d.Key == replica.Schedulers })
 	if _, listed := restored.All[replica.Schedulers.String()]; listed && at >= 0 {

@@ -71,7 +71,7 @@ func revertedDocument(now, then document.Document) (lines []string) {
 	return []string{fmt.Sprintf("document %s goes back from version %d to %d", key, now.Version, then.Version)}
 }
 
-// decodedOrZero decodes a document. One that is missing or invalid has no users and no teams.
+// decodedOrZero decodes a document. A missing or invalid document gives the zero value, which has no users and no teams.
 func decodedOrZero[T any](d document.Document) T {
 	var value, zero T
 	if json.Unmarshal(d.Data, &value) != nil {

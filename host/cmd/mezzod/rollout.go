@@ -27,7 +27,7 @@ type rollout struct {
 	client     *client.Client
 	progress   io.Writer
 	kind, name string
-	// targets are the agents that have the plugin from a source, and silent those that may have it.
+	// targets are the agents that get the plugin from a source. silent are the agents that didn't answer, and may have it too.
 	targets []*target
 	silent  []*daemonPlugins
 }
@@ -187,7 +187,7 @@ func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) 
 	return upgraded, err
 }
 
-// watch returns an error unless a batch stays healthy for long enough, and the earlier ones still are at the end.
+// watch returns an error unless a batch stays healthy for long enough, and the earlier batches are still healthy at the end.
 func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 	for end := time.Now().Add(r.healthyFor); len(batch) > 0; {
 		last := !time.Now().Before(end)
@@ -204,8 +204,8 @@ func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 	return inParallel(earlier, func(t *target) error { return t.check(ctx, false) })
 }
 
-// putBack undoes the changes of this run. Of the agents that had the version before, it puts back only the unhealthy ones: the others may
-// have had it for months.
+// putBack undoes the changes of this run. An agent that already had the new version may have had it for months, so
+// putBack reverts such an agent only if it's unhealthy.
 func (r *rollout) putBack(ctx context.Context) error {
 	changed := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return t.wayBack() == "" })
 	if len(changed) == 0 {

@@ -26,9 +26,9 @@ const (
 type target struct {
 	rollout *rollout
 	agent   *daemonPlugins
-	// before is the plugin's status before the rollout, and since the one that health checks compare with.
+	// before is the plugin's status before the rollout. since is the status that health checks compare with.
 	before, since plugin.Status
-	// version is the one that the agent last reported. It may have changed to perhaps, if a call for that got no answer.
+	// version is the version that the agent last reported. perhaps is a version that it may have now, because a call got no answer.
 	version, perhaps string
 	unhealthy        bool
 }
@@ -46,7 +46,7 @@ func (t *target) status(ctx context.Context) (plugin.Status, error) {
 	return p, nil
 }
 
-// change makes the agent run a version. It returns when that has started and recovered.
+// change makes the agent run a version. It returns when the new plugin has started and recovered.
 func (t *target) change(ctx context.Context, version string, why plugin.Reason) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -72,7 +72,7 @@ func refused(err error) bool {
 	return errors.As(err, &e) && e.Status/100 == 4 && e.Status != http.StatusTooManyRequests
 }
 
-// persist repeats a call while the agent doesn't answer, as long as the operator's patience lasts.
+// persist repeats a call while the agent doesn't answer, until the operator's timeout has passed.
 func (t *target) persist(ctx context.Context, call func() error) error {
 	pause := backoff.Backoff{First: 100 * time.Millisecond, Last: time.Second}
 	for end := time.Now().Add(t.rollout.patience); ; {
@@ -82,7 +82,7 @@ func (t *target) persist(ctx context.Context, call func() error) error {
 	}
 }
 
-// check returns an error if the plugin is unhealthy. With mustAnswer, it also does if the agent stays silent.
+// check returns an error if the plugin is unhealthy. With mustAnswer, an agent that doesn't answer is an error, too.
 func (t *target) check(ctx context.Context, mustAnswer bool) error {
 	now, err := t.status(ctx)
 	if err != nil && !mustAnswer {

@@ -55,7 +55,7 @@ func (s *clusterStatus) describeInactive(troubles ...agentTrouble) (lines []stri
 	return lines
 }
 
-// noteSilent adds the agents whose plugins are unknown. It's a problem if the master has a connection to one, but gets no answer through it.
+// noteSilent adds the agents whose plugins are unknown. An agent that is connected to the master but doesn't answer is a problem.
 func (s *clusterStatus) noteSilent(agents []*daemonPlugins) {
 	inactive := map[string]string{}
 	for _, a := range s.InactiveAgents {

@@ -80,7 +80,7 @@ func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) erro
 type outages struct {
 	// down names services, and stale the machines whose front door is stuck with old routes.
 	down, stale []string
-	// whole is set if it has listed all jobs. failure is why it hasn't, although it has listed the teams.
+	// whole is set if the scheduler has listed all jobs. failure is why it couldn't list them after it had listed the teams.
 	whole   bool
 	failure error
 }
@@ -107,7 +107,7 @@ func askForOutages(ctx context.Context, schedulers group.Client, api string) (o 
 	return o
 }
 
-// staleDoors returns the hosts of a job's front doors that lack the latest routes, and get none within routeTime.
+// staleDoors returns the hosts of a job's front doors that lack the latest routes, and don't get them within routeTime.
 func staleDoors(ctx context.Context, schedulers group.Client, api, team string, j listedJob) (hosts []string) {
 	if len(j.OldRoutes) == 0 || backoff.Sleep(ctx, routeTime) != nil {
 		return nil

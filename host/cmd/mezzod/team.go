@@ -104,8 +104,8 @@ func (c *teamCluster) read(ctx context.Context) error {
 	return nil
 }
 
-// hasNetwork reports whether the masters have the network cluster. It's false if there are agents, and all lack the network, as they do
-// without root. No job of a new team could run then.
+// hasNetwork reports whether the masters have the cluster network. It returns false if there are agents and none has
+// the network, as happens without root, because no job of a new team could run then.
 func (c *teamCluster) hasNetwork(ctx context.Context) (bool, error) {
 	d, err := c.documents.Get(ctx, network.Key())
 	if published := network.RangeIn(d.Data).IsValid(); err != nil || !published || c.api == nil {

@@ -23,17 +23,17 @@ import (
 // teamSpreadTime is how long `mezzo team apply` waits for the authorizer, and then for the job schedulers, to get a change.
 const teamSpreadTime = 10 * time.Second
 
-// teamReaders are the authorizer and the job schedulers, which must read the shared teams for those to have an effect.
+// teamReaders are the authorizer and the job schedulers. The shared teams have no effect unless these read them.
 type teamReaders struct {
-	// recovering is set with --recover, whose token they don't accept. The other fields are then empty.
+	// recovering is set with --recover, whose token the readers don't accept. The other fields are then empty.
 	recovering bool
-	// authorizer is the leading master's, if it has one and says so.
+	// authorizer is the leading master's authorizer, or nil if the master doesn't report one.
 	authorizer *plugin.Status
 	master     *client.Client
 
 	schedulers group.Client
 	apis       []string
-	// members is empty if err says why no scheduler has answered.
+	// members is empty if no scheduler has answered, and err then says why.
 	members []group.Member
 	err     error
 }
@@ -57,7 +57,7 @@ func (c *teamCluster) findReaders(ctx context.Context) *teamReaders {
 	return r
 }
 
-// warn says what to set where the teams would have no effect.
+// warn says which setting to change if a reader ignores the shared teams.
 func (r *teamReaders) warn(plan *teamfile.Plan) {
 	if r.authorizer != nil && !r.authorizer.Policies.SharedTeams {
 		plan.Warnf("the authorizer %s doesn't read shared teams, so their rights have no effect; for authorizer-opa, set shared = true in its config "+
@@ -93,7 +93,7 @@ func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []
 		if err = r.schedulers.Get(ctx, api, "/v1/jobs?team="+url.QueryEscape(team), &listed); err == nil {
 			err = r.schedulers.Get(ctx, api, "/v1/secrets?team="+url.QueryEscape(team), &secrets)
 		}
-		// The scheduler has accepted the caller as an administrator. So it doesn't have the team, or only an earlier team's data.
+		// The scheduler has accepted the caller as an administrator. So the team is unknown there, or the data is an earlier team's.
 		if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusConflict) {
 			return nil, nil, nil
 		}
@@ -107,8 +107,8 @@ func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []
 	return nil, nil, err
 }
 
-// awaitAuthorizer waits until the leader's authorizer has loaded the changed teams. It decides about jobs, so until then a former member
-// can still use them, and a new viewer can't.
+// awaitAuthorizer waits until the leader's authorizer has loaded the changed teams. The authorizer controls access to
+// jobs, so until then a former member can still use the team's jobs, and a new viewer can't.
 func (r *teamReaders) awaitAuthorizer(ctx context.Context) {
 	if r.authorizer == nil || !r.authorizer.Policies.SharedTeams || r.authorizer.Policies.Loaded.IsZero() {
 		return
@@ -123,7 +123,7 @@ func (r *teamReaders) awaitAuthorizer(ctx context.Context) {
 	}
 }
 
-// await waits until the running schedulers have a revision of the teams, so that the next command can use them. It returns those that don't.
+// await waits until the running schedulers have a revision of the teams, which the next command may need. It returns the late ones.
 func (r *teamReaders) await(ctx context.Context, revision string) (late []string) {
 	if revision != "" {
 		r.awaitAuthorizer(ctx)

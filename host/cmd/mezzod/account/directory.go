@@ -46,7 +46,7 @@ func fetch[T any](ctx context.Context, d directory, key document.Key) (value T, 
 	return value, nil
 }
 
-// edit changes the users, unless that would leave none who is an administrator.
+// edit changes the users, unless the change would leave no administrator.
 func (d directory) edit(ctx context.Context, note string, change func(map[string]user.User, team.Document) error) error {
 	return replica.Edit(ctx, d.documents, replica.Logins, document.Masters, note, func(logins *user.Logins) error {
 		teams, err := fetch[team.Document](ctx, d, replica.Teams)

@@ -93,7 +93,7 @@ func (l *frameworkLogin) addTeam(ctx context.Context, d directory) error {
 	return nil
 }
 
-// choose returns the preferred entry if the list has it or is empty, and otherwise the list's first.
+// choose returns preferred if allowed is empty or contains it. Otherwise, it returns the first allowed entry.
 func choose(allowed []string, preferred string) string {
 	if len(allowed) == 0 || slices.Contains(allowed, preferred) {
 		return preferred

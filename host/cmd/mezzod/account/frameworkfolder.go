@@ -45,7 +45,7 @@ func (l *frameworkLogin) addCluster(o *cli.Options) error {
 	return nil
 }
 
-// shortAddress returns HOST:PORT, which all frameworks accept, unless only the URL says how to connect.
+// shortAddress returns HOST:PORT, which all frameworks accept. It returns the whole URL if HOST:PORT isn't enough to connect.
 func (l *frameworkLogin) shortAddress(master string) string {
 	implied := "http"
 	if l.ca != "" {

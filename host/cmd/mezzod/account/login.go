@@ -198,7 +198,8 @@ func verify(ctx context.Context, l *savedlogin.Login) error {
 	return err
 }
 
-// chooseName returns the name to save a login under. It never replaces a login to another cluster, and another user's only if --name says so.
+// chooseName returns the name to save a login under. It never replaces a login to another cluster. It replaces another
+// user's login only if --name says so.
 func (c *loginCommand) chooseName(l savedlogin.Login) (string, error) {
 	all := allSaved()
 	if name := c.name; name != "" {

@@ -65,7 +65,7 @@ func (d directory) setHash(ctx context.Context, name string, hash user.Hash) err
 	})
 }
 
-// setOwnHash needs no rights to the document.
+// setOwnHash changes the caller's own secret, which needs no permission to write the document.
 func (d directory) setOwnHash(ctx context.Context, hash user.Hash) error {
 	body, _ := json.Marshal(user.SecretChange{Hash: hash}) // it can be encoded
 	return d.client().Post(ctx, user.SecretPath, body)

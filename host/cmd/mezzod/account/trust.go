@@ -19,7 +19,7 @@ import (
 // handshakeTime is how long a master may take for a TLS handshake.
 const handshakeTime = 10 * time.Second
 
-// findCA returns the CA to trust for a master, in PEM, or "" if the machine's CAs vouch for it. It sends no request.
+// findCA returns the CA to trust for a master, in PEM, or "" if the machine's CAs vouch for the master. It sends no HTTP request.
 func (c *loginCommand) findCA(ctx context.Context, master *url.URL) (string, error) {
 	address := master.Host
 	if master.Port() == "" {
@@ -105,7 +105,7 @@ func confirm(ctx context.Context, address string, ca *x509.Certificate) error {
 	return errors.New("you haven't accepted the CA, so no secret was sent")
 }
 
-// readCA returns only the certificates in a file, which may have a key, too.
+// readCA returns only the certificates in a file, because the file may also contain a private key.
 func readCA(path string) (string, error) {
 	text, err := readText(path)
 	if err != nil {

@@ -19,7 +19,6 @@ import (
 // Connector adds the flag --recover to a command, and returns the function that connects when the command runs.
 type Connector func(*cli.Options, *cobra.Command) func() (replica.Client, error)
 
-// userCommands is what the subcommands of `mezzo user` share.
 type userCommands struct {
 	options *cli.Options
 	connect Connector

@@ -54,7 +54,7 @@ type Cluster struct {
 	programs     string
 	out          io.Writer
 	bridge, jobs bool
-	// networkRange is empty if the cluster lacks the network cluster.
+	// networkRange is empty if this cluster doesn't have the network named "cluster".
 	networkRange string
 }
 
@@ -167,7 +167,7 @@ func (c *Cluster) fit(ctx context.Context, body *hclwrite.Body) {
 
 func (c *Cluster) path(name string) cty.Value { return cty.StringVal(filepath.Join(c.Dir, name)) }
 
-// has reports whether there is no reason to leave a part out. If there is one, it prints it.
+// has reports whether whyNot is empty. If it isn't, has prints whyNot as the reason for leaving the part out.
 func (c *Cluster) has(part, whyNot string) bool {
 	if whyNot != "" {
 		fmt.Fprintf(c.out, "mezzo: leaving out %s: %s\n", part, whyNot)
@@ -225,7 +225,7 @@ func anyHas(program string, dirs ...string) bool {
 	})
 }
 
-// unpack copies an embedded folder, whole or not at all. If it exists, it's the user's, and stays as it is.
+// unpack copies an embedded folder atomically. If the folder already exists, it belongs to the user, and stays as it is.
 func (c *Cluster) unpack(name string) error {
 	dir := filepath.Join(c.Dir, name)
 	if _, err := os.Lstat(dir); err == nil {

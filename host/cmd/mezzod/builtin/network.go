@@ -21,7 +21,7 @@ plugin "hook" "cluster" {
 plugin "isolator" "cluster" {}
 `
 
-// noNetwork returns why tasks can't join the network cluster. If they can, it sets the range, and returns "". One machine needs no WireGuard.
+// noNetwork returns why tasks can't join the cluster network. If they can, it sets the range and returns "". WireGuard isn't needed.
 func (c *Cluster) noNetwork(ctx context.Context) string {
 	for _, program := range []string{network.HookProgram, network.IsolatorProgram} {
 		if why := c.lacks(program); why != "" {
@@ -38,7 +38,7 @@ func (c *Cluster) noNetwork(ctx context.Context) string {
 	return lacks.NFTables
 }
 
-// chooseRange returns the same range at each start, because the masters' leases and the containers of a killed cluster outlive it.
+// chooseRange returns the same range at each start, because leases and the containers of a killed cluster outlive the process.
 func (c *Cluster) chooseRange() (string, error) {
 	file := filepath.Join(c.Dir, "network-range")
 	if text, err := os.ReadFile(file); err == nil {

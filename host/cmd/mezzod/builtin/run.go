@@ -37,8 +37,8 @@ func checkAddress() error {
 	return l.Close()
 }
 
-// Run calls daemons, which runs the masters and the agent, and runs the job scheduler next to it. When all are ready, it prints what
-// to try. When ctx ends, the scheduler stops first, so that it doesn't replace the tasks that the agent ends.
+// Run calls daemons, which runs the masters and the agent, and runs the job scheduler alongside. When all are ready, it
+// prints what to try. When ctx ends, the scheduler stops first, so that it doesn't replace the tasks that the agent ends.
 func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -87,7 +87,7 @@ func (c *Cluster) await(ctx context.Context, program string, args ...string) boo
 	return true
 }
 
-// schedule runs the job scheduler until ctx ends or the scheduler fails. If somebody ends it, it starts it again.
+// schedule runs the job scheduler until ctx ends or the scheduler fails. If somebody stops the scheduler, schedule restarts it.
 func (c *Cluster) schedule(ctx context.Context, master string) {
 	path := filepath.Join(c.Dir, "jobs.log")
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)

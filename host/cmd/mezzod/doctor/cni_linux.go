@@ -25,7 +25,7 @@ type cniPlugin struct {
 	Delegate *cniPlugin `json:"delegate"`
 }
 
-// mesosPortMapper is a CNI plugin that isolator-cni replaces by portmap, unless only the former is installed.
+// mesosPortMapper is a CNI plugin. isolator-cni runs portmap in its place, unless only mesosPortMapper is installed.
 const mesosPortMapper = "mesos-cni-port-mapper"
 
 // all returns the plugin and those that it runs.
@@ -45,7 +45,7 @@ func (p cniPlugin) all() (all []cniPlugin) {
 	return all
 }
 
-// setAside matches hidden files, and copies such as web.conf.bak. isolator-cni skips them unless they end like a configuration.
+// setAside matches hidden files, and copies such as web.conf.bak. isolator-cni skips them unless they have a configuration's suffix.
 var setAside = regexp.MustCompile(`^\.|\.(conflist|conf|json)[^a-z]`)
 
 // checkCNI looks for the programs that the networks need. isolator-cni reports invalid files itself, in checkConfiguration.

@@ -27,7 +27,7 @@ import (
 const (
 	// roomTime is how long a trial's job waits for resources.
 	roomTime = 5 * time.Second
-	// runTime is how long the trial's containers may take on a very busy machine, and cleanupTime is the same for removing them.
+	// runTime is how long the trial's containers may run on a very busy machine. cleanupTime is how long removing them may take.
 	runTime, cleanupTime = 45 * time.Second, 20 * time.Second
 	// volumePath is where the container has its volume.
 	volumePath = "/data"
@@ -68,7 +68,7 @@ func (t *trial) prepareContainer(ctx context.Context) (*containerTrial, error) {
 	if c.agent == nil {
 		return nil, fmt.Errorf("the cluster of your login has no active agent named %s", t.hostname)
 	}
-	// Whoever can't remove the image mustn't start. By default, only administrators can.
+	// Don't start a trial unless the caller may remove its image afterward. By default, only administrators may.
 	_, others := storedImages(t.settings.Agent.WorkDir)
 	if err := pruneImages(ctx, t.Login, c.ownAgent(), others); leader.IsStatus(err, http.StatusForbidden) {
 		return nil, errNoLogin
@@ -85,7 +85,7 @@ func isOnNetwork(a *master.Response_GetAgents_Agent) bool {
 	return slices.ContainsFunc(a.GetAgentInfo().GetAttributes(), func(a *mesos.Attribute) bool { return a.GetName() == clusternet.Attribute })
 }
 
-// jobName is the same for all trials on a machine, so each one removes what a killed one has left.
+// jobName is the same for all trials on a machine, so that each trial removes what a killed trial has left behind.
 func (c *containerTrial) jobName() string {
 	sum := sha256.Sum256([]byte(c.hostname))
 	return fmt.Sprintf("mezzo-doctor-%x", sum[:4])

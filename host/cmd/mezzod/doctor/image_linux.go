@@ -38,7 +38,7 @@ func serveImage(ctx context.Context) (name string, stop func() error, _ error) {
 	registry, digest := registryWith(layer)
 	server := &http.Server{Handler: registry, ReadHeaderTimeout: patience}
 	go func() { _ = server.Serve(listener) }() // if it fails, so does the pull
-	// A job can outlive this process, and another program can then take the port. The digest keeps it from serving its own image.
+	// A job can outlive this process, and another program can then take the port. The digest keeps that program from swapping the image.
 	return listener.Addr().String() + imageName + "@" + digest, server.Close, nil
 }
 
@@ -87,8 +87,8 @@ func registryWith(layer []byte) (_ http.Handler, digest string) {
 
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }
 
-// removeImages has this machine's agent remove the images of trials, and fails while it has any. The agent's API removes all unused
-// images except those that the caller names, so this takes their names from the store.
+// removeImages has this machine's agent remove the images of trials, and fails while any are left. The agent's API removes
+// all unused images except those that the caller names, so removeImages reads the other images' names from the store.
 func removeImages(ctx context.Context, c *client.Client, at *client.Agent, workDir string) error {
 	ofTrials, others := storedImages(workDir)
 	if len(ofTrials) == 0 {

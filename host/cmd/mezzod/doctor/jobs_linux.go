@@ -16,7 +16,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// object is an object in JSON.
 type object = map[string]any
 
 func encode(v any) []byte {
@@ -99,7 +98,7 @@ type instance struct {
 	Message string `json:"message"`
 }
 
-// run submits a job, and waits until its only instance is as the caller wants it, or has ended.
+// run submits a job, and waits until its only instance satisfies wanted, or has ended.
 func (a jobsAPI) run(ctx context.Context, job object, wanted func(instance) bool) (jobStatus, instance, error) {
 	if err := a.call(ctx, "/v1/jobs", object{"jobs": []object{job}}, new(any)); err != nil {
 		return jobStatus{}, instance{}, err
@@ -121,7 +120,7 @@ func (a jobsAPI) run(ctx context.Context, job object, wanted func(instance) bool
 	}
 }
 
-// purge removes a job with its volume, and fails while one of them is left.
+// purge removes a job and its volume. It fails while either still exists.
 func (a jobsAPI) purge(ctx context.Context, name string) error {
 	switch err := a.call(ctx, "/v1/jobs/"+name, nil, new(any)); {
 	case err == nil:

@@ -153,7 +153,7 @@ func (m machine) checkOverlay(ctx context.Context, workDir, backend string) []Fi
 	return orOK(append(found, m.checkMappedOverlay(ctx, folder, backend)...), "works in %s", folder)
 }
 
-// checkMappedOverlay tries what the images of teams need, because they run in user namespaces.
+// checkMappedOverlay tries an ID-mapped overlay, which teams' images need because they run in user namespaces.
 func (m machine) checkMappedOverlay(ctx context.Context, folder, backend string) []Finding {
 	err := tryOverlay(ctx, m.path(folder), "mapped-overlay")
 	switch {

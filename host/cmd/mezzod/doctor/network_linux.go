@@ -19,8 +19,8 @@ type clusterSettings struct {
 	ReservedPorts []json.Number `json:"reserved_ports"`
 }
 
-// checkClusterNetwork checks what the network cluster needs of this machine. What takes other machines to find out, such as a blocked
-// port, only the running plugin knows.
+// checkClusterNetwork checks that this machine has what the cluster network needs. Only the running plugin can find
+// problems that involve other machines, such as a blocked port.
 func (m machine) checkClusterNetwork(ctx context.Context, s *config.Settings, c *clusterSettings) (found []Finding) {
 	switch {
 	case c == nil:
@@ -45,7 +45,7 @@ func (m machine) checkClusterNetwork(ctx context.Context, s *config.Settings, c 
 	return orOK(found, "this machine can have the network \"cluster\"; `mezzo status` shows problems between machines, such as a blocked port")
 }
 
-// lastRange returns the range that the agent has last got from the masters, or the zero value.
+// lastRange returns the last range that the agent got from the masters, or the zero value.
 func lastRange(workDir string) (netip.Prefix, error) {
 	documents, err := replica.Open(daemon.DocumentDir(workDir))
 	if err != nil {

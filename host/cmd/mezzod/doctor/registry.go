@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-// soon is how long before a registry's certificate expires there is a warning.
+// soon is how long before a registry's certificate expires the warning starts.
 const soon = 7 * 24 * time.Hour
 
 func checkRegistries(ctx context.Context, i *config.Images, more []string) []Finding {
@@ -29,7 +29,7 @@ func checkRegistries(ctx context.Context, i *config.Images, more []string) []Fin
 	return orOK(found, "the configuration names none; check one with --registry HOST")
 }
 
-// registriesOf returns the registries that the settings name, and more. Docker Hub as the default doesn't count: many sites never use it.
+// registriesOf returns the registries in the settings and in more. It skips Docker Hub as the default, since many sites never use it.
 func registriesOf(i *config.Images, more []string) []string {
 	names := slices.Concat(more, slices.Collect(maps.Values(i.Mirrors)), slices.Collect(maps.Keys(i.AllowedRedirects)))
 	for _, name := range append([]string{i.Registry}, i.InsecureRegistries...) {

@@ -38,11 +38,11 @@ type Daemon struct {
 	// Flags are its settings, as /flags has them.
 	Flags   map[string]string
 	Plugins []plugin.Status
-	// Err says why the rest is unknown.
+	// Err says why the other fields are unknown.
 	Err error
 }
 
-// plugin returns the daemon's first plugin of a kind, with a name unless that's empty. It returns nil if there is none.
+// plugin returns the daemon's first plugin with this kind and name, or nil. An empty name matches any plugin of the kind.
 func (d Daemon) plugin(kind, name string) *plugin.Status {
 	for i, p := range d.Plugins {
 		if p.Kind == kind && (name == "" || p.Name == name) {
@@ -52,8 +52,8 @@ func (d Daemon) plugin(kind, name string) *plugin.Status {
 	return nil
 }
 
-// Security lists what a cluster lacks to keep its teams apart. An error is a protection that a new cluster has. A warning is
-// something that an administrator has chosen, or has to choose.
+// Security lists what a cluster lacks to keep its teams apart. An error means that a protection which new clusters have
+// is missing. A warning is about something that an administrator has chosen, or still has to choose.
 func Security(c Cluster) []Finding {
 	return slices.Concat(
 		named("versions", checkVersions(c)),

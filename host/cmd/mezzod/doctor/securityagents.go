@@ -18,7 +18,7 @@ type protection struct {
 	lacks func(Daemon) bool
 	// effect says what tasks can do without it.
 	effect string
-	// change says what to write into the agent's file, and fix applies that.
+	// change says what to write into the agent's file, and fix is the command that applies the change.
 	change, fix string
 }
 

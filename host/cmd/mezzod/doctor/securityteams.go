@@ -13,9 +13,9 @@ const applyTeams = "mezzo team apply teams.hcl"
 // right is a key of a team that lets its tasks affect other teams.
 type right struct {
 	has func(team.Team) bool
-	// state is Error for a right that a team can have without anybody's having chosen it.
+	// state is Error if a team can have this right without anybody choosing to grant it.
 	state State
-	// effect follows the teams' names.
+	// effect is the text that follows the teams' names in the finding.
 	effect string
 }
 
@@ -66,7 +66,7 @@ func checkTeams(c Cluster) (found []Finding) {
 	return orOK(found, "no team has a right that affects others")
 }
 
-// tenants returns the names of the teams that aren't only for administrators, who may do everything anyway.
+// tenants returns the teams' names. It skips teams whose members are all administrators, who may do everything anyway.
 func tenants(d team.Document) []string {
 	isAdmin := func(person string) bool {
 		group, isGroup := strings.CutPrefix(person, "group:")

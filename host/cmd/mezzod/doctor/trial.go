@@ -6,10 +6,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 )
 
-// Trial tries on this machine what a team's containers need, and removes what it has made for that. With an administrator's login, it runs
-// a container as a team's job. Without one, it tries the kernel's features and the tunnel by themselves.
+// Trial tests whether this machine can run a team's containers, and then removes what it has created. With an administrator's login, it
+// runs a container as a team's job. Without a login, it tests the kernel's features and the tunnel separately.
 //
-// What it couldn't try, and what the machine lacks, is a warning. An error means that something should work, and doesn't.
+// A test that couldn't run, or a feature that the machine lacks, is a warning. An error means that something should work, and doesn't.
 type Trial struct {
 	// File has the agent's configuration.
 	File string
@@ -17,7 +17,7 @@ type Trial struct {
 	Login *client.Client
 	// Schedulers has addresses at which a Trial without a login expects the job schedulers. It can be empty.
 	Schedulers []string
-	// New adds what the kernel lacks, for a caller that doesn't use the function Run.
+	// New adds warnings about missing kernel features. Set it if you don't also call the package's Run function.
 	New bool
 }
 

@@ -23,7 +23,6 @@ import (
 
 var errNoLogin = errors.New("that needs an administrator's login")
 
-// trial is a Trial that is running.
 type trial struct {
 	Trial
 
@@ -31,7 +30,7 @@ type trial struct {
 	hostname string
 }
 
-// Run returns nothing unless the file has an agent with containers, and the caller is root. The function Run reports those cases.
+// Run does nothing unless the file has an agent with containers and the caller is root. The package's Run function reports why.
 func (o Trial) Run(ctx context.Context) []Finding {
 	s, err := config.Load(o.File)
 	if err != nil || s.Agent == nil || s.Agent.Launcher == "posix" || os.Geteuid() != 0 {
@@ -174,7 +173,7 @@ func firstToAnswer(ctx context.Context, addresses []string) (string, error) {
 	return "", err
 }
 
-// pause is the wait between two looks at something that is about to happen.
+// pause sleeps between two polls.
 func pause(ctx context.Context) error { return backoff.Sleep(ctx, 50*time.Millisecond) }
 
 // program returns the path of one of Mezzo's programs, which are all in one folder.

@@ -59,8 +59,8 @@ func (t *trial) entries() (own entry, others []entry) {
 	return own, others
 }
 
-// reports returns what the network's plugin says about this machine. If a step has failed, the cause can also be on another one.
-// They are only warnings, because a report stays for a while after its cause is fixed.
+// reports returns what the network's plugin says about this machine. If a step has failed, it adds other machines' reports,
+// since the cause may be there. All are only warnings, because a report stays for a while after its cause is fixed.
 func (t *trial) reports(failed bool) (found []Finding) {
 	own, others := t.entries()
 	for _, text := range slices.Concat(own.Problems, own.Warnings) {
@@ -81,7 +81,7 @@ func (t *trial) reports(failed bool) (found []Finding) {
 	return named("network", found)
 }
 
-// reported turns a report into a finding. One about a firewall ends with the command that opens it.
+// reported turns a report into a finding. A report about a firewall ends with the command that opens the firewall.
 func reported(text string) Finding {
 	if problem, command, found := strings.Cut(text, ": run "); found && strings.Contains(problem, " blocks ") {
 		return warning(command, "%s", problem)
@@ -115,8 +115,8 @@ func (t *trial) tryTunnel(ctx context.Context) []Finding {
 		asked[0].Hostname, asked[0].Endpoint, t.tunnelAdvice(asked[0]))}
 }
 
-// handshake returns a machine with which this one has a session, or else those that it's waiting for. WireGuard is silent while it has
-// nothing to send, so handshake turns on its keepalives. The plugin turns them off again.
+// handshake returns a machine with which this one has a session, or else the machines that it's waiting for. WireGuard
+// is silent while it has nothing to send, so handshake turns on its keepalives. The plugin turns them off again.
 func handshake(own entry, others []entry) (answered *entry, waiting []entry) {
 	wireguard, err := wgctrl.New()
 	if err != nil {

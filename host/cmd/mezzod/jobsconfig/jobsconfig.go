@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// Is reports whether a file is meant for the job scheduler. Only that takes JSON, team blocks, or data_dir outside of a block.
+// Is reports whether a file is meant for the job scheduler. Only the scheduler accepts JSON, team blocks, or a top-level data_dir.
 func Is(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 		return false

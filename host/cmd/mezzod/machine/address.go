@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
-// chooseAddress fills in the address at which the daemons listen. That is the operator's, unless it stands for another one.
+// chooseAddress sets the address at which the daemons listen. It keeps the operator's address, unless that's an alias or behind NAT.
 func (m *Machine) chooseAddress(ctx context.Context, r *record) {
 	given, found := r.Address, lookUp(ctx, r.Address)
 	switch {
@@ -44,8 +44,8 @@ func lookUp(ctx context.Context, host string) []netip.Addr {
 	return found
 }
 
-// isLocalName reports whether a host is a name of this machine that only works elsewhere. Debian and Ubuntu map a machine's own name
-// to 127.0.1.1, and some machines don't know theirs at all.
+// isLocalName reports whether host is this machine's name, but resolves to a usable address only on other machines.
+// Debian and Ubuntu map a machine's own name to 127.0.1.1, and some machines can't resolve their own name at all.
 func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	if net.ParseIP(host) != nil || strings.HasSuffix(host, "localhost") {
 		return false
@@ -53,8 +53,8 @@ func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	return slices.ContainsFunc(found, netip.Addr.IsLoopback) || len(found) == 0 && strings.EqualFold(host, hostname)
 }
 
-// isTranslated reports whether addresses are public, and not this machine's own. Clouds translate those outside the machine.
-// A private address that the machine doesn't have is more likely a mistake.
+// isTranslated reports whether addresses are public, and not this machine's own. Clouds forward such addresses with
+// NAT. A private address that the machine doesn't have is more likely a mistake.
 func isTranslated(found []netip.Addr) bool {
 	return len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return a.IsPrivate() || !a.IsGlobalUnicast() || isOwn(a) })
 }

@@ -186,7 +186,7 @@ func listOf(texts []string) cty.Value {
 
 func literal(v cty.Value) string { return string(hclwrite.TokensForValue(v).Bytes()) }
 
-// canDropRights reports whether plugins can run as users of their own. Those must get through to their programs and their data.
+// canDropRights reports whether plugins can run as their own users, who must be able to reach the programs and the data folder.
 func (m *Machine) canDropRights() bool {
 	return hasContainers() && openToAll(m.programs) && openToAll(m.data)
 }
@@ -266,8 +266,8 @@ func (m *Machine) configureDaemon(ctx context.Context, r *record, d daemon) erro
 	return nil
 }
 
-// replaceShipped writes the configurations again that have become the shipped ones, as they do if the package is removed and installed
-// again. With those, a daemon would serve the cluster's data on loopback, without logins.
+// replaceShipped rewrites the configurations that have been reset to the shipped files, which happens if the package is
+// removed and installed again. With a shipped file, a daemon would serve the cluster's data on loopback, without logins.
 func (m *Machine) replaceShipped(ctx context.Context, r *record) error {
 	for _, d := range r.Kind.daemons() {
 		if text, err := os.ReadFile(m.configFile(d)); err != nil || !isShipped(d, text) {

@@ -1,6 +1,6 @@
 package machine
 
-// What confines the containers of a new agent: lines for its block, and plugins.
+// The settings and plugins that confine a new agent's containers.
 const (
 	confinementLines = `
   # Keeps apart the tasks that have no image and aren't root. Each has its own /tmp, and Docker's seccomp profile.

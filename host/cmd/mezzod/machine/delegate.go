@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// delegate runs the daemons of a machine whose supervisor is in another process. It leaves starting them to that one, so all daemons still
-// end with one command.
+// delegate runs the daemons of a machine whose supervisor is in another process. It asks that supervisor to start them,
+// so that stopping one command still stops all daemons.
 type delegate struct{ *supervisor }
 
 // requestFile exists while a delegate waits for the supervisor to start a daemon.
@@ -38,7 +38,7 @@ func (s delegate) start(ctx context.Context, d daemon) error {
 	return nil
 }
 
-// serveRequest starts a daemon if a delegate has asked for it. One that has failed is restarted anyway.
+// serveRequest starts a daemon if a delegate has asked for it. A daemon that has failed is restarted without a request.
 func (s *supervisor) serveRequest(ctx context.Context, d daemon) {
 	if !exists(s.requestFile(d)) || s.keeps(d) && !s.running(ctx, d) {
 		return

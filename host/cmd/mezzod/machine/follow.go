@@ -24,8 +24,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// Follow leads this machine to its cluster, which has been restored at an address, and starts the daemons as Join does. The agent keeps
-// its ID, its tasks and its volumes. A master and a job scheduler set their data aside, and join the restored ones.
+// Follow connects this machine to its cluster after the cluster was restored at address, and starts the daemons as Join does. The
+// agent keeps its ID, tasks and volumes. A master and a job scheduler set their data aside, and join the restored groups.
 func (m *Machine) Follow(ctx context.Context, address string, o Options) error {
 	if err := m.switchCluster(ctx, address, o); err != nil {
 		return err
@@ -90,8 +90,8 @@ func (m *Machine) hasLeader(ctx context.Context, master string) bool {
 	return bootstrap.Serves(ctx, m.dataDir(agent), master, transport.ListenerPath)
 }
 
-// checkAbandoned returns an error if the machine's masters still work. They then have what has changed since the backup, and the restored
-// scheduler would end the instances that it doesn't know.
+// checkAbandoned returns an error if the machine's old masters still work. Those masters have the changes since the
+// backup, and the restored scheduler would end the instances that it doesn't know.
 func (m *Machine) checkAbandoned(ctx context.Context, r *record, restored []string) error {
 	former := slices.DeleteFunc(m.knownMasters(r), func(address string) bool { return slices.Contains(restored, address) })
 	problems := make([]error, len(former))
@@ -108,7 +108,7 @@ func (m *Machine) checkAbandoned(ctx context.Context, r *record, restored []stri
 	return cmp.Or(problems...)
 }
 
-// moveResolvers makes the running tasks ask the schedulers beside some masters for names.
+// moveResolvers points the DNS queries of running tasks to the schedulers on the given masters' machines.
 func (m *Machine) moveResolvers(ctx context.Context, r *record, masters []string) error {
 	if !hasContainers() {
 		return nil

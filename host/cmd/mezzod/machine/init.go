@@ -28,14 +28,14 @@ const Admin = "admin"
 type InitOptions struct {
 	Options
 
-	// Name is that of the caller's saved login. By default, it's the address.
+	// Name is the name of the caller's saved login. By default, it's the address.
 	Name string
 	// Seed creates the registry of a stopped master, with documents.
 	Seed func(conf *config.Master, log *slog.Logger, changes ...document.Change) error
 }
 
-// Init creates a cluster with this machine as its first master, and signs the caller in. On a machine that has already done so, it only
-// starts the daemons that aren't running.
+// Init creates a cluster with this machine as its first master, and signs the caller in. If the machine has already
+// created a cluster, it only starts the daemons that aren't running.
 func (m *Machine) Init(ctx context.Context, o InitOptions) error {
 	return m.setUp(ctx, o.Options, founding{m, o})
 }
@@ -67,7 +67,7 @@ func (f founding) resume(r *record) error {
 		"To create another cluster here, first run %s", r.Masters[0], f.command("join"), f.command("leave"))
 }
 
-// prepare starts from nothing each time, because the CA's key is only in memory until the registry has it.
+// prepare starts over each time, because the CA's key exists only in memory until the registry has stored it.
 func (f founding) prepare(ctx context.Context, r *record) error {
 	if _, err := setAside(f.dataDir(master), f.dataDir(scheduler)); err != nil {
 		return err

@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxMasterSkew is how far a new master's clock may be from the leader's. The leader refuses more, but only after the token is used up.
+// maxMasterSkew is how far a new master's clock may be from the leader's. The leader checks too, but only after using up the token.
 const maxMasterSkew = time.Minute
 
 // ErrNoToken means that a machine can't join without a token.
@@ -86,8 +86,8 @@ func checkNewMaster(ctx context.Context, r *record, cluster bootstrap.Joined) er
 	return cmp.Or(err, checkSamePorts(r, cluster.Masters))
 }
 
-// checkSamePorts returns an error if a new master has other ports than the rest. The masters wouldn't mind, but a job scheduler tells tasks
-// to ask all schedulers for names at its own port.
+// checkSamePorts returns an error if a new master's ports differ from those of the other masters. The masters wouldn't
+// mind, but a job scheduler tells tasks to send DNS queries to all schedulers at its own port number.
 func checkSamePorts(r *record, masters []string) error {
 	var theirs string
 	for _, address := range masters {
@@ -149,7 +149,7 @@ func (j joining) prepare(ctx context.Context, r *record) error {
 	return j.configure(ctx, r)
 }
 
-// finish tries what it can without a login.
+// finish runs the trials that need no login.
 func (j joining) finish(ctx context.Context, r *record, result *Result) error {
 	trial := doctor.Trial{File: j.configFile(agent), New: true}
 	for _, master := range r.Masters {

@@ -22,7 +22,7 @@ import (
 type LeaveOptions struct {
 	// Force resets the machine without asking the cluster. Only Leave uses it.
 	Force bool
-	// Confirm gets an explanation before anything changes. If it returns an error, nothing does.
+	// Confirm is called with an explanation before anything changes. If it returns an error, nothing changes.
 	Confirm func(explanation string) error
 }
 
@@ -30,9 +30,9 @@ type LeaveOptions struct {
 type Departure struct {
 	// Changed is false if the machine belonged to no cluster.
 	Changed bool `json:"changed"`
-	// Folders have the machine's former configuration and data, if it's this machine.
+	// Folders have the machine's former configuration and data. They're set only if the machine that left is this one.
 	Folders []string `json:"folders,omitempty"`
-	// Volumes are the names of its local volumes, if it's this machine.
+	// Volumes are the names of the machine's local volumes. They're set only if the machine that left is this one.
 	Volumes []string `json:"volumes,omitempty"`
 }
 
@@ -101,7 +101,7 @@ func (m *Machine) planLeave(ctx context.Context, r *record, force bool) (string,
 	return strings.Join(append(lines, "Nothing is deleted: its configuration, data and volumes move into folders named "+asideMark+"DATE."), "\n"), nil
 }
 
-// majorityAdvice warns of resetting a master that has a vote. It's empty if the machine knows of no other master.
+// majorityAdvice warns against resetting a master that has a vote. It returns "" if the machine knows of no other master.
 func (m *Machine) majorityAdvice(r *record) string {
 	if r.Kind != MasterKind || r.State == preparing || len(m.knownMasters(r)) < 2 {
 		return ""
@@ -169,7 +169,7 @@ func (m *Machine) endTasks(ctx context.Context, r *record) error {
 		if err := m.services.start(ctx, agent); err != nil {
 			return err
 		}
-		// An agent can tell the master that it leaves only once it's connected.
+		// An agent must be connected before it can tell the master that it's leaving.
 		for began := time.Now(); time.Since(began) < patience && m.services.running(ctx, agent); {
 			if checkHealth(ctx, r.at(agentPort)) == nil || backoff.Sleep(ctx, poll) != nil {
 				break

@@ -1,9 +1,9 @@
-// Package machine makes this machine a member of a cluster, and takes machines out again. It's behind `mezzo cluster init`, `join` and
-// `leave`. It also backs a cluster up, restores it, and lets the machines that have survived follow.
+// Package machine makes this machine a member of a cluster, and takes machines out again. It implements `mezzo cluster
+// init`, `join` and `leave`. It also backs a cluster up, restores it, and reconnects the machines that have survived.
 //
-// Each of them may be killed at any moment, and is then repeated. So a command first makes all checks that change nothing, then notes
-// its intent in the machine's record, and then takes steps that do no harm if they're taken twice. Whatever is in the way is renamed, never
-// deleted.
+// Each command may be killed at any moment, and then run again. So a command first makes all checks that change
+// nothing, then notes its intent in the machine's record, and then takes steps that do no harm if they're taken twice.
+// Whatever is in the way is renamed, never deleted.
 //
 // Only mezzod's commands import the package.
 package machine
@@ -110,7 +110,7 @@ func (m *Machine) command(arguments string) string {
 
 func (m *Machine) say(format string, a ...any) { fmt.Fprintf(m.log, format+"\n", a...) }
 
-// makeFolders creates the machine's two folders. Tasks and plugins of other users must get through them.
+// makeFolders creates the machine's two folders. Tasks and plugins that run as other users must be able to traverse them.
 func (m *Machine) makeFolders() error {
 	for _, dir := range []string{m.config, m.data} {
 		isNew := !exists(dir)

@@ -158,7 +158,7 @@ func (m *Machine) planAgentNetwork(ctx context.Context, r *record) error {
 	return checkTunnelPort(r)
 }
 
-// checkTunnelPort is only for new machines, because WireGuard keeps its port while the agent is down. It listens at all addresses.
+// checkTunnelPort is only for new machines, because WireGuard keeps its port, on all addresses, while the agent is down.
 func checkTunnelPort(r *record) error {
 	number := strconv.Itoa(r.Port + int(tunnelPort))
 	packets, err := net.ListenPacket("udp", ":"+number)

@@ -61,7 +61,7 @@ func portsInUse(tables string) (used map[int]bool, known bool) {
 	return used, known
 }
 
-// namesPorts reports whether the setting resources has ports, even if those are none.
+// namesPorts reports whether the resources setting mentions ports, even as an empty list.
 func namesPorts(resources string) bool {
 	var list []struct{ Name string }
 	if json.Unmarshal([]byte(resources), &list) == nil {

@@ -32,7 +32,7 @@ func (m *Machine) syncFolders() error {
 	return nil
 }
 
-// syncTree syncs a folder and those below it, except for what an unused disk has and what was set aside.
+// syncTree syncs a folder and its subfolders. It skips the entries of a freshly formatted disk, and anything that was set aside.
 func syncTree(dir string) error {
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
@@ -45,8 +45,8 @@ func syncTree(dir string) error {
 	})
 }
 
-// replaceEmptyLocks writes the lock files again that a power loss has emptied. Release 0.2.0 didn't sync them. A lock file with any
-// content stays, because it has the checksums that the operator trusts.
+// replaceEmptyLocks rewrites the lock files that a power loss has emptied. Release 0.2.0 didn't sync them. A lock file
+// with any content stays, because it has the checksums that the operator trusts.
 func (m *Machine) replaceEmptyLocks(ctx context.Context, r *record) error {
 	if r.State == preparing { // all files are about to be written
 		return nil

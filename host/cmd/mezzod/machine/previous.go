@@ -22,7 +22,7 @@ import (
 // asideMark is in the name of whatever has been set aside.
 const asideMark = "old-"
 
-// isShipped reports whether a configuration is as a package has installed it. Upgrades keep the files of earlier releases.
+// isShipped reports whether a configuration is unchanged since a package installed it. Upgrades keep the files of earlier releases.
 func isShipped(d daemon, text []byte) bool {
 	released := []string{ // 0.1.0
 		"6968076afc00c5fc3814204703c4deea4a2fc8141d2b2d5b2dabe92202a18bc3",
@@ -33,8 +33,8 @@ func isShipped(d daemon, text []byte) bool {
 	return bytes.Equal(text, current) || slices.Contains(released, fmt.Sprintf("%x", sha256.Sum256(text)))
 }
 
-// checkUnused returns an error if a machine without a record has an operator's files, or work that would be interrupted. What remains
-// are the shipped files, and the data of the idle daemons that they run on loopback.
+// checkUnused returns an error if a machine without a record has an operator's files, or work that would be
+// interrupted. It accepts only the shipped files, and the data of the idle daemons that those files run on loopback.
 func (m *Machine) checkUnused(ctx context.Context, allowed ...string) error {
 	var own []string
 	for _, d := range allDaemons() {
@@ -93,7 +93,7 @@ func (m *Machine) hasJobs(ctx context.Context) bool {
 	return c.GetJSON(ctx, at, "/v1/jobs", &jobs) == nil && len(jobs) > 0
 }
 
-// hasTasks reports whether a task of this machine's agent is running, whether the agent is or not.
+// hasTasks reports whether a task of this machine's agent is running, even if the agent itself has stopped.
 func (m *Machine) hasTasks() bool { return hasTasksIn(m.dataDir(agent)) }
 
 // hasTasksIn is like hasTasks, for an agent's folder. The first process of each container has the files for the task's output open.
@@ -139,7 +139,7 @@ func hasData(path string) bool {
 	return len(entries) > 0 || err != nil && exists(path)
 }
 
-// dataIn returns a folder's entries, except those that an unused disk has, and those that were set aside.
+// dataIn returns a folder's entries. It skips the entries of a freshly formatted disk, and anything that was set aside.
 func dataIn(dir string) ([]os.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
 	return slices.DeleteFunc(entries, func(e os.DirEntry) bool {

@@ -35,12 +35,12 @@ var errGaveUp = errors.New("gave up waiting")
 
 // step is something that fails until the cluster is ready for it. It's idempotent.
 type step struct {
-	// goal continues the words "wait for".
+	// goal completes the phrase "wait for" in messages.
 	goal string
 	try  func(ctx context.Context) error
 }
 
-// await repeats each step until it succeeds. It gives up if a daemon ends, or after a timeout that isn't 0.
+// await repeats each step until it succeeds. It gives up if a daemon exits, or after timeout. A timeout of 0 means no limit.
 func (m *Machine) await(ctx context.Context, r *record, timeout time.Duration, steps ...step) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -92,7 +92,7 @@ func (m *Machine) repeat(ctx context.Context, s step) error {
 	return fmt.Errorf("%w for %s: %w", errGaveUp, s.goal, last)
 }
 
-// groupSteps add a master's machine to both Raft groups. A member never takes them again, so a machine that was removed stays out.
+// groupSteps add a master's machine to both Raft groups. They run only during setup, so a machine that was removed stays out.
 func (m *Machine) groupSteps(r *record) []step {
 	if r.Kind != MasterKind {
 		return nil

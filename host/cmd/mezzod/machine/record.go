@@ -33,7 +33,7 @@ func (k Kind) daemons() []daemon {
 	return []daemon{agent}
 }
 
-// state says how far a machine has come. It moves down this list, except that following leads back to starting.
+// state says how far a machine's setup has come. States advance in this order, except that `following` goes back to `starting`.
 type state string
 
 const (
@@ -41,7 +41,7 @@ const (
 	preparing state = "preparing"
 	// starting means that all files are written, and are now the operator's. The cluster may not have accepted all daemons yet.
 	starting state = "starting"
-	// member means that all daemons have served.
+	// member means that all daemons have been ready at least once.
 	member state = "member"
 	// following means that the daemons are being stopped, and prepared for a cluster that has been restored.
 	following state = "following"
@@ -62,7 +62,7 @@ const (
 // DefaultPort is the first of a machine's ports, that of the master's API.
 const DefaultPort = 5050
 
-// port is the distance of a port from the machine's first.
+// port is the offset of a port from the machine's first port.
 type port int
 
 const (
@@ -90,7 +90,7 @@ type record struct {
 	Alias string `json:"alias,omitempty"`
 	// Masters are the addresses of the masters when the machine was set up.
 	Masters []string `json:"masters"`
-	// Fingerprint is that of the cluster's CA. It's empty until init has created the CA.
+	// Fingerprint is the fingerprint of the cluster's CA. It's empty until init has created the CA.
 	Fingerprint string `json:"fingerprint"`
 	// AgentOnNetwork is set if the agent has the network cluster.
 	AgentOnNetwork bool `json:"agent_on_network,omitempty"`

@@ -19,9 +19,9 @@ import (
 // formerAgent is the folder that the agent had until the machine left a cluster.
 type formerAgent struct {
 	dir string
-	// date is when it was set aside.
+	// date is when the folder was set aside.
 	date string
-	// cas identify its cluster. Release 0.2.0 kept no other sign of that.
+	// cas are the CAs that identify the agent's cluster. Release 0.2.0 stored nothing else that identifies it.
 	cas []*x509.Certificate
 }
 
@@ -39,7 +39,7 @@ func (m *Machine) formerAgents() (all []formerAgent) {
 		}
 	}
 	slices.SortFunc(all, func(a, b formerAgent) int { return cmp.Compare(b.date, a.date) })
-	// Such content moves piece by piece. If that was interrupted, the CA is in an earlier folder than the plugins.
+	// The content moves one entry at a time. If the move was interrupted, the CA is in an earlier folder than the plugins.
 	for n := len(all) - 2; n >= 0; n-- {
 		if earlier := all[n+1]; all[n].cas == nil && !exists(filepath.Join(earlier.dir, "plugins")) {
 			all[n].cas = earlier.cas
@@ -76,7 +76,7 @@ func (m *Machine) returnVolumes(r *record) error {
 	return nil
 }
 
-// takeVolumes moves a former agent's volumes to today's.
+// takeVolumes moves a former agent's volumes to the current agent.
 func (m *Machine) takeVolumes(former formerAgent) error {
 	plugin := volumePlugin(m.dataDir(agent))
 	if exists(plugin) {
@@ -92,7 +92,7 @@ func (m *Machine) takeVolumes(former formerAgent) error {
 	return atomicfile.SyncDir(m.dataDir(agent))
 }
 
-// mergeVolumes adds a former agent's volumes to newer ones. If both have a name, the newer volume keeps it, since jobs have used that last.
+// mergeVolumes adds a former agent's volumes to newer ones. If names collide, the newer volume wins, because jobs used it last.
 func (m *Machine) mergeVolumes(former formerAgent) error {
 	from, to := volumeFolder(former.dir), volumeFolder(m.dataDir(agent))
 	if sameFile(from, to) { // both lead to the same disk

@@ -24,7 +24,7 @@ import (
 // byHostname is advice for when a name matches no agent.
 const byHostname = "The masters know an unreachable agent only by its host name and its ID, not by its address."
 
-// target is what the cluster has of one machine. It has several agents if it has come back under new IDs.
+// target holds the daemons that the cluster knows on one machine. There are several agents if the machine came back under new IDs.
 type target struct {
 	masters    []raftstore.Member
 	schedulers []team.Address
@@ -49,7 +49,7 @@ func Remove(ctx context.Context, c *client.Client, name string, o LeaveOptions) 
 	if err != nil {
 		return Departure{}, err
 	}
-	// The master is last, because a repeated command finds the rest through it.
+	// Remove the master last, because a repeated command finds the machine's other daemons through it.
 	for _, a := range t.agents {
 		if err := removeAgent(ctx, c, a); err != nil {
 			return Departure{}, err
@@ -178,7 +178,8 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 		}
 		return bootstrap.Revoke(ctx, replica.Client{Masters: c.Client}, a.Certificate)
 	}
-	// The registry forgets the certificate of an agent that is gone. But one that may be running must first hear that it's to end its tasks.
+	// The registry forgets a gone agent's certificate, so revoke it first. But an agent that may be running must first
+	// hear that it's gone, so that it ends its tasks.
 	steps := []func() error{revoke, markGone}
 	if a.Address != "" {
 		slices.Reverse(steps)
@@ -193,8 +194,8 @@ func removeAgent(ctx context.Context, c *client.Client, a members.Holder) error 
 
 func leavePath(raft string) string { return "/masters/leave?master=" + url.QueryEscape(raft) }
 
-// planMasterRemoval explains what the loss of the master with a Raft address does to the quorum. The leader refuses the last master, and
-// one that the majority needs.
+// planMasterRemoval explains what the loss of the master with a Raft address does to the quorum. The leader refuses to
+// remove the last master, or a master that the majority needs.
 func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]string, error) {
 	// A leader that has just lost its majority would still approve. Policies may hide the list, but then the leader decides alone.
 	var all []raftstore.Member

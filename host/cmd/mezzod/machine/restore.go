@@ -30,7 +30,7 @@ type RestoreOptions struct {
 	Options
 	Source
 
-	// Name is that of the caller's saved login. By default, it's the address.
+	// Name is the name of the caller's saved login. By default, it's the address.
 	Name string
 	// Create creates the registry of a stopped master.
 	Create func(conf *config.Master, log *slog.Logger, content registry.Snapshot) error
@@ -86,7 +86,7 @@ func (s restoring) resume(r *record) error {
 		"To restore the backup, use a new machine, or see docs/backup.md#back-up-the-parts for how to restore in place", r.Masters[0], s.command("join"))
 }
 
-// prepare starts from nothing each time.
+// prepare starts over each time.
 func (s restoring) prepare(ctx context.Context, r *record) error {
 	if err := s.discardAttempt(); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (s restoring) prepare(ctx context.Context, r *record) error {
 	return nil
 }
 
-// discardAttempt deletes what has been copied from the backup. Setting that aside would fill the disk, and no daemon has added to it.
+// discardAttempt deletes what an earlier attempt copied from the backup. No daemon has added to it, and keeping it would fill the disk.
 func (s restoring) discardAttempt() error {
 	for _, dir := range []string{s.dataDir(master), s.dataDir(scheduler)} {
 		entries, _ := dataIn(dir) // the first attempt has no folder
@@ -176,7 +176,7 @@ func (s restoring) finish(ctx context.Context, r *record, result *Result) error 
 	return nil
 }
 
-// hostnames returns those of the agents in the backup, sorted.
+// hostnames returns the host names of the agents in the backup, sorted.
 func (o *opened) hostnames() []string {
 	names := slices.Collect(maps.Values(o.State.Hostnames))
 	for _, a := range o.State.Agents {

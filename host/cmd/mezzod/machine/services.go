@@ -41,9 +41,9 @@ type services interface {
 	// stop stops a daemon, and keeps it from starting again. An agent's tasks keep running.
 	stop(ctx context.Context, d daemon) error
 	running(ctx context.Context, d daemon) bool
-	// dismissAgent asks the agent to end its tasks, tell the master, and exit. An agent that is only just starting may miss that.
+	// dismissAgent asks the agent to end its tasks, tell the master, and exit. An agent that is still starting may miss the request.
 	dismissAgent(ctx context.Context)
-	// whyEnded returns what is known about the end of a daemon, and where its log is.
+	// whyEnded says why a daemon has exited, as far as that's known, and where its log is.
 	whyEnded(ctx context.Context, d daemon) string
 }
 

@@ -17,7 +17,7 @@ import (
 type Settings struct {
 	// Address is the IP address or host name at which others reach the machine.
 	Address string `json:"address"`
-	// PublicAddress is the IP address or host name at which clients reach the machine from outside, if that is another.
+	// PublicAddress is the IP address or host name at which clients reach the machine from outside, if it differs from Address.
 	PublicAddress string `json:"public_address,omitempty"`
 	// Port is the first of the machine's ports.
 	Port int `json:"port"`
@@ -52,7 +52,7 @@ func (s Settings) Validate() error {
 	return nil
 }
 
-// differsFrom returns the first flag that the operator has passed with another value than the first time, or "".
+// differsFrom returns the first flag whose value differs from the value that the machine was set up with, or "".
 func (s Settings) differsFrom(first *record) string {
 	switch {
 	case s.Address != "" && s.Address != first.Address && s.Address != first.Alias:

@@ -19,16 +19,16 @@ type Options struct {
 
 	// Foreground runs the daemons until ctx ends, instead of leaving them to systemd.
 	Foreground bool
-	// Timeout is how long the daemons may take until they serve.
+	// Timeout is how long the daemons may take to become ready.
 	Timeout time.Duration
-	// Report is called once the machine serves.
+	// Report is called once the machine is ready.
 	Report func(Result) error
 
 	// brought has the files that the operator may have put on a new machine.
 	brought []string
 }
 
-// Result describes a machine that serves.
+// Result describes a machine that is ready.
 type Result struct {
 	// Changed is false if the machine was already set up and running.
 	Changed bool `json:"changed"`
@@ -40,15 +40,15 @@ type Result struct {
 	Fingerprint string   `json:"fingerprint"`
 	// PublicMaster is the host:port at which clients reach this machine's master from outside, if it has a public address.
 	PublicMaster string `json:"public_master,omitempty"`
-	// Token lets agents join, until TokenExpires. Only the Init that has created the cluster has one.
+	// Token lets agents join, until TokenExpires. Only the call of Init that creates the cluster sets it.
 	Token        string    `json:"token,omitempty"`
 	TokenExpires time.Time `json:"token_expires,omitzero"`
-	// SecretFile has the secret of Admin, after that Init.
+	// SecretFile has the secret of Admin. Only the call of Init that creates the cluster sets it.
 	SecretFile string `json:"secret_file,omitempty"`
-	// Restored is the time of the backup, and Agents has the host names in it. Only the Restore that has created the cluster has them.
+	// Restored is the time of the backup, and Agents has the host names in it. Only the Restore that creates the cluster sets them.
 	Restored time.Time `json:"restored,omitzero"`
 	Agents   []string  `json:"agents,omitempty"`
-	// Findings say what was tried on a machine that has just joined a cluster, or created a new one. The machine serves even if one is an error.
+	// Findings are the results of the trial on a machine that has just joined or created a cluster. An error doesn't stop the machine.
 	Findings []doctor.Finding `json:"findings,omitempty"`
 }
 
@@ -56,7 +56,7 @@ type Result struct {
 type procedure interface {
 	// plan completes the record of a new machine. It changes nothing, here or in the cluster.
 	plan(ctx context.Context, r *record) error
-	// resume returns an error if the command doesn't fit what an earlier one has made of the machine.
+	// resume returns an error if this command conflicts with how an earlier command has set the machine up.
 	resume(r *record) error
 	// prepare creates the machine's keys, data and configuration.
 	prepare(ctx context.Context, r *record) error
@@ -150,7 +150,7 @@ func (m *Machine) plan(ctx context.Context, o Options, p procedure) (*record, er
 	if err := errors.Join(err, m.checkPrograms(r), m.checkOffer(r), checkOfferedPorts(r)); err != nil {
 		return nil, err
 	}
-	// The shipped daemons will make room.
+	// The shipped daemons will be stopped, which frees their ports.
 	return r, checkPorts(r, slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.runsUnit(ctx, d) }))
 }
 
@@ -197,7 +197,7 @@ func (m *Machine) resume(ctx context.Context, o Options, p procedure, r *record)
 	return checkUnits(ctx, r.Kind)
 }
 
-// bringUp takes a machine from any state to serving, and then unlocks it.
+// bringUp takes a machine from any state to ready, and then unlocks it.
 func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record, unlock func()) (Result, error) {
 	defer unlock()
 	m.adviseOnFirewalls(ctx, r)
@@ -248,7 +248,7 @@ func (m *Machine) stopped(ctx context.Context, r *record) []daemon {
 	return slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.services.running(ctx, d) })
 }
 
-// complete makes a machine whose daemons have started a member.
+// complete moves a machine to the state member, once its daemons have started.
 func (m *Machine) complete(ctx context.Context, o Options, p procedure, r *record) (Result, error) {
 	if err := m.await(ctx, r, o.Timeout, slices.Concat(m.groupSteps(r), m.healthChecks(r))...); err != nil {
 		err = fmt.Errorf("%w. When that is fixed, run this command again, which needs no token. To give up, run %s", err, m.command("leave"))

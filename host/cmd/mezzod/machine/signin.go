@@ -37,7 +37,7 @@ func (m *Machine) reportSignIn(who string, err error) {
 	}
 }
 
-// ownsLogins reports whether the folder for saved logins, or the one in which it would be created, is this user's own.
+// ownsLogins reports whether this user owns the folder for saved logins, or its parent if the folder doesn't exist yet.
 func ownsLogins() bool {
 	dir, err := savedlogin.Folder()
 	if err != nil {

@@ -36,8 +36,8 @@ type Source struct {
 // errWrongKey means that a backup is whole, but can't be decrypted.
 var errWrongKey = errors.New("the key doesn't fit: it must be the cluster.key that the masters had at the time of the backup")
 
-// ReadRegistry returns the registry in a file from `mezzo cluster backup` or `mezzo registry backup`. Only the first needs the masters' key,
-// which can be nil. The private documents stay encrypted.
+// ReadRegistry returns the registry in a file from `mezzo cluster backup` or `mezzo registry backup`. Only a cluster
+// backup needs the masters' key; otherwise, key can be nil. The private documents stay encrypted.
 func ReadRegistry(path string, key *peer.Key) (registry.Snapshot, error) {
 	data, err := backupfile.ReadPart(path, backupfile.Registry)
 	switch {
@@ -170,8 +170,8 @@ func (o *opened) moveTo(r *record, now time.Time) {
 	}
 }
 
-// Equip creates the certificates that a new machine lacks, if it has got a copy of a master's configuration and record. That is what
-// `mezzo registry restore` leaves to do. The backup's state must have its private documents. Equip does nothing for any other machine.
+// Equip creates the certificates that a new machine lacks after a master's configuration and record were copied to it. This
+// completes `mezzo registry restore`. The backup must include its private documents. On any other machine, Equip does nothing.
 func Equip(masterFile string, backup registry.Snapshot) error {
 	m := &Machine{config: installedConfig, data: installedData}
 	dir, err := filepath.Abs(filepath.Dir(masterFile))

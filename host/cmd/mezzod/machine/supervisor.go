@@ -27,11 +27,11 @@ const (
 	stopTimeout = 30 * time.Second
 )
 
-// supervisor runs the daemons as children of this process, for --foreground. Like systemd, it restarts those that fail, and
-// leaves those alone that somebody has stopped, until another init or join asks for them.
+// supervisor runs the daemons as children of this process, for --foreground. Like systemd, it restarts daemons that
+// fail. A daemon that somebody has stopped stays down until another init or join asks for it.
 //
-// While a daemon runs, its supervisor locks a file with the daemon's process ID. So the supervisor in another command, such as `leave`,
-// can find and stop it, and never signals a process that has only inherited the ID.
+// While a daemon runs, its supervisor locks a file with the daemon's process ID. So the supervisor in another command,
+// such as `leave`, can find and stop it, and never signals a process that has only inherited the ID.
 type supervisor struct {
 	machine  *Machine
 	children sync.WaitGroup
@@ -210,7 +210,7 @@ func (s *supervisor) wait(ctx context.Context) {
 	}
 }
 
-// close stops the daemons that this supervisor has started, even if ctx has ended. Any others belong to a command that has taken over.
+// close stops the daemons that this supervisor has started, even if ctx has ended. Other daemons belong to a later command.
 func (s *supervisor) close(ctx context.Context) (err error) {
 	close(s.closed)
 	defer s.children.Wait()

@@ -11,7 +11,7 @@ func checkSystem() error {
 	return errors.New("this doesn't work on Windows; see docs/windows.md for how to add an agent there")
 }
 
-// The rest is never used, because Open fails.
+// The other functions are never called, because Open fails.
 
 const leaveSignal = syscall.SIGTERM
 

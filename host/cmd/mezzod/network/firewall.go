@@ -10,11 +10,11 @@ import (
 
 // Needs says what a machine's firewalls must let through.
 type Needs struct {
-	// Address is the machine's. Other machines connect to its ports TCP and UDP.
+	// Address is the machine's address. Other machines connect to the ports in the TCP and UDP fields.
 	Address netip.Addr `json:"address"`
 	TCP     []int      `json:"tcp"`
 	UDP     []int      `json:"udp"`
-	// Range has the containers' addresses, if the machine has containers. They connect to its TCP ports Services.
+	// Range has the containers' addresses, if the machine has containers. They connect to the machine's TCP ports in Services.
 	Range    netip.Prefix `json:"range"`
 	Services []int        `json:"services"`
 }

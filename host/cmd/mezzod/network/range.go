@@ -1,5 +1,5 @@
-// Package network fits the network cluster to this machine, for the commands that set a cluster up or check it. It chooses the range
-// of addresses. What needs the kernel, it leaves to the program isolator-cluster.
+// Package network fits the network cluster to this machine, for the commands that set a cluster up or check it. It
+// chooses the range of addresses. It leaves all work with the kernel to the program isolator-cluster.
 //
 // Only mezzod's commands import the package.
 package network
@@ -46,7 +46,7 @@ func ParseRange(text string) (netip.Prefix, error) {
 // Key returns the key of the document in which the masters publish the range.
 func Key() document.Key { return document.Key{Owner: clusternet.Name, Name: "network"} }
 
-// RangeIn returns the range in the document with Key. It's invalid if the cluster doesn't have the network.
+// RangeIn returns the range in the document that Key names. The range is invalid if the cluster doesn't have the network.
 func RangeIn(data []byte) netip.Prefix {
 	var network struct {
 		Range netip.Prefix `json:"range"`
@@ -91,7 +91,7 @@ func (rs Routes) Foreign() (foreign Routes) {
 	return foreign
 }
 
-// Check returns an error if one of the routes leads into a range. A route to more than the range, such as to all of 10.0.0.0/8, is fine,
+// Check returns an error if one of the routes leads into a range. A wider route, such as to all of 10.0.0.0/8, is fine,
 // because the operator may have set the range aside.
 func (rs Routes) Check(p netip.Prefix) error {
 	for _, r := range rs {

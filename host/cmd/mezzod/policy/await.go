@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// pushPoll is the interval between checks which machines have the pushed policies.
+// pushPoll is how often a push checks which machines have the new policies.
 const pushPoll = 250 * time.Millisecond
 
 // awaitMachines waits until all connected daemons with an authorizer use the pushed revision, and names those that don't.

@@ -24,7 +24,7 @@ type policyCluster struct {
 	policystore.State
 
 	documents replica.Client
-	// recovering is set with --recover, whose token is good for nothing but the documents.
+	// recovering is set with --recover, whose token is only valid for documents.
 	recovering bool
 	// config is the file that has the authorizer for the tools. It's empty for authorizer-opa.
 	config string
@@ -75,7 +75,7 @@ func (c *policyCluster) authorizerName(ctx context.Context) (policystore.Authori
 
 func (c *policyCluster) client() *client.Client { return &client.Client{Client: c.documents.Masters} }
 
-// withTools calls f with the tools of an authorizer to which these policies and teams have been sent. teams is empty if there are none.
+// withTools calls f with the tools of an authorizer that has loaded these policies and teams. teams may be empty.
 func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, teams []byte, f func(*policytools.Tools) error) error {
 	spec, _, err := toolsOf(c.config, true)
 	if err != nil {
@@ -91,7 +91,7 @@ func (c *policyCluster) withTools(ctx context.Context, files policyset.Set, team
 	)
 }
 
-// checkSettings returns an error if the tools come from a configuration that ignores pushes. With --recover, nothing else can tell.
+// checkSettings returns an error if the tools' configuration ignores pushes. With --recover, there is no other way to find out.
 func (c *policyCluster) checkSettings(t *policytools.Tools) error {
 	text, err := t.Settings()
 	if err != nil {

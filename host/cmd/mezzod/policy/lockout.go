@@ -22,7 +22,7 @@ import (
 // errLockOut means that the sender of a change couldn't undo it.
 var errLockOut = errors.New("this would lock you out")
 
-// checkLockOut returns errLockOut unless the tools' policies let somebody make the requests with which policies and teams are changed.
+// checkLockOut returns errLockOut unless the tools' policies let the caller make the requests that change policies and teams.
 func (c *policyCluster) checkLockOut(ctx context.Context, t *policytools.Tools, who client.Identity) error {
 	needed := [][2]string{{http.MethodGet, "/plugins"}, {http.MethodGet, replica.Path}}
 	for _, key := range append(c.Keys(), replica.Teams) {
@@ -70,8 +70,8 @@ func CheckTeamsLockOut(cmd *cobra.Command, documents replica.Client, next team.D
 	return c.checkTeamsWithoutPolicies(ctx, teams)
 }
 
-// checkTeamsWithoutPolicies is for policies in a folder or a bundle, which only the daemons have. It assumes the shipped rules, and
-// refuses only to take away what the shared teams give.
+// checkTeamsWithoutPolicies checks for a lockout if the policies are in a folder or a bundle, which only the daemons
+// can read. It assumes the shipped rules, and refuses only a change that takes away rights which the shared teams give.
 func (c *policyCluster) checkTeamsWithoutPolicies(ctx context.Context, next []byte) error {
 	now, err := c.documents.Get(ctx, replica.Teams)
 	if err != nil {

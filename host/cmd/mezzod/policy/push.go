@@ -39,7 +39,6 @@ authorizer has other settings than shared, such as package, pass its configurati
 
 ` + policyPushExitCodes
 
-// push is one run of `mezzo policy push` or `mezzo policy rollback`.
 type push struct {
 	*policies
 

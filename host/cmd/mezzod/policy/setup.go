@@ -22,8 +22,8 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// toolSetup returns the authorizer for the tools, and its shared documents: the cluster's with --shared, and otherwise the copy of
-// the daemon in --config. The authorizer's configuration says whether it uses them.
+// toolSetup returns the authorizer for the tools, and its shared documents. With --shared, they come from the cluster, and
+// otherwise from the local copy of the daemon in --config. The authorizer's configuration says whether it uses them.
 func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, []document.Document, error) {
 	spec, settings, err := toolsOf(p.config, p.shared)
 	switch {

@@ -17,7 +17,7 @@ import (
 // groupPrefix marks a group among principals.
 const groupPrefix = "group:"
 
-// checkValue returns the problems of a key's value, to which it takes a pointer.
+// checkValue returns the problems of a key's value. value must be a pointer.
 func checkValue(key string, value any) []error {
 	var problems []error
 	switch v := value.(type) {

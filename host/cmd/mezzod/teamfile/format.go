@@ -35,7 +35,7 @@ func Format(c Cluster) []byte {
 	return hclwrite.Format(bytes.TrimLeft(b.Bytes(), "\n"))
 }
 
-// writeKeys writes the keys that a team block can't do without, except for those about networks.
+// writeKeys writes a team's keys that differ from their defaults, except for the keys about networks.
 func writeKeys(b *bytes.Buffer, name string, t team.Team) {
 	t.ID, t.Networks, t.DefaultNetwork, t.LowPorts = "", nil, "", nil
 	values, omitted := literals(t), map[string]bool{}

@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// anyNetwork stands for all networks in a file. The document has no list then, which all versions of the policies understand.
+	// anyNetwork stands for all networks in a file. In the document, it becomes no list, which all versions of the policies understand.
 	anyNetwork = "*"
-	// hostNetwork is the machines' own.
+	// hostNetwork is the network of the machine itself.
 	hostNetwork = "host"
 )
 
-// withNetworks returns one of the file's teams with its networks, its default network and its low ports. Unlike other keys, they stay
-// if the block omits them. Otherwise, a file from before the cluster had the network would cut off the team's jobs.
+// withNetworks returns one of the file's teams with its networks, its default network and its low ports. Unlike other keys, these keep
+// their values if the block omits them. Otherwise, a file from before the cluster had the network would cut off the team's jobs.
 func (f *File) withNetworks(name string, c Cluster) (team.Team, error) {
 	t := f.Teams[name]
 	before, exists := c.Teams.Teams[name]
@@ -50,7 +50,7 @@ func (f *File) withNetworks(name string, c Cluster) (team.Team, error) {
 	return t, nil
 }
 
-// newTeam returns the networks and ports that a new team starts from. The team Default has any, as in a new cluster.
+// newTeam returns the networks and ports that a new team starts with. The default team may use all of them, as in a new cluster.
 func (c Cluster) newTeam(name string) team.Team {
 	switch {
 	case name == team.Default:
@@ -61,7 +61,7 @@ func (c Cluster) newTeam(name string) team.Team {
 	return team.Team{Networks: []string{clusternet.Name}, DefaultNetwork: clusternet.Name, LowPorts: new(false)}
 }
 
-// defaultNetworkOf returns the default network of a team whose block has none. It changes only when the team loses the earlier one.
+// defaultNetworkOf returns the default network of a team whose block names none. It changes only if the team loses that network.
 func (c Cluster) defaultNetworkOf(t, before team.Team) string {
 	earlier := cmp.Or(before.DefaultNetwork, hostNetwork)
 	switch {
@@ -113,7 +113,7 @@ func checkRoutePorts(item string) error {
 
 var hostPattern = regexp.MustCompile(`^(?i)(\*|(\*\.)?([a-z0-9-]+\.)*[a-z0-9-]+)$`)
 
-// warnOfNetworkRights notes what a team is about to get that has no effect, or that concerns other teams.
+// warnOfNetworkRights warns of new network rights that have no effect, or that affect other teams.
 func (p *Plan) warnOfNetworkRights(name string, before team.Team) {
 	t := p.Teams.Teams[name]
 	if t.FrontDoor && !before.FrontDoor {
@@ -133,7 +133,7 @@ func (p *Plan) warnOfNetworkRights(name string, before team.Team) {
 	}
 }
 
-// covers reports whether an entry in a list of hosts stands for all that another does.
+// covers reports whether the host pattern matches every host that other matches.
 func covers(pattern, other string) bool {
 	pattern, other = strings.ToLower(pattern), strings.ToLower(other)
 	suffix, isWildcard := strings.CutPrefix(pattern, "*")

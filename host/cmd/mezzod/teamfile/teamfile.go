@@ -20,7 +20,7 @@ import (
 type File struct {
 	// Admins, AdminGroups and Monitors are nil if the file leaves them as they are.
 	Admins, AdminGroups, Monitors []string
-	// Teams have their defaults, but an ID only if the file names one. Their networks depend on the cluster, so Plan completes those.
+	// Teams have their defaults filled in, but an ID only if the file names one. Plan adds their networks, which depend on the cluster.
 	Teams map[string]team.Team
 	// Quotas has the quota blocks, by the roles of their teams.
 	Quotas map[string]Quota
@@ -177,7 +177,7 @@ func withDefaults(name string, t team.Team, has func(key string) bool) team.Team
 	return t
 }
 
-// owns reports whether a role is one of some roles, or below one.
+// owns reports whether role is in roles, or is below one of them.
 func owns(roles []string, role string) bool {
 	for _, own := range roles {
 		if role == own || strings.HasPrefix(role, own+"/") {
