@@ -16,8 +16,8 @@ const maxStartInterval = 5 * time.Second
 
 // addImageCheck makes the image's HEALTHCHECK the task's health check. t and c may be nil.
 //
-// Docker waits an interval before each probe, so a container has the start period and one interval for each retry to pass for the first time.
-// The task has as long, but is probed more often meanwhile.
+// Docker waits an interval before each probe, so a container has the start period and one interval for each retry to
+// pass for the first time. The task gets the same time, but is probed more often meanwhile.
 func (t *task) addImageCheck(c *containerizer.ImageCheck) {
 	if t == nil || c == nil {
 		return

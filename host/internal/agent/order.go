@@ -5,7 +5,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// predecessor returns the task that a launch must wait for, or nil. One that the executor doesn't have counts as failed.
+// predecessor returns the task that a launch must wait for, or nil. A predecessor that the executor doesn't have counts as failed.
 func (x *arrival) predecessor() *task {
 	id := labels(x.infos[0].GetLabels())[jobproto.AfterLabel]
 	if id == "" || labels(x.info.GetLabels())[jobproto.OrderedLabel] != "true" {
@@ -20,7 +20,7 @@ func (x *arrival) predecessor() *task {
 // waits reports whether the group's predecessor hasn't finished.
 func (g *group) waits() bool { return g.after != nil && g.after.state != mesos.TaskState_TASK_FINISHED }
 
-// refuseSuccessor ends an executor's next group if it would wait forever. That unsettles the executor, so the later ones follow.
+// refuseSuccessor ends an executor's next group if it would wait forever. The executor is then checked again, which ends later groups.
 func (a *Agent) refuseSuccessor(e *executor) {
 	if len(e.queue) > 0 && e.queue[0].waits() && terminal(e.queue[0].after.state) {
 		a.refuseGroup(e.queue[0], agentStatus(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,

@@ -40,7 +40,7 @@ func (a *Agent) refusalChanged(r Refusal) {
 	a.sendRefusal()
 }
 
-// sendRefusal tells the master why the agent refuses tasks, or that it doesn't, if that differs from what the master knows.
+// sendRefusal tells the master whether the agent refuses tasks, and why. It sends nothing if the master already knows.
 func (a *Agent) sendRefusal() {
 	if !a.link.registered || a.link.refusal == a.unfit {
 		return
@@ -50,7 +50,7 @@ func (a *Agent) sendRefusal() {
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_RefusalChanged{RefusalChanged: changed}})
 }
 
-// forMaster returns the reason in UTF-8, which messages need and paths needn't be.
+// forMaster returns the reason as valid UTF-8. Messages require that, but the reason may contain a path that isn't UTF-8.
 func (r Refusal) forMaster() string { return strings.ToValidUTF8(r.Reason, "?") }
 
 // refusedStatus returns the status of a task that fails because of the agent.

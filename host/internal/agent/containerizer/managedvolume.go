@@ -11,7 +11,7 @@ import (
 type ManagedVolumes interface {
 	// ListVolumes returns the volumes of all plugins that can list theirs.
 	ListVolumes(ctx context.Context) ([]ManagedVolume, error)
-	// GrowVolume gives a volume a new size in bytes, unless it's larger.
+	// GrowVolume gives a volume a new size in bytes, unless the volume is already larger.
 	GrowVolume(ctx context.Context, v VolumeRef, size uint64) error
 	// DeleteVolume deletes a volume and its data, unless a container uses it.
 	DeleteVolume(ctx context.Context, v VolumeRef) error
@@ -33,7 +33,7 @@ type ManagedVolume struct {
 	InUse     bool   `json:"in_use"`
 }
 
-// VolumeRef names a volume as a task would, and the principal that asks. The volume must have the ID, unless that's empty.
+// VolumeRef names a volume as a task would, and the principal that asks. If ID isn't empty, the volume must have that ID.
 type VolumeRef struct{ Driver, Name, ID, Principal string }
 
 // VolumeManager is implemented by Volumes whose plugin may have the contract's ManagerService.

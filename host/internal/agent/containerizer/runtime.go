@@ -22,7 +22,7 @@ type Replaceable interface {
 	Pin(ctx context.Context) (_ context.Context, release func())
 }
 
-// InProcess has the methods that a runtime in the agent's own process needs besides those of a launcher in the SDK. It lists its abilities.
+// InProcess adds the methods that a runtime in the agent's own process needs, beyond the SDK's launcher. Its value lists the abilities.
 type InProcess []isolator.Ability
 
 // Can implements Able.

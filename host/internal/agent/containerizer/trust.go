@@ -1,6 +1,6 @@
 package containerizer
 
-// Trust is what policy lets a container with an image be on the machine. Records and messages between daemons contain the numbers.
+// Trust is how far policy trusts a container with an image. Records and messages between daemons contain the numeric values.
 type Trust uint8
 
 const (

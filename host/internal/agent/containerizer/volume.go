@@ -11,9 +11,9 @@ type Volume struct {
 	ID           string // as in volume.MountRequest
 	// StageSecrets and PublishSecrets are what the driver needs to mount it. Nobody else gets them.
 	StageSecrets, PublishSecrets map[string]string
-	// StageReferences and PublishReferences are where those of them are that have no value yet.
+	// StageReferences and PublishReferences say where to get the secrets that have no value yet.
 	StageReferences, PublishReferences map[string]*SecretReference
-	// Path is where the container sees it: absolute, an existing folder; or in the sandbox, made where it doesn't exist.
+	// Path is where the container sees the volume. An absolute path must be an existing folder. A path in the sandbox is created.
 	Path     string
 	ReadOnly bool
 }

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 )
 
-// Access is the only way by which a download gets to what its URI names. So it decides what a task can reach with one.
+// Access is the only way for a download to get to what its URI names. So it decides what a task can reach through downloads.
 type Access interface {
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
 	// Start starts one of the site's programs.

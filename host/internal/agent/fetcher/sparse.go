@@ -15,13 +15,13 @@ type sparse struct {
 	size int64
 }
 
-// isSparse reports whether an entry should be written with holes. On Windows, they would take space that nobody has counted.
+// isSparse reports whether an entry should be written with holes. On Windows, holes would take space that isn't counted.
 func isSparse(h *tar.Header) bool {
 	marked := h.Typeflag == tar.TypeGNUSparse || h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.size"] != ""
 	return marked && runtime.GOOS != "windows"
 }
 
-// writeTo writes the blocks that aren't all zeros. Only they count as bytes.
+// writeTo writes the blocks that aren't all zeros. Only those blocks count against the limit on bytes.
 func (s sparse) writeTo(file *os.File, room *room) error {
 	const blockSize, bufferSize = 4 << 10, 256 << 10
 	if err := room.takeSparse(s.size); err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// fitnessInterval is the interval between checks whether the machine can launch tasks.
+	// fitnessInterval is how often the agent checks whether the machine can launch tasks.
 	fitnessInterval = time.Second
 	// pluginGrace is how long a plugin may be down before the agent refuses tasks. Until then, launches wait for it.
 	pluginGrace = 30 * time.Second

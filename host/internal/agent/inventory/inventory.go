@@ -71,8 +71,8 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 	return withDefaults(all, systemAttributes()), err
 }
 
-// Compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources
-// that aren't configured, such as the machine's memory, may differ. Those that isolators contribute may only fail.
+// Compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources that aren't
+// configured, such as the machine's memory, may differ. Resources that isolators contribute may differ only because they have failed.
 func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) error {
 	saved := v.Store.Agent()
 	if saved.ID == "" {

@@ -40,7 +40,7 @@ func (f folder) refusal(factor uint64) agent.Refusal {
 	return agent.Refusal{}
 }
 
-// filledBy reports whether a sandbox has at least the space or the inodes that the agent keeps free in the folder.
+// filledBy reports whether a sandbox uses at least as much space, or as many inodes, as the agent keeps free in the folder.
 func (f folder) filledBy(sandbox string) (filled bool) {
 	var bytes, inodes uint64
 	_ = filepath.WalkDir(sandbox, func(_ string, entry fs.DirEntry, err error) error { // what can't be read doesn't count
@@ -63,9 +63,9 @@ func (f folder) filledBy(sandbox string) (filled bool) {
 // diskGlance is how often WatchDisk looks whether the disk is filling up.
 const diskGlance = 250 * time.Millisecond
 
-// WatchDisk tells the state machine regularly how full the disk of the sandboxes is, until ctx ends. While the disk's headroom is being
-// used up, it does so at each glance, and calls dropCache. A disk that is merely always full doesn't count, or the output of short tasks
-// would be gone before anybody could read it.
+// WatchDisk tells the state machine regularly how full the disk of the sandboxes is, until ctx ends. While the disk's
+// headroom is being used up, it reports every diskGlance, and calls dropCache. A disk that is merely always full
+// doesn't count, or the output of short tasks would be gone before anybody could read it.
 func (v *Inventory) WatchDisk(ctx context.Context, dropCache func()) {
 	told := time.Now()
 	free := 1 - usedShare(v.Conf.WorkDir)

@@ -38,7 +38,7 @@ type Authorizer struct {
 	// Audit records the tasks that are refused. It may be nil.
 	Audit *auth.Auditor
 
-	// decoded limits the questions of each principal that are in memory in decoded form, which can be many times as large.
+	// decoded limits how many of a principal's requests are in memory in decoded form, which can be many times as large.
 	decoded turn.Lines
 }
 

@@ -33,7 +33,7 @@ func NewSandboxes(workDir string, post func(agent.Event)) *Sandboxes {
 	}}
 }
 
-// Remove queues a sandbox. When the disk fills up, all of them are due at once, so those that wait get no goroutines.
+// Remove queues a sandbox. When the disk fills up, all sandboxes are due at once, so a queued sandbox doesn't get a goroutine.
 func (p *Sandboxes) Remove(principal, dir string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -35,7 +35,7 @@ type account struct {
 	home string         // empty if the image has no entry for the user
 }
 
-// lookUp resolves USER or USER:GROUP, by name or number, as Docker does. A number without an entry gets the group otherwise.
+// lookUp resolves USER or USER:GROUP, by name or number, as Docker does. A user ID without an entry gets the group in `otherwise`.
 func (lists userLists) lookUp(name string, otherwise int) (account, error) {
 	if lists.err != nil {
 		return account{}, lists.err
@@ -137,7 +137,7 @@ func localAccounts() (userNames, groupNames map[int]string, err error) {
 	return userNames, groupNames, nil
 }
 
-// addAccounts adds what NSS has for some IDs, or all that it lists if there are none.
+// addAccounts adds the NSS entries for the given IDs. Without IDs, it adds all entries that NSS lists.
 func addAccounts(ctx context.Context, names map[int]string, from nss.Database, ids ...uint32) error {
 	found, err := nss.Names(ctx, from, ids...)
 	for id, name := range found {
@@ -146,7 +146,7 @@ func addAccounts(ctx context.Context, names map[int]string, from nss.Database, i
 	return err
 }
 
-// checkUnused returns an error for IDs that mean somebody else on the machine.
+// checkUnused returns an error for IDs that belong to somebody else on the machine.
 func (l *Launcher) checkUnused(ctx context.Context, ids *fetcher.Owner) error {
 	userNames, groupNames, err := localAccounts()
 	if err == nil {
@@ -255,8 +255,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	return nil
 }
 
-// addGroups adds the groups that a task with an image asks for. A team's user keeps the machine's groups, because policy has only allowed
-// its name. The task still runs: some frameworks always ask for a group.
+// addGroups adds the groups that a task with an image asks for. Policy has allowed only the name of a team's user, so such a
+// user keeps its groups on the machine instead. The task still runs, because some frameworks always ask for a group.
 func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
 	s := &c.spec
 	if s.Image == nil || len(s.Image.Groups) == 0 {

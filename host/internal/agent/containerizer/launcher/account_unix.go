@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// giveSandbox gives everything in a sandbox to another user. It only has what the former one has fetched, and no process runs in it yet.
-// If open is set, all users may add files.
+// giveSandbox gives everything in a sandbox to another user. The sandbox has only what the former owner has fetched,
+// and no process runs in it yet. If open is set, all users may add files.
 func giveSandbox(sandbox string, from, to fetcher.Owner, open bool) error {
 	if open {
 		if err := os.Chmod(sandbox, os.ModeSticky|os.ModePerm); err != nil {

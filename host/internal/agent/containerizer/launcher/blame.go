@@ -16,7 +16,7 @@ func (l *Launcher) blameMachine(c *container, err error) error {
 	if fault := l.config.MachineFault(c.spec.Sandbox); fault != "" {
 		return fmt.Errorf("%s%s: %w", containerizer.Refuses, fault, err)
 	}
-	// The disk may have been full for only a moment. Downloads fail in other processes, so this is about one of the agent's own small files.
+	// The disk may have been full for only a moment. Downloads run in other processes, so one of the agent's own small writes failed.
 	if errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%s%w", containerizer.Refuses, err)
 	}

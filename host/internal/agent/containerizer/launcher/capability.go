@@ -8,7 +8,7 @@ import (
 // capabilitySets holds the sets of capabilities(7), with one bit per capability. Memos contain it: don't rename fields.
 type capabilitySets struct {
 	Bounding, Effective, Inheritable, Permitted, Ambient uint64
-	// NoRoot means that root gets no capabilities for being root when it runs a program.
+	// NoRoot means that a program doesn't get capabilities just because root runs it.
 	NoRoot bool
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// wantsDockerDefaults reports whether a container has asked for Docker's rule for users, whatever policy has made of that. Such a
-// container also gets Docker's working directory and HOSTNAME.
+// wantsDockerDefaults reports whether a container has asked for Docker's rule for users, even if policy hasn't granted
+// it. Such a container also gets Docker's working directory and HOSTNAME.
 func wantsDockerDefaults(s *containerizer.Spec) bool {
 	if s.Image == nil || onWindows {
 		return false
@@ -21,8 +21,8 @@ func wantsDockerDefaults(s *containerizer.Spec) bool {
 	return s.Trust != containerizer.AsUser || label == "true" || s.Image.LikeDocker && label != "false"
 }
 
-// startsInRoot reports whether a command starts in /, instead of in the sandbox. Without a WORKDIR, an image's own program expects
-// that, as in ENTRYPOINT ["./start"]. A task that has its own program, or puts files into the sandbox, expects the sandbox.
+// startsInRoot reports whether a command starts in /, instead of in the sandbox. Without a WORKDIR, an image's own program
+// expects /, as in ENTRYPOINT ["./start"]. A task that has its own program, or puts files into the sandbox, expects the sandbox.
 func startsInRoot(s *containerizer.Spec, i *isolator.Image) bool {
 	own := slices.Concat(i.Entrypoint, i.Cmd)
 	return i.WorkingDir == "" && len(own) > 0 && !s.Command.Shell && s.Command.Value == own[0] && wantsDockerDefaults(s) && !fillsSandbox(s)

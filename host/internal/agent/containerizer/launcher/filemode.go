@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// fileModeLabel, followed by the container_path of a secret, is the label that has the file's mode. Mesos's API has no field for that.
+// fileModeLabel + a secret's container_path names the label that has the file's mode. Mesos's API has no field for the mode.
 const fileModeLabel = "file_mode:"
 
 // secretFile is a volume that is a secret. The mode 0 means that only the command's user can read it.

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// memo is what the agent needs to know about a container to choose another user for a session. The container's runtime keeps it. Newer
-// releases read it, and version 1 has left its own: don't rename fields.
+// memo is what the agent needs to know about a container to choose another user for a session. The container's runtime
+// keeps it. Newer releases read it, and memos of version 1 still exist: don't rename fields.
 type memo struct {
 	User         string
 	ImageUser    bool `json:",omitempty"` // User has yet to be looked up in the image; only in version 1
@@ -45,8 +45,8 @@ func (m *merged) memo(s *containerizer.Spec, c *isolator.Confinement) memo {
 	return out
 }
 
-// identity returns the user of another command in a container, or nil if that's the container's own. The new one gets no capability that
-// the container couldn't have.
+// identity returns the user for another command in a container, or nil if it's the container's own user. The new user
+// gets no capability that the container couldn't have.
 func (l *Launcher) identity(ctx context.Context, c *container, name string) (*isolator.Identity, error) {
 	r, i := c.recorded(), c.runBy()
 	enterer, ok := as[isolator.Enterer](i, isolator.CanEnter)
@@ -81,7 +81,7 @@ func (l *Launcher) identity(ctx context.Context, c *container, name string) (*is
 	return id, l.restrict(id, &n)
 }
 
-// restrict gives another user than the container's own its privileges.
+// restrict sets the privileges of a user other than the container's own.
 func (l *Launcher) restrict(id *isolator.Identity, n *memo) (err error) {
 	id.NoNewPrivileges = n.NoNewPrivs || n.Trust == containerizer.AsUser // see misleadsPrograms
 	id.NoUserNamespaces = n.NoUserNamespaces || id.UID != 0 && l.config.Namespaces && !n.Filtered && len(n.Seccomp) == 0 && !n.Unconfined

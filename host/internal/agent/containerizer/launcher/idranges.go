@@ -27,8 +27,8 @@ type idRanges struct {
 	ranges map[string]uint32 // the same by principal, if they're within principalIDs
 }
 
-// principalIDs returns the IDs for the ranges of principals, without end. They follow the shared range, and begin at multiples of their
-// size, so two ranges never overlap in part, even if the shared one moves.
+// principalIDs returns the IDs for the principals' ranges, from start up to but not including end. The ranges come after the
+// shared range. They begin at multiples of their size, so two never partly overlap, even if the shared range moves.
 func principalIDs(shared uint32) (start, end uint32) {
 	const size, most, ceiling = initproto.UserIDs, 4095, 1 << 31 // some programs take higher IDs for negative ones
 	start = min((shared+2*size-1)/size*size, ceiling)
@@ -48,7 +48,7 @@ func (l *Launcher) firstID(s *containerizer.Spec) (uint32, error) {
 	return first, nil
 }
 
-// of returns a principal's range. The search for a new one starts at a hash of the name, so that most agents choose the same.
+// of returns a principal's range. The search for a free range starts at a hash of the name, so that most agents choose the same one.
 func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +116,7 @@ func rangesOfAccounts() (map[uint32]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Many directories list nothing, or take minutes. That mustn't stop images from running, and other launches wait meanwhile.
+	// Many directory services list nothing, or take minutes. That mustn't stop images from running, and other launches are waiting.
 	ctx, stop := context.WithTimeout(context.Background(), time.Second)
 	defer stop()
 	_, _ = addAccounts(ctx, users, nss.Users), addAccounts(ctx, groups, nss.Groups)

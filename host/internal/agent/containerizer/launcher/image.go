@@ -117,7 +117,7 @@ func (l *Launcher) viewImage(ctx context.Context, c *container, i *containerizer
 	return view, err
 }
 
-// ofTask returns an image with what the task replaces. Without the image's entrypoint, there is no command for it either.
+// ofTask returns an image with the task's overrides. If the task replaces the entrypoint, the image's command is dropped, too.
 func ofTask(own isolator.Image, want *containerizer.Image) *isolator.Image {
 	if want.Entrypoint != nil {
 		own.Entrypoint, own.Cmd, own.ArgsEscaped = nil, nil, false

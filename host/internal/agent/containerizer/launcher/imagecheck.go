@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 )
 
-// addImageCheck adds the probe for the image's HEALTHCHECK, if the task wants it. The task didn't ask for this very check, so it runs without
-// it if it can't have it.
+// addImageCheck adds the probe for the image's HEALTHCHECK, if the task wants it. The task didn't define this check
+// itself, so if the check can't run, the task runs without it.
 func (m *merged) addImageCheck(c *container) {
 	h := m.healthCheck
 	if h == nil {

@@ -26,12 +26,12 @@ type imageRecord struct {
 	Name   string   `json:"name"`
 	Digest string   `json:"digest"`
 	Layers []string `json:"layers"`
-	// InStore says that the store remembers the container by itself. Older releases take that from the record, also after a rollback.
+	// InStore says that the store keeps its own record of the container. Older releases read this field, for example after a rollback.
 	InStore bool `json:"in_store,omitempty"`
 }
 
-// openImages keeps the runtime's store open until the launcher is closed. It waits for the first attempt, and returns its error if the
-// settings are to blame. Call it when all containers are known, and the others are gone.
+// openImages keeps the runtime's store open until the launcher is closed. It waits for the first attempt, and returns
+// its error if the settings are to blame. Call it once all containers have been recovered or destroyed.
 func (l *Launcher) openImages(ctx context.Context) error {
 	if l.images == nil {
 		return nil
@@ -96,8 +96,8 @@ func (l *Launcher) imageUsers() isolator.OpenImagesRequest {
 	return r
 }
 
-// callImages calls the store, and again while that can help. A call may take as long as it needs, but the store may only be
-// unavailable for LaunchTimeout.
+// callImages calls the store, and retries while a retry can help. A call may take as long as it needs, but the store
+// may only be unavailable for LaunchTimeout.
 func (l *Launcher) callImages(ctx context.Context, f func() error) error {
 	var end time.Time
 	for pause := (backoff.Backoff{First: firstBackoff, Last: lastBackoff}); ; {

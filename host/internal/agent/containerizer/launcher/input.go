@@ -39,7 +39,7 @@ func (l *Launcher) Input(ctx context.Context, id string) (containerizer.Input, e
 	return in, nil
 }
 
-// maxInput is the most that one call of Input has.
+// maxInput is the maximum number of bytes in one call of Input.
 const maxInput = 256 << 10
 
 func (l *Launcher) openInput(opening context.Context, c *container, in *input) error {

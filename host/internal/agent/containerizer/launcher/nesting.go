@@ -29,7 +29,7 @@ type heritage struct {
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that it has no command.
 	Idle bool `json:"idle,omitempty"`
-	// Traces says that it could take over processes that enter it, and its mezzo-init.
+	// Traces says that the container could use ptrace to take over its mezzo-init, and processes that enter the container.
 	Traces bool `json:"traces,omitempty"`
 }
 
@@ -93,8 +93,8 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	return h
 }
 
-// nestedPID returns which pid namespace a nested container may have. Through the processes in its parent's, one with an image
-// could reach the machine's files.
+// nestedPID returns which pid namespace a nested container may have. A container with an image could reach the
+// machine's files through the processes in its parent's namespace.
 func (m *merged) nestedPID(site Privileges) (string, error) {
 	switch {
 	case !m.parentPID && len(m.RootFS) == 0:

@@ -34,8 +34,8 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 	return nil
 }
 
-// offerPorts serves the socket of isolator.LaunchRequest.Hold. It sends Config.Ports into each connection. Nobody reads that, so the file
-// stays open for as long as the other end of the connection does.
+// offerPorts serves the socket of isolator.LaunchRequest.Hold. It sends Config.Ports into each connection. Nobody reads
+// the message, so the file stays open for as long as the other end of the connection is open.
 func (l *Launcher) offerPorts() error {
 	if l.config.Ports == nil {
 		return nil

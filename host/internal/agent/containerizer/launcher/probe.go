@@ -26,7 +26,7 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 	}
 }
 
-// answerPatience is how much longer than a probe's timeout its runtime may take. If that hangs, the container isn't to blame.
+// answerPatience is how long a runtime may take beyond a probe's timeout. If the runtime hangs, the container isn't to blame.
 const answerPatience = 10 * time.Second
 
 // maxProbeOutput limits what a runtime can put into a task's status.
@@ -60,7 +60,7 @@ func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Prob
 	return out
 }
 
-// attempt has a runtime make a probe. The built-in one connects to the containers of those that can't.
+// attempt has a runtime run a probe. If the container's runtime can't, the built-in runtime connects to the container.
 func (l *Launcher) attempt(ctx context.Context, c *container, p containerizer.Probe) (none isolator.CheckResult, err error) {
 	i, r, ability := c.runBy(), c.recorded(), isolator.CanCheckCommands
 	if i == nil {
@@ -135,8 +135,8 @@ func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAd
 	return found[max(firstV4, 0)].Unmap(), true
 }
 
-// localAddress returns an address if the machine has it. Otherwise, clients come through NAT, which often doesn't work from the inside. It then
-// returns the machine's address on the way there.
+// localAddress returns ip if the machine has that address. Otherwise, clients come through NAT, which often doesn't
+// work from the inside. So it returns the machine's source address for the route to ip.
 func localAddress(ip netip.Addr) (_ netip.Addr, ok bool) {
 	bound, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	if err == nil {
@@ -183,8 +183,8 @@ func (m *merged) traces(c *capabilitySets) bool {
 	return c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0
 }
 
-// checkCommands returns the commands of a container's probes by their index, or nil if it has none. For a runtime that can't keep them, it
-// puts them into the record instead.
+// checkCommands returns the commands of a container's probes by their index, or nil if it has none. If the runtime
+// can't store the commands, they go into the container's record instead.
 func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, traces bool) ([]isolator.Command, error) {
 	able := i.can(isolator.CanCheckCommands)
 	switch {

@@ -41,13 +41,13 @@ func (l *Launcher) newProcess(i *isolatorState, c *container, pid int, begun uin
 const (
 	// maxSignals is how many signals can wait for a runtime that is down.
 	maxSignals = 64
-	// signalPatience is how long SIGKILL waits for the signals before it.
+	// signalPatience is how long SIGKILL waits for earlier signals to be delivered.
 	signalPatience = 250 * time.Millisecond
 	// killInterval is how often the built-in runtime gets SIGKILL for a container that doesn't end.
 	killInterval = 30 * time.Second
 )
 
-// signal sends a signal in the background, after those before it. Callers hold the container's mu.
+// signal sends a signal in the background, after all earlier signals. Callers hold the container's mu.
 func (p *process) signal(s isolator.SignalRequest) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +71,7 @@ func (p *process) signal(s isolator.SignalRequest) error {
 	return nil
 }
 
-// kill sends SIGKILL in the background. If the runtime refuses that, its Cleanup ends the container.
+// kill sends SIGKILL in the background. If the runtime refuses the signal, the runtime's Cleanup ends the container.
 func (p *process) kill() {
 	p.killing.Do(func() {
 		p.mu.Lock()
@@ -88,7 +88,7 @@ func (p *process) kill() {
 				p.launcher.log(p.c).Error("signal not delivered", "signal", syscall.SIGKILL.String(), "error", err)
 				p.close()
 			}
-			// The runtime keeps killing what holds the container up, but its next process doesn't know that it should.
+			// The runtime keeps killing whatever holds the container up, but forgets that if it restarts. So repeat the signal.
 			for p.runtime.builtIn && p.session == nil && backoff.Sleep(p.ctx, killInterval) == nil && runs(p.pid, p.begun) {
 				_ = p.send(isolator.SignalRequest{Signal: int(syscall.SIGKILL)})
 			}

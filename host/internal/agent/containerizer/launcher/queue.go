@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// queues are where work waits. Each has a line for every principal, so that none keeps the others waiting, however many frameworks it has.
-// Frameworks without a principal each count for themselves. Nothing waits for one turn while it has another that doesn't expire.
+// queues are where work waits. Each has a line for every principal, so that no principal delays the others, however many frameworks it
+// has. A framework without a principal gets its own line. Work never waits for a turn while it holds one that doesn't expire.
 type queues struct {
 	launches, downloads, cleanup turn.Lines
 	// blocked isn't for fairness. It caps the threads that a principal can keep waiting for file systems, because Go ends a program that has
@@ -22,8 +22,8 @@ const (
 	launchesAtOnce = 16
 	// launchTurn is how long a launch keeps its turn. A launch that takes longer is waiting for a download or a plugin.
 	launchTurn = time.Second
-	// downloadsAtOnce is how many mezzo-fetch processes run for one principal with memory that their containers have requested. One more
-	// can run with the agent's.
+	// downloadsAtOnce is how many mezzo-fetch processes run for one principal with memory that their containers have
+	// requested. One more process can run with the agent's memory.
 	downloadsAtOnce = 4
 	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. Another principal's launch has to wait behind them
 	// many times, in the plugins and for the kernel's locks. If it were lower than launchesAtOnce, short tasks would pile up.
@@ -39,7 +39,7 @@ func (q *queues) takeLaunchTurn(c *container) (done func(), err error) {
 	return q.launches.TakeBriefly(c.ctx, c.tenant, launchesAtOnce, launchTurn)
 }
 
-// takeDownloadTurn waits until mezzo-fetch may run for a container. borrows says that the container's request doesn't cover its memory.
+// takeDownloadTurn waits until mezzo-fetch may run for a container. borrows is set if the container's memory doesn't cover the fetch.
 func (q *queues) takeDownloadTurn(ctx context.Context, c *container, borrows bool) (done func(), err error) {
 	if borrows {
 		return q.downloads.Take(ctx, "borrowing "+c.tenant, 1)

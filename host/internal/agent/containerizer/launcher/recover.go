@@ -97,8 +97,8 @@ func (l *Launcher) restore(id string, r record) (_ *container, err error) {
 	return c, err
 }
 
-// recoverRuntime returns the states of the built-in runtime's containers, and destroys any that have no checkpoint. If the
-// runtime is down, there are none, and it's recovered when it's back.
+// recoverRuntime returns the states of the built-in runtime's containers, and destroys any that have no checkpoint. If
+// the runtime is down, it returns no states, and the runtime is recovered when it's back.
 func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.State, error) {
 	i, known := l.builtIn, l.known(l.builtIn)
 	ctx, stop := l.withTimeout(ctx)
@@ -138,7 +138,7 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	return states, nil
 }
 
-// recordedState returns the state of a container whose runtime hasn't told it. If its command may be running, it counts as running.
+// recordedState returns the state of a container whose runtime hasn't reported one. If the command may be running, it counts as running.
 func (l *Launcher) recordedState(c *container) *isolator.State {
 	r := &c.record
 	switch {
@@ -152,7 +152,7 @@ func (l *Launcher) recordedState(c *container) *isolator.State {
 	return &isolator.State{Started: r.Pid != 0}
 }
 
-// resume continues in the background from a container's state, which is nil unless its runtime has told it.
+// resume continues in the background from a container's state. told is nil unless the runtime has reported the state.
 func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Recovered {
 	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass, ImageCheck: c.record.ImageCheck}
 	r.Uncovered = c.record.Uncovered

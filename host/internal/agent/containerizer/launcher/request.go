@@ -59,7 +59,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	} else {
 		r.Plan.Mounts = append(r.Plan.Mounts, m.volumes...)
 	}
-	// What follows Launch for these needs their mounts; see release.
+	// For these volumes, the steps after Launch need the mounts to exist; see release.
 	r.Overlap = len(m.persistent)+len(m.inVolumes) == 0 && !slices.ContainsFunc(c.spec.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.InParent })
 	if r.Memo, err = json.Marshal(m.memo(&c.spec, &r.Confinement)); err != nil {
 		return r, err
@@ -68,7 +68,7 @@ func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r i
 	return r, err
 }
 
-// onlyVariables returns an image without anything but its variables, or nil for nil. The runtime trusts those less than the task's own.
+// onlyVariables returns an image with only its variables, or nil for nil. The runtime trusts them less than the task's variables.
 func onlyVariables(image *isolator.Image) *isolator.Image {
 	if image == nil {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A container's runtime is the isolator that has claimed it, or else the built-in one. It keeps the container to the end.
+// A container's runtime is the isolator that has claimed it, or else the built-in runtime. A container never changes its runtime.
 
 // runtimeOf returns the isolator with a name, or the built-in runtime for an empty one.
 func (l *Launcher) runtimeOf(name string) (*isolatorState, error) {
@@ -36,7 +36,7 @@ func (c *container) runBy() *isolatorState {
 	return c.runtime
 }
 
-// can reports whether a runtime has an ability. That's only known once it has been up.
+// can reports whether a runtime has an ability. Abilities are known only after the runtime has been up once.
 func (i *isolatorState) can(a isolator.Ability) bool {
 	if i == nil {
 		return false
@@ -45,7 +45,7 @@ func (i *isolatorState) can(a isolator.Ability) bool {
 	return ok && able.Can(a)
 }
 
-// as returns the interface that comes with an ability, if the runtime has that.
+// as returns the interface that comes with an ability, if the runtime has the ability.
 func as[T any](i *isolatorState, a isolator.Ability) (T, bool) {
 	t, ok := i.Launcher.(T)
 	return t, ok && i.can(a)
@@ -67,7 +67,7 @@ func (i *isolatorState) await(ctx context.Context) error {
 	return nil
 }
 
-// explain returns a runtime's error as the task sees it. Nobody has chosen the built-in runtime, so it's only named if it's down.
+// explain returns a runtime's error as the task sees it. Users don't choose the built-in runtime, so it's named only if it's down.
 func (i *isolatorState) explain(ctx context.Context, what string, err error) error {
 	switch down := i.down(); {
 	case !i.builtIn:
@@ -90,7 +90,7 @@ func (l *Launcher) limiters() []*isolatorState {
 	return l.isolators
 }
 
-// chooseRuntime returns the runtime of a new container. A nested one has that of its parent.
+// chooseRuntime returns the runtime of a new container. A nested container has its parent's runtime.
 func (l *Launcher) chooseRuntime(c *container, plan *merged) (*isolatorState, error) {
 	if c.parent != nil {
 		theirs := c.parent.recorded().Launcher
@@ -110,7 +110,7 @@ func (l *Launcher) chooseRuntime(c *container, plan *merged) (*isolatorState, er
 	return l.runtimeOf(plan.launcher)
 }
 
-// create asks a runtime to make the container, whose command then waits. If that fails, the runtime's Cleanup removes what there is.
+// create asks a runtime to make the container, whose command then waits. After a failure, the runtime's Cleanup removes any remains.
 func (l *Launcher) create(ctx context.Context, i *isolatorState, c *container, plan *merged) error {
 	if err := l.checkAbilities(i, &c.spec, plan); err != nil && !i.builtIn { // what that one lacks has better explanations
 		return err
@@ -149,7 +149,7 @@ func (l *Launcher) create(ctx context.Context, i *isolatorState, c *container, p
 	return l.holdPorts(pid, start)
 }
 
-// checkAbilities returns an error if the task asks for something that the runtime can't do. It might ignore that otherwise.
+// checkAbilities returns an error if the task asks for something that the runtime can't do, and might silently ignore.
 func (l *Launcher) checkAbilities(i *isolatorState, s *containerizer.Spec, m *merged) error {
 	secretFiles := slices.ContainsFunc(s.LocalVolumes, func(v containerizer.LocalVolume) bool { return v.Secret != nil })
 	secretChecks := slices.ContainsFunc(s.Probes, func(p containerizer.Probe) bool { return slices.ContainsFunc(p.Command.Environment, isSecret) })
@@ -210,8 +210,8 @@ func (l *Launcher) inUse(pid int, but *container) bool {
 func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 	p, i := c.process, c.runtime
 	if i.builtIn {
-		// Only the runtime's process that has made the container can release it. If that ends or is replaced during the call, the command
-		// may have run, and even ended. waitOnce asks the next one.
+		// Only the runtime process that has made the container can release it. If that process ends or is replaced
+		// during the call, the command may have run, and even ended. waitOnce asks the next process.
 		reachable := ctx.Err() == nil && i.down() == nil
 		err := p.start(ctx)
 		if replaced := errors.Is(ctx.Err(), context.Canceled); reachable && c.ctx.Err() == nil && (replaced || i.down() != nil) {

@@ -26,8 +26,9 @@ func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabi
 	return profileText(site.SeccompDir, name, m.profileCapabilities(asked, has))
 }
 
-// profileCapabilities returns the capabilities that select a profile's rules. That's the bounding set, unless an ordinary user merely inherits it
-// from the agent. Docker's profile allows user namespaces with CAP_SYS_ADMIN, and making one doesn't need that capability.
+// profileCapabilities returns the capabilities that select a profile's rules. That's the bounding set, unless an
+// ordinary user merely inherits it from the agent. Docker's profile allows user namespaces with CAP_SYS_ADMIN, although
+// creating a user namespace doesn't need that capability.
 func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilitySets) uint64 {
 	if has == nil {
 		return 0
@@ -39,7 +40,7 @@ func (m *merged) profileCapabilities(asked containerizer.Linux, has *capabilityS
 	return has.Bounding & (has.Effective | usual)
 }
 
-// profileText returns a profile as JSON, for commands with these capabilities. Without a name, that's the built-in one.
+// profileText returns a profile as JSON, for commands with these capabilities. An empty name means the built-in profile.
 func profileText(folder, name string, bounding uint64) (string, error) {
 	profile, err := readProfile(folder, name, bounding)
 	if err != nil {
@@ -70,7 +71,7 @@ func readProfile(folder, name string, bounding uint64) (*specs.LinuxSeccomp, err
 	return profile, err
 }
 
-// CheckProfile returns an error if tasks can't use a profile. Without a name, that's the built-in one.
+// CheckProfile returns an error if tasks can't use a profile. An empty name means the built-in profile.
 func CheckProfile(folder, name string) error {
 	_, err := profileText(folder, name, 0)
 	return err

@@ -27,7 +27,7 @@ type stream struct {
 	path string
 	// take returns our end, once the command has started.
 	take func() (*os.File, error)
-	// finish is called when the runtime has returned. It passes on the last words, if the system can.
+	// finish is called when the runtime has returned. It passes on a final message, if the operating system allows that.
 	finish func(last string)
 }
 
@@ -76,7 +76,7 @@ func (l *Launcher) enter(c *container) (err error) {
 	return nil
 }
 
-// runSession has the runtime run a command. When that has started, it gives the streams to the container, and sends nil to started.
+// runSession has the runtime run a command. Once the command has started, the container gets the streams, and started gets nil.
 func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, started chan<- error) (status isolator.ExitStatus, err error) {
 	var streams [3]*stream
 	var last string

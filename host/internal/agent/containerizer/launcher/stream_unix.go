@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// newStream makes a socket for one of a session's streams. It isn't a pipe, because a task can lock one forever.
+// newStream makes a socket for one of a session's streams. It doesn't use a pipe, because a task can lock a pipe forever.
 func (l *Launcher) newStream(bool) (*stream, error) {
 	if err := os.MkdirAll(l.controlFolder(), 0o700); err != nil { // somebody may have cleaned up temporary files
 		return nil, err

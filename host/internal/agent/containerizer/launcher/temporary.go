@@ -29,7 +29,7 @@ func (l *Launcher) removeTemporary(c *container) error {
 	return trash.Remove(l.config.temporaryFolders(), filepath.Join(l.config.temporaryFolders(), c.id))
 }
 
-// addTemporary tells the runtime about that folder. All teams share the user nobody, so what one of them wrote to the machine, all could read.
+// addTemporary tells the runtime about the container's /tmp. All teams share the user nobody, so a common /tmp would leak their files.
 func (l *Launcher) addTemporary(c *isolator.Confinement, s *containerizer.Spec, m *merged) {
 	if m.temporary == "" {
 		return

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
-// tokenRequestsAtOnce is how many requests for tokens one principal can have open. The link has room for only a few, which all share.
+// tokenRequestsAtOnce is how many token requests one principal can have open. All principals share the few that the link allows.
 const tokenRequestsAtOnce = 2
 
 // tokenFile is a secret volume with an identity token. It's part of the container's record, so it never has the token.
@@ -141,8 +141,8 @@ func (l *Launcher) keepTokensValid(c *container) {
 	}
 }
 
-// renewToken replaces the token in a file, and returns when that's due again. It tries until ctx ends, even after a refusal, because
-// policies can change back. Until then, the task keeps the token that it has.
+// renewToken replaces the token in a file, and returns when the next renewal is due. It tries until ctx ends, even
+// after a refusal, because policies can change back. Until then, the task keeps the token that it has.
 func (l *Launcher) renewToken(ctx context.Context, c *container, f tokenFile) (due time.Time) {
 	var token containerizer.Token
 	var logged string

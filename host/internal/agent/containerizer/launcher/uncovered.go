@@ -16,8 +16,8 @@ const maxUncovered = 8 << 10
 
 var errUncovered = errors.New("the image declares VOLUME paths for which the task has no volumes")
 
-// findUncovered records the image's VOLUME paths at which a task has no mount, if the task asks for them. It fails the launch if the task
-// would rather have volumes there. That comes before any volume is made.
+// findUncovered records the image's VOLUME paths at which a task has no mount, if the task asks for them. It fails the
+// launch if the task wants volumes at those paths. It runs before any volume is made.
 func (l *Launcher) findUncovered(_ context.Context, c *container, plan *merged) error {
 	wish, asked := c.spec.Labels[jobproto.ImageVolumesLabel]
 	if !asked || onWindows {

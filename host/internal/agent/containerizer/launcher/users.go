@@ -70,7 +70,7 @@ func (l *Launcher) addUsers(c *isolator.Confinement, i *isolatorState, s *contai
 // setFileCaps is the bit of CAP_SETFCAP.
 const setFileCaps = 1 << 31
 
-// withRemedy adds to a launch's error how a task that names no user can do without a user namespace. The errors of runtimes are only text.
+// withRemedy adds advice to a launch's error: how a task that names no user can avoid a user namespace. Runtime errors are only text.
 func withRemedy(s *containerizer.Spec, err error) error {
 	if err == nil || s.Trust != containerizer.InNamespace || !s.ImageUser || !strings.Contains(err.Error(), "user namespace") {
 		return err
@@ -83,9 +83,10 @@ func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != cont
 
 // confineVolumes keeps a container with InNamespace from gaining rights through its volumes.
 //
-// On an ID-mapped mount, its root acts as the machine's, and can leave setuid programs. So a volume is only mapped if it's the task's own, and
-// lies below a folder that only root can enter. Containers mount such volumes with nosuid. All others keep the machine's IDs, which
-// mean nobody there. But whoever ran a program with them could act as the team, so none may be left either.
+// On an ID-mapped mount, the container's root acts as the machine's root, and can leave setuid programs. So a volume is
+// mapped only if it's the task's own, and lies below a folder that only root can enter. Containers mount such volumes
+// with nosuid. All other volumes keep the container's host IDs, which belong to no account. But whoever ran a setuid
+// program with those IDs could act as the team, so the container must not be able to leave such programs there either.
 func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	if m.trust != containerizer.InNamespace {
 		return nil
@@ -147,8 +148,8 @@ func (a attachment) checkClosed() error {
 	return fmt.Errorf("mount persistent volume %q: %s, so a folder above %s must belong to root and have the mode 0700", a.ID, onlyInNamespace, a.Source)
 }
 
-// lowPorts reports whether every user may use ports below 1024 in the container's own network. If the site reserves them, that
-// takes NET_BIND_SERVICE, which by itself has no effect in a user namespace.
+// lowPorts reports whether every user may use ports below 1024 in the container's own network. If the site reserves
+// those ports, the task must have NET_BIND_SERVICE, which by itself has no effect in a user namespace.
 func (m *merged) lowPorts(site Privileges, s *containerizer.Spec) bool {
 	if !site.ReserveLowPorts {
 		return true

@@ -21,7 +21,7 @@ func (p *volumePlugin) copier() containerizer.VolumeCopier {
 	return nil
 }
 
-// findCopier returns a volume and the plugin that can copy it. The plugin keeps these calls apart from mounts, so they take no turns.
+// findCopier returns a volume and the plugin that can copy it. The plugin serializes copies and mounts itself, so copies don't queue.
 func (l *Launcher) findCopier(ctx context.Context, ref containerizer.VolumeRef) (containerizer.VolumeCopier, volumeID, error) {
 	id, err := l.volumes.find(ref.Driver, ref.Name)
 	if err != nil {
@@ -93,7 +93,7 @@ func (v *volumes) countSnapshot(use *volumeUse, change int) {
 	use.snapshotAt = time.Now()
 }
 
-// pausedSince returns the users of the volumes that a snapshot may have frozen at some time since then.
+// pausedSince returns the users of the volumes that a snapshot may have frozen at any time after `then`.
 func (v *volumes) pausedSince(then time.Time) (users []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 
 var _ containerizer.ManagedVolumes = (*Launcher)(nil)
 
-// changer begins the names under which requests count as users of a volume. No container's ID has a space.
+// changer is the prefix of the names under which requests count as a volume's users. Container IDs have no spaces, so none collides.
 const changer = "request "
 
 // manager returns nil unless the plugin can list, grow and delete its volumes.
@@ -159,7 +159,7 @@ func errOtherID(has, wanted string) error {
 	return sdk.Errorf(sdk.FailedPrecondition, "the volume of that name on this machine has the ID %q, not %.80q", has, wanted)
 }
 
-// checkListed stands in for a plugin that may ignore MustExist and ID. If that has no IDs, the name has to do.
+// checkListed checks MustExist and ID for a plugin that may ignore them. If the plugin has no IDs, only the name is checked.
 func (p *volumePlugin) checkListed(ctx context.Context, id volumeID, r *volume.MountRequest) error {
 	if !r.MustExist || p.manager() == nil || p.copier() != nil {
 		return nil
