@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
-// answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep one open, and nobody is served
-// meanwhile. The requests are canceled first, so they only have to send their answers.
+// answerTime is how long a stopping daemon waits for open requests. It's short because any client can keep a request
+// open, and nobody is served meanwhile. The requests are canceled first, so they only have to send their answers.
 const answerTime = 200 * time.Millisecond
 
 // isLoopback reports whether only this machine can reach a listener.
@@ -34,7 +34,7 @@ type Server struct {
 	Failed chan error
 }
 
-// Serve starts an HTTP server for at most so many connections. secure is nil without TLS.
+// Serve starts an HTTP server with a limit on its connections. secure is nil without TLS.
 func Serve(l net.Listener, api http.Handler, secure *listener.TLS, connections int, log *slog.Logger) *Server {
 	base, cancel := context.WithCancelCause(context.Background())
 	limits := endpoint.DefaultLimits()

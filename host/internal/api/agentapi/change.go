@@ -27,8 +27,8 @@ func (e *Endpoints) checkRoute(r *http.Request, who auth.Principal, action autho
 	return nil
 }
 
-// Guard returns a function for an agent's routes in other packages. That refuses requests that would get around the master's authentication
-// or policies, and otherwise returns the agent's ID.
+// Guard returns a function for an agent's routes in other packages. The function refuses requests that would get around
+// the master's authentication or policies, and otherwise returns the agent's ID.
 func Guard(a Agent, c *auth.Control) func(*http.Request, auth.Principal, authorizer.Action) (string, error) {
 	e := &Endpoints{Config: Config{Agent: a, Control: c}}
 	return func(r *http.Request, who auth.Principal, action authorizer.Action) (string, error) {

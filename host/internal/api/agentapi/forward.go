@@ -20,8 +20,9 @@ import (
 // forwardMemory is what the buffers of a forwarded connection take.
 const forwardMemory = 3*recordio.MaxRelayed + endpoint.TunnelWindow
 
-// forward answers /forward?container=NAME&port=NUMBER with one TCP connection, in the form of recordio.Relay. With check=true, it only
-// decides. A session could make the same connection, so the policies get that action, and all their rules about exec apply.
+// forward answers /forward?container=NAME&port=NUMBER with one TCP connection, in the form of recordio.Relay. With
+// check=true, it only checks permission. A session could make the same connection, so the policies are asked about a
+// session, and all their rules about exec apply.
 func (e *Endpoints) forward(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	query := r.URL.Query()
 	port, err := strconv.ParseUint(query.Get("port"), 10, 16)
@@ -64,7 +65,7 @@ func (e *Endpoints) forward(w http.ResponseWriter, r *http.Request, who auth.Pri
 	return nil
 }
 
-// relay carries a connection until both sides have closed it. Otherwise, it breaks the response, so that no client takes a part for the whole.
+// relay carries a connection until both sides close it. On failure, it aborts the response, so that the client sees that data is missing.
 func relay(w http.ResponseWriter, r *http.Request, conn *net.TCPConn) {
 	defer conn.Close()
 	ctx, cancel := context.WithCancel(r.Context())

@@ -98,8 +98,8 @@ type permittedVolume struct {
 	ref containerizer.VolumeRef
 }
 
-// permitVolume returns the volume that the query names, if the caller may do the action with it. parameters are those that name volumes:
-// the caller must be allowed to write all but the first. The request then gives up its seat, because the plugin does the work.
+// permitVolume returns the volume that the query names, if the caller may do the action with it. parameters name volumes, and the
+// caller must be allowed to write all but the first. The request then gives up its seat, because the plugin does the work.
 func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action authorizer.Action, parameters ...string) (v permittedVolume, _ error) {
 	query := r.URL.Query()
 	v.ref = containerizer.VolumeRef{Driver: query.Get("driver"), Name: query.Get("name"), ID: query.Get("id"), Principal: who.Name}
@@ -128,7 +128,7 @@ func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action aut
 	return v, nil
 }
 
-// explainOldPolicies adds advice to the refusal of an action that the policies of earlier releases give to no team.
+// explainOldPolicies adds advice when an action is denied that the policies of earlier releases don't allow for any team.
 func explainOldPolicies(err error, action authorizer.Action) error {
 	refusal, ok := errors.AsType[*endpoint.Error](err)
 	if !ok || refusal.Status != http.StatusForbidden || action != authorizer.ReadLocalVolume && action != authorizer.WriteLocalVolume {

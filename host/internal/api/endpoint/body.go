@@ -32,7 +32,7 @@ func readBody(r *http.Request) ([]byte, error) {
 		body, err := io.ReadAll(r.Body)
 		return body, readError(err)
 	}
-	// With room for the whole body from the start, unlike io.ReadAll, nothing is copied and left as garbage.
+	// Unlike io.ReadAll, allocate room for the whole body at the start, so that nothing is copied and left as garbage.
 	body := make([]byte, 0, r.ContentLength+spareRoom)
 	for {
 		body = slices.Grow(body, 1)
@@ -69,7 +69,7 @@ const maxDecoded = 64 << 20
 // Calls reads the calls of clients. It checks their size and shape, and books their memory on the request's ticket.
 type Calls struct{}
 
-// NewCalls returns Calls.
+// NewCalls returns a reader of calls.
 func NewCalls() *Calls { return &Calls{} }
 
 // Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. done takes the body and the call
@@ -189,8 +189,8 @@ func decode(media Media, body []byte, m proto.Message, floats int) error {
 const (
 	// maxExtremes is how many numbers such as 5e-324 a call may have. Each takes about 50 µs to parse.
 	maxExtremes = 8
-	// maxFloats is how many floats a call may have. A slow one, such as 9007199254740993, takes about 1 µs. An ACCEPT with that many resources
-	// exceeds maxDecoded anyway.
+	// maxFloats is how many floats a call may have. A slow float, such as 9007199254740993, takes about 1 µs to parse.
+	// An ACCEPT with that many resources exceeds maxDecoded anyway.
 	maxFloats = 100_000
 	noFloats  = -1
 )

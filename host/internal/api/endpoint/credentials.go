@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 )
 
-// SessionChallenge is the challenge for the scripts of a page. With that of basic authentication, the browser would open its own
-// dialog.
+// SessionChallenge is the challenge for requests from a page's scripts. With the challenge of basic authentication, the
+// browser would open its own dialog.
 const SessionChallenge = "Session"
 
 var bearerChallenge = regexp.MustCompile(`Bearer realm="[^"]*"`)
@@ -39,7 +39,7 @@ func Unauthorized(r *http.Request, challenge string, err error) *Error {
 	return e
 }
 
-// watchAfter is how long a request is open before its credentials are watched. Most have ended by then.
+// watchAfter is how long a request is open before its credentials are watched. Most requests end sooner.
 const watchAfter = 100 * time.Millisecond
 
 // rightKey is the key of a request's lostRight.
@@ -48,7 +48,7 @@ type rightKey struct{}
 // lostRight holds a function that reports whether the caller has lost the right to an open request.
 type lostRight = atomic.Pointer[func(context.Context) bool]
 
-// EndWhen ends a request that stays open, such as a shell, once lost returns true. It's called as often as the credentials are checked.
+// EndWhen ends a request that stays open, such as a shell, once lost returns true. lost is called whenever credentials are checked.
 func EndWhen(r *http.Request, lost func(context.Context) bool) {
 	if right, ok := r.Context().Value(rightKey{}).(*lostRight); ok {
 		right.Store(&lost)
@@ -73,7 +73,7 @@ func whileValid(ctx context.Context, who auth.Principal) (_ context.Context, sto
 // recheck is how often the credentials of an open request are checked again.
 const recheck = 10 * time.Second
 
-// outlives waits, and reports whether the principal's credentials or its right have ended before ctx.
+// outlives waits for the request to end, and reports whether the principal lost its credentials or its permission first.
 func outlives(ctx context.Context, who auth.Principal, right *lostRight) bool {
 	var expired <-chan time.Time
 	if !who.Expires.IsZero() {

@@ -26,7 +26,7 @@ func ByType(r *http.Request) admit.Class {
 	return admit.Changes
 }
 
-// Enter moves a request to a class, unless it has its seats there. It returns an error only if the request's context has ended.
+// Enter moves a request to a class, unless it's already seated in that class. It returns an error only if the request's context ends.
 func Enter(ctx context.Context, c admit.Class) error {
 	t := admit.From(ctx)
 	if now, seated := t.Seated(); seated && now == c {
@@ -48,7 +48,7 @@ func (route *Route) class(r *http.Request) admit.Class {
 
 func isRecords(r *http.Request) bool { return r.Header.Get("Content-Type") == TypeRecordIO }
 
-// bodyCost returns how many bytes the gate books for a request's body. Whoever reads records books them.
+// bodyCost returns how many bytes the gate books for a request's body. A stream of records costs 0: its reader books each record.
 func bodyCost(r *http.Request) int64 {
 	switch {
 	case r.ContentLength == 0, isRecords(r):
@@ -59,7 +59,7 @@ func bodyCost(r *http.Request) int64 {
 	return r.ContentLength
 }
 
-// findLength reads the start of a body that has no length, and sets the length if that's all. Some clients never send one.
+// findLength sets the length of a body that has none, if the body is short enough to read at once. Some clients never send a length.
 func findLength(r *http.Request) error {
 	if r.ContentLength >= 0 || isRecords(r) {
 		return nil

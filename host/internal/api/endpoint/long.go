@@ -12,11 +12,11 @@ import (
 // LargeObject is the size, in bytes, above which a piece of a response must have come from one large object.
 const LargeObject = 256 << 10
 
-// maxStall is how long a client may take to read a piece of a response, besides a millisecond for each byte.
+// maxStall is how long a client may take to read a piece of a response, plus a millisecond for each byte.
 const maxStall = 5 * time.Minute
 
-// longResponse is a response that is created piece by piece. It books the memory that it keeps while it waits, and it ends if the client stops
-// reading, because it may keep an old state in memory.
+// longResponse is a response that is created piece by piece. It books the memory that it holds while it waits. It may
+// keep an old state in memory, so it ends if the client stops reading.
 type longResponse struct {
 	http.ResponseWriter
 	ctx     context.Context //nolint:containedctx // the request's
@@ -24,7 +24,7 @@ type longResponse struct {
 	written int
 	largest int // of the pieces
 	held    int
-	// borrowed counts the pieces that it has, and own those that are booked.
+	// borrowed counts the pieces that the response holds. own counts those of them that are booked.
 	borrowed, own int
 }
 
@@ -44,7 +44,7 @@ func newLongResponse(w http.ResponseWriter) *longResponse {
 	}
 }
 
-// Write implements io.Writer. If it fails, it ends the response at once. Otherwise, the rest of a document would be built for nothing.
+// Write implements io.Writer. A failed write ends the response at once, so that the rest of the document isn't built for nothing.
 func (l *longResponse) Write(p []byte) (int, error) {
 	l.begun = true
 	if l.written += len(p); l.written > server.Buffered {
@@ -71,8 +71,8 @@ func (l *longResponse) hold(bytes int) error {
 	return admit.From(l.ctx).Hold(int64(bytes))
 }
 
-// created books the buffers that a piece has been in. They keep their size. A large object is decoded and encoded as a whole, which takes
-// several times its size.
+// created books the buffers that have held a piece, because buffers never shrink. A large object is decoded and encoded
+// as a whole, which takes several times its size.
 func (l *longResponse) created(piece int) error {
 	if piece <= l.largest {
 		return nil
@@ -83,7 +83,7 @@ func (l *longResponse) created(piece int) error {
 	return l.hold(more)
 }
 
-// measured is for a piece that was created, but not written. Other reads go first, as after a write.
+// measured books a piece that was created but not written. As after a write, it then lets other reads go first.
 func (l *longResponse) measured(piece int) error {
 	if err := l.created(piece); err != nil {
 		return err

@@ -30,8 +30,8 @@ type Route struct {
 	Realm string
 	// NoGuests requires credentials even if the realm is one of Mux.GuestRealms.
 	NoGuests bool
-	// Also checks credentials that only this route accepts, unless it's nil. It returns auth.ErrNoCredentials for others, and
-	// an *Error for wrong ones.
+	// Also, if it isn't nil, checks credentials that only this route accepts. It returns auth.ErrNoCredentials for
+	// other kinds of credentials, and an *Error for wrong ones.
 	Also func(*http.Request) (auth.Principal, error)
 	// Exact excludes longer paths. Other routes also get requests for paths below their own, unless a longer route
 	// matches.
@@ -41,7 +41,7 @@ type Route struct {
 	// Class returns the class of a request at the gate; see In and ByType. If it's nil, requests with GET or HEAD are reads, and so are all
 	// requests if Methods is empty. Others are changes. Requests to a route without a Realm are always from strangers.
 	Class func(*http.Request) admit.Class
-	// Apart is appended to the principal's name at the gate, so that the route's requests don't wait behind the principal's others.
+	// Apart is appended to the principal's name at the gate, so that this route's requests don't wait behind its other requests.
 	Apart string
 	// Exempt lets requests bypass the gate. It's for handlers that take less time than a refusal, or that pass the request to another Mux.
 	Exempt  bool
@@ -119,7 +119,7 @@ func explainCancel(ctx context.Context, err error) error {
 	}
 }
 
-// serve answers a request. Strangers need another connection for each request, so that they can't keep idle ones.
+// serve answers a request. It closes the connection of a stranger after each request, so that strangers can't keep idle connections.
 func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	r = server.AllowHalfClose(r, m.isPlain)
 	route, who, err := m.identify(w, r)
@@ -186,7 +186,7 @@ func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who
 	return route, who, server.RefusalOr(stranger.Context(), err)
 }
 
-// admit waits until a request may run. Callers without a name are one principal.
+// admit waits until a request may run. All callers without a name count as one principal.
 func (m *Mux) admit(ctx context.Context, r *http.Request, route *Route, who auth.Principal) (*admit.Ticket, error) {
 	if route.Realm == "" {
 		return m.Gate.Admit(ctx, admit.Strangers, server.Address(r.RemoteAddr), 0)
@@ -218,7 +218,6 @@ func (m *Mux) authenticate(r *http.Request, route Route) (auth.Principal, error)
 	return who, nil
 }
 
-// find returns the route for a path.
 func (m *Mux) find(path string) (Route, bool) {
 	path = m.trimAlias(path)
 	path = path[:min(len(path), m.longest+1)] // no route is longer, and looking up all prefixes would take quadratic time

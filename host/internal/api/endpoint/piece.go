@@ -5,14 +5,14 @@ import (
 	"sync/atomic"
 )
 
-// piece has a part of an encoded list, from when it's measured until it's written.
+// piece holds a part of an encoded list between measuring and writing it.
 type piece [pieceSize]byte
 
 const (
-	// maxPieces limits the pieces of all responses to 64 MiB, which is enough for about 130,000 tasks. They aren't booked, because they only save
-	// time: a reader must not be shed for them.
+	// maxPieces limits the pieces of all responses to 64 MiB, which is enough for about 130,000 tasks. Pieces only save
+	// time, so they aren't booked, and no reader is shed because of them.
 	maxPieces = 64 << 20 / pieceSize
-	// ownPieces is how many a response can have whatever others have. Those are booked.
+	// ownPieces is how many pieces a response can always have, however many other responses hold. These pieces are booked.
 	ownPieces = 8
 )
 

@@ -66,5 +66,5 @@ func (f flushing) Write(p []byte) (int, error) {
 // WaitStatusTrailer follows the output of a session, and says how its command ended.
 const WaitStatusTrailer = "Mezzo-Wait-Status"
 
-// TunnelWindow is how many bytes of a body can wait for its reader in HTTP/2, which only the master's tunnels to agents speak.
+// TunnelWindow is how many unread bytes of a body HTTP/2 buffers. Only the master's tunnels to agents use HTTP/2.
 const TunnelWindow = 256 << 10

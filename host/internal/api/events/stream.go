@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// heartbeatInterval is Mesos's.
+	// heartbeatInterval is the same as in Mesos.
 	heartbeatInterval = 15 * time.Second
 	// pageSize is how many changes are authorized at a time.
 	pageSize = 250

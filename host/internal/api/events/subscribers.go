@@ -32,7 +32,7 @@ type subscriber struct {
 	end       context.CancelCauseFunc
 }
 
-// NewSubscribers returns Subscribers with room for most. They wait at the gate to create their events.
+// NewSubscribers returns Subscribers with room for `most` subscribers. They wait at the gate to create their events.
 func NewSubscribers(most int, gate *admit.Gate, log *slog.Logger) *Subscribers {
 	return &Subscribers{most: most, gate: gate, log: log}
 }
@@ -44,7 +44,7 @@ func (s *Subscribers) Len() int {
 	return len(s.all)
 }
 
-// join adds a subscriber. If there are too many then, the principal with the most loses its oldest.
+// join adds a subscriber. If that exceeds the limit, the principal with the most subscribers loses its oldest one.
 func (s *Subscribers) join(ctx context.Context, who auth.Principal) (_ context.Context, leave func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	executorv1 "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/executor"
 )
 
-// smallUpdate is the size up to which an update doesn't wait for the link, so that ordinary ones never do.
+// smallUpdate is the size up to which an update doesn't wait for the link, so that ordinary updates never wait.
 const smallUpdate = 4 << 10
 
 // awaitRoom is the executors' end of the link's flow control. It delays a call with a message or a large update for as long as the link is

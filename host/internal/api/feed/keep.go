@@ -8,21 +8,21 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// keepGrace is how long a reader doesn't pay for what other principals change. Otherwise, they could get it shed.
+// keepGrace is how long a reader isn't charged for other principals' changes. Otherwise, they could get its request shed.
 const keepGrace = 30 * time.Second
 
 // reader is a request that keeps a state in memory.
 type reader struct {
 	ticket *admit.Ticket
 	began  time.Time
-	// all is the size of the changes since then, and own that of the changes to its principal's objects.
+	// all is the size of all changes since the reader began. own is the size of the changes to its principal's objects.
 	all, own int64
 	held     int64 // on its ticket
 }
 
-// Keep is for a request that reads the current state, and so keeps objects in memory that later changes replace. A principal's oldest
-// reader keeps one state at most, and pays nothing however long it takes. The second oldest pays for the changes since it began, which covers
-// all later readers. The feed may be nil.
+// Keep tracks a request that reads the current state, and so keeps objects in memory that later changes replace. A
+// principal's oldest reader keeps at most one state, so it's never charged, however long it takes. The second oldest
+// reader is charged for the changes since it began, which also covers all later readers. The feed may be nil.
 func (f *Feed[S, C]) Keep(ctx context.Context, principal string) (release func()) {
 	if f == nil {
 		return func() {}
@@ -47,7 +47,7 @@ func (f *Feed[S, C]) Keep(ctx context.Context, principal string) (release func()
 	}
 }
 
-// charge counts changes, whose size is all, toward the readers. The caller holds the lock.
+// charge adds changes with a total size of `all` to what the readers keep in memory. The caller holds the lock.
 func (f *Feed[S, C]) charge(changes []C, all int64) {
 	for principal, readers := range f.readers {
 		if len(readers) < 2 {

@@ -21,7 +21,7 @@ type Reporter interface {
 	Usage(ctx context.Context, r allocator.UsageRequest) (allocator.Usage, error)
 }
 
-// Shares responds with the shares of the roles that the caller may see, and with those of their waiting frameworks that the caller may see.
+// Shares responds with the shares of the roles that the caller may see, and with the waiting frameworks that the caller may see.
 func Shares(w http.ResponseWriter, r *http.Request, v *view.Viewer, from Reporter) error {
 	ctx := r.Context()
 	all, err := from.Shares(ctx)
@@ -58,8 +58,8 @@ func Usage(w http.ResponseWriter, r *http.Request, v *view.Viewer, from Reporter
 // hidden stands for the principals and frameworks that a caller may not see.
 const hidden = "(hidden)"
 
-// visibleUsage returns the records of the roles that the caller may see. Those of hidden frameworks are added up for each role and
-// period, so that a role's sum is the same for everybody.
+// visibleUsage returns the records of the roles that the caller may see. The records of hidden frameworks are added up
+// for each role and period, so that a role's sum is the same for everybody.
 func visibleUsage(ctx context.Context, v *view.Viewer, all []allocator.UsageRecord) []allocator.UsageRecord {
 	type framework struct{ name, principal, role string }
 	type period struct {

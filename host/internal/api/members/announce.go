@@ -17,7 +17,7 @@ func NotMember(c *config.Master) string {
 	return fmt.Sprintf("this master belongs to no cluster: add it with `mezzo master join %s`, or stop it and create one with `mezzo master init`", c.RaftAddress())
 }
 
-// Problems returns why one of several masters can neither serve nor redirect clients, or shouldn't take over.
+// Problems says why a master in a group can neither serve nor redirect clients, or why it shouldn't become the leader.
 func (a *API) Problems() []string {
 	if !a.Store.IsMember() {
 		return []string{NotMember(a.Conf)}

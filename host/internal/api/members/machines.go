@@ -46,7 +46,7 @@ type AgentRevisions struct {
 	Hostname string `json:"hostname"`
 	Port     int32  `json:"port"`
 	Version  string `json:"version"`
-	// Revisions is nil if the agent hasn't reported any. Those of release 0.1.0 never do.
+	// Revisions is nil if the agent hasn't reported any. Agents of release 0.1.0 never do.
 	Revisions *replica.Revisions `json:"revisions,omitempty"`
 }
 
@@ -70,8 +70,8 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// targets lists the daemons for Prometheus, which asks all masters. Each lists the masters and the job schedulers, so that these are
-// watched even without a leader. Only the leader lists the agents, because only it can pass requests on to them.
+// targets lists the daemons for Prometheus, which asks all masters. Each master lists the masters and the job schedulers, so that
+// they're monitored even without a leader. Only the leader lists the agents, because only it can pass requests on to them.
 func (m Machines) targets(context.Context, auth.Principal) (any, error) {
 	groups := []targetGroup{}
 	add := func(address string, labels map[string]string) {

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	// reportsHeader is in the responses of an agent that reports its audit records. Those of release 0.1.0 don't.
+	// reportsHeader is in the responses of an agent that reports its audit records. Agents of release 0.1.0 don't report them.
 	reportsHeader = "Mezzo-Reports"
-	// reportTime is how long a report may take. The master waits that long after a client has hung up, so that doing so hides nothing.
+	// reportTime is how long a report may take. The master waits that long after a client hangs up, so that hanging up hides nothing.
 	reportTime = 5 * time.Second
 	// maxReport is the length of the longest report, in bytes.
 	maxReport = 64 << 10
@@ -51,7 +51,7 @@ func reporter(ask Ask, name string, log *slog.Logger) audit.Reporter {
 	}
 }
 
-// pendingRecord is the one audit record that a request can get. An agent can fill it in, but it can't choose the person or write a second.
+// pendingRecord is a request's only audit record. The agent can fill it in, but can't choose the principal or write a second record.
 type pendingRecord struct {
 	// name is random, and only the request's agent learns it.
 	name  string
@@ -97,7 +97,7 @@ func (p *Proxy) keepReport(pending *pendingRecord, encoded []byte) error {
 	return nil
 }
 
-// settle writes what the master knows about a change or a refusal that the agent hasn't reported. resp is nil if none has come.
+// settle writes the master's own record of a change or a refusal that the agent hasn't reported. resp is nil without a response.
 func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	e, changes, ok := p.take(pending)
 	switch {
@@ -116,7 +116,7 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	}
 }
 
-// note learns from an agent's question what the request is. The first change names it, and any denial decides it.
+// note updates the record from an agent's question. The first change names the action, and any denial marks the request as denied.
 func (pending *pendingRecord) note(q auth.Question, o auth.Opinion) {
 	if !isChange(q) {
 		return

@@ -12,7 +12,7 @@ import (
 type detachedBody struct {
 	from   io.Reader
 	buffer []byte // an abandoned read must not write to the caller's buffer
-	// reading has a token during each underlying read. interrupt puts one in that is never removed.
+	// reading holds a token during each underlying read. interrupt adds a token that is never removed.
 	reading chan struct{}
 	closed  chan struct{}
 	close   func()

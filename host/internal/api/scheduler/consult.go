@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// reuseTime is how long a client may use an answer about a read again. It's short, because clients don't hear of new policies.
+// reuseTime is how long a client may cache an answer about a read. It's short, because clients aren't told of new policies.
 const reuseTime = 2 * time.Second
 
 // Consult serves remoteauth.AuthorizePath: it says what the policies allow the caller. Nothing happens, so there is no audit record.

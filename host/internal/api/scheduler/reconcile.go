@@ -17,8 +17,9 @@ import (
 // pageSize is how many tasks of a reconciliation the state machine gets at a time.
 const pageSize = 200
 
-// reconciler answers the large RECONCILE calls of one subscription, a page at a time, as fast as the framework reads. The calls are accepted
-// at once, because a framework may not read until then, and its other calls don't wait for the pages. It is safe for concurrent use.
+// reconciler answers the large RECONCILE calls of one subscription, a page at a time, as fast as the framework reads.
+// The calls are accepted at once, because a framework might not read events before that. Its other calls don't wait for
+// the pages. It is safe for concurrent use.
 type reconciler struct {
 	endpoint *Endpoint
 	ctx      context.Context //nolint:containedctx // the subscription's, with its ticket
@@ -43,7 +44,7 @@ func isLarge(state *master.State, framework string, call *scheduler.Call_Reconci
 	return n > pageSize
 }
 
-// reconcile is like send, for a large RECONCILE. The state machine gets it without tasks, and the subscription's reconciler sends those.
+// reconcile is like send, for a large RECONCILE. The state machine gets the call without tasks, and the reconciler sends the tasks.
 func (e *Endpoint) reconcile(r *http.Request, c caller, id master.StreamID, call *scheduler.Call_Reconcile) error {
 	queued := e.queues.join(c.who.Name, c.framework, scheduler.Call_RECONCILE)
 	defer queued.done()

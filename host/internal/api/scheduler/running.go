@@ -30,8 +30,8 @@ type Launch struct {
 	Ways [][]int `json:"ways,omitempty"`
 }
 
-// Launches writes a line with a Launch for each task that hasn't ended. They have the groups and claims of other principals, so
-// they're only for those who may read the master's log.
+// Launches writes a line with a Launch for each task that hasn't ended. The lines have other principals' groups and
+// claims, so they're only for callers who may read the master's log.
 func (e *Endpoint) Launches(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	ctx := r.Context()
 	if _, err := e.Control.Check(ctx, who, authorizer.AccessMesosLog, auth.Cluster{}); err != nil {

@@ -46,7 +46,7 @@ func (s *Streams) begin(id master.StreamID, events *stream.Stream, pages *reconc
 	return sub
 }
 
-// reconciler returns that of a stream, or nil if the stream has ended.
+// reconciler returns a stream's reconciler, or nil if the stream has ended.
 func (s *Streams) reconciler(id master.StreamID) *reconciler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,8 +84,8 @@ func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Ev
 	}
 }
 
-// queue adds an event to a stream. Those from agents may get lost, because a single agent could send any number of them: news from
-// executors, and status updates that the agent repeats until they are acknowledged.
+// queue adds an event to a stream. A single agent could send any number of events, so events from agents may be
+// dropped. Those are messages about executors, and status updates, which the agent repeats until they're acknowledged.
 func (s *Streams) queue(events *stream.Stream, e *scheduler.Event, mayLose bool) bool {
 	switch status := e.GetUpdate().GetStatus(); {
 	case len(status.GetUuid()) > 0:

@@ -65,7 +65,7 @@ func (a *API) recoverer(r *http.Request) (auth.Principal, error) {
 	return auth.Principal{Name: recoveryName}, nil
 }
 
-// authorize asks the policies about a path, unless the request has the recovery token. Names prove nothing: a login can have any.
+// authorize asks the policies about a path, unless the request has the recovery token. A name isn't proof: a login can have any name.
 func (a *API) authorize(r *http.Request, who auth.Principal, method, path string) (revision string, err error) {
 	if _, err := a.recoverer(r); err == nil {
 		return "", nil
@@ -124,8 +124,8 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 	return respond(w, r, d)
 }
 
-// read returns a document if the caller may have it. Policies usually let everybody GET, so for them, reading is a POST. The exception
-// is the list of schedulers, which all their clients need.
+// read returns a document if the caller may have it. Policies usually let everybody GET, so a read is authorized as a
+// POST. The exception is the list of schedulers, which all their clients need.
 func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d document.Document, err error) {
 	switch {
 	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers):
@@ -227,7 +227,6 @@ func describe(request replica.WriteRequest) string {
 	return strings.Join(keys, ", ") + ": " + request.Note
 }
 
-// storeError gives an error of the store its HTTP status.
 func storeError(err error) error {
 	switch {
 	case errors.Is(err, replica.ErrNoLeader):

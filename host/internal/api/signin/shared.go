@@ -56,7 +56,7 @@ func (a *API) loginsRevision() string {
 	return strconv.FormatUint(a.config.Documents.Get(replica.Logins).Version, 10)
 }
 
-// awaitLogins responds with the revision of the logins, as soon as it isn't the one that the client knows.
+// awaitLogins responds with the revision of the logins, as soon as it differs from the revision that the client knows.
 func (a *API) awaitLogins(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	admit.From(r.Context()).Pause()
 	ctx, cancel := context.WithTimeout(r.Context(), checker.LoginsWait)

@@ -17,8 +17,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 )
 
-// In a single sign-on from a terminal, the browser may be on another machine. So the provider sends it to the usual callback, which shows
-// the code, and the user pastes that into the terminal. The master keeps nothing between the steps.
+// In a single sign-on from a terminal, the browser may be on another machine. So the provider sends the browser to the usual
+// callback, which shows the code, and the user pastes the code into the terminal. The master keeps nothing between the steps.
 
 // terminalState tells the callback that a sign-on began in a terminal.
 const terminalState = "mezzo-login"

@@ -23,7 +23,7 @@ const (
 	overhead = 112
 	// pieceSize is roughly how many bytes a stream renders and writes at a time.
 	pieceSize = 64 << 10
-	// window is how many unread bytes a client may have without being behind.
+	// window is how many unread bytes a client may have before it counts as behind.
 	window = 1 << 20
 )
 
@@ -62,12 +62,12 @@ func Open(ctx context.Context) *Stream {
 // which ends the stream.
 func (s *Stream) Send(m proto.Message) bool { return s.send(m, false, 0) }
 
-// SendLosable is like Send, for events that may get lost. While the client is behind, they fill only half of the ledger. Beyond that, they
-// are dropped, so whoever causes them can't end the stream.
+// SendLosable is like Send, for events that may get lost. While the client is behind, such events may fill only half of
+// the ledger. Beyond that, they are dropped, so whoever causes them can't end the stream.
 func (s *Stream) SendLosable(m proto.Message) bool { return s.send(m, true, 0) }
 
-// SendOnce is like SendLosable, for an event that its source repeats until the client answers. It also drops the event while one with the
-// same key is queued. Otherwise, a client that is behind would get ever more repeats, and never catch up.
+// SendOnce is like SendLosable, for an event that its source repeats until the client answers. It also drops the event while
+// an event with the same key is queued. Otherwise, a client that is behind would get ever more repeats, and never catch up.
 func (s *Stream) SendOnce(m proto.Message, key uint64) bool { return s.send(m, true, key) }
 
 func (s *Stream) send(m proto.Message, losable bool, key uint64) bool {
@@ -147,9 +147,9 @@ func (s *Stream) Serve(ctx context.Context, w http.ResponseWriter, media endpoin
 	return s.Drain(ctx, w, media)
 }
 
-// Drain gives up the request's seats, and writes the events. Each is one record in an HTTP chunk of its own, because some clients take chunks
-// for records. Drain returns nil when the stream has been closed and all events are sent. It returns an error if the request is shed, if the
-// client disconnects or stalls, or if ctx is done.
+// Drain gives up the request's seats, and writes the events. Some clients assume that an HTTP chunk is a record, so
+// each event gets its own chunk. Drain returns nil when the stream has been closed and all events are sent. It returns
+// an error if the request is shed, if the client disconnects or stalls, or if ctx is done.
 func (s *Stream) Drain(ctx context.Context, w http.ResponseWriter, media endpoint.Media) error {
 	s.ticket.Pause()
 	out, stop := Watch(ctx, w)

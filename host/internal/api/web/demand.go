@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// keepIndex is how long the index follows the master after the last page was closed. That's as far as its history goes back.
+// keepIndex is how long the index follows the master after the last page was closed. The index's history covers the same time.
 const keepIndex = time.Hour
 
 // demand runs the index only while somebody looks, because it costs time and memory for every task.
@@ -40,7 +40,7 @@ func (d *demand) watch() (leave func()) {
 	return func() { d.change(func() { d.pages-- }) }
 }
 
-// change calls edit with the lock, and then starts the index or the wait for its end.
+// change calls edit while holding the lock. It then starts the index, or the timer that stops the index.
 func (d *demand) change(edit func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

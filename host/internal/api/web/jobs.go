@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
-// schedulerTime is how long a job scheduler may take. It's shorter than the patience of a page.
+// schedulerTime is how long a job scheduler may take. It's shorter than a page's own timeout.
 const schedulerTime = 15 * time.Second
 
 // jobs passes a request for /ui/jobs/v1/PATH on to a job scheduler, with the viewer's credentials. That keeps the pages of jobs at the

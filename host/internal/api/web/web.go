@@ -50,7 +50,7 @@ type Config struct {
 	Cluster string
 	// Problems returns the reasons why the master is unhealthy.
 	Problems func() []string
-	// Masters returns the HTTP addresses of all masters. A page looks for another one if its own is gone.
+	// Masters returns the HTTP addresses of all masters. A page looks for another master if its own is gone.
 	Masters func() []string
 	// Agent sends a request of a principal to the agent with an ID.
 	Agent func(who auth.Principal, id string, r *http.Request) (*http.Response, error)
@@ -68,7 +68,7 @@ type UI struct {
 	shared sharedViews
 	limits limits
 	demand demand
-	// scheduler selects one of Schedulers. It grows when that one fails.
+	// scheduler selects one of Schedulers. It's incremented when the selected scheduler fails.
 	scheduler atomic.Uint32
 }
 
