@@ -14,9 +14,9 @@ import (
 // mostUsers limits the users that are tried, because each takes a decision about the whole task.
 const mostUsers = 32
 
-// Choices returns the roles and the users that a principal may use for a task and its framework. If the task's role is allowed, it's
-// the only one that is returned, and so is the framework's user. Otherwise, the candidates are the constants in the authorizer's filters, and
-// decisions confirm them. There are users only if there is exactly one role. The error is an *UnavailableError or ctx's.
+// Choices returns the roles and the users that a principal may use for a task and its framework. If the task's role is allowed, Choices
+// returns only that role, and likewise for the framework's user. Otherwise, it tries the constants in the authorizer's filters, and
+// confirms each with a decision. It returns users only if it finds exactly one role. The error is an *UnavailableError or ctx's.
 func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, users []string, err error) {
 	q := &chooser{control: c, who: who, task: t}
 	own := runas.Framework(t.Framework.User)

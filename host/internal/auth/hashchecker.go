@@ -10,28 +10,28 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// hashChecker compares secrets with their hashes, and keeps slow hashes from taking the master's CPUs. Once it has seen a user's right
-// secret, it compares all later ones, right or wrong, with a quick hash that is only in memory. Until then, it computes one slow hash
-// at a time, and none for a client that has to wait after wrong secrets.
+// hashChecker compares secrets with their hashes, and keeps slow hashes from taking the master's CPUs. Once it has seen
+// a user's correct secret, it compares all later secrets, right or wrong, with a quick hash that is only in memory.
+// Until then, it computes one slow hash at a time, and none for a client that has to wait after wrong secrets.
 type hashChecker struct {
 	guesses *guesses
 	lines   turn.Lines
 	quick   sync.Map // a learned hash for each user's name
 }
 
-// learned is a quick hash of the same secret as the slow hash with the sum.
+// learned pairs the sum of a slow hash with a quick hash of the same secret.
 type learned struct {
 	sum   string
 	quick user.Hash
 }
 
-// matches reports whether a secret has a hash. It returns an error if it hasn't looked.
+// matches reports whether a secret matches a hash. It returns an error if it couldn't compare them.
 func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, secret string) (bool, error) {
 	if quick := c.quickest(who.principal, hash); !quick.Slow() {
 		return quick.Matches(secret), nil
 	}
 	admit.From(ctx).Pause()
-	// In this order, a client waits behind one check from each other address, and one for each other name from its own address.
+	// With this order, a client waits for at most one check per other address, and one per other name at its own address.
 	for _, line := range []string{who.address + " " + who.principal, who.address, "all"} {
 		done, err := c.lines.Take(ctx, line, 1)
 		if err != nil {

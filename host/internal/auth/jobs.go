@@ -15,9 +15,9 @@ import (
 type Ruling struct {
 	Verdict
 
-	// Filter says which objects are allowed, if the question had none. It's nil if each must be asked about.
+	// Filter says which objects are allowed, if the question named no objects. It's nil if each object needs its own question.
 	Filter *authorizer.Predicate
-	// Jobs says how far the policies that have decided govern jobs.
+	// Jobs says to what extent the deciding policies govern jobs.
 	Jobs authorizer.JobRules
 }
 
@@ -29,14 +29,14 @@ func Described(kind authorizer.Kind, fields map[string]any) Object {
 // Fields returns an object as the authorizer gets it.
 func Fields(o Object) map[string]any { return fieldMap(o) }
 
-// revisionLag is how long the news of a revision may take to arrive after the first answer of that revision.
+// revisionLag is how long after a revision's first answer the notification of that revision may arrive.
 const revisionLag = 100 * time.Millisecond
 
 // Rule decides about an action that the authorizer may be too old to know. Without objects, it returns a filter. The error is an
 // *UnavailableError or ctx's.
 func (c *Control) Rule(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
 	for range 2 {
-		// What an answer means depends on whether its policies govern jobs, so the two must be of the same revision.
+		// An answer's meaning depends on whether the policies govern jobs, so both facts must come from the same revision.
 		revision := c.Revision()
 		if revision.ID != "" || !c.Enabled() {
 			r, err := c.ruleAt(ctx, revision, who, action, objects)
@@ -78,7 +78,7 @@ func (c *Control) ruleDirectly(ctx context.Context, who Principal, action author
 	return Ruling{Verdict: Verdict{Revision: view.revision, ValidUntil: view.validUntil}, Filter: view.predicate}, nil
 }
 
-// uniform returns the same decision about each object, or as a filter if there are none.
+// uniform returns the same decision for each object. Without objects, it returns the decision as a filter.
 func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 	v.Decisions = slices.Repeat([]authorizer.Decision{d}, objects)
 	switch {
@@ -90,8 +90,9 @@ func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
 }
 
-// ban returns the deny rules with which authorizer-opa 0.1.0 keeps a principal from reading, or from changing, anything. That version
-// refuses actions that it doesn't know, so ban asks about two unrelated ones. A reason that both decisions have is about the principal.
+// ban returns the deny rules with which authorizer-opa 0.1.0 keeps a principal from all reads, or from all changes.
+// That version refuses actions that it doesn't know, so ban asks about two unrelated actions. A reason that appears in
+// both decisions must be about the principal.
 func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
 	const noAllowRule, separator = "no rule in package ", "; "
 	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask

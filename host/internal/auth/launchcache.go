@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Launches are the only changes that come by the thousand, so they're the only ones whose decisions the host repeats. It does so only
-// if the authorizer is up, and has said which fields a decision depends on. One that logs its decisions doesn't say that.
+// Launches are the only changes that come by the thousand, so the host caches decisions only for launches. It does so only if the
+// authorizer is up, and has said which fields a decision depends on. An authorizer that logs its decisions doesn't say.
 
 // launchKey is the same for launches that are equal in their principal and in all fields that the decision depends on.
 type launchKey [sha256.Size]byte
@@ -31,7 +31,7 @@ func launchKeys(who Principal, objects []Object, fields []string) []launchKey {
 	return keys
 }
 
-// Disconnected tells the Control that the authorizer's process has ended. Until Run sees a revision again, it's asked about each launch.
+// Disconnected tells the Control that the authorizer's process has ended. No launch is cached until Run sees a revision again.
 func (c *Control) Disconnected() {
 	c.cache.mu.Lock()
 	defer c.cache.mu.Unlock()

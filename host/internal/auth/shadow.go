@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Shadow returns where the authorizer's shadow policies differ. The report is empty if it has none. It names the objects of all principals.
+// Shadow reports where the authorizer's shadow policies decide differently, if it has any. It names the objects of all principals.
 func (c *Control) Shadow(ctx context.Context) (authorizer.ShadowReport, error) {
 	s, ok := c.auth.(authorizer.Shadower)
 	if !ok {

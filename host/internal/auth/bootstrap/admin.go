@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// MaxUses is the highest limit that a token can have. The masters rewrite the list of a token's users for each use.
+	// MaxUses is the highest limit on a token's uses. The masters rewrite the list of a token's users for each use.
 	MaxUses = 1000
-	// longestLifetime is the highest join_certificate_lifetime, and a day for clocks that differ.
+	// longestLifetime is the highest join_certificate_lifetime, plus a day for clock skew.
 	longestLifetime = 366 * 24 * time.Hour
 	// keepExpired is how long the masters remember a token that has expired, so that they can say so.
 	keepExpired = 7 * 24 * time.Hour
@@ -60,7 +60,7 @@ func (o TokenOptions) Validate() error {
 	return nil
 }
 
-// CreateToken makes a token, and stores its hash in the cluster. Its time counts from the leader's clock.
+// CreateToken makes a token, and stores its hash in the cluster. Its expiry is based on the leader's clock.
 func CreateToken(ctx context.Context, c replica.Client, o TokenOptions) (*Token, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -180,8 +180,8 @@ var (
 	nameFormat = regexp.MustCompile(`^agent-[0-9a-f]{32}$`)
 )
 
-// RevokeToken keeps more machines from joining with a token, and returns its ID. Those that have joined stay. text is the ID, or the
-// whole token.
+// RevokeToken keeps more machines from joining with a token, and returns its ID. Machines that have joined stay. text
+// is the ID, or the whole token.
 func RevokeToken(ctx context.Context, c replica.Client, text string) (id string, err error) {
 	if t, err := ParseToken(text); err == nil {
 		text = t.ID
@@ -200,7 +200,7 @@ func RevokeToken(ctx context.Context, c replica.Client, text string) (id string,
 	})
 }
 
-// Revoke makes all masters refuse the agent that has a name in its certificate, and ends its connection.
+// Revoke makes all masters refuse the agent whose certificate has this name, and ends the agent's connection.
 func Revoke(ctx context.Context, c replica.Client, name string) error {
 	if !nameFormat.MatchString(name) {
 		return fmt.Errorf("%q is not the name in the certificate of an agent that joined with a token (\"agent-\" and 32 characters)", name)

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 )
 
-// Recognize returns the cluster of a master, if that accepts the certificate of the agent in a work_dir. It needs no token,
-// and changes nothing.
+// Recognize returns a master's cluster, if the master accepts the certificate of the agent in a work_dir. It needs no
+// token, and changes nothing.
 func Recognize(ctx context.Context, workDir, master string) (Joined, error) {
 	cas, err := tlsconfig.ReadCAs(AgentCAFile(workDir))
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 const (
 	// caYears is how long a cluster's CA is valid. Every login and agent depends on it, so it must outlast the cluster.
 	caYears = 100
-	// firstLifetime is that of the first certificates. The daemons renew them with the lifetime in the master's configuration.
+	// firstLifetime is the lifetime of the first certificates. The daemons renew them with the lifetime in the master's configuration.
 	firstLifetime = 30 * 24 * time.Hour
 	// firstToken stands for the token of the first agent in the audit log, because that agent has none.
 	firstToken = "init"
@@ -30,7 +30,7 @@ const (
 
 // Cluster is a cluster that Found has created.
 type Cluster struct {
-	// Fingerprint is that of the cluster's CA.
+	// Fingerprint is the fingerprint of the cluster's CA.
 	Fingerprint string
 	// CA creates the document with the CA's key. The key is nowhere else, so the change must get into the registry.
 	CA document.Change
@@ -56,8 +56,8 @@ func Found(m Machine) (Cluster, error) {
 	return Cluster{Fingerprint: clusterca.Fingerprint(cert), CA: document.Change{Key: join.CAKey, Audience: document.Private, Data: data}}, err
 }
 
-// Refound creates the certificates for the master and the agent on a machine that restores the cluster with a CA. The machine must have
-// the cluster key. It keeps any private keys that it has.
+// Refound creates the certificates for the master and the agent on a machine that restores a cluster, using the
+// cluster's CA. The machine must have the cluster key. Refound keeps any private keys that already exist.
 func Refound(m Machine, ca certificate.CA) error {
 	if err := m.makeMasterFolders(); err != nil {
 		return err

@@ -23,7 +23,7 @@ type Joined struct {
 	Masters []string
 	// CA has the cluster's CAs, in PEM.
 	CA []byte
-	// Network is that of join.Cluster.
+	// Network is the same as join.Cluster.Network.
 	Network []byte
 }
 

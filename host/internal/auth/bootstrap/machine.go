@@ -116,7 +116,7 @@ func (m Machine) saveAgent(key *ecdsa.PrivateKey, cert, cas []byte) error {
 	return os.RemoveAll(m.pendingKey())
 }
 
-// saveMaster stores what a master gets. It replaces the cluster key only by one that shares a line with it, as during a rotation.
+// saveMaster stores a master's files. It replaces an existing cluster key only if the new key shares a line with it, as in a rotation.
 func (m Machine) saveMaster(e join.Enrollment, cas []byte) error {
 	old, err := os.ReadFile(m.KeyFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

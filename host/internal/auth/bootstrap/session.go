@@ -25,7 +25,7 @@ import (
 const (
 	// maxSkew is how far a machine's clock may be from the master's.
 	maxSkew = 5 * time.Minute
-	// dialTimeout is the limit for connecting to one master, and requestTimeout that for its answer.
+	// dialTimeout limits connecting to one master, and requestTimeout limits waiting for its answer.
 	dialTimeout, requestTimeout = 3 * time.Second, 30 * time.Second
 	// busyTime is how long a machine keeps asking masters that are busy or have no leader.
 	busyTime = time.Minute

@@ -33,7 +33,7 @@ type Token struct {
 	Role join.Role
 	// Masters are the addresses that the masters had when the token was made.
 	Masters []string
-	// Fingerprint is that of the cluster's CA.
+	// Fingerprint is the fingerprint of the cluster's CA.
 	Fingerprint string
 	// Expires is zero in a token that was parsed, because only the masters know it.
 	Expires time.Time

@@ -25,7 +25,7 @@ type CA struct {
 	Key         []byte `json:"key"`
 }
 
-// Issue returns a master's certificate in PEM. The CA's own follows it, so that clients get the CA in the handshake.
+// Issue returns a master's certificate in PEM, followed by the CA's certificate, so that clients get the CA in the handshake.
 func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Duration) ([]byte, error) {
 	if err := hosts.Check(); err != nil {
 		return nil, err
@@ -42,8 +42,8 @@ func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Durat
 	return append(Encode(der), Encode(ca.Certificate)...), nil
 }
 
-// Renew issues a master's certificate again if half of its lifetime is over, or if it lacks one of the hosts. The new one keeps the
-// hosts of the old. Renew also creates files that are missing. It keeps the key, so readers never see files that don't match.
+// Renew issues a master's certificate again if half of its lifetime is over, or if it lacks one of the hosts. The new certificate keeps
+// the old one's hosts. Renew also creates files that are missing. It keeps the key, so readers never see files that don't match.
 func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration) (renewed bool, err error) {
 	if err := ca.addTo(f.CA); err != nil {
 		return false, err
@@ -66,7 +66,7 @@ func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration
 	return true, Save(f.Cert, chain)
 }
 
-// fresh reports whether a certificate is in the first half of a lifetime. It isn't after the lifetime was shortened, or the clock set back.
+// fresh reports whether a certificate is in the first half of its lifetime. A shortened lifetime or a clock set back makes it stale.
 func fresh(c *x509.Certificate, now time.Time, lifetime time.Duration) bool {
 	left := c.NotAfter.Sub(now)
 	return left > lifetime/2 && left <= lifetime

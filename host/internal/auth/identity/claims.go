@@ -17,7 +17,6 @@ import (
 // maxSubject is the longest claim sub that Google Cloud accepts, in bytes.
 const maxSubject = 127
 
-// claims are the content of a token.
 type claims struct {
 	jwt.Claims
 
@@ -34,8 +33,8 @@ type claims struct {
 	Job      string `json:"job,omitempty"`
 }
 
-// subject returns the claim sub. It begins with what the tenant can't choose, because services match its beginning. The parts are escaped, so
-// they have no colon, no wildcard, and no number sign, which marks the hash in a subject that is cut.
+// subject returns the claim sub. Services match its prefix, so it begins with what the tenant can't choose. The parts are
+// escaped, so they have no colon, no wildcard, and no number sign. A number sign marks the hash in a truncated subject.
 func (c *claims) subject() string {
 	parts := []string{"principal", c.Principal, "framework", c.Framework, "task", c.Task}
 	switch {
@@ -56,8 +55,8 @@ func (c *claims) subject() string {
 	return whole[:maxSubject-len(hash)] + hash
 }
 
-// jobOf returns the team and the job that a task's labels name, if they do. It returns an error if they aren't the word of that team's
-// scheduler. The description of the framework can't help here, because after a failover it comes from any agent.
+// jobOf returns the team and the job that a task's labels name, if any. It returns an error unless that team's scheduler has
+// set the labels. It can't rely on the framework's description, because after a failover any agent can supply that.
 func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job string, err error) {
 	teamName, job = label(info, team.TeamLabel), label(info, team.JobLabel)
 	if teamName == "" && job == "" {
@@ -67,7 +66,7 @@ func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job st
 		return "", "", fmt.Errorf("the task's labels name team %.100q, but %q isn't the job scheduler's login for that team; "+
 			"if the scheduler has a team block, add the team to identity_teams in the masters' configuration", teamName, principal)
 	}
-	// Schedulers of release 0.1.0 pass any labels on from a job. But they, too, begin the ID of an instance with its job's name.
+	// Schedulers of release 0.1.0 let a job set any label. But they also begin an instance's ID with the job's name, so check that.
 	instance := cmp.Or(info.GetExecutor().GetExecutorId().GetValue(), info.GetTaskId().GetValue())
 	named := strings.ReplaceAll(instance[:max(0, strings.LastIndexByte(instance, '.'))], "_", "/")
 	if teamName == "" || job == "" || job != named {

@@ -19,12 +19,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// maintenanceInterval is how often the leader looks whether the keys have to change.
+// maintenanceInterval is how often the leader checks whether the keys have to change.
 const maintenanceInterval = 500 * time.Millisecond
 
 // Settings are those of a master.
 type Settings struct {
-	// Issuer is the claim iss. If it's empty, that is the URL of the master that made the first key.
+	// Issuer is the claim iss. By default, it's the URL of the master that made the first key.
 	Issuer string
 	// URL is where clients reach this master.
 	URL                        string
@@ -65,8 +65,8 @@ func New(c Config) *Issuer {
 // name returns the claim iss. It's empty if there are neither keys nor a setting.
 func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
 
-// Maintain makes and rotates the keys until ctx ends. Call it while this master is the leader. A cluster without any documents gets keys only
-// with its first token or by a command, because releases without documents couldn't open its registry anymore.
+// Maintain makes and rotates the keys until ctx ends. Call it while this master is the leader. Older releases can't open a
+// registry that has documents. So a cluster without documents gets keys only with its first token, or by a command.
 func (i *Issuer) Maintain(ctx context.Context) {
 	for shares := false; backoff.Sleep(ctx, maintenanceInterval) == nil; {
 		if shares = shares || len(i.Documents.All()) > 0; !shares {
@@ -78,7 +78,7 @@ func (i *Issuer) Maintain(ctx context.Context) {
 	}
 }
 
-// edit makes a change, unless that is nil, and does what is due. It writes the keys if they differ afterward.
+// edit applies change if it isn't nil, and does any maintenance that is due. It writes the keys if they have changed.
 func (i *Issuer) edit(ctx context.Context, change func(r *keyring, now time.Time) error) (keyring, error) {
 	i.editing.Lock()
 	defer i.editing.Unlock()
@@ -103,7 +103,7 @@ func (i *Issuer) edit(ctx context.Context, change func(r *keyring, now time.Time
 	return r, nil
 }
 
-// signingKeys returns keys whose Current one may sign for the configured lifetime.
+// signingKeys returns a keyring whose Current key may sign tokens with the configured lifetime.
 func (i *Issuer) signingKeys(ctx context.Context) (keyring, error) {
 	r, _ := i.keys.Get() // edit reports an invalid document
 	if current := r.find(Current); current != nil && current.TokenLifetime >= i.TokenLifetime {

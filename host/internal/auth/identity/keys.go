@@ -96,9 +96,9 @@ func (r *keyring) drop(ids []string) error {
 	return nil
 }
 
-// maintain does what is due: it rotates, removes the keys whose tokens have expired, and adds those that are missing.
+// maintain does what is due: it rotates the keys, removes keys whose tokens have expired, and adds missing keys.
 func (r *keyring) maintain(s Settings, now time.Time) {
-	// If the Next key is younger than the Current one, because its predecessor was dropped, it's still published for the whole time.
+	// Count from the Next key's age. It may have replaced a dropped key, and must still be published for a whole lifetime.
 	if next := r.find(Next); next != nil && now.Sub(next.Since) >= s.KeyLifetime {
 		r.retire(now)
 	}

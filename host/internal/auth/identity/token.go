@@ -129,7 +129,7 @@ func (i *Issuer) sign(ctx context.Context, c *claims) (link.Token, error) {
 	if err != nil {
 		return link.Token{}, fmt.Errorf("sign the token: %w", err)
 	}
-	// At least two thirds of a token's lifetime are always left for a time without masters. Tasks that started together drift apart.
+	// Renew early, so that two thirds of the lifetime are left for an outage of the masters. Jitter spreads out the renewals.
 	renew := i.TokenLifetime/4 + mathrand.N(i.TokenLifetime/12)
 	return link.Token{JWT: text, Renew: now.Add(renew), Expires: c.Expiry.Time()}, nil
 }

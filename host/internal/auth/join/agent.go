@@ -32,11 +32,11 @@ const (
 // Agent gets and renews an agent's certificate.
 type Agent struct {
 	Store Store
-	// Token is the token's text, unless there is a TokenFile. That is read for each request, so another program can replace it.
+	// Token is the token's text, unless TokenFile is set. The file is read for each request, so another program can replace it.
 	Token, TokenFile string
 	// Masters are the host:port addresses of the masters' HTTP APIs.
 	Masters []string
-	// Current returns the addresses in place of Masters, if they can change. It may be nil.
+	// Current, if it isn't nil, returns the current addresses to use instead of Masters.
 	Current func() []string
 	// Enrolled is set if the agent has no token, because `mezzo cluster join` has stored its first certificate.
 	Enrolled bool
@@ -164,8 +164,8 @@ func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
 	return nil, err
 }
 
-// prepare returns a request, and the identity that it's for. An agent that has joined also sends its token, in case its certificate is no longer
-// accepted. But it doesn't trust the CAs in an expired one, which may have been retired.
+// prepare returns a request, and the identity that it's for. An agent that has joined also sends its token, in case its
+// certificate is no longer accepted. But it doesn't trust the CAs in an expired token, which may have been retired.
 func (a *Agent) prepare() (id identity, req request, err error) {
 	if id, err = a.Store.load(); err != nil {
 		return id, req, err

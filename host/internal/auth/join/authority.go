@@ -32,13 +32,13 @@ type Config struct {
 	KeyFile string
 	// ClusterCAs are what agents verify masters with.
 	ClusterCAs []*x509.Certificate
-	// ReadCAs returns them in place of ClusterCAs, if the master itself writes their file. It may be nil.
+	// ReadCAs, if it isn't nil, returns the CAs to use instead of ClusterCAs. It's for a master that writes its CA file itself.
 	ReadCAs func() []*x509.Certificate
 	// Lifetime is how long a certificate is valid.
 	Lifetime time.Duration
 	// RevokedTokens are the IDs of tokens that no agent can join with.
 	RevokedTokens []string
-	// RevokedAgents are names of agents, and IDs of tokens that stand for all agents that joined with them.
+	// RevokedAgents has agents' names and tokens' IDs. An ID revokes all agents that joined with that token.
 	RevokedAgents []string
 }
 

@@ -82,7 +82,7 @@ func (g Grant) admits(id, name string) error {
 	return nil
 }
 
-// counts reports whether the agent of that name would take up a use.
+// counts reports whether a join by the named agent would count as another use of the token.
 func (g Grant) counts(name string) bool {
 	return g.Uses != Unlimited && !slices.Contains(g.UsedBy, name)
 }
@@ -93,7 +93,7 @@ type Revocations struct {
 	Agents map[string]time.Time `json:"agents"`
 }
 
-// Add revokes a name whose certificates all expire by a time. It forgets the names that no longer matter.
+// Add revokes a name until expires, when its last certificate has expired. It forgets the names that no longer matter.
 func (r *Revocations) Add(name string, expires time.Time) {
 	if r.Agents == nil {
 		r.Agents = map[string]time.Time{}

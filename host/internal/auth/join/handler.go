@@ -26,7 +26,7 @@ type request struct {
 	Token       string `json:"token,omitempty"`
 	Certificate []byte `json:"certificate,omitempty"`
 	CSR         []byte `json:"csr"`
-	// DryRun asks only whether the master would issue one.
+	// DryRun asks only whether the master would issue a certificate.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
@@ -90,8 +90,8 @@ func parseCSR(der []byte) (*x509.CertificateRequest, error) {
 	return csr, csr.CheckSignature()
 }
 
-// decide returns an error if a request must be refused. token is the ID of the token that the agent joins or has joined with. It's empty
-// unless the request has proved that.
+// decide returns an error if a request must be refused. token is the ID of the token that the agent joins or has joined
+// with. It's empty unless the request has proved which token that is.
 func (a *Authority) decide(req request, csr *x509.CertificateRequest) (action, token string, err error) {
 	const joining, renewing = "JOIN_AGENT", "RENEW_AGENT_CERTIFICATE"
 	old, oldErr := a.previous(req.Certificate, csr)

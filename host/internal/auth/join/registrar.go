@@ -33,7 +33,7 @@ type Cluster struct {
 	CAs []byte `json:"cas"`
 	// Masters are the addresses of the masters' HTTP APIs.
 	Masters []string `json:"masters"`
-	// Network is the document that describes the network cluster, if the masters have that.
+	// Network is the document that describes the cluster network, if the masters have one.
 	Network []byte `json:"network,omitempty"`
 }
 
@@ -119,7 +119,7 @@ func (g *Registrar) Enroll(w http.ResponseWriter, r *http.Request, _ auth.Princi
 	return nil
 }
 
-// enroll counts the use last, so that an application that fails takes up none.
+// enroll counts the token's use last, so that a failed application doesn't use up the token.
 func (g *Registrar) enroll(ctx context.Context, app Application, grant Grant) (name string, e Enrollment, err error) {
 	csr, err := parseCSR(app.CSR)
 	if err != nil {

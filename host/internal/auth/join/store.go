@@ -75,7 +75,7 @@ func (s Store) load() (id identity, err error) {
 	return id, nil
 }
 
-// Save checks a certificate and the cluster's CAs, in DER, and stores them. It writes File last: with that, the agent has joined.
+// Save checks and stores a certificate and the cluster's CAs, in DER. It writes File last, because File marks the agent as joined.
 func (s Store) Save(key any, cert, clusterCAs []byte) (*x509.Certificate, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

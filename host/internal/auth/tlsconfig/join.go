@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// JoinAuthority returns what issues a master's join tokens and the certificates for them, or nil without join_key_file.
+// JoinAuthority returns the issuer of a master's join tokens and certificates, or nil without join_key_file.
 func JoinAuthority(m *config.Master) (*join.Authority, error) {
 	if m.JoinKeyFile == "" {
 		return nil, nil

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// renewalCheck is the longest time between two looks at a master's certificate.
+	// renewalCheck is the longest time between two checks of a master's certificate.
 	renewalCheck = 10 * time.Second
 	// caWait is how long a master without a certificate waits for its registry to yield the CA.
 	caWait = 10 * time.Second
@@ -45,8 +45,8 @@ func NewRenewer(m *config.Master, documents *replica.Replica, log *slog.Logger) 
 	}
 }
 
-// Prepare renews the certificate if that is due, or creates it, as after a restore. It returns an error only if the master has no usable
-// files. A master that is about to join has them, but no CA yet.
+// Prepare renews the certificate if that is due, or creates it, as after a restore. It returns an error only if the
+// master has no usable files. A master that is about to join has usable files, but no CA yet.
 func (r *Renewer) Prepare() error {
 	for deadline := time.Now().Add(caWait); ; time.Sleep(caWait / 100) {
 		err := r.renew()

@@ -1,5 +1,5 @@
-// Package tlsconfig turns a daemon's tls block into the TLS settings of its listeners and clients. It decides which certificates are accepted,
-// and warns of problems with the daemon's own.
+// Package tlsconfig turns a daemon's tls block into the TLS settings of its listeners and clients. It decides which
+// certificates are accepted, and warns of problems with the daemon's own certificate.
 package tlsconfig
 
 import (
@@ -52,9 +52,9 @@ func Mutual(c *config.TLS) (*tls.Config, []*x509.Certificate, error) {
 	return conf, cas, nil
 }
 
-// ForAgents returns the handshake for agents, with the settings of Mutual, or nil without a tls block. It logs failures.
-// With the masters' key, which may be nil, agents can resume sessions that they began with other masters.
-// Unless joined is nil, it also accepts the agents that have joined with a token. It follows changes to the files.
+// ForAgents returns the handshake for agents, with the settings of Mutual, or nil without a tls block. It logs
+// failures. With the masters' key, which may be nil, agents can resume sessions that they began with other masters. If
+// joined isn't nil, it also accepts the agents that have joined with a token. It follows changes to the files.
 func ForAgents(c *config.TLS, key *peer.Key, joined *join.Authority, log *slog.Logger) (link.Handshake, error) {
 	if c == nil {
 		return nil, nil
