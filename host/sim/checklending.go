@@ -20,7 +20,7 @@ type loanCheck struct {
 	generation uint64
 	// first has the time of the allocator's first notice to each borrower.
 	first map[borrower]time.Time
-	// deadlines have the deadline of each loan that a notice has named, by the loan's name. One that has passed stays.
+	// deadlines has the deadline of each loan that a notice has named, by the loan's name. Deadlines stay after they have passed.
 	deadlines map[borrower]map[string]time.Time
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// part is what a client does about lending.
+// part is a client's role in lending.
 type part uint8
 
 const (

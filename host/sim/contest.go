@@ -62,8 +62,8 @@ func (w *world) checkNoStarving(requester, rival *client) {
 	w.cover.hit("check", "request doesn't starve")
 }
 
-// checkNoHoarding requests all the room, while the rival gives up all but one task. The request can't fit. So it may
-// keep no more than its fair share, which is at most half, and after a while the rival must get some of that, too.
+// checkNoHoarding requests all the room, while the rival gives up all but one task. The request can't fit. So it may keep no
+// more than its fair share, which is at most half, and after a while the rival must get some of that share, too.
 func (w *world) checkNoHoarding(requester, rival *client) {
 	services := rival.services()
 	room := pieceCPUs * resource.Scalar(len(services))

@@ -36,7 +36,7 @@ var lendingFaults = []fault{
 type lendingRun struct {
 	guarantee float64 // the owner's cpus at the start and at the end
 	terms     lending.Terms
-	// shortestNotice is the shortest that the terms have had so far.
+	// shortestNotice is the shortest notice period that the terms have had so far.
 	shortestNotice time.Duration
 	stage          stage
 }
@@ -130,7 +130,7 @@ func (c *channel) takeBack() {
 	}
 }
 
-// distrustSnapshot asks for another snapshot if this one may lack notices that were on their way, as the SDK does.
+// distrustSnapshot asks for another snapshot if this one may lack notices that were still in transit, as the SDK does.
 func (c *channel) distrustSnapshot() {
 	c.distrusts, c.noticed = c.noticed, false
 	if c.distrusts {

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// shortMessage is the longest message that is read before it's admitted. Longer ones wait in the kernel and the agent.
+	// shortMessage is the longest message that is read before it's admitted. Longer messages wait in the kernel and in the agent.
 	shortMessage = 8 << 10
 	// slowMessage is how long a message may take to arrive before it gives up its seats.
 	slowMessage = time.Second
@@ -35,8 +35,8 @@ func (p *peer) take(ctx context.Context, r *receiver, n int) (data []byte, ticke
 	return data, ticket, nil
 }
 
-// watchSlow lets others go ahead of a message that arrives slowly. If the gate needs its memory, or the message takes too long, only closing
-// the connection can free that.
+// watchSlow lets other messages go ahead of a message that arrives slowly. If the gate needs the message's memory, or
+// the message takes too long, watchSlow closes the connection, because nothing else can free that memory.
 func watchSlow(ticket *admit.Ticket, r *receiver, arrived <-chan struct{}) {
 	ticket.Pause()
 	select {

@@ -15,16 +15,16 @@ type publisher struct {
 	source *replica.Replica
 
 	mu sync.Mutex
-	// visible has the documents that agents may get, as of the source's mark copied. latest is the mark of visible.
+	// visible has the documents that agents may get. copied is the source's mark at the last copy, and latest is visible's own mark.
 	visible        *replica.Replica
 	copied, latest replica.Mark
 	// revisions has the revision of each visible document, so that it isn't hashed again for each agent.
 	revisions map[document.Key]string
-	// updates lead to latest. Agents that are equally far and read the same share one.
+	// updates caches the update from each position to latest. Agents at the same position share an update.
 	updates map[position][]*linkv1.ToAgent
 }
 
-// position is what an agent reads, and how far it has got.
+// position says which documents an agent reads, and which changes it already has.
 type position struct {
 	// owners is ReadDocuments.Owners, separated by spaces.
 	owners string
@@ -61,7 +61,7 @@ func (s *Server) Publish(source *replica.Replica) {
 	}()
 }
 
-// refresh catches up with the source. The channel is closed when that changes again.
+// refresh catches up with the source. The returned channel is closed when the source changes again.
 func (p *publisher) refresh() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +89,7 @@ func (p *publisher) refresh() <-chan struct{} {
 	return changed
 }
 
-// answer returns the first update of a subscription, which has what differs from the agent's copy, and the position after it.
+// answer returns a subscription's first update, with whatever differs from the agent's copy, and the position after that update.
 func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position) {
 	p.refresh() // an agent must not go back to versions that the source has already replaced
 	known := make(map[document.Key]*linkv1.KnownDocument, len(r.GetKnown()))
@@ -129,8 +129,8 @@ func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
 }
 
 const (
-	// documentPiece is the most data in a part, and about the most that a DocumentUpdate has before its last part. So each piece fits into
-	// the sender's buffer, and no connection needs a copy of a large document.
+	// documentPiece limits the data in a part, and roughly the size of a DocumentUpdate before its last part. So each
+	// piece fits into the sender's buffer, and no connection needs a copy of a large document.
 	documentPiece = 12 << 10
 	// partOverhead is about the size of a part without its key and its data.
 	partOverhead = 24

@@ -23,9 +23,9 @@ const maxKnown = 30_000
 type Subscriber struct {
 	documents *replica.Replica
 	log       *slog.Logger
-	// due wakes run, which does all that waits for the disk. So the disk never delays the connection's other messages.
+	// due wakes run, which does all the work that waits for the disk. So the disk never delays the connection's other messages.
 	due chan struct{}
-	// writing has a value from a write until its answer.
+	// writing holds a token from the start of a write until its answer arrives.
 	writing chan struct{}
 
 	mu        sync.Mutex
@@ -33,16 +33,16 @@ type Subscriber struct {
 	revisions *linkv1.Revisions
 	// conn is the connection on which a master with documents has registered the agent, or nil.
 	conn *connection
-	// wanted is the number of the latest subscription, sent that of the last one that was sent, and answered that of the last one that
-	// the master has begun to answer.
+	// wanted, sent and answered are subscription numbers: the latest subscription, the last one that was sent, and the
+	// last one that the master has begun to answer.
 	wanted, sent, answered uint64
-	// arriving has the pieces of an update until its last one.
+	// arriving collects the pieces of an update until the last piece arrives.
 	arriving document.Update
 	// unsaved is the sum of the updates that run hasn't applied.
 	unsaved document.Update
 }
 
-// merge returns one update that has the effect of two. It takes over their slices, and usually copies nothing, because the older is empty.
+// merge combines two updates into one. It takes over their slices, and usually copies nothing, because older is usually empty.
 func merge(older, newer document.Update) document.Update {
 	if older.Empty() || newer.Complete {
 		return newer
@@ -93,7 +93,7 @@ func (s *Subscriber) report() {
 	}
 }
 
-// resubscribe needs s.mu. The agent then drops pieces until the master answers, so that its copy still matches what it told the master.
+// resubscribe needs s.mu. The agent then drops pieces until the master answers, so that its copy still matches its subscription.
 func (s *Subscriber) resubscribe() {
 	s.wanted++
 	s.arriving = document.Update{}
@@ -107,7 +107,7 @@ func (s *Subscriber) wake() {
 	}
 }
 
-// use begins to use a connection on which the agent is registered. With nil, it stops.
+// use switches to a connection on which the agent is registered. nil means that there is none.
 func (s *Subscriber) use(conn *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A task borrows if it doesn't fit into the ordinary offers of its ACCEPT. The master marks it with a label, so agents store the mark and
-// a new leader learns it. Only marked tasks are ever taken back. An agent shuts down an executor that ignores a kill, so an executor
-// is marked, too, and never runs both kinds of tasks.
+// A task borrows if it doesn't fit into the ordinary offers of its ACCEPT. The master marks it with a label, so agents
+// store the mark and a new leader learns it. Only marked tasks are ever taken back. If an executor ignores a kill, its
+// agent shuts it down with all its tasks. So executors are marked too, and never mix both kinds of tasks.
 
 // labelValue returns the value of the first label with a key, and whether there is one.
 func labelValue(labels *mesos.Labels, key string) (value string, found bool) {
@@ -67,7 +67,7 @@ func withBorrowedAttribute(attributes []*mesos.Attribute) []*mesos.Attribute {
 	})
 }
 
-// fitsOrdinary reports whether resources that are left of the offers can do without the borrowed ones.
+// fitsOrdinary reports whether r fits into what is left of the offers, without using borrowed resources.
 func (x *acceptance) fitsOrdinary(r resource.Resources) bool {
 	return x.borrowedLeft.IsEmpty() || x.left.Minus(x.borrowedLeft).Covers(r)
 }

@@ -56,8 +56,8 @@ func (a *Agent) appendInUse(updates []allocator.Update) []allocator.Update {
 	return updates
 }
 
-// shortened returns used resources as they are, or only their amounts by role if they're large. A tenant's volumes can take megabytes,
-// which would be sent again whenever one of its tasks starts or ends.
+// shortened returns used resources unchanged, or only their amounts by role if they're large. A tenant's volumes can
+// take megabytes, which would be sent again whenever one of its tasks starts or ends.
 func shortened(used resource.Resources) resource.Resources {
 	if used.Size() <= largeUse {
 		return used

@@ -18,8 +18,8 @@ func (a *Agent) Reconciled() bool { return a.ready }
 // Joining reports whether the master may not know all of the agent's tasks yet.
 func (a *Agent) Joining() bool { return a.joining }
 
-// Entitles reports whether the task gives its agent rights, such as identity tokens. A master must have launched it; see proof.go. An agent
-// can pretend that a task hasn't ended, so a kill ends those rights without the agent's word.
+// Entitles reports whether the task gives its agent rights, such as identity tokens. A master must have launched it; see proof.go. An
+// agent can pretend that a task hasn't ended, so a killed task loses those rights even if the agent never confirms the kill.
 func (t *Task) Entitles(now time.Time) bool {
 	return isLive(t.State) && isLive(t.UpdateState) && (t.proven || !t.reported) && (t.killDue == 0 || now.Unix() <= t.killDue)
 }
@@ -28,13 +28,13 @@ func isLive(s mesos.TaskState) bool {
 	return !Terminal(s) && s != mesos.TaskState_TASK_UNREACHABLE && s != mesos.TaskState_TASK_UNKNOWN
 }
 
-// Entitles reports whether the executor gives its agent rights even without a task. Only a custom one does: the default one ends with its tasks.
+// Entitles reports whether the executor gives its agent rights without a task. Only a custom executor does; others end with their tasks.
 func (e *Executor) Entitles() bool {
 	const commandField = 7 // only a custom executor has one
 	return e.isLaunched() && protofield.Find(e.Encoded, commandField) != nil
 }
 
-// isLaunched reports whether a master has launched the executor. Agents pay for what they have reported.
+// isLaunched reports whether a master has launched the executor. One that an agent has only reported is on the agent's account.
 func (e *Executor) isLaunched() bool { return e.proven || e.account.kind != anAgent }
 
 // graceOf returns the longer of the grace periods in a task's own kill policy and in another one, which may be nil.
@@ -45,8 +45,8 @@ func graceOf(t *Task, other *mesos.KillPolicy) time.Duration {
 	return time.Duration(max(0, own.GetGracePeriod().GetNanoseconds(), other.GetGracePeriod().GetNanoseconds()))
 }
 
-// Launched finds a task that entitles an agent. If task is empty, it finds the executor, and describes it as a task without an ID. It returns
-// the size of the description, and a function that decodes it, or nil if there is none.
+// Launched finds a task that gives an agent rights; see Entitles. If task is empty, it finds the executor, and describes it as a
+// task without an ID. It returns the description's size and a function that decodes it. The function is nil if nothing is found.
 func (s *State) Launched(agent, framework, task, executor string, now time.Time) (size int, decode func() *mesos.TaskInfo) {
 	if task != "" {
 		t := s.Task(framework, task)

@@ -13,7 +13,7 @@ type pings struct {
 	// latest is the number of the latest ping, and missed the number of pings since the latest answer.
 	latest uint64
 	missed int
-	// successor is a connection from another address that was refused because this one was still open. It may have ended.
+	// successor is a connection from another address that was refused because the current connection was still open. It may have ended.
 	successor ConnID
 }
 
@@ -52,7 +52,7 @@ func (m *Master) pingTimer(id string) {
 	}
 }
 
-// giveUp marks an agent unreachable that has missed too many pings, unless it has answered since.
+// giveUp marks an agent as unreachable after too many missed pings, unless the agent has answered since.
 func (m *Master) giveUp(id string) {
 	a := m.agents.get(id)
 	switch {
@@ -85,8 +85,9 @@ func (m *Master) timeToReregister(id string) time.Duration {
 	return m.cfg.ReregisterTimeout
 }
 
-// pingTimeLeft returns how long an agent that has just disconnected may stay silent. In all, it has MaxMissedPings intervals from the last
-// ping that it answered, or from now if it has answered all. Counting pings instead of time excuses it for a pause of the master.
+// pingTimeLeft returns how long an agent that has just disconnected may stay silent. In all, it has MaxMissedPings
+// intervals from the last ping that it answered, or from now if it has answered all. It counts pings instead of time,
+// so a pause of the master doesn't count against the agent.
 func (m *Master) pingTimeLeft(id string) time.Duration {
 	p := m.pings[id]
 	if p == nil || p.missed == 0 {

@@ -15,7 +15,7 @@ type loan struct {
 	agent, framework string
 	// name is the ID of the task, or executorPrefix and the ID of the executor.
 	name string
-	// number tells the loan from earlier ones with the same name. It's never 0.
+	// number distinguishes the loan from earlier loans with the same name. It's never 0.
 	number uint64
 	since  time.Time
 	// told is set once the allocator knows of the loan.
@@ -80,7 +80,7 @@ func (m *Master) repay(key string, less loanShare) {
 	m.storeLoan(l)
 }
 
-// storeLoan stores a loan, or removes it if it's empty. It tells the allocator if that knows the agent.
+// storeLoan stores a loan, or removes it if it's empty. It tells the allocator, if the allocator knows the agent.
 func (m *Master) storeLoan(l loan) {
 	m.budget.Weigh(l.resources.Size())
 	a := m.agents.get(l.agent)

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// maxRejectionPart limits a Rejection's message, and its task. No account pays for them.
+	// maxRejectionPart limits the size of a Rejection's message and of its task, because they aren't charged to any account.
 	maxRejectionPart = 1024
 	// maxQuotedName limits the IDs and names of users that explanations quote.
 	maxQuotedName = 100
 )
 
-// Rejection describes the last task of a framework that this master has answered with TASK_ERROR. Such a task is never in the books, and
-// many frameworks don't show why it failed. A Rejection never changes.
+// Rejection describes the last task of a framework that this master has answered with TASK_ERROR. Such a task is never
+// in the master's state, and many frameworks don't show why it failed. A Rejection never changes.
 type Rejection struct {
 	// Count is how many tasks the master has rejected, including this one.
 	Count   int
@@ -61,7 +61,7 @@ func (m *Master) recordRejection(framework string, t *mesos.TaskInfo, message st
 	f.Rejection = r
 }
 
-// recordAskedUser remembers whether a framework has subscribed with another user than it has. As in Mesos, that isn't an error.
+// recordAskedUser notes whether a framework has resubscribed with a different user. As in Mesos, that isn't an error.
 func (m *Master) recordAskedUser(f *Framework, asked string) {
 	f.UserNotice = ""
 	if asked == f.User {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// rows are objects that are sorted by key. The tree has only the number of each object's slot, so it changes only when an object is added
-// or removed. Most changes replace one, and then a new snapshot costs three small blocks instead of a path through the tree.
+// rows are objects that are sorted by key. The tree has only each object's slot number, so it changes only when an object is
+// added or removed. Most changes replace an object, and then a snapshot copies three small blocks instead of a path in the tree.
 type rows[T any] struct {
 	keys  tree[uint32]
 	slots []*block[*block[*block[*T]]]
@@ -118,7 +118,7 @@ func (r *editedRows[T]) swap(slot uint32, v *T) (old *T) {
 	return old
 }
 
-// writable returns a block that a generation may modify. It makes one if there is none, and copies one that snapshots may have.
+// writable returns a block that a generation may modify. It creates a missing block, and copies a block that snapshots may share.
 func writable[E any](at **block[E], generation uint64) *block[E] {
 	switch b := *at; {
 	case b == nil:

@@ -16,14 +16,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Notices are the allocator's requests to take back borrowed resources. The master ignores tasks that don't borrow, and batches from
-// other generations than that of the latest AllocatorReady.
+// Notices are the allocator's requests to take back borrowed resources. The master ignores tasks that don't borrow, and
+// batches whose generation differs from the latest AllocatorReady's.
 type Notices struct {
 	Generation uint64
 	Batch      []allocator.Notice
 }
 
-// subject keeps them in order with each other, so that a withdrawal never overtakes its notice.
+// subject keeps Notices in order, so that a withdrawal never overtakes its notice.
 func (Notices) subject(*Master) subject { return subject{kind: subjectAllocator} }
 
 func (ev Notices) handle(m *Master) {
@@ -58,7 +58,7 @@ func (m *Master) askBack(n *notice) {
 	m.setTimer(TimerTakeBack, n.key(), n.due-m.now.Mono)
 }
 
-// covers reports whether the notice is about a loan, rather than an earlier one with the same name. l may be nil.
+// covers reports whether the notice is about this loan, rather than an earlier loan with the same name. l may be nil.
 func (n *notice) covers(l *loan) bool { return l != nil && n.loans[l.name] == l.number }
 
 // hasLoans reports whether any of a notice's loans still exists.
@@ -101,7 +101,7 @@ func (m *Master) takeBackTimer(key string) {
 		}
 	})
 	m.eachBorrower(n, func(t *Task) {
-		// A framework that is already killing enough other tasks mustn't lose the named ones as well, unless that takes too long.
+		// If the framework is already killing enough other tasks, spare the named tasks, unless those kills take too long.
 		spared := t.kill == nil && !n.resources.IsEmpty() && ending.Covers(n.resources) && m.now.Mono-n.due < m.cfg.DrainGrace
 		if !spared && t.kill.GetKilledBy() != lender {
 			m.killIfOverdue(t)
@@ -123,7 +123,7 @@ func (m *Master) eachBorrower(n *notice, do func(*Task)) {
 	})
 }
 
-// lender is who kills the tasks that are taken back. Agents put it into a task's last status.
+// lender names the master as the killer of tasks that are taken back. Agents put this text into a task's last status.
 const lender = "the master, to take back borrowed resources"
 
 // killIfOverdue kills a borrowing task if its deadline has passed. The task gets its grace period, but no more than in a drain.
@@ -161,8 +161,8 @@ func (m *Master) shutDownBorrower(l *loan) {
 	}
 }
 
-// explainTakeBack gives the last status of a task that was taken back its reason. If an earlier leader has killed the task, only the
-// agent's message tells.
+// explainTakeBack sets the reason in the last status of a task that was taken back. If an earlier leader killed the
+// task, only the agent's message shows that it was taken back.
 func explainTakeBack(t *Task, s *mesos.TaskStatus) {
 	const killed = "Killed by " + lender
 	if t.borrowing == notBorrowing || !Terminal(s.GetState()) || s.GetState() == mesos.TaskState_TASK_FINISHED {

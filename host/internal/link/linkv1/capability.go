@@ -6,7 +6,7 @@ const Executors = "executors"
 // OrderedGroups is the capability in Hello of agents that follow jobproto.AfterLabel.
 const OrderedGroups = "ordered-groups"
 
-// ImageUsers is the capability in Hello of agents that follow RunTask.Trusts. Others run each task as its user on the machine.
+// ImageUsers is the capability in Hello of agents that follow RunTask.Trusts. Other agents run each task as its user on the machine.
 const ImageUsers = "image-users"
 
 // OmittedDescriptions is the capability in Hello of agents that accept a launch without FrameworkInfo. They reuse the description from
@@ -17,7 +17,7 @@ const OmittedDescriptions = "omitted-descriptions"
 // them that the master has read their earlier messages. Without it, they would drop executors' messages instead of slowing them down.
 const Credits = "credits"
 
-// NewAddresses is the capability in Welcome of masters that let an agent return with another address. Others tell it to end its tasks.
+// NewAddresses is the capability in Welcome of masters that let an agent return with another address. Others make it end its tasks.
 const NewAddresses = "new-addresses"
 
 // Documents is the capability in Welcome of masters that accept ReadDocuments, WriteDocuments and Revisions.

@@ -12,17 +12,17 @@ func LeaderOnly(l net.Listener, leads func() bool, heard func() time.Time, patie
 	return &leaderListener{Listener: l, leads: leads, heard: heard, patience: patience}
 }
 
-// leaderListener closes the connections of agents unless this master is the leader. So an agent can try all masters for the price
-// of one TLS handshake. During an election, it leaves them waiting, so that they don't have to try again and again.
+// leaderListener closes the connections of agents unless this master is the leader. So an agent can try all masters with only one
+// TLS handshake. During an election, the listener leaves agents waiting, so that they don't have to try again and again.
 type leaderListener struct {
 	net.Listener
 
 	leads func() bool
 	// heard returns when this master last heard from a leader or voted for a candidate.
 	heard func() time.Time
-	// patience is how long after that the election may take.
+	// patience is how long an election may take, counted from the time that heard returns.
 	patience time.Duration
-	// Until following, we assume that another master leads.
+	// following is the time until which we assume that another master is the leader.
 	following time.Time
 }
 
@@ -40,8 +40,8 @@ func (l *leaderListener) Accept() (net.Conn, error) {
 	}
 }
 
-// awaitElection waits until it's clear whether this master leads, and returns that. Agents notice the end of a leader before the
-// other masters do, so only a new sign of life counts.
+// awaitElection waits until it's clear whether this master is the leader, and reports whether it is. Agents notice that
+// a leader is gone before the other masters do, so only a sign of life that comes after the call counts.
 func (l *leaderListener) awaitElection() bool {
 	const poll, trust = 5 * time.Millisecond, time.Second
 	for began := time.Now(); !l.leads(); time.Sleep(poll) {

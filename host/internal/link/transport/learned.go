@@ -12,7 +12,7 @@ var MastersKey = document.Key{Owner: document.Host, Name: "masters"}
 
 // Masters has the addresses of a cluster's current masters.
 type Masters struct {
-	// HTTP has those of their APIs, and Agents those of their listeners for agents.
+	// HTTP has the addresses of the masters' APIs. Agents has the addresses of their listeners for agents.
 	HTTP   []string `json:"http"`
 	Agents []string `json:"agents"`
 }

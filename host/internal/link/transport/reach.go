@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// Joiner returns what gets the certificate of an agent that has a join token, and renews that of an enrolled one.
+// Joiner returns the join.Agent that gets a certificate with a join token, or renews an enrolled agent's certificate.
 func Joiner(c *config.Agent, masters []string) *join.Agent {
 	return &join.Agent{
 		Store: tlsconfig.JoinStore(c.TLS), Token: string(c.JoinToken), TokenFile: c.JoinTokenFile, Enrolled: c.Enrolled, Masters: masters, Dial: dialMaster,

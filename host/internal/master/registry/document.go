@@ -19,7 +19,7 @@ const rememberedWrites = 256
 
 // Documents has the shared documents. It is zero until the first one is written.
 type Documents struct {
-	// Version is that of the latest write. All documents share this counter, so a document that is deleted and created again gets a new version.
+	// Version is the version of the latest write. All documents share this counter, so a recreated document gets a new version.
 	Version uint64 `json:"version"`
 	// All has the documents by OWNER/NAME.
 	All map[string]document.Document `json:"all,omitempty"`
@@ -56,9 +56,9 @@ func (d *Documents) SkipVersions(now time.Time) {
 	}
 }
 
-// WriteDocuments makes all of its changes or none. It fails with document.ErrConflict if a document has another version than its change replaces.
+// WriteDocuments makes all of its changes or none. It fails with document.ErrConflict if a change expects another version.
 type WriteDocuments struct {
-	// ID is random. With it, the registry tells a repeated write from somebody else's that has the same changes.
+	// ID is random. It lets the registry distinguish a repeated write from somebody else's write with the same changes.
 	ID      string            `json:"id"`
 	Changes []document.Change `json:"changes"`
 	// Limit is how many bytes all documents may take afterward, unless the write shrinks them. It's part of the operation so that

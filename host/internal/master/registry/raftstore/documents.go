@@ -29,8 +29,8 @@ const (
 	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is used, so they can't
 	// keep an operator from changing logins or policies.
 	maxDocuments = 64 << 20
-	// leastVersionKey names a value next to the log: the version of the documents that the registry must reach before it fills the replica.
-	// So the replica never goes back in time while a master replays its log, or copies that of the leader.
+	// leastVersionKey names a value next to the log: the version of the documents that the registry must reach before it
+	// fills the replica. So the replica never goes back in time while a master replays its log, or copies the leader's log.
 	leastVersionKey = "MezzoDocuments"
 	// RecoveryPrefix begins each recovery token.
 	RecoveryPrefix = "mezzo-recovery."
@@ -90,7 +90,7 @@ func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments)
 	if !s.elected(epoch) {
 		return 0, ErrNotLeader
 	}
-	// A write that fails would be in the log all the same, and in a format that older releases can't read.
+	// Check first: even a failed write would enter the log, in a format that older releases can't read.
 	if err := s.fsm.check(op); err != nil {
 		return 0, err
 	}
@@ -108,7 +108,7 @@ func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments)
 	return done.version, done.err
 }
 
-// checkAllRead returns ErrOldMembers unless each member says that it reads a format.
+// checkAllRead returns ErrOldMembers unless each member says that it can read the format.
 func (s *Store) checkAllRead(ctx context.Context, format int) error {
 	var todo []string
 	servers, reports := s.survey(ctx)
