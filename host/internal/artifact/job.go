@@ -24,7 +24,7 @@ type Registry struct {
 	DockerConfig string
 }
 
-// Job is what `mezzo-fetch plugin` reads from its standard input, as JSON. It exits when that is closed. Errors go to its standard error.
+// Job is what `mezzo-fetch plugin` reads as JSON from its standard input. It exits when the input closes. Errors go to standard error.
 type Job struct {
 	Repository, Version string
 	Registry            Registry

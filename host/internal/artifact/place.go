@@ -92,7 +92,7 @@ func (p Place) statement(ctx context.Context, version string) (signed, error) {
 	return signed{text.Bytes(), signature.Bytes()}, err
 }
 
-// readProgram writes a platform's program to w. Afterward, it returns an error if that wasn't the one in the statement.
+// readProgram writes a platform's program to w. Afterward, it returns an error if the program doesn't match the statement.
 func (p Place) readProgram(ctx context.Context, st *Statement, platform string, w io.Writer) error {
 	hash := sha256.New()
 	if err := p.read(ctx, st.Version, ProgramFile(platform), io.MultiWriter(w, hash), maxProgram); err != nil {

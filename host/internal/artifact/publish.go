@@ -20,7 +20,7 @@ import (
 // ErrExists means that a place has a version with other content.
 var ErrExists = errors.New("this version exists with other content or another signature; publish a new version")
 
-// Publish completes a statement with the checksums of the programs, which are by platform. It signs it, and stores the version.
+// Publish adds the checksums of the programs, which are keyed by platform, to a statement. It then signs it and stores the version.
 func (p Place) Publish(ctx context.Context, key minisign.PrivateKey, st *Statement, programs map[string][]byte) error {
 	st.Format, st.Platforms = Format, map[string]string{}
 	for platform, content := range programs {

@@ -31,8 +31,8 @@ type Source struct {
 // Program is a verified program for this machine.
 type Program struct{ Path, SHA256 string }
 
-// Statement returns the verified statement of a version. A pinned one comes from Caches if possible: upgrading Mezzo writes the lock file
-// again, and that must work while the registry is down.
+// Statement returns the verified statement of a version. A pinned version comes from Caches if possible: upgrading
+// Mezzo writes the lock file again, and that must work while the registry is down.
 func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
 	if version == s.Version && s.Pins != nil {
 		for _, dir := range s.Caches {

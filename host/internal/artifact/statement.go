@@ -26,7 +26,7 @@ const (
 // Any is the platform of scripts. Others look like linux/amd64.
 const Any = "any"
 
-// Format marks a Statement, so that nothing else that a vendor has signed passes for one.
+// Format marks a Statement, so that nothing else that a vendor has signed can be mistaken for a statement.
 const Format = "mezzo-plugin/1"
 
 // Statement is what a vendor signs. Readers ignore fields that they don't know.
@@ -114,7 +114,7 @@ func (s signed) verify(keys []string) error {
 	return failure
 }
 
-// parse decodes the statement, which must be that of a version. It doesn't verify it.
+// parse decodes the statement, and checks that it's for the given version. It doesn't verify the signature.
 func (s signed) parse(version string) (*Statement, error) {
 	var st Statement
 	if err := json.Unmarshal(s.text, &st); err != nil {

@@ -19,11 +19,11 @@ func blockName(kind string, labels []string) string {
 	return kind
 }
 
-// override merges the blocks that have the same name, but are in different files. The result has the place of the first one, and the
-// attributes of the last one that sets them. Blocks inside it are only collected, so call override on them, too.
+// override merges the blocks that have the same name, but are in different files. The result takes the first block's position,
+// and each attribute comes from the last block that sets it. Nested blocks are only collected, so call override on them, too.
 //
-// A second block in one file stays a block of its own, for the decoder to accept or reject. If isList says that the blocks are a list,
-// those of the last file replace all others.
+// A second block in one file stays a block of its own, for the decoder to accept or reject. If isList says that the blocks are a
+// list, those of the last file replace all others.
 func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool) (out hclsyntax.Blocks) {
 	groups := map[string]hclsyntax.Blocks{}
 	for _, b := range blocks {
@@ -48,7 +48,7 @@ func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool)
 
 func sameFile(a, b *hclsyntax.Block) bool { return a.TypeRange.Filename == b.TypeRange.Filename }
 
-// merge returns the first blocks of all files as one, followed by the other blocks. It changes none of them.
+// merge merges the first block of each file into one, and appends the remaining blocks. It doesn't modify its input.
 func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
 	merged, body := *group[0], *group[0].Body
 	merged.Body, body.Attributes = &body, maps.Clone(body.Attributes)
@@ -75,7 +75,7 @@ func overrideAll(body *hclsyntax.Body) {
 	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // hclfile merges those
 	locals := slices.DeleteFunc(slices.Clone(body.Blocks), func(b *hclsyntax.Block) bool { return !isLocals(b) })
 	body.Blocks = append(locals, override(slices.DeleteFunc(body.Blocks, isLocals), func(group hclsyntax.Blocks) bool {
-		// A scheme can have several authentication blocks, and then nothing says which one a later block means.
+		// A scheme can have several authentication blocks, and then it's unclear which of them a later block overrides.
 		return group[0].Type == "authentication" && len(merge(group)) > 1
 	})...)
 	for _, b := range body.Blocks {

@@ -11,8 +11,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// defaultCertsDir isn't Docker's folder, whose client certificates would open registries to every task. On Windows there is none, because
-// any user can create folders in ProgramData.
+// defaultCertsDir isn't Docker's folder, whose client certificates would open registries to every task. Windows has no
+// default, because any user can create folders in ProgramData.
 func defaultCertsDir() string {
 	if runtime.GOOS == "windows" {
 		return ""

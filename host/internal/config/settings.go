@@ -12,8 +12,8 @@ import (
 
 // Settings is a configuration read from a file or a folder.
 //
-// The first paragraph of the comment on each field of a block is its text in docs/reference/settings.md, so write it for operators.
-// Where that says "by default", the field is zero if it isn't set.
+// The first paragraph of the comment on each field of a block is its text in docs/reference/settings.md, so write it
+// for operators. Where the text says "by default", the field is zero if it isn't set.
 type Settings struct {
 	// Files are the files read, in order.
 	Files []string
@@ -118,9 +118,9 @@ type Master struct {
 	// on each line. The first key signs, and all are accepted. To rotate it, add a new first line and restart the masters; agents move to
 	// that key within a day. Removing a key revokes its certificates, and its tokens from `mezzo tls token`.
 	JoinKeyFile string
-	// JoinCertificateLifetime is how long the certificate of an agent that joined is valid. Agents renew theirs at each start and at least once
-	// a day. One that is off for longer needs a valid token again, but an enrolled agent has 90 more days. It's also the lifetime of a
-	// master's certificate with `renew`.
+	// JoinCertificateLifetime is how long the certificate of an agent that joined is valid. Agents renew it at each
+	// start and at least once a day. An agent that is off for longer needs a valid token again, but an enrolled agent
+	// has 90 more days. It's also the lifetime of a master's certificate with `renew`.
 	JoinCertificateLifetime time.Duration
 	// RevokedJoinTokens are the IDs of tokens that no more agents can join with. Agents that have joined stay.
 	RevokedJoinTokens []string
@@ -128,8 +128,9 @@ type Master struct {
 	// which revokes the token and all agents that joined with it.
 	RevokedAgents []string
 
-	// IdentityIssuer is the URL that tasks' identity tokens name as their issuer, such as that of a load balancer for all masters. By
-	// default, it's the URL of the master that made the first key. That is stored with the keys, so it stays the same after a failover.
+	// IdentityIssuer is the URL that tasks' identity tokens name as their issuer, such as that of a load balancer for
+	// all masters. By default, it's the URL of the master that made the first key. That URL is stored with the keys, so
+	// it stays the same after a failover.
 	IdentityIssuer string
 	// IdentityTokenLifetime is how long an identity token is valid. Agents renew a token within the first third of that time, so tasks
 	// can do without a master for the other two thirds.
@@ -144,9 +145,9 @@ type Master struct {
 	AgentPingTimeout time.Duration
 	// MaxAgentPingTimeouts is how many pings an agent can miss in a row before it's unreachable.
 	MaxAgentPingTimeouts int
-	// AgentReregisterTimeout is how long agents may stay away if over half of them haven't come back to a new leader, or if over half,
-	// and at least three, are missing. Other agents are unreachable once they have missed their pings. If you set it, even to its
-	// default, it applies to every agent that is disconnected or hasn't come back to a new leader.
+	// AgentReregisterTimeout is how long agents may stay away during an outage: when over half of them haven't come back to a new leader,
+	// or when over half, and at least three, are missing. Otherwise, an agent is unreachable once it has missed its pings. If you set
+	// this timeout, even to its default, it applies to every agent that is disconnected or hasn't come back to a new leader.
 	AgentReregisterTimeout time.Duration
 	// ExplicitReregisterTimeout reports whether the configuration sets AgentReregisterTimeout.
 	ExplicitReregisterTimeout bool
@@ -162,9 +163,9 @@ type Master struct {
 	// MaxAgentsPerCertificate is how many agents can share a certificate or, without TLS, connect from one host. A higher number also
 	// lets these agents use more of the master's memory. Up to 20, one principal can have about 7,000 tasks on them.
 	MaxAgentsPerCertificate int
-	// MaxHTTPConnections is how many connections the API has at a time, up to 3/4 of `ulimit -n`. By default, it's 3/8 of that, and at
-	// most 10,000. The master reserves 512 open files for itself, and a sixteenth of the limit (at most 4,096) for raft_listen. Agents
-	// get the rest, one each.
+	// MaxHTTPConnections is how many connections the API has at a time, up to 3/4 of `ulimit -n`. By default, it's 3/8
+	// of that limit, and at most 10,000. The master reserves 512 open files for itself, and a sixteenth of the limit
+	// (at most 4,096) for raft_listen. Agents get the rest, one each.
 	MaxHTTPConnections int
 	// MaxOperatorEventStreamSubscribers is how many clients can follow the events at a time.
 	MaxOperatorEventStreamSubscribers int
@@ -177,8 +178,8 @@ type Master struct {
 	// memory or of the master's cgroup limit, and at least 64 MiB. A task takes 3 KiB plus its description, so 1 GiB is about 250,000 tasks.
 	// It also sets the limits on roles, reservations and scattered ports. See docs/reference/limits.md.
 	MaxPrincipalMemory int64
-	// MaxAgentShare is how many percent of a resource one principal can take on each agent, of what others leave, as in { ports = 50 }.
-	// 100 means no limit.
+	// MaxAgentShare is how much of a resource one principal can take on each agent, as a percentage of what other
+	// principals leave free, as in { ports = 50 }. 100 means no limit.
 	MaxAgentShare map[string]int
 	// RootSubmissions lets frameworks and tasks run as root. Any that name no user run as root.
 	RootSubmissions bool

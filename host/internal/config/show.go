@@ -57,9 +57,9 @@ func (e Effective) Origin() string {
 	return text
 }
 
-// Effective lists all settings. pluginDir is the default of plugin_dir, and schemas has those of the plugins, by LockKey.
-// Without a plugin's schema, any value in its config block could
-// be a secret, so all are hidden. The error is about the first invalid config block.
+// Effective lists all settings. pluginDir is the default of plugin_dir, and schemas has the plugins' schemas, by
+// LockKey. Without a plugin's schema, any value in its config block could be a secret, so all are hidden. The error is
+// about the first invalid config block.
 func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Block) ([]Effective, error) {
 	l := &listing{scope: s.scope}
 	if s.Master != nil {
@@ -105,7 +105,6 @@ func inner(body *hclsyntax.Body, kind string, labels ...string) *hclsyntax.Body 
 	return &hclsyntax.Body{}
 }
 
-// listing collects effective settings.
 type listing struct {
 	scope *hclfile.Scope
 	all   []Effective

@@ -40,7 +40,7 @@ func (p *Plugin) registry(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnosti
 	return diags
 }
 
-// checkSource reports what a block with a source lacks, and what needs a source or contradicts one.
+// checkSource reports the missing settings of a block with a source, and the settings that need a source or conflict with one.
 func (p *Plugin) checkSource() (diags hcl.Diagnostics) {
 	source, has := p.config.places["source"]
 	unwanted, why := []string{"version", "trusted_keys", "registry"}, "%s is only for plugins with a source."

@@ -18,7 +18,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
-// routes returns the agent's API.
 func (a *agentDaemon) routes() (http.Handler, error) {
 	ways, err := authentication(a.conf.Authentication, authSources{plugins: a.plugins, askMaster: a.askMaster}, a.Log)
 	if err != nil {

@@ -66,7 +66,6 @@ func authentication(blocks []*config.Authentication, from authSources, log *slog
 	return ways, nil
 }
 
-// authenticator returns the authenticator for one block.
 func authenticator(c *config.Authentication, from authSources, log *slog.Logger) (auth.Authenticator, error) {
 	switch c.Scheme {
 	case "jwt", "oidc":

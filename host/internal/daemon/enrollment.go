@@ -30,7 +30,7 @@ func (m *masterDaemon) openEnrollment() error {
 	return tlsconfig.NewRenewer(m.conf, m.documents, m.Log).Prepare()
 }
 
-// enrollmentRoutes returns the routes for `mezzo cluster join` and `leave`. Only the last needs a login: the other requests prove themselves.
+// enrollmentRoutes returns the routes for `mezzo cluster join` and `leave`. Only the list of certificates needs a login.
 func (m *masterDaemon) enrollmentRoutes() []endpoint.Route {
 	registrar := &join.Registrar{Authority: m.joined, Audit: m.audit, Masters: func() []string {
 		if all := m.members.HTTPAddresses(); len(all) > 0 {
@@ -83,8 +83,8 @@ func (m *masterDaemon) dropRevoked() {
 	}
 }
 
-// publishMasters tells the agents where the masters are. A cluster that doesn't enroll machines gets no document, because releases without
-// documents couldn't open its registry anymore.
+// publishMasters tells the agents where the masters are. Older releases can't open a registry that has documents, so a
+// cluster that doesn't enroll machines gets no document.
 func (m *masterDaemon) publishMasters(ctx context.Context) {
 	if m.State() == nil || m.documents.Get(join.CAKey).Version+m.documents.Get(join.TokensKey).Version == 0 {
 		return

@@ -21,7 +21,7 @@ import (
 // drainTime is how long a stopping daemon waits for its last messages and traces to be sent.
 const drainTime = 2 * time.Second
 
-// newGate returns the gate of a daemon whose listeners each allow at least so many HTTP connections.
+// newGate returns the gate of a daemon. Each of the daemon's listeners must allow at least this many HTTP connections.
 func newGate(connections int) *admit.Gate {
 	c := admit.Defaults()
 	c.Open = listener.Requests(connections)

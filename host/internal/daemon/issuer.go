@@ -7,7 +7,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 )
 
-// newIssuer returns the master's issuer of identity tokens.
 func (m *masterDaemon) newIssuer() *identity.Issuer {
 	scheme := "http://"
 	if m.conf.TLS != nil {

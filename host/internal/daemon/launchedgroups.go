@@ -15,13 +15,13 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// An address on the network cluster gives access to a team's containers, so an agent's word isn't enough to get or to keep one. Only the
-// leader knows what it has authorized and launched, and it tells the network's plugin here. See docs/design/network.md.
+// An address on the cluster network gives access to a team's containers, so an agent can't get or keep one just by asking. Only
+// the leader knows what it has authorized and launched, and it tells the network's plugin here. See docs/design/network.md.
 const (
 	// clusterNetwork is the name of the network, and of its plugins.
 	clusterNetwork = "cluster"
 	frontDoorLabel = "mezzo.front_door"
-	// A group is a principal after one of these prefixes.
+	// A group's name is one of these prefixes, followed by a principal.
 	containersOf, frontDoorsOf = "/", "front_door/"
 	// The leader forgets an agent's group after mostMisses checks in a row without a task.
 	checkInterval, mostMisses = 10 * time.Second, 4
@@ -46,14 +46,14 @@ func (h linkHandler) Witness(agent string, entry document.Change) []document.Cha
 // checkGroups keeps the documents launched/AGENT-ID current until the epoch ends, whether or not the agents write their entries.
 func (e *epoch) checkGroups() {
 	for backoff.Sleep(e.ctx, checkInterval) == nil {
-		// An agent of an earlier release may have started a container in a block just as that was taken away.
+		// An agent of an earlier release may have started a container in a block just as the block was taken away.
 		if e.vouchForAll(1) && backoff.Sleep(e.ctx, time.Second) == nil {
 			e.vouchForAll(0)
 		}
 	}
 }
 
-// vouchForAll reports whether a document had to change. It leaves out unreachable agents, whose tasks may come back.
+// vouchForAll calls vouch for all agents, and reports whether a document changed. It skips unreachable agents, whose tasks may return.
 func (e *epoch) vouchForAll(miss int) bool {
 	s := e.loop.State()
 	found := groupsOnNetwork(s, "")
@@ -74,7 +74,7 @@ func (e *epoch) vouchForAll(miss int) bool {
 	return len(changes) > 0
 }
 
-// vouch returns the change of launched/AGENT-ID, if one is needed. It adds miss to the misses of the groups that weren't found.
+// vouch returns the change of launched/AGENT-ID, if one is needed. For each group that wasn't found, it adds miss to the group's count.
 func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.Change {
 	key := document.Key{Owner: clusterNetwork, Name: "launched/" + agent}
 	current := e.daemon.documents.Get(key)
@@ -104,7 +104,7 @@ func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.
 // groupSets has a set of groups for each agent.
 type groupSets map[string]map[string]bool
 
-// groupsOnNetwork returns the groups that have a task or an executor on the network. If only isn't empty, it's the only agent.
+// groupsOnNetwork returns the groups that have a task or an executor on the network. If only is set, it looks at that agent alone.
 func groupsOnNetwork(s *master.State, only string) groupSets {
 	found, now := groupSets{}, time.Now()
 	for f := range s.Frameworks() {

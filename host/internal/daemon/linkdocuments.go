@@ -46,8 +46,8 @@ func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 // sweepInterval is how often the leader looks for the entries of agents that have left.
 const sweepInterval = 2 * time.Second
 
-// sweepEntries deletes the entries of agents that the registry no longer has, until the epoch ends. Unreachable agents keep theirs. It doesn't
-// act on the removal itself, because a leader can die between the two commits, and a last write can overtake the removal.
+// sweepEntries deletes the entries of agents that the registry no longer has, until the epoch ends. Unreachable agents keep theirs. It
+// polls instead of reacting to each removal, because a leader can die between the two commits, and a last write can overtake the removal.
 func (e *epoch) sweepEntries() {
 	members := func() (func(string) bool, error) {
 		state, err := e.daemon.store.State()

@@ -12,7 +12,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// agentPort sends on the connections of agents.
 type agentPort struct{ daemon *masterDaemon }
 
 func (p agentPort) Send(conn master.ConnID, msg *linkv1.ToAgent) {
@@ -22,7 +21,6 @@ func (p agentPort) Send(conn master.ConnID, msg *linkv1.ToAgent) {
 func (p agentPort) Close(conn master.ConnID) { p.daemon.link.Close(string(conn)) }
 func (p agentPort) CloseAll()                { p.daemon.link.Follow() }
 
-// registryPort commits to the registry.
 type registryPort struct{ epoch *epoch }
 
 func (p registryPort) Commit(id uint64, op registry.Op) {
@@ -124,7 +122,6 @@ func (m *masterDaemon) considered(ctx context.Context) {
 	}
 }
 
-// isReady reports whether a plugin is ready.
 func isReady(p *plugin.Plugin) bool { return p.Status().State == plugin.Ready }
 
 // filters returns how many of a framework's declines are in effect in a role.

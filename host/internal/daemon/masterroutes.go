@@ -25,7 +25,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 )
 
-// routes creates the master's API.
 func (m *masterDaemon) routes() error {
 	m.proxy = m.newProxy()
 	ways, err := authentication(m.conf.Authentication, authSources{plugins: m.plugins, documents: m.documents}, m.Log)

@@ -25,7 +25,7 @@ func usesLinux(launcher string) bool {
 // loadsRuntime reports whether an agent with this setting for its launcher has a plugin as its runtime.
 func loadsRuntime(launcher string) bool { return usesLinux(launcher) || runtime.GOOS == "windows" }
 
-// runtimeProgram returns the path of that plugin: in the folder of mezzod, or else in plugin_dir.
+// runtimeProgram returns the path of the runtime's plugin: in the folder of mezzod, or else in plugin_dir.
 func runtimeProgram(folder string, conf *config.Agent) string {
 	const name = "isolator-" + runtime.GOOS
 	if _, err := os.Stat(config.Program(folder, name)); err != nil && conf.PluginDir != "" {

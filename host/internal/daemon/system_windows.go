@@ -19,13 +19,13 @@ func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {
 	if name != "" && name != "windows" {
 		return nil, fmt.Errorf("launcher = %q doesn't work on Windows: remove it", name)
 	}
-	// The agent takes Ctrl-C even if it was started to ignore that.
+	// The agent handles Ctrl-C even if it was started with Ctrl-C ignored.
 	_, _, _ = windows.NewLazySystemDLL("kernel32.dll").NewProc("SetConsoleCtrlHandler").Call(0, 0)
 	c.Sandboxes, c.SwitchUser = "", false
 	return launcher.New(c)
 }
 
-// notifyLeave does nothing: only the service manager can ask for that.
+// notifyLeave does nothing: on Windows, only the service manager can ask an agent to leave.
 func notifyLeave(chan<- os.Signal) {}
 
 // notifyHangup does nothing: Windows has no SIGHUP, and waiting for one would take a thread.

@@ -22,7 +22,7 @@ type documentFeed struct {
 	owner   string
 	kind    kind.Kind
 
-	// mark and rights are what the process has. Only one goroutine uses them at a time.
+	// mark and rights are what the process has been sent so far. Only one goroutine uses them at a time.
 	mark   replica.Mark
 	rights document.Rights
 }
@@ -35,7 +35,7 @@ func newDocumentFeed(o Options, s Spec, i *instance) *documentFeed {
 	return &documentFeed{options: o, process: i, owner: s.Name, kind: k}
 }
 
-// catchUp brings a process that isn't the current one yet up to date. It gets no rights, because another may still be writing.
+// catchUp updates a process before it becomes the current one. It gets no rights yet, because the old process may still be writing.
 func (f *documentFeed) catchUp(ctx context.Context) error {
 	if f == nil {
 		return nil
@@ -125,8 +125,8 @@ func (f *documentFeed) write(ctx context.Context, changes []document.Change) (ui
 	return f.options.Documents.Write(ctx, changes...)
 }
 
-// share serves the documents of the current process until that ends or is replaced. A process that misses an update is killed, so
-// that it doesn't go on with outdated documents.
+// share serves the documents of the current process until that process ends or is replaced. A process that misses an
+// update is killed, so that it doesn't go on with outdated documents.
 func (p *Plugin) share(i *instance) {
 	go func() {
 		_ = Follow(i.streams, func() (bool, error) { // it ends with the process, or if the plugin never writes

@@ -28,8 +28,8 @@ func (k *keptProgram) release() {
 	}
 }
 
-// outdated reports whether starting s would use another program or configuration. The latter can depend on files. A removed program
-// counts only after a refused reload: removing a program and killing its process is how an operator keeps a plugin from running.
+// outdated reports whether starting s would use another program or configuration. The configuration can depend on files. Operators keep a
+// plugin from running by removing its program and killing it, so a removed program counts only after a refused reload.
 func (g *lastGood) outdated(s Spec, refused bool) bool {
 	err := g.program.CheckOriginal()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +75,7 @@ func (p *Plugin) setRefused(err error) {
 	p.refused = err
 }
 
-// keep makes a process that is ready the last good one. With nil, there is none any more.
+// keep records a ready process as the last good one. nil clears the record.
 func (p *Plugin) keep(i *instance) {
 	var next *lastGood
 	if i != nil {

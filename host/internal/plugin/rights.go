@@ -21,7 +21,7 @@ func (h *Host) SetAgentID(id string) {
 	}
 }
 
-// SendEntriesTo makes the agent's plugins write to w, instead of Options.Documents. It's for an agent that shares those with a master.
+// SendEntriesTo makes the agent's plugins write to w instead of Options.Documents. Use it if the agent shares those with a master.
 func (h *Host) SendEntriesTo(w document.Writer) { h.options.sharing.entries.Store(&w) }
 
 // sharing holds the rights that a daemon has to the shared documents, and announces changes of the rights and of the readers.

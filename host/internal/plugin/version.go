@@ -12,13 +12,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/checkpoint"
 )
 
-// Reason says why a plugin gets another version. It decides only what the host remembers.
+// Reason says why a plugin gets another version. It only affects the history that the host keeps.
 type Reason string
 
 const (
 	// Rollout makes the current version the previous one.
 	Rollout Reason = "rollout"
-	// Rollback also remembers which version was given up, so that a second rollback finishes the first instead of going further.
+	// Rollback also remembers which version was abandoned, so that a second rollback finishes the first instead of going further back.
 	Rollback Reason = "rollback"
 	// Undo takes back the last change as if it had never happened.
 	Undo Reason = "undo"
@@ -45,7 +45,7 @@ type Release struct {
 type history struct {
 	// Configured is the version in the configuration. If that changes, the history no longer applies.
 	Configured string `json:"configured"`
-	// Choices has the current version first, then the previous one, and then the one that is the previous again after Undo.
+	// Choices has the current version, the previous version, and the version before that, which Undo needs.
 	Choices []Choice `json:"choices"`
 }
 
@@ -138,7 +138,7 @@ func (p *Plugin) RunVersion(ctx context.Context, version string, why Reason) err
 	if err := p.change(ctx, next); err != nil {
 		return err
 	}
-	// Store it last: a host that dies before this must not come back with a version that has never started.
+	// Store the history last: a host that dies before this must not restart with a version that has never started.
 	if err := p.options.histories().Save(historyDir, old.processName(), next.history); err != nil {
 		return errors.Join(err, p.change(context.WithoutCancel(ctx), old))
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A call to the authorizer is made once this many entries or bytes wait.
+// The authorizer is called once this many entries or bytes are waiting.
 const (
 	batchEntries = 2000
 	batchBytes   = 2 << 20
@@ -27,7 +27,7 @@ const maxBroken = 1000
 
 // Report is the output of `mezzo policy diff -o json`.
 type Report struct {
-	// Revision is that of the new policies.
+	// Revision is the revision of the new policies.
 	Revision  string  `json:"revision"`
 	Decisions Changes `json:"decisions"`
 	Tasks     Changes `json:"tasks"`
@@ -75,13 +75,13 @@ type Line struct {
 	Problem string `json:"problem"`
 }
 
-// Diff builds a Report. After an error of the authorizer, all methods return that.
+// Diff builds a Report. After an error from the authorizer, all methods return that error.
 type Diff struct {
 	replayer authorizer.Replayer
 	paths    []string
 	report   Report
 	err      error
-	// entries wait for the next call, and then get what was said about them.
+	// entries wait for the next call to the authorizer. The functions in waiting get the results.
 	entries [][]byte
 	size    int
 	waiting []func([]authorizer.Difference)
@@ -110,7 +110,7 @@ func (d *Diff) ask(ctx context.Context, then func([]authorizer.Difference), entr
 	}
 }
 
-// flush starts a call, and then finishes the one before. That way, the authorizer always has work.
+// flush starts a call, and then finishes the previous call. That way, the authorizer always has work.
 func (d *Diff) flush(ctx context.Context) {
 	request, waiting := authorizer.ReplayRequest{Paths: d.paths, Entries: d.entries}, d.waiting
 	if d.entries, d.size, d.waiting = nil, 0, nil; d.err != nil {
@@ -194,8 +194,8 @@ func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
 	}, entries...)
 }
 
-// verdict returns the difference that decides a launch, and its index: the worst one of the best way. Among equals, the shortest reason
-// names the least that must be fixed.
+// verdict returns the difference that decides a launch, and its index. It takes the worst difference of each way to run the
+// task, and then the best of those. In a tie, the shortest reason wins, because it names the least that must be fixed.
 func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
 	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 	compare := func(a, b int) int {
@@ -214,7 +214,7 @@ func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference
 	return found[best], best
 }
 
-// add counts a difference. It returns the group if that is new.
+// add counts a difference. It returns the difference's group if the group is new.
 func (c *Changes) add(x authorizer.Difference) *Group {
 	switch c.Total++; x.Change {
 	case "":

@@ -8,12 +8,12 @@ import (
 	"io"
 )
 
-// maxEntry is far more than an entry has, even if it's indented.
+// maxEntry limits the size of an entry. Real entries are far smaller, even if they're indented.
 const maxEntry = 4 << 20
 
 // splitter finds the entries of a log: JSON objects, on their own or in arrays. A JSON decoder would give up at the first broken one.
 type splitter struct {
-	// found gets each entry, which may be invalid, or else why a line has none.
+	// found is called with each entry, which may be invalid, or with the reason why a line has no entry.
 	found func(line int, entry []byte, problem string)
 
 	line, start  int // the current line, and the first one of entry
@@ -57,7 +57,7 @@ func split(r io.Reader, found func(line int, entry []byte, problem string), stop
 	return stop()
 }
 
-// read takes a line without its end.
+// read processes one line, without its line ending.
 func (s *splitter) read(text []byte) {
 	if s.depth > 0 && len(text) > 0 && (text[0] == '{' || text[0] == '[') { // within an entry, it would be indented
 		s.cutOff()

@@ -50,7 +50,7 @@ type history struct {
 	Pushes []Push `json:"pushes"`
 }
 
-// State is what the masters had at one moment. A State with only an Authorizer is that of a cluster without shared policies.
+// State is what the masters had at one moment. For a cluster without shared policies, only Authorizer is set.
 type State struct {
 	Authorizer Authorizer
 	// Files are the policies in force. It's nil if none have been pushed.
@@ -58,7 +58,7 @@ type State struct {
 	// History has the latest pushes, newest first.
 	History []Push
 
-	// versions has those of the documents that exist.
+	// versions has the versions of the documents that exist.
 	versions map[document.Key]uint64
 }
 

@@ -59,7 +59,7 @@ func (s State) FilesOf(ctx context.Context, c replica.Client, p Push) (policyset
 	return files, err
 }
 
-// Find returns the latest push of a revision, of which the beginning is enough.
+// Find returns the latest push of a revision. A prefix of the revision is enough.
 func (s State) Find(revision string) (Push, error) {
 	found := slices.DeleteFunc(slices.Clone(s.History), func(p Push) bool { return revision == "" || !strings.HasPrefix(p.Revision, revision) })
 	switch {

@@ -76,8 +76,8 @@ func connect(ctx context.Context, address string) error {
 	return conn.Close()
 }
 
-// reachPeer needs only the answers of the peer's kernel, so the peer's machine can have any release. Some firewalls let only pings
-// through, and others refuse connections just as the peer does. So it takes both answers.
+// reachPeer needs only the answers of the peer's kernel, so the peer's machine can have any release. Some firewalls let only
+// pings through, and others refuse connections just as the peer does. So it needs both a ping and a refused connection.
 func reachPeer(ctx context.Context, address string) error {
 	if err := ping(ctx, address); err != nil {
 		return fmt.Errorf("ping %s: %w", address, err)

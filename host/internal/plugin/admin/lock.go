@@ -85,7 +85,7 @@ func describe(ctx context.Context, spec plugin.Spec) (d *plugin.Description, pla
 	return d, st.Platforms, nil
 }
 
-// inspect asks a local program to describe itself. Unless a checksum in its block vouches for it, root runs it as a dynamic user.
+// inspect asks a local program to describe itself. Under root, the program runs as a dynamic user unless its block has a checksum.
 func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error) {
 	info, err := os.Stat(spec.Binary)
 	if spec.SHA256 != "" || !process.HasDynamicUsers() {

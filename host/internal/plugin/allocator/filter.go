@@ -12,8 +12,8 @@ import (
 
 // filters counts the filters that the plugin has been asked to keep, for a metric. It's safe for concurrent use.
 //
-// There can be one for each pair of framework and agent, so it only keeps how many end at about the same time. It therefore misses
-// that a filter ends with its agent.
+// There can be a filter for each pair of framework and agent, so it only counts how many filters end at about the same
+// time. It therefore doesn't notice when a filter ends because its agent is removed.
 type filters struct {
 	mu   sync.Mutex
 	ends map[string]map[string]endCounts // by framework and role

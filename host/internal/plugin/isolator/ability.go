@@ -14,7 +14,7 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// Can reports whether the current process of a launcher has an ability, or the last one had.
+// Can reports whether a launcher's process has an ability. If no process is running, it answers for the last one.
 func (i *Isolator) Can(a contract.Ability) bool {
 	d := i.plugin.Description()
 	return d != nil && slices.Contains(d.Capabilities, string(a))
@@ -71,7 +71,7 @@ func (i *Isolator) Enter(ctx context.Context, r contract.EnterRequest, started f
 	return isolatorconv.ExitStatusFromProto(response.GetStatus()), i.wrapStream("Enter", err)
 }
 
-// wrapStream returns the error of a stream that has to have another message.
+// wrapStream wraps an error from a stream on which another message was expected.
 func (i *Isolator) wrapStream(method string, err error) error {
 	if errors.Is(err, io.EOF) {
 		return i.plugin.Bug("%s ended without a result", method)

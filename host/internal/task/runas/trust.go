@@ -32,7 +32,7 @@ func (s Trusts) All(yield func(containerizer.Trust) bool) {
 	}
 }
 
-// Without returns what is left for a task when t is denied. If a task may not be the user that it names, being allowed root doesn't help.
+// Without returns the ways that remain for a task when t is denied. If the task may not be the user that it names, AsRoot goes too.
 func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
 	if t == containerizer.AsUser && Named(info) != "" {
 		s &^= 1 << containerizer.AsRoot
@@ -40,8 +40,8 @@ func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
 	return s &^ (1 << t)
 }
 
-// Best returns the way in which a task runs. A user that it names stays the machine's if it can. Otherwise, the framework's user is the
-// last resort, because most images don't work as that user.
+// Best returns the way in which a task runs. AsRoot comes first. A task that names a user prefers that user on the
+// machine. For other tasks, the framework's user is the last resort, because most images don't work as that user.
 func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 	switch {
 	case s.Has(containerizer.AsRoot):

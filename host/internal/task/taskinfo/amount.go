@@ -13,8 +13,8 @@ type Amounts map[string]float64
 // Unlimited is the largest amount. It stands for infinity, which JSON can't express.
 const Unlimited = 1e15
 
-// Round returns a quantity in thousandths, as a task gets it, and at most Unlimited. Masters and agents refuse those that become 0 here
-// because they are invalid.
+// Round rounds a quantity to thousandths, as a task gets it, and caps it at Unlimited. Invalid quantities become 0
+// here; masters and agents refuse them.
 func Round(v float64) float64 {
 	if math.IsNaN(v) || v < 0 {
 		return 0

@@ -1,3 +1,3 @@
-// Package taskinfo finds the networks, the secrets and the amounts of resources in a task's description. Masters and agents share it, so that both always mean the
-// same ones. It imports only the wire types and the isolators' plain types.
+// Package taskinfo finds the networks, the secrets and the amounts of resources in a task's description. Masters and
+// agents share it, so that they always agree. It imports only the wire types and the isolators' plain types.
 package taskinfo
