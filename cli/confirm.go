@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// ConfirmChange returns nil if the user agrees to a change that the command has just described. Without a terminal, only --yes agrees.
+// ConfirmChange returns nil if the user agrees to a change that the command has just described. Without a terminal, it needs --yes.
 func ConfirmChange(cmd *cobra.Command, yes bool, question string) error {
 	if yes {
 		return nil

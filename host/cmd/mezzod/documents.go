@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// forAdministrators makes a command and its subcommands say whom they're for when the policies refuse them.
+// forAdministrators makes a command and its subcommands say that they're for administrators when the policies deny a request.
 func forAdministrators(c *cobra.Command) *cobra.Command {
 	for _, sub := range c.Commands() {
 		forAdministrators(sub)

@@ -25,8 +25,8 @@ func policiesOf(s clusteradmin.DaemonSetup) string { return s.Policies }
 func teamsOf(s clusteradmin.DaemonSetup) string    { return s.Teams }
 func loginsOf(s clusteradmin.DaemonSetup) string   { return s.Logins }
 
-// drift returns how daemons differ that should be alike. Problems are differences by which the same request gets different answers.
-// Warnings are differences that an operator may want.
+// drift describes the differences between daemons that should be alike. Problems are differences that give the same
+// request different answers. Warnings are differences that an operator may want.
 func drift(daemons []clusteradmin.DaemonStatus) (problems, warnings []string) {
 	const (
 		otherPolicies = "the policies differ from the leading master's; copy them again, or share them with `mezzo policy push`"
@@ -54,7 +54,7 @@ func drift(daemons []clusteradmin.DaemonStatus) (problems, warnings []string) {
 	return problems, append(warnings, versionDrift(daemons)...)
 }
 
-// leaderOf returns the setup of the leader among the daemons of a kind. If there is none, it isn't Reported.
+// leaderOf returns the setup of the leader among the daemons of a kind. If there is no leader, the result's Reported is false.
 func leaderOf(daemons []clusteradmin.DaemonStatus, kind string) clusteradmin.DaemonSetup {
 	if i := slices.IndexFunc(daemons, func(d clusteradmin.DaemonStatus) bool { return d.Kind == kind && d.Leader }); i >= 0 {
 		return daemons[i].DaemonSetup
@@ -62,7 +62,7 @@ func leaderOf(daemons []clusteradmin.DaemonStatus, kind string) clusteradmin.Dae
 	return clusteradmin.DaemonSetup{}
 }
 
-// compareAll returns one line for each comparison that finds daemons, however many they are.
+// compareAll returns one line for each comparison that finds a difference, no matter how many daemons differ.
 func compareAll(daemons []clusteradmin.DaemonStatus, reference clusteradmin.DaemonSetup, comparisons ...comparison) (lines []string) {
 	for _, c := range comparisons {
 		var names []string

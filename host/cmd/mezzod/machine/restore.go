@@ -156,7 +156,7 @@ func (s restoring) retireFormerAgents(r *record) error {
 	return nil
 }
 
-// runProgram runs another of Mezzo's programs, and returns its complaint as the error.
+// runProgram runs another of Mezzo's programs, and returns that program's error message as the error.
 func (m *Machine) runProgram(ctx context.Context, name string, arguments ...string) error {
 	cmd := exec.CommandContext(ctx, config.Program(m.programs, name), arguments...)
 	cmd.Env, cmd.SysProcAttr = withoutLogin(os.Environ()), childAttributes() // it ends if this process is killed

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// RefusedTasks describes the running tasks that the shared policies would refuse with some teams, in one text for each reason.
+// RefusedTasks describes the running tasks that the shared policies would refuse with the given teams, in one text per reason.
 func RefusedTasks(ctx context.Context, o *cli.Options, documents replica.Client, teams team.Document) (texts []string, _ error) {
 	shared := &policyCluster{documents: documents}
 	if err := shared.load(ctx); err != nil || shared.Files == nil {
