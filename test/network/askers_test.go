@@ -2,33 +2,16 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
 
-// askingPrelude has functions for jobs that serve their own name over HTTP, on port 8080.
-const askingPrelude = `
-teams shop
-# site NAME MACHINE TASK_SETTINGS
-site() {
-	cat <<-END
-	job "$1" {
-	  constraint "hostname" { is = "m$2" }
-	  update { healthy_for = "0s" }
-	  task {
-	    command = "echo $1 >index.html; exec busybox httpd -f -p 8080"
-	    mem     = 32
-	    $3
-	  }
-	}
-	END
-}
-# get JOB HOST prints what a job's instance gets from a host, or why it doesn't.
-get() { as shop-dev exec $1 -- busybox timeout 10 busybox wget -qO- http://$2:8080/ 2>&1 || true; }
-`
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // Both machines give their first container on the bridge the same address. A network whose subnets differ keeps its names.
 func TestNamesOnBridges(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), `
+	lan.RunMachines(t, t.TempDir(), `
 		cluster 2
 		for n in 1 2; do
 			mkdir -m 755 net$n
@@ -40,7 +23,7 @@ func TestNamesOnBridges(t *testing.T) {
 			on $n mezzo plugin lock $dir/agent.hcl
 			on $n ip route add 10.45.$((3 - n)).0/24 via 10.7.0.$((3 - n))
 		done
-		restart agent 1 2`+askingPrelude+`
+		restart agent 1 2`+lan.AskingPrelude+`
 		allow shop same routed
 		same='networks = ["same"]' routed='networks = ["routed"]'
 		{ site a 1 "$same"; site b 2 "$same"; site c 1 "$routed"; site d 2 "$routed"; } | as shop-dev job run -
@@ -55,8 +38,8 @@ func TestNamesOnBridges(t *testing.T) {
 // Jobs with an image reach each other by name and port, with or without a port block, and also while their usual DNS server or the scheduler is silent.
 func TestNamesOnTheClusterNetwork(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), `
-		cluster 2`+askingPrelude+`
+	lan.RunMachines(t, t.TempDir(), `
+		cluster 2`+lan.AskingPrelude+`
 		box='image = "box"'
 		servers='file "/servers" {
 			template  = true

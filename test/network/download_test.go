@@ -2,7 +2,11 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // downloadPrelude sets up two machines. The team web serves "web-only" on each, at a forwarded port. A server outside says "outside".
 // m1's loopback has a server that is also the agents' proxy, and the stub resolver that knows the names below test.
@@ -71,7 +75,7 @@ try() {
 // With the defaults of a new cluster, a download gets what its task would get, however the address is disguised.
 func TestDownloadsUseTheTasksNetwork(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), downloadPrelude+`
+	lan.RunMachines(t, t.TempDir(), downloadPrelude+`
 		get() { try $1 "fetch \"$2\" {}" "$3"; }
 		container=$(as web-dev exec near -- busybox hostname -i)
 		echo "by name: $(get lab-dev http://outside.test/file)"
@@ -109,7 +113,7 @@ func TestDownloadsUseTheTasksNetwork(t *testing.T) {
 // a pull that gets through is told 404.
 func TestPullsStayOutOfForwardedPorts(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), downloadPrelude+`
+	lan.RunMachines(t, t.TempDir(), downloadPrelude+`
 		pull() { try lab-dev "image = \"$1\""; }
 		for registry in 127.0.0.1:$near 10.7.0.1:$near 10.7.0.2:$far; do refused 'expose it to all teams' pull $registry/app; done
 		open=$(site open m1 'expose { port = 8000 }')

@@ -22,6 +22,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/fault"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 	"github.com/mezzo-cluster/mezzo/test/volumedriver"
 )
@@ -123,7 +124,7 @@ func newCrew(t *testing.T, agents int) *crew {
 	t.Helper()
 	s := newSite(t)
 	s.bridge("faulty", 210)
-	saveImage(t, s.dir)
+	lan.SaveImage(t, s.dir)
 	// Tasks fetch from this folder. They run in an image, so it must be world-readable.
 	if err := errors.Join(os.Chmod(filepath.Dir(s.dir), 0o755), os.Chmod(s.dir, 0o755)); err != nil {
 		t.Fatal(err)

@@ -2,12 +2,16 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // Two machines reject everything, as those of Oracle Cloud do. The commands that Mezzo prints make them work, also after the saved rules
 // are loaded again. A machine that leaves keeps only what its operator has added.
 func TestMachinesThatRejectEverything(t *testing.T) {
-	runMachines(t, t.TempDir(), networkTraces+`
+	lan.RunMachines(t, t.TempDir(), networkTraces+`
 		mkdir etc work; mount -t overlay overlay -o lowerdir=/etc,upperdir=etc,workdir=work /etc
 		mkdir -p /etc/iptables; cp --remove-destination resolv.conf /etc/resolv.conf
 		for n in 1 2; do

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
 // The definition is in the format from before Marathon 1.5.
@@ -15,7 +16,7 @@ func TestMarathonDockerApp(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.bridge("bridge", 231)
-	saveImage(t, s.dir)
+	lan.SaveImage(t, s.dir)
 	c := cluster.Start(t, cluster.Site{Isolators: s.isolator, Agent: fmt.Sprintf("  images {\n    registry = %q\n  }", s.dir)})
 	dir := t.TempDir()
 	cluster.Write(t, dir, "app.json", fmt.Sprintf(`{"id": "box", "cpus": 0.1, "executor": "", "storeUrls": [], "uris": [], "ipAddress": null,

@@ -16,13 +16,14 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
 // An agent on full disks refuses tasks and says why. It still ends its tasks, also after it was killed, and leaves nothing of them.
 func TestFullDisks(t *testing.T) { //nolint:paralleltest // it fills /run/mezzo, which all agents use
 	c := newCrew(t, 1)
 	a := c.cluster.Agents[0]
-	saveImageOf(t, c.site.dir, "large", 50<<20)
+	lan.SaveImageOf(t, c.site.dir, "large", 50<<20)
 	if err := errors.Join(os.Mkdir(a.WorkDir(), 0o755), syscall.Mount("none", a.WorkDir(), "tmpfs", 0, "size=48m,mode=755")); err != nil {
 		t.Fatal(err)
 	}

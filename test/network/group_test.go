@@ -2,12 +2,16 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // Two services that each get ready only by reaching the other start up, and each finds itself by its name right away.
 func TestGroupStartsUpByItsNames(t *testing.T) {
 	t.Parallel()
-	runLocal(t, nil, `
+	lan.RunLocal(t, nil, `
 		start mezzo local
 		peer() {
 			cat <<-END

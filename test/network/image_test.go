@@ -3,79 +3,16 @@
 package network
 
 import (
-	"archive/tar"
-	"bytes"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
-	"github.com/google/go-containerregistry/pkg/name"
-	"github.com/google/go-containerregistry/pkg/v1/empty"
-	"github.com/google/go-containerregistry/pkg/v1/mutate"
-	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"google.golang.org/protobuf/proto"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
-
-// saveImage puts the image "box" into a folder, as `docker save` does. It contains only busybox.
-func saveImage(t testing.TB, dir string) { saveImageOf(t, dir, "box", 0) }
-
-// saveImageOf puts an image into a folder that contains busybox, and a file of the given size.
-func saveImageOf(t testing.TB, dir, as string, size int) {
-	t.Helper()
-	program, err := os.ReadFile("/bin/busybox")
-	if err != nil {
-		t.Fatalf("read busybox, which the test needs (Debian's busybox-static): %v", err)
-	}
-	var b bytes.Buffer
-	w := tar.NewWriter(&b)
-	err = w.WriteHeader(&tar.Header{Name: "bin/busybox", Typeflag: tar.TypeReg, Mode: 0o755, Size: int64(len(program))})
-	if err == nil {
-		_, err = w.Write(program)
-	}
-	if err == nil {
-		err = w.WriteHeader(&tar.Header{Name: "bin/sh", Typeflag: tar.TypeSymlink, Linkname: "busybox", Mode: 0o777})
-	}
-	if err == nil && size > 0 {
-		err = w.WriteHeader(&tar.Header{Name: "ballast", Typeflag: tar.TypeReg, Mode: 0o644, Size: int64(size)})
-		if err == nil {
-			_, err = w.Write(make([]byte, size))
-		}
-	}
-	if err != nil || w.Close() != nil {
-		t.Fatal(err)
-	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b.Bytes())), nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-	image, err := mutate.AppendLayers(empty.Image, layer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	config, err := image.ConfigFile()
-	if err != nil {
-		t.Fatal(err)
-	}
-	config = config.DeepCopy()
-	config.OS, config.Architecture = runtime.GOOS, runtime.GOARCH
-	if image, err = mutate.ConfigFile(image, config); err != nil {
-		t.Fatal(err)
-	}
-	ref, err := name.ParseReference(as + ":latest")
-	if err == nil {
-		err = tarball.WriteToFile(filepath.Join(dir, as+":latest.tar"), ref, image)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // docker makes a task a container of type DOCKER, as Marathon does for most apps.
 func docker(network mesos.ContainerInfo_DockerInfo_Network, networks ...string) cluster.Change {
@@ -95,7 +32,7 @@ func TestLowPortsAreForRoot(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.bridge("bridge", 211)
-	saveImage(t, s.dir)
+	lan.SaveImage(t, s.dir)
 	c := cluster.Start(t, cluster.Site{Isolators: s.isolator, Agent: fmt.Sprintf("unprivileged_low_ports = false\n  images {\n    registry = %q\n  }", s.dir)})
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
 	const look = "busybox cat /proc/sys/net/ipv4/ip_unprivileged_port_start"
@@ -116,7 +53,7 @@ func TestDockerNetworks(t *testing.T) {
 	s := newSite(t)
 	s.bridge("bridge", 206)
 	s.bridge("blue", 207)
-	saveImage(t, s.dir)
+	lan.SaveImage(t, s.dir)
 	c := cluster.Start(t, cluster.Site{Isolators: s.isolator, Agent: fmt.Sprintf("  images {\n    registry = %q\n  }", s.dir)})
 	a, f := c.Agents[0], cluster.Subscribe(t, c)
 	mapped := func(t *mesos.TaskInfo) {

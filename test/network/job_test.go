@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
 // The server's health check needs its file and its inner port. The client needs the forwarded one.
@@ -43,7 +44,7 @@ func TestJobsWithImagesAndNetworks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.bridge("jobs", 239)
-	saveImage(t, s.dir)
+	lan.SaveImage(t, s.dir)
 	c := cluster.Start(t, cluster.Site{Isolators: s.isolator, Agent: fmt.Sprintf("  images {\n    registry = %q\n  }", s.dir)})
 	scheduler := c.StartJobs()
 	for _, args := range [][2]string{{"run", cluster.Write(t, s.dir, "jobs.hcl", jobsInNetworks)}, {"stop", "server"}} {

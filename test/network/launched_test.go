@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
 // The leader vouches only for the principals whose tasks it has launched on the network, also after a failover.
@@ -70,7 +71,7 @@ server() { echo "job \"$1\" {
 // A machine loses a team's addresses after that team's last task there, and gets them again with the next. Running tasks keep theirs through
 // a failover, also on a machine that the new leader hasn't heard from.
 func TestAddressesEndWithTheLastTask(t *testing.T) {
-	runMachines(t, t.TempDir(), leasePrelude+`
+	lan.RunMachines(t, t.TempDir(), leasePrelude+`
 		cluster 3
 		teams shop bank
 		server db m1 | as shop-dev job run -
@@ -99,7 +100,7 @@ func TestAddressesEndWithTheLastTask(t *testing.T) {
 
 // A machine that has registered under a second ID loses both when it's revoked, even if it revokes itself.
 func TestRevokedMachineLosesAllItsAgents(t *testing.T) {
-	runMachines(t, t.TempDir(), leasePrelude+`
+	lan.RunMachines(t, t.TempDir(), leasePrelude+`
 		cluster 2
 		teams shop
 		server db m2 | as shop-dev job run -

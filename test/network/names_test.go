@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
 // namesPrelude gives a script's machine its own /etc and DNS server, and has functions that look up names in tasks.
@@ -54,9 +55,9 @@ expect() {
 // Tasks of `mezzo local` resolve jobs and other names, whichever processes die.
 func TestNamesOfJobs(t *testing.T) {
 	images := t.TempDir()
-	saveImage(t, images)
+	lan.SaveImage(t, images)
 	source := filepath.Join(cluster.Suite.Root, "test", "network", "testdata", "lookup.c")
-	runLocal(t, nil, fmt.Sprintf("musl-gcc -static -o lookup %q; images=%q", source, images)+namesPrelude+`
+	lan.RunLocal(t, nil, fmt.Sprintf("musl-gcc -static -o lookup %q; images=%q", source, images)+namesPrelude+`
 		mezzo local --print-config | sed "s|^agent {|&\n images { registry = \"$images\" }|" >mine.hcl
 		cluster() { mezzo local mine.hcl 2>>log & pid=$!; mezzo wait --process $pid; }
 		scheduler() { mezzo job scheduler --data /var/lib/jobs 2>>log-jobs & jobs=$!; await 'mezzo job status &>/dev/null'; }
@@ -152,10 +153,10 @@ func TestNamesOfJobs(t *testing.T) {
 // Tasks of runc and crun resolve jobs and other names, also after the plugin and its forwarder have died.
 func TestNamesInOtherRuntimes(t *testing.T) {
 	images := t.TempDir()
-	saveImage(t, images)
+	lan.SaveImage(t, images)
 	source := filepath.Join(cluster.Suite.Root, "test", "network", "testdata", "lookup.c")
 	plugin := filepath.Join(cluster.Suite.Bin, "isolator-oci")
-	runLocal(t, nil, fmt.Sprintf("musl-gcc -static -o lookup %q; images=%q; cp %q /run/bin", source, images, plugin)+namesPrelude+`
+	lan.RunLocal(t, nil, fmt.Sprintf("musl-gcc -static -o lookup %q; images=%q; cp %q /run/bin", source, images, plugin)+namesPrelude+`
 		mezzo local --print-config | sed "s|^agent {|&\n images { registry = \"$images\" }|" >mine.hcl
 		cat >>mine.hcl <<-END
 		plugin "isolator" "oci" {
@@ -195,7 +196,7 @@ func TestNamesInOtherRuntimes(t *testing.T) {
 
 // An agent that offers port 53 keeps it free for a DNS server. Tasks with their own network still resolve jobs.
 func TestNamesBesideADNSServer(t *testing.T) {
-	runLocal(t, nil, namesPrelude+`
+	lan.RunLocal(t, nil, namesPrelude+`
 		kill $pid
 		wait $pid
 		mezzo local --print-config | sed 's|^agent {|&\n resources = "ports:[53-53,31000-32000]"|' >mine.hcl
@@ -224,7 +225,7 @@ func TestNamesWithNscdAndLongAnswers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runLocal(t, nil, fmt.Sprintf("nscd=%q", filepath.Join(cache, "mezzo-test", "nscd", "usr", "sbin", "nscd"))+namesPrelude+`
+	lan.RunLocal(t, nil, fmt.Sprintf("nscd=%q", filepath.Join(cache, "mezzo-test", "nscd", "usr", "sbin", "nscd"))+namesPrelude+`
 		printf 'enable-cache %s yes\npersistent %s no\n' hosts hosts passwd passwd >/etc/nscd.conf
 		mkdir /run/nscd
 		start_nscd() { $nscd --foreground & cache=$!; await '$nscd --statistics &>/dev/null'; }
@@ -248,7 +249,7 @@ func TestNamesWithNscdAndLongAnswers(t *testing.T) {
 // With the shipped configuration of the scheduler, tasks on another machine resolve names, even from a network that has no route.
 // A team without dns = true shows its names only to its own tasks.
 func TestNamesAcrossMachines(t *testing.T) {
-	runLocal(t, nil, fmt.Sprintf("configs=%q", filepath.Join(cluster.Suite.Root, "configs"))+namesPrelude+`
+	lan.RunLocal(t, nil, fmt.Sprintf("configs=%q", filepath.Join(cluster.Suite.Root, "configs"))+namesPrelude+`
 		ip netns add other
 		ip link add here type veth peer there netns other
 		ip address add 10.9.0.1/24 dev here

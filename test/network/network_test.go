@@ -20,6 +20,7 @@ import (
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 	"github.com/mezzo-cluster/mezzo/test/leak"
 	"github.com/mezzo-cluster/mezzo/test/nvml"
 )
@@ -281,7 +282,7 @@ func TestExample(t *testing.T) {
 	}
 	own := strings.Replace(string(text), `"type": "host-local",`, fmt.Sprintf(`"type": "host-local", "dataDir": %q,`, s.dir), 1)
 	cluster.Write(t, filepath.Join(s.dir, "networks"), "bridge.conflist", own)
-	saveImage(t, s.dir)
+	lan.SaveImage(t, s.dir)
 	driver := nvml.Install(t, nvml.GPU{UUID: "GPU-aaaa"})
 	c := cluster.Start(t, cluster.Site{Agent: fmt.Sprintf("  images {\n    registry = %q\n  }", s.dir), Isolators: func(c *cluster.Cluster) string {
 		return s.isolator(c) + c.Plugin("volume", "local", "") + c.Plugin("isolator", "gpu", fmt.Sprintf("config {\n    driver_root = %q\n  }", driver.Root))

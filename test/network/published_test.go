@@ -2,12 +2,16 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // On machines from init and join, a Compose project's port keeps its address, and only its own team's containers reach it.
 func TestPublishedPortsLast(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), `
+	lan.RunMachines(t, t.TempDir(), `
 		cluster 2; teams shop lab
 		mkdir app
 		# project TEXT MORE writes a project whose service web answers with the text.

@@ -2,7 +2,11 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // networkTraces defines traces, a command that prints what the network cluster has made on a machine.
 const networkTraces = `
@@ -14,7 +18,7 @@ traces='ip -o link | grep -o " mz[^:@]*"; ip route | grep "proto 77"; nft list t
 // survives a kill, and nothing is left of it after Ctrl-C.
 func TestBuiltInClusterHasTheNetwork(t *testing.T) {
 	t.Parallel()
-	runLocal(t, nil, networkTraces+`
+	lan.RunLocal(t, nil, networkTraces+`
 		ip route add 10.64.7.0/24 dev lo
 		start mezzo local
 		job() { printf 'job "%s" {\n type = "%s"\n task {\n %s\n command = "%s"\n }\n}\n' "${@:1:4}" | mezzo job run "${@:5}" -; }
@@ -38,7 +42,7 @@ func TestBuiltInClusterHasTheNetwork(t *testing.T) {
 
 // init chooses a free range, and refuses a bad one. Other masters take the cluster's range. Machines that lack something still join.
 func TestMachinesGetTheNetwork(t *testing.T) {
-	runMachines(t, t.TempDir(), networkTraces+`
+	lan.RunMachines(t, t.TempDir(), networkTraces+`
 		for n in 1 2 3 4; do power_on $n; done
 		try() { on $1 timeout 100 mezzo cluster "${@:2}" --dir $dir --foreground; }
 		on 1 ip route add 10.64.7.0/24 via 10.7.0.254
@@ -88,7 +92,7 @@ func TestMachinesGetTheNetwork(t *testing.T) {
 
 // status names each thing that is wrong with the network, and is content again once that is fixed.
 func TestStatusExplainsTheNetwork(t *testing.T) {
-	runMachines(t, t.TempDir(), `
+	lan.RunMachines(t, t.TempDir(), `
 		# says PATTERN waits for a line of status.
 		says() { eventually "as admin status | grep -E '$1'"; cat attempt; }
 		sleeper() {

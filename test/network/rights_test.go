@@ -2,14 +2,18 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // The administrator of a new cluster installs the front door with one command, and the members of its team stay out of it. A team that hides
 // its names can still expose a job.
 func TestRightsOnTheNetwork(t *testing.T) {
 	shared := t.TempDir()
-	shareHAProxy(t, shared)
-	runMachines(t, shared, `
+	lan.ShareHAProxy(t, shared)
+	lan.RunMachines(t, shared, `
 		cluster 1
 		as admin install ingress --yes --set image=none --set haproxy=/mnt/tmp/shared/haproxy
 		teams default shop other

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
 // With --args, the container is of type DOCKER, whose networks are described differently.
@@ -17,7 +18,7 @@ func TestRunForwardsPort(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.bridge("blue", 247)
-	saveImage(t, s.dir)
+	lan.SaveImage(t, s.dir)
 	c := cluster.Start(t, cluster.Site{Agent: fmt.Sprintf("images { registry = %q }", s.dir), Isolators: s.isolator})
 	for port, how := range map[string]string{"31841": "--args=false", "31842": "--args"} {
 		ended := make(chan cluster.Result, 1)

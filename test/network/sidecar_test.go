@@ -2,16 +2,20 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // The tasks of an instance share its address on the network cluster, and each of them resolves names. A route reaches a sidecar's port.
 func TestSidecarsOnTheClusterNetwork(t *testing.T) {
 	t.Parallel()
 	shared := t.TempDir()
-	shareHAProxy(t, shared)
-	runMachines(t, shared, `
+	lan.ShareHAProxy(t, shared)
+	lan.RunMachines(t, shared, `
 		cluster 2
-		as admin install ingress --yes --set image=none --set haproxy=/mnt/tmp/shared/haproxy --set machines=m1 --set mem=128`+askingPrelude+`
+		as admin install ingress --yes --set image=none --set haproxy=/mnt/tmp/shared/haproxy --set machines=m1 --set mem=128`+lan.AskingPrelude+`
 		printf 'team "shop" {\nmembers = ["shop-dev"]\nhosts = ["shop.test"]\n}\n' >teams.hcl
 		as admin team apply --yes teams.hcl
 		site db 2 'image = "box"' | as shop-dev job run -

@@ -2,13 +2,17 @@
 
 package network
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
 
 // A new team's work runs on the network cluster in every form, and gets the machine's network only after an administrator's change.
 // The team default stays as it is.
 func TestNewTeamStaysOffTheMachinesNetwork(t *testing.T) {
 	t.Parallel()
-	runMachines(t, t.TempDir(), `
+	lan.RunMachines(t, t.TempDir(), `
 		cluster 1; teams shop
 		look='echo address $(busybox hostname -i)'
 		run() { printf 'job "%s" {\ntype = "batch"\ntask {\ncommand = "%s"\n%s\n}\n}\n' $2 "$look" "$3" | as $1 job run -; }

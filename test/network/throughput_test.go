@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
 // throughputScript starts a container on each of two machines, and gives the machines a second WireGuard device that Mezzo doesn't know.
@@ -48,7 +50,7 @@ func BenchmarkThroughput(b *testing.B) {
 	for b.Loop() {
 		rounds++
 	}
-	out := runMachines(b, b.TempDir(), fmt.Sprintf("rounds=%d%s", min(rounds, 50), throughputScript), `^rates [\d.]+ [\d.]+$`)
+	out := lan.RunMachines(b, b.TempDir(), fmt.Sprintf("rounds=%d%s", min(rounds, 50), throughputScript), `^rates [\d.]+ [\d.]+$`)
 	var containers, plain, ratios []float64
 	for _, match := range regexp.MustCompile(`(?m)^rates ([\d.]+) ([\d.]+)$`).FindAllStringSubmatch(out, -1) {
 		c, _ := strconv.ParseFloat(match[1], 64)

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// test/network checks a real cluster, with the settings of a new one and of an old one.
+// test/setup checks a real cluster, with the settings of a new one and of an old one.
 func TestSecurityFindings(t *testing.T) {
 	t.Parallel()
 	teams := func(teams map[string]team.Team) Cluster {

@@ -1,0 +1,153 @@
+//go:build linux
+
+package apps
+
+import (
+	"archive/tar"
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/static"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+// composeStory is what a user does with the project in testdata/compose. It needs the functions up, down and address.
+const composeStory = `
+story() {
+	cp -r shared/project $1; mv $1/dotenv $1/.env; chown -R 1000:1000 $1/notes
+	for guests in "ann bob" cy; do
+		up $1 >&2
+		eventually 'curl -fsS -m 5 "$(address)/visit?health"' >&2
+		for guest in $guests; do
+			curl -fsS -m 30 "$(address)/visit?$guest"
+			curl -fsS -m 30 $(address)/pages/ann.txt
+		done
+		curl -fsS -m 30 $(address)/
+		down $1 >&2
+	done >$1.answers
+	sed "s/^/$1: /" $1.answers
+}
+`
+
+// composeOnDocker runs the story on a machine with a Docker daemon of its own.
+const composeOnDocker = `
+power_on 9
+tools() { on 9 env PATH=$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$cache/compose/bin:$PATH DOCKER_HOST=unix:///run/docker.sock "$@"; }
+printf '%s\n' 'version = 2' 'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]' >containerd.toml
+echo '{"containerd": "/run/containerd/containerd.sock", "deprecated-key-path": "/run/key.json"}' >daemon.json
+tools containerd --config containerd.toml >log-containerd 2>&1 &
+tools dockerd --config-file /mnt/tmp/daemon.json >log-docker 2>&1 & dockerd=$!
+eventually 'tools docker version'
+for image in nginx guestbook postgres redis; do tools docker load --quiet --input shared/$image:latest.tar; done
+up() {
+	tools docker-compose --project-directory $1 up --detach --quiet-pull
+	tools docker wait guest_book-warm_up-1
+}
+down() { tools docker-compose --project-directory $1 down --timeout 1; }
+address() { echo 10.7.0.9:8080; }
+story docker
+on 9 sh -c 'kill $(cat /run/docker.pid)'; wait $dockerd
+power_off 9
+rm -rf disk9
+`
+
+// composeOnMezzo runs the story as a team's member, on two agents. Running the project again changes nothing.
+const composeOnMezzo = `
+cluster 2; teams shop
+instances() { for job in proxy app migrate warm-up db redis-cache; do as shop-dev job status guest-book/$job -o json | jq -r '.instances[]?, .ended[]? | .id'; done; }
+hosts() { for job; do as shop-dev job status guest-book/$job -o json | jq -er '.instances[].host'; done | sort -u | xargs; }
+up() {
+	as shop-dev job run $1/compose.yaml
+	before=$(instances)
+	as shop-dev job run $1/compose.yaml >/dev/null
+	[ "$(instances)" = "$before" ]
+	echo "agents: $(hosts db redis-cache); agents with the pages: $(hosts proxy app | wc -w)"
+}
+down() { as shop-dev job stop guest-book/; }
+address() { as shop-dev job status guest-book/proxy -o json | jq -er '.instances[0] | "\(.address):\(.ports[0].number)"'; }
+story mezzo
+echo "on the user's machine:" $(cat mezzo/notes/notes.txt)
+as admin volumes local
+diff docker.answers mezzo.answers
+`
+
+// One Compose file gives the same answers on Docker Compose and on two agents, also after it was stopped and run again.
+func TestComposeAnswersAsOnDocker(t *testing.T) {
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	cache = filepath.Join(cache, "mezzo-test")
+	if _, err := os.Stat(filepath.Join(cache, "compose")); err != nil {
+		t.Fatal("Docker Compose is missing: run scripts/deps workloads")
+	}
+	shared := t.TempDir()
+	check(t, os.CopyFS(filepath.Join(shared, "project"), os.DirFS("testdata/compose")))
+	saveComposeImages(t, shared, filepath.Join(cache, "workloads"))
+	lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+composeStory+composeOnDocker+composeOnMezzo,
+		`^mezzo: Welcome, guest cy, says user 1000\nmezzo: visits: ann bob cy\nmezzo: migrations: 2\nmezzo: cached: 1, warm-ups: 1$`,
+		`^mezzo: notes: first ann bob cy\nmezzo: A page for ann\nmezzo: The guest book$`,
+		`^agents: m1 m2; agents with the pages: 1$`, `^on the user's machine: first$`, `\bshop_guest_book_db-data\b`)
+}
+
+// saveComposeImages puts the project's images into a folder. They are made of the packages that are installed in another.
+func saveComposeImages(t *testing.T, dir, installed string) {
+	t.Helper()
+	bin, _ := filepath.Glob(filepath.Join(installed, "postgres/usr/lib/postgresql/*/bin")) // the pattern is valid
+	if len(bin) == 0 {
+		t.Fatal("PostgreSQL is missing: run scripts/deps workloads")
+	}
+	env := []string{"PATH=/usr/sbin:/usr/bin:" + strings.TrimPrefix(bin[0], filepath.Join(installed, "postgres")), "PGDATA=/var/lib/postgresql/data"}
+	layer := func(name string) v1.Layer {
+		return static.NewLayer(content(t, filepath.Join(installed, name+".tar")), types.DockerUncompressedLayer)
+	}
+	debian, postgres, files := layer("debian"), layer("postgres"), composeFiles(t)
+	save := func(as string, packages v1.Layer, config v1.Config) {
+		config.Env = env
+		image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}, Config: config})
+		check(t, err)
+		image, err = mutate.AppendLayers(image, debian, packages, files)
+		check(t, err)
+		tag, err := name.NewTag(as + ":latest")
+		check(t, err)
+		check(t, tarball.WriteToFile(filepath.Join(dir, as+":latest.tar"), tag, image))
+	}
+	save("nginx", layer("nginx"), v1.Config{Cmd: []string{"nginx", "-g", "daemon off;"}, StopSignal: "SIGQUIT"})
+	save("redis", layer("redis"), v1.Config{Cmd: []string{"redis-server", "--protected-mode", "no", "--save", ""}})
+	save("postgres", postgres, v1.Config{Entrypoint: []string{"postgres-entrypoint"}, Cmd: []string{"postgres"}, StopSignal: "SIGINT"})
+	save("guestbook", postgres, v1.Config{User: "app", Cmd: []string{"busybox", "httpd", "-f", "-p", "3000", "-h", "/app"}})
+}
+
+// composeFiles returns a layer with what Debian's packages lack, and the application.
+func composeFiles(t *testing.T) v1.Layer {
+	t.Helper()
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	add := func(name string, mode int64, owner int, data []byte) {
+		check(t, w.WriteHeader(&tar.Header{Name: name, Mode: mode, Uid: owner, Gid: owner, Size: int64(len(data))}))
+		_, err := w.Write(data)
+		check(t, err)
+	}
+	for _, folder := range strings.Fields("app app/cgi-bin etc run usr usr/bin var var/lib var/lib/nginx var/log var/log/nginx var/run var/run/postgresql") {
+		add(folder+"/", 0o755, 0, nil)
+	}
+	add("tmp/", 0o1777, 0, nil)
+	add("pages/", 0o755, 1000, nil)
+	add("etc/passwd", 0o644, 0, []byte("root:x:0:0::/:/bin/sh\nnginx:x:101:101::/:/bin/sh\npostgres:x:999:999::/:/bin/sh\napp:x:1000:1000::/:/bin/sh\n"))
+	add("etc/group", 0o644, 0, []byte("root:x:0:\nnginx:x:101:\npostgres:x:999:\napp:x:1000:\n"))
+	add("usr/bin/busybox", 0o755, 0, content(t, "/bin/busybox"))
+	add("usr/bin/postgres-entrypoint", 0o755, 0, content(t, "../workloads/testdata/postgres-entrypoint"))
+	add("app/cgi-bin/visit", 0o755, 0, content(t, "testdata/guestbook"))
+	check(t, w.Close())
+	return static.NewLayer(b.Bytes(), types.DockerUncompressedLayer)
+}

@@ -1,0 +1,165 @@
+//go:build linux
+
+package apps
+
+import (
+	"archive/tar"
+	"bytes"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+// haproxyLayer has Debian's HAProxy, its libraries, and busybox.
+func haproxyLayer(t *testing.T) []byte {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatalf("%v; run scripts/deps", err)
+		}
+	}
+	cache, err := os.UserCacheDir()
+	check(err)
+	program := filepath.Join(cache, "mezzo-test/haproxy/usr/sbin/haproxy")
+	libraries, err := exec.CommandContext(t.Context(), "ldd", program).Output()
+	check(err)
+	sources := map[string]string{"/usr/local/sbin/haproxy": program, "/bin/busybox": "/bin/busybox"}
+	for _, path := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
+		sources[path] = path
+	}
+	var layer bytes.Buffer
+	w := tar.NewWriter(&layer)
+	for path, source := range sources {
+		content, err := os.ReadFile(source)
+		check(err)
+		check(w.WriteHeader(&tar.Header{Name: path[1:], Mode: 0o755, Size: int64(len(content))}))
+		_, err = w.Write(content)
+		check(err)
+	}
+	for _, applet := range strings.Fields("sh awk cat cp cut dirname grep head mkdir mktemp mv rm sleep touch wc") {
+		check(w.WriteHeader(&tar.Header{Name: "bin/" + applet, Typeflag: tar.TypeSymlink, Linkname: "busybox", Mode: 0o777}))
+	}
+	check(w.Close())
+	return layer.Bytes()
+}
+
+// saveHAProxyImage puts the image "proxy" into a folder. It runs without root, and stops at SIGUSR1.
+func saveHAProxyImage(t *testing.T, dir string) {
+	t.Helper()
+	content := haproxyLayer(t)
+	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		OS: runtime.GOOS, Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{User: "99:99", StopSignal: "SIGUSR1"},
+	})
+	if err == nil {
+		image, err = mutate.AppendLayers(image, layer)
+	}
+	if err == nil {
+		err = tarball.WriteToFile(filepath.Join(dir, "proxy:latest.tar"), name.MustParseReference("proxy:latest"), image)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// routedService is a job file whose page takes a while, and has a text and the client's address.
+const routedService = `
+cat >web.hcl <<-'END'
+variable "text" {}
+variable "host" { default = "shop.test" }
+job "web" {
+  count = 2
+  route {
+    host = var.host
+    port = 8000
+  }
+  update {
+    strategy    = "canary"
+    healthy_for = "1s"
+    drain       = "3s"
+  }
+  task {
+    image   = "box"
+    command = "exec busybox httpd -f -p 8000 -h /www"
+    file "/www/cgi-bin/index.cgi" {
+      mode    = "0555"
+      content = "#!/bin/sh\nbusybox sleep 0.2; echo Content-Type: text/plain; echo; echo ${var.text}@$HTTP_X_FORWARDED_FOR"
+    }
+  }
+}
+END
+get() { curl -fsS -m 20 -d x -H 'X-Forwarded-For: 192.0.2.1' -H "Host: ${1:-shop.test}" http://10.7.0.1${2:-/}; }
+instances() { as shop-dev job status web -o json | jq -c '[.instances[].id]'; }
+`
+
+// A door from an image serves a job through a canary update, a drain and its own replacement, and while there is no scheduler.
+func TestFrontDoor(t *testing.T) {
+	shared := t.TempDir()
+	saveHAProxyImage(t, shared)
+	lan.RunMachines(t, shared, routedService+`
+		cluster 2
+		teams shop other
+		for team in shop other; do printf 'team "%s" {\nmembers = ["%s-dev"]\nhosts = ["*"]\n}\n' $team $team; done >teams.hcl
+		as admin team apply --yes teams.hcl
+		eventually 'as shop-dev job plan web.hcl --set text=one && as other-dev job plan web.hcl --set text=one'
+		as shop-dev job run web.hcl --set text=one --set host=first.test
+		as shop-dev job status web
+		as admin install ingress --yes --set image=proxy --set machines=m1 --set mem=128
+		eventually 'get first.test'
+
+		before=$(instances)
+		as shop-dev job run web.hcl --set text=one
+		eventually 'get && ! get first.test'
+		[ $before = $(instances) ]
+		refused 'shop.test/ belongs to another team' as other-dev job run web.hcl --set text=one --set host=SHOP.test.
+		as other-dev job run web.hcl --set text=other --set host=first.test
+		refused 'first.test/ belongs to another team' as shop-dev job rollback web
+
+		for n in 1 2; do
+			until [ -e done ]; do get 2>&1 || echo lost; done >answers$n &
+			clients[$n]=$!
+		done
+		as shop-dev job run web.hcl --set text=two
+		eventually 'grep two answers1'
+		as shop-dev job status web
+		as shop-dev job promote web
+
+		# These routes don't fit into one call to the agent.
+		long=$(printf %0250d 0)
+		for n in $(seq 24); do
+			printf 'job "many%d" {\ncount = 0\ntask { image = "box" }\n' $n
+			for r in $(seq 32); do printf 'route {\nhost = "h%d-%d.test"\npath = "/%s"\nport = 80\n}\n' $n $r $long; done
+			echo }
+		done >many.hcl
+		as other-dev job run many.hcl >/dev/null
+		for n in $(seq 24); do eventually "get h$n-32.test /$long 2>&1 | grep 503"; done
+
+		as shop-dev job status web | grep -q ' m2 '
+		as admin agent drain m2
+		as admin job restart ingress
+		restart jobs 1
+		touch done
+		wait ${clients[@]}
+		echo answers: $(sort -u answers*)
+		eventually 'as admin job status ingress'
+		as admin job status ingress`,
+		`^Route http://first\.test/ isn't served: no front door is installed`, `^Route http://shop\.test/ leads to port 8000 of 3 of the instances`,
+		`^answers: one@10\.7\.0\.254 two@10\.7\.0\.254$`, `^ingress: version 2 is deployed, 1 of 1 ready\n\nINSTANCE`)
+}

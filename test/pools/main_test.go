@@ -1,0 +1,16 @@
+//go:build linux
+
+// Package pools tests Ray, Dask, Slurm and Spark on a cluster that teams share, and the Python client.
+package pools
+
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/leak"
+)
+
+func TestMain(m *testing.M) {
+	leak.OwnNetwork()
+	cluster.Main(m)
+}
