@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// An alias attracts requests as a job's name does. So it's decided like that name, and every rule about names applies to it. Otherwise,
-// whoever may run one job could get the requests for the others.
+// An alias attracts requests just as a job's name does. So the policies are asked about an alias as if it were a job's name, and
+// every rule about names applies. Otherwise, anyone who may run one job could take the requests meant for other jobs.
 
 // aliasClaim is an alias that a step adds to a job.
 type aliasClaim struct {
@@ -23,7 +23,7 @@ type aliasClaim struct {
 
 type groupAlias struct{ group, alias string }
 
-// decideAliases replaces the verdicts about the allowed steps that add an alias which isn't the caller's to take.
+// decideAliases turns the verdict on an allowed step into a denial if the step adds an alias that the caller may not take.
 func (t *Team) decideAliases(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	var claims []aliasClaim
@@ -69,7 +69,7 @@ type deniedJob struct {
 	verdict
 }
 
-// obstacle returns a job that keeps the caller from the alias. renamed is the verdict about the job under that name.
+// obstacle returns a job that prevents the caller from taking the alias. renamed is the verdict on c.renamed().
 func (c aliasClaim) obstacle(renamed verdict, holders []deniedJob) (_ deniedJob, found bool) {
 	own := c.job.version.Spec.Name
 	for _, d := range holders {
@@ -88,8 +88,8 @@ func (d deniedJob) forAlias(alias string) verdict {
 	return verdict{reason: why, revision: d.revision}
 }
 
-// deniedHolders returns the stored jobs that have a claimed alias, or its name, and that the caller may not run. It asks about each job
-// once, because a thousand new jobs can share their aliases with a thousand stored ones.
+// deniedHolders returns the stored jobs that the caller may not run, and whose name or alias is a claimed alias. It
+// asks about each job only once, because a thousand new jobs can share their aliases with a thousand stored jobs.
 func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []aliasClaim) (map[groupAlias][]deniedJob, error) {
 	var objects []object
 	var holders []*job.Job
@@ -119,7 +119,7 @@ func deniedHolders(ctx context.Context, t *Team, state *job.State, claims []alia
 	return denied, err
 }
 
-// addedAliases returns those that a stored job, which can be nil, doesn't have yet.
+// addedAliases returns the aliases of a spec that the stored job doesn't have yet. stored can be nil.
 func addedAliases(stored *job.Job, s *job.Spec) []string {
 	return slices.DeleteFunc(slices.Clone(s.Aliases), func(alias string) bool {
 		return stored != nil && slices.Contains(stored.Spec().Aliases, alias)

@@ -21,7 +21,7 @@ type Caller struct {
 
 	// team is the team that the request is for, if any.
 	team string
-	// via asks the masters about a caller whose credentials the scheduler doesn't have. It's nil for all others.
+	// via asks the masters about a caller whose credentials the scheduler doesn't have. It's nil for all other callers.
 	via Authorize
 }
 
@@ -36,7 +36,7 @@ func (c Caller) author() string {
 	return c.Principal
 }
 
-// Standing is what the scheduler's configuration and the shared teams make a caller. The zero value is that of an outsider.
+// Standing is a caller's place in a team, according to the configuration and the shared teams. The zero value is an outsider.
 type Standing struct {
 	// Membership is the field of that name in the policies' input.
 	Membership string
@@ -60,7 +60,7 @@ func (s Standing) Covers(other Standing) bool {
 	return s.IsMember() || s.Membership == other.Membership && s.Viewer == other.Viewer && slices.Equal(s.Deploys, other.Deploys)
 }
 
-// allows stands in for the allow rules of policies that don't govern jobs. It gives what the shipped policies do.
+// allows replaces the allow rules when the policies don't govern jobs. It grants the same rights as the shipped policies.
 func (s Standing) allows(action authorizer.Action, o object) bool {
 	if len(s.Workers) > 0 {
 		return headMay(s.Workers, action, o)

@@ -16,14 +16,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// maxAttempts is how often a change is decided if others keep changing its jobs first.
+// maxAttempts is how many times a change is decided while other requests keep changing its jobs first.
 const maxAttempts = 20
 
 // Change is a submission, with what only Marathon's API knows about it.
 type Change struct {
 	job.Submission
 
-	// Scaled names the jobs whose definitions have only another number of instances. Their settings for updates follow from that number.
+	// Scaled names the jobs in which only the number of instances changes. Their update settings are derived from that number.
 	Scaled []string
 	// Unchanged names the jobs that the request has described as they are.
 	Unchanged []string
@@ -119,7 +119,7 @@ func (t *Team) decideSteps(ctx context.Context, steps []step) ([]verdict, error)
 	return all, nil
 }
 
-// refuseStep records a denial. Its error doesn't tell a job that the caller may not view from one that doesn't exist.
+// refuseStep records a denial. It returns the same error for a job that the caller may not view as for a job that doesn't exist.
 func (t *Team) refuseStep(ctx context.Context, state *job.State, s step, v verdict) error {
 	if s.job == "" {
 		return t.refuse(ctx, s.record, s.target+s.detail, s.verb+" "+s.target, v)
@@ -156,7 +156,7 @@ func (t *Team) Check(ctx context.Context, ch Change) error {
 	return err
 }
 
-// checkUnchanged lets a caller describe jobs as they are who may run or scale them. Such a request changes nothing, but it causes events.
+// checkUnchanged lets callers resubmit unchanged jobs if they may run or scale them. Such a request changes nothing, but causes events.
 func (t *Team) checkUnchanged(ctx context.Context, state *job.State, names []string) error {
 	var runs, scales []step
 	for _, name := range names {
@@ -186,7 +186,7 @@ func (t *Team) Submit(ctx context.Context, ch Change) (job.Receipt, error) {
 	return t.censor(ctx, r), err
 }
 
-// prepare normalizes a change. It treats a hidden job whose version the change only expects as one that doesn't exist.
+// prepare normalizes a change. A hidden job that appears only in ch.Expect is treated as if it didn't exist.
 func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err
@@ -216,7 +216,7 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	return nil
 }
 
-// censor removes the jobs that the caller may not view from a receipt. Clients would wait for them, and take them for removed.
+// censor removes the jobs that the caller may not view from a receipt. Clients would wait for them, and conclude that they were removed.
 func (t *Team) censor(ctx context.Context, r job.Receipt) job.Receipt {
 	var names []string
 	var objects []object

@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A job keeps its claims when its author leaves, and loses them when its team does. So the policies are asked about the team itself: once
-// when somebody makes a claim, to learn whether it rests on the team's right, and then whenever they change.
+// A job keeps its claims when its author leaves, but loses them when its team loses the right to them. So the policies are asked about the
+// team itself: when somebody makes a claim, to learn whether it rests on the team's right, and again whenever the policies change.
 
 // askAsTeam returns a way to ask the masters with a team's own credentials.
 func askAsTeam(t *scheduler.Team) Authorize {
@@ -58,7 +58,7 @@ func (c claimant) decide(ctx context.Context, action authorizer.Action, versions
 type ruling struct {
 	// denied has a reason for each claim that the team lacks.
 	denied map[string]string
-	// frozen is set if a rule denies changes in general, as in a freeze. That says nothing about claims, and must not end all routes.
+	// frozen is set if a rule denies all changes, as in a change freeze. That says nothing about claims, so it must not end all routes.
 	frozen bool
 }
 

@@ -17,7 +17,7 @@ import (
 const (
 	// claimRound is how often the revisions of the policies and the teams are looked at.
 	claimRound = 2 * time.Second
-	// claimLifetime is the longest that an answer holds while those stay the same. Policies can depend on the time, or on other servers.
+	// claimLifetime is the longest that an answer is reused while both revisions stay the same. Policies can depend on time or on servers.
 	claimLifetime = 10 * time.Minute
 )
 
@@ -25,10 +25,10 @@ const (
 type claimWatch struct {
 	claimant
 
-	// teams is the revision of the shared teams, which isn't part of that of the policies. changed is when either was first seen.
+	// teams is the revision of the shared teams, which the policies' revision doesn't cover. changed is when either last changed.
 	teams   string
 	changed time.Time
-	// checks has the last one of each job, by name.
+	// checks has each job's last check, by job name.
 	checks map[string]claimCheck
 }
 
@@ -37,7 +37,7 @@ type claimCheck struct {
 	asked   time.Time
 	version *job.Version
 	claims  *job.Claims
-	// doubted has the claims that they have denied for the first time.
+	// doubted has the claims that the policies have denied for the first time.
 	doubted []string
 }
 
@@ -77,7 +77,7 @@ func (w *claimWatch) pass(ctx context.Context, teams string) error {
 	return failed
 }
 
-// check asks about a job if that is due. A claim ends only when it's denied in two rounds, so a slip that is undone at once costs nothing.
+// check asks about a job if a check is due. A claim ends only after denials in two rounds, so a quickly undone mistake does no harm.
 func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	last := w.checks[j.Name]
 	// The authorizer can get new teams later than the scheduler, so it's asked again after a change, with pauses that double.

@@ -10,14 +10,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// singleFields are the fields of a job's task that have room for only one task's value.
+// singleFields are the fields of the policies' input that can hold only one task's value.
 var singleFields = []string{"user", "image", "seccomp_profile"}
 
-// decideEachTask decides about running jobs. A job with init steps or sidecars must be allowed with each of its tasks in the main task's
-// place, and so must a pod. Otherwise, a rule about task.image or labels would miss the others.
+// decideEachTask decides whether jobs may run. A pod, or a job with init steps or sidecars, must be allowed with each
+// of its tasks in the main task's place. Otherwise, a rule about task.image or labels would miss the other tasks.
 func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts []verdict, _ error) {
 	for len(verdicts) < len(objects) {
-		var copies []object // only those for about one question, because each job can have dozens
+		var copies []object // only about one question's worth, because each job can have dozens
 		starts := []int{0}
 		for n := len(verdicts); n < len(objects) && len(copies) < remoteauth.MaxObjects; n++ {
 			copies = append(copies, forEachTask(objects[n])...)

@@ -51,7 +51,7 @@ func (p *Policies) decide(ctx context.Context, c Caller, action authorizer.Actio
 	return all, nil
 }
 
-// nextBatch returns the fields of as many objects as fit in a question, and at least those of the first.
+// nextBatch returns the fields of as many objects as fit in a question, but always of at least one object.
 func nextBatch(objects []object) (batch []map[string]any, _ error) {
 	size := 0
 	for _, o := range objects[:min(len(objects), remoteauth.MaxObjects)] {

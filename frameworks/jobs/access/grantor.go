@@ -15,10 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A head has its rights from its job.Grantor, and only while that person has them. The scheduler keeps nobody's credentials. It asks the
-// masters about the person as a shared team, which only the cluster's key can sign in as. For a team block, only membership counts.
+// A head gets its rights from its job.Grantor, and only while that person has them. The scheduler keeps nobody's credentials. To ask the
+// masters about the person, it signs in as the shared team, which requires the cluster's key. For a team block, only membership counts.
 
-// absentCaller returns somebody who hasn't sent a request, for questions to the masters.
+// absentCaller returns a Caller for a grantor, who hasn't sent the request, so that the masters can be asked about that person.
 func absentCaller(t *scheduler.Team, g *job.Grantor) Caller {
 	who := remoteauth.Identity{Principal: g.Principal, Groups: g.Groups, Claims: g.Claims}
 	return Caller{Identity: who, team: t.Name, via: askAsTeam(t)}
@@ -32,7 +32,7 @@ func (c Caller) subject() *server.Principal {
 	return &server.Principal{Name: c.Principal, Groups: c.Groups, Claims: c.Claims}
 }
 
-// userOf returns an absent caller as the shared logins have that user now, or nil.
+// userOf returns an absent caller's current entry in the shared logins, or nil.
 func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, error) {
 	answer, err := p.ask(ctx, c, remoteauth.Question{Action: authorizer.ViewJob})
 	return answer.User, err

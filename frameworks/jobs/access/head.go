@@ -15,7 +15,7 @@ const grantRecord = "GRANT_DISPATCH"
 func headMay(workers []string, action authorizer.Action, o object) bool {
 	name, operation := o.Field("name").Text(), o.Field("operation").Text()
 	isDispatch := slices.Contains(workers, o.Field("dispatch_of").Text())
-	if !o.Field("type").Present() { // there is no such job, as the head may learn
+	if !o.Field("type").Present() { // the job doesn't exist, and the head may learn that
 		isDispatch = slices.ContainsFunc(workers, func(worker string) bool {
 			return strings.HasPrefix(name, job.DispatchName(worker, ""))
 		})
@@ -37,7 +37,7 @@ func headMay(workers []string, action authorizer.Action, o object) bool {
 // The masters don't know a head's token. So the policies are asked whether the caller may do all that the token can,
 // whenever a head or one of its workers gets a new version. WorkersOf asks again at the head's requests.
 func (t *Team) grants(state *job.State, versions []step) (steps []step) {
-	proposed, heads := map[string]*job.Version{}, map[string]string{} // heads has one for each worker
+	proposed, heads := map[string]*job.Version{}, map[string]string{} // heads maps each worker to one of its heads
 	var workers []string
 	for _, s := range versions {
 		if o, ok := s.object.(*jobObject); ok && s.operation != opScale {

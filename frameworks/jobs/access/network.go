@@ -33,8 +33,8 @@ func routesFor(s *job.Spec, action authorizer.Action) (routes []job.Route) {
 	return routes
 }
 
-// lacksSharedRight stands in for policies that don't govern jobs. Where nobody signs in, everybody is an administrator. Where there are no
-// policies at all, nobody could give a team a host, so all may claim them.
+// lacksSharedRight decides in place of policies that don't govern jobs. If nobody signs in, everybody is an
+// administrator. If there are no policies at all, nobody could grant a host to a team, so every team may claim hosts.
 func (c Caller) lacksSharedRight(action authorizer.Action, s Standing, hasPolicies bool) bool {
 	guarded := action == authorizer.ManageFrontDoor || slices.Contains(routeActions, action) && hasPolicies
 	return guarded && c.Principal != "" && s.Membership != authorizer.MembershipAdmin

@@ -12,7 +12,7 @@ import (
 // object is what a decision is about. sdk/authorizer documents its fields.
 type object interface {
 	authorizer.FieldSource
-	// standing is the caller's, where the object is.
+	// standing returns the caller's standing in the object's team.
 	standing() Standing
 }
 
@@ -33,7 +33,7 @@ func (o plainObject) standing() Standing { return o.of }
 // groupType is the type of a group of Marathon's apps, which policies see as a job whose name ends with a slash.
 const groupType = "group"
 
-// named returns a secret. Without a name, it stands for all of the team's secrets or jobs.
+// named returns the object for a secret. Without a name, the object stands for all of the team's secrets or jobs.
 func (t *Team) named(name string) object { return t.plain(map[string]any{"name": name}) }
 
 // unstored returns the object for an operation on a group, or on a job that doesn't exist.

@@ -24,7 +24,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	state := t.state()
 	steps := t.stepsOf(state, ch)
 	runs, others := steps[:len(ch.Jobs)], steps[len(ch.Jobs):]
-	if len(others) > 0 || len(runs) == 0 { // a plan with secrets would tell whether a value is the stored one
+	if len(others) > 0 || len(runs) == 0 { // a plan with secrets would reveal whether a value matches the stored one
 		if _, err := t.allow(ctx, state, others); err != nil {
 			return nil, err
 		}
@@ -43,7 +43,7 @@ func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	return t.censorPlans(ctx, plans, len(runs), denied)
 }
 
-// foresee returns what the policies say against running some jobs. blind is set if the caller may neither run nor view one of them.
+// foresee returns the policies' objections to running some jobs. blind is set if the caller may neither run nor view one of the jobs.
 func (t *Team) foresee(ctx context.Context, state *job.State, runs []step) (_ denials, blind bool, _ error) {
 	verdicts, err := t.decideSteps(ctx, runs)
 	if err != nil {

@@ -23,13 +23,13 @@ import (
 const (
 	// freshTime is the longest that an answer about a read is used again. The scheduler doesn't learn when the policies change.
 	freshTime = time.Second
-	// askTime is how long a question may take, including the wait for its turn. It's less than the command line's patience.
+	// askTime is how long a question may take, including the wait for its turn. It's less than the command line's timeout.
 	askTime = 8 * time.Second
 	// quickTime replaces askTime if the request can go on without an answer. The masters then aren't asked again for outageTime.
 	quickTime, outageTime = time.Second, 5 * time.Second
-	// staleTime is how long an expired answer can still give rights in an outage that the caller's standing doesn't.
+	// staleTime is how long, during an outage, an expired answer can still grant rights beyond the caller's standing.
 	staleTime = 5 * time.Minute
-	// questionsAtOnce is how many questions of one principal about one team are at the master. Streams have no seats at the gate that would limit them.
+	// questionsAtOnce limits concurrent questions to the master per principal and team. The gate doesn't limit those of streams.
 	questionsAtOnce = 4
 	// maxAnswers is how many answers are remembered.
 	maxAnswers = 2000
@@ -126,7 +126,7 @@ func (p *Policies) askInTurn(ctx context.Context, c Caller, q remoteauth.Questio
 		next = remembered{answer, time.Now().Add(min(freshTime, time.Duration(answer.CacheSeconds*float64(time.Second)))), epoch}
 	case !optional || isAboutCaller(err):
 		return answer, undecided(err)
-	case !absent && p.answered.Load() != answered: // it's no outage: the question may only have waited behind the caller's others
+	case !absent && p.answered.Load() != answered: // not an outage: the caller's own questions may have delayed this one
 		return answer, fmt.Errorf("%w: the master is too busy to ask the policies about this request; try again", job.ErrUnavailable)
 	default:
 		next = next.inOutage(q, epoch)

@@ -44,7 +44,7 @@ var (
 	opRestoreSecret     = operation{authorizer.ChangeSecret, "", "RESTORE_SECRET", "bring back an old value of"}
 )
 
-// replacing is the field "operation" for a step's relabeled job.
+// replacing is the field "operation" when the policies are asked about step.relabeled.
 const replacing = "replace"
 
 // step is a part of a request that has its own decision and audit record.
@@ -56,10 +56,10 @@ type step struct {
 	target, detail string
 	// job is the name of the job that the decision depends on, if there is one.
 	job string
-	// missing is the error that the core has if that job doesn't exist. It's nil if the step would create the job.
+	// missing is the error that the core returns if that job doesn't exist. It's nil if the step would create the job.
 	missing error
-	// relabeled is the stored job if the step would change its labels, and otherwise nil. The policies are asked about that, too. If they
-	// weren't, whoever may run jobs with some label could overwrite all others.
+	// relabeled is the stored job if the step would change its labels, or else nil. The policies are asked about the
+	// stored job, too. Otherwise, anyone who may run jobs with some label could overwrite all other jobs.
 	relabeled *job.Job
 }
 
@@ -71,7 +71,7 @@ func (s step) running() *job.Version {
 	return nil
 }
 
-// claiming returns the version whose claims the step makes, or nil. A job that isn't stopped keeps what it has in a restart.
+// claiming returns the version whose claims the step makes, or nil. Restarting a job that isn't stopped makes no new claims.
 func (s step) claiming(stored *job.Job) *job.Version {
 	if s.operation == opRestart && (stored == nil || !stored.Stopped) {
 		return nil
@@ -164,8 +164,8 @@ func (t *Team) onNote(op operation, note string) step {
 	return step{operation: op, object: t.unstored(op.name, ""), target: "note " + audit.ID(note)}
 }
 
-// operationFor returns what it means to submit a spec for a job, which can be nil. It compares the two, because clients scale a job by
-// submitting all of it. Whatever starts a stopped job or a batch job runs it.
+// operationFor returns the operation that submitting a spec amounts to. j can be nil. It compares the spec with the job, because
+// clients scale a job by submitting the whole spec. Anything that starts a stopped job or a batch job counts as running it.
 func (ch Change) operationFor(j *job.Job, spec job.Spec) operation {
 	if j == nil {
 		return opRun

@@ -27,8 +27,8 @@ type demands struct {
 	mainImages, profiles []string
 }
 
-// describeTasks returns a job's fields users, audiences and task. It takes them from the tasks that the master would get, so a parameter
-// of Docker can't hide what it stands for. It modifies the tasks.
+// describeTasks returns a job's input fields "users", "audiences" and "task". It reads them from the tasks that the
+// master would get, so a Docker parameter can't hide a setting. It modifies the tasks.
 func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[string]any {
 	d := demands{lists: map[string][]string{}, amounts: map[string]float64{}}
 	for _, t := range tasks {
@@ -50,7 +50,7 @@ func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[st
 	return map[string]any{"users": distinct(d.users), "audiences": distinct(d.audiences), "task": present(task)}
 }
 
-// addBackupImages adds the images that a job chooses for its backups to the result of describeTasks. They get the volume and the secret.
+// addBackupImages adds a job's backup images to the result of describeTasks, because they get access to the volume and the secret.
 func addBackupImages(fields map[string]any, t *job.Task) {
 	task, _ := fields["task"].(map[string]any)
 	for _, b := range t.Backups() {

@@ -119,8 +119,8 @@ func (t *Team) refuse(ctx context.Context, action, object, what string, v verdic
 	return rest.NewError(http.StatusForbidden, text)
 }
 
-// conceal returns the error for a job that is hidden from the caller, or doesn't exist. The error doesn't tell which. An outsider gets
-// notFound only for a name that the caller could view.
+// conceal returns the same error for a job that is hidden from the caller as for a job that doesn't exist. An outsider
+// gets notFound only for a name that the policies would let the outsider view.
 func (t *Team) conceal(ctx context.Context, name string, notFound error) error {
 	if !t.IsOutsider() {
 		return notFound

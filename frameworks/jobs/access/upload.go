@@ -24,8 +24,8 @@ func (t *Team) UploadLimits(ctx context.Context) (job.UploadLimits, error) {
 	return t.team.Uploads.Limits(t.Name()), nil
 }
 
-// Upload stores an upload on a majority of the schedulers. If content is nil, that works only if this scheduler has it. Otherwise,
-// Upload then only checks that it could be sent.
+// Upload stores an upload on a majority of the schedulers. If content is nil, this scheduler must already have the
+// upload. If it doesn't, Upload only checks that the upload would be accepted.
 func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer, content io.Reader) (r job.UploadReceipt, _ error) {
 	if err := t.allowUpload(ctx, digest, offer, content != nil); err != nil {
 		return r, err

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// GroupNote and the ID of a group of Marathon's apps name the team's note about that group.
+// GroupNote is the prefix of the team's notes about groups of Marathon's apps. The group's ID follows it.
 const GroupNote = "marathon.group:"
 
 // GroupName returns the name that policies see for the ID of a group: shop/ for /shop.
@@ -78,8 +78,8 @@ func (t *Team) hiddenGroups(ctx context.Context, state *job.State) (map[string]s
 	return hidden, err
 }
 
-// Admits reports whether the caller has any business with the team. An outsider must be able to view one of its jobs, or one with the
-// given name, which can be empty.
+// Admits reports whether the caller may use the team at all. An outsider must be able to view one of its jobs, or a job
+// with the given name. The name can be empty.
 func (t *Team) Admits(ctx context.Context, v View, name string) (bool, error) {
 	if !t.IsOutsider() || len(v.Visible.Jobs()) > 0 {
 		return true, nil
@@ -109,7 +109,7 @@ func (t *Team) List(ctx context.Context) (View, error) {
 	return v, t.Admit(ctx, v, "")
 }
 
-// RecordHidden records that a request was refused if it has named a job that a view hides.
+// RecordHidden writes an audit record of a refusal if a request names a job that a view hides.
 func (t *Team) RecordHidden(ctx context.Context, v View, name string) {
 	if v.Visible.Job(name) == nil && v.Whole.Job(name) != nil {
 		_ = t.refuse(ctx, "VIEW_JOB", jobID(name), "view "+jobID(name), verdict{revision: t.filter.Revision})
@@ -135,7 +135,7 @@ func (t *Team) Job(ctx context.Context, name string) (*job.Job, *job.State, erro
 	return nil, nil, err
 }
 
-// storedOrNot returns the object for an operation on a job, which is nil if there is none with the name.
+// storedOrNot returns the object for an operation on a job. j is nil if no job has the name.
 func (t *Team) storedOrNot(j *job.Job, operation, name string) object {
 	if j == nil {
 		return t.unstored(operation, name)

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A request about a volume is one about each job that uses it. A backup takes the right to run the job. Whatever reveals, replaces or
-// deletes its data takes the right to stop it, as abandoning the data does.
+// A request about a volume counts as a request about each job that uses the volume. A backup requires the right to run
+// the job. Revealing, replacing or deleting the data requires the right to stop the job, as abandoning the data does.
 var (
 	volumeOperations = map[job.OperationKind]operation{
 		job.BackUpVolume:  {authorizer.RunJob, "back_up_volume", "BACK_UP_VOLUME", "back up a volume of"},
@@ -36,7 +36,7 @@ type Volumes struct {
 // VolumesOf returns a team's local volumes.
 func VolumesOf(t *Team) Volumes { return Volumes{t, scheduler.VolumesOf(t.team)} }
 
-// List returns the local volumes of the jobs that the caller may view. One without a job takes the right to view any job of the team.
+// List returns the local volumes of the jobs that the caller may view. A volume without a job requires the right to view all jobs.
 func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 	t := vs.team
 	view, err := t.List(ctx)
@@ -125,7 +125,7 @@ func (vs Volumes) Cancel(ctx context.Context, r job.VolumeRequest) (job.Operatio
 	return onVolume(ctx, vs, opCancelOperation, r, vs.volumes.Cancel)
 }
 
-// Delete has a volume deleted that no job uses.
+// Delete schedules the deletion of a volume that no job uses.
 func (vs Volumes) Delete(ctx context.Context, r job.VolumeRequest) (job.VolumeStatus, error) {
 	return onVolume(ctx, vs, opDeleteVolume, r, vs.volumes.Delete)
 }

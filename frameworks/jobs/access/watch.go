@@ -19,7 +19,7 @@ const (
 
 // Watch knows which jobs are hidden from the client of an event stream.
 type Watch struct {
-	// hidden has when each job was last found to be hidden.
+	// hidden maps each job to when it was last found to be hidden.
 	hidden map[string]time.Time
 	// The jobs of this state were checked at that time. versions has those that were seen, if only the master can tell.
 	state    weak.Pointer[job.State]

@@ -15,14 +15,14 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Only an agent can read an image, and only the scheduler can name volumes so that the policies see them. So the first launch of a job with
-// Spec.KeepImageVolumes is refused, with the paths of the image's VOLUME. The job then gets an anonymous volume for each, and later versions
-// keep those.
+// Only an agent can read an image, but only the scheduler can name volumes so that policies see them. So the agent
+// refuses the first launch of a job with Spec.KeepImageVolumes, and reports the image's VOLUME paths. The job then gets
+// an anonymous volume for each path, and later versions keep these volumes.
 
 // maxImagePath limits the paths that an agent reports, because the job stores them.
 const maxImagePath = 255
 
-// imageVolumesIn returns the paths of an image's VOLUME at which a status says that its task has no mount.
+// imageVolumesIn returns the image's VOLUME paths that, according to a status, have no mount in the task.
 func imageVolumesIn(s *mesos.TaskStatus) (paths []string) {
 	for _, l := range s.GetLabels().GetLabels() {
 		if l.GetKey() == job.ImageVolumesLabel && len(l.GetValue()) <= job.MaxSize {
@@ -79,13 +79,13 @@ func inheritVolumes(s, stored *job.Spec) {
 		case n < 0 || !s.Task.Volumes[n].Anonymous || !old.Local():
 		case old.Anonymous:
 			s.Task.Volumes[n].Name = old.Name
-		case old.Name == s.Task.Volumes[n].Name: // as Compose's anonymous volumes were until 0.2.0
+		case old.Name == s.Task.Volumes[n].Name: // Compose's anonymous volumes were named ones until 0.2.0
 			s.Task.Volumes[n].Anonymous, s.Task.Volumes[n].Shared = false, old.Shared
 		}
 	}
 }
 
-// leftBehind says if a spec puts a named volume where the stored one has an anonymous one, whose files it won't get.
+// leftBehind returns a warning if a spec replaces an anonymous volume with a named volume, which won't have the old files.
 func leftBehind(s, stored *job.Spec) string {
 	for _, old := range stored.Task.Volumes {
 		for _, v := range s.Task.Volumes {
@@ -104,7 +104,7 @@ func isForImage(s *job.Spec, v job.Volume) bool {
 	return volumesFor(&bare, []string{v.Path})[0].Name == v.Name
 }
 
-// checkAnonymous returns an error if two jobs would have the same anonymous volume, or a job would get those that its purge is about to delete.
+// checkAnonymous returns an error if two jobs would share an anonymous volume, or if a job's purge is still deleting its volumes.
 func (c *Core) checkAnonymous(versions []*job.Version) error {
 	owners := map[string]string{}
 	for _, version := range versions {
@@ -130,8 +130,8 @@ func (c *Core) checkAnonymous(versions []*job.Version) error {
 	return nil
 }
 
-// replaceLost lets the indexes of a service start again whose anonymous volumes are lost. It waits while there is no other place for them,
-// because their machine may come back.
+// replaceLost restarts the indexes of a service that have lost their anonymous volumes. Their machine may come back, so
+// it waits as long as no other machine can take them.
 func (c *Core) replaceLost(e *cache.Entry) {
 	s := e.Spec()
 	if !s.Task.HasVolume(isAnonymous) || !c.Fleet.Listed || e.Stopped && !e.Purge {
@@ -162,7 +162,7 @@ func highestIndex(instances []*job.Instance) int {
 	return highest
 }
 
-// giveUpIndex ends the unreachable instance of an index once its time is up, and reports whether the index has none left.
+// giveUpIndex ends an index's unreachable instance after its timeout, and reports whether the index has no instance left.
 func (c *Core) giveUpIndex(e *cache.Entry, index int) (vacant bool) {
 	vacant = true
 	for _, i := range e.Instances {

@@ -24,7 +24,7 @@ func (c *Core) SetClaims(name string, claims *job.Claims) {
 	}
 }
 
-// SetGrantor notes whose rights a head has from now on.
+// SetGrantor records whose rights a head uses from now on.
 func (c *Core) SetGrantor(name string, g *job.Grantor) {
 	if e := c.cache.Jobs[name]; e != nil {
 		e.Grantor = g

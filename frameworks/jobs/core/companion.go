@@ -17,7 +17,7 @@ import (
 // initRunning ends the message of an instance while one of its init steps runs.
 const initRunning = " is running"
 
-// updateMember updates an instance that has a main task, after the status of its member n.
+// updateMember updates an instance that has a main task, when a status arrives for its member n.
 func (c *Core) updateMember(i *job.Instance, n int, s *mesos.TaskStatus) {
 	task, member := c.cache.Jobs[i.Job].TaskOf(i), i.Containers[n]
 	main := task.InitSteps()
@@ -58,8 +58,8 @@ func describeMember(i *job.Instance, n, main int) string {
 	return "task " + i.Containers[n].Name
 }
 
-// noteEnd makes the end of a member the instance's message, unless it only follows from an earlier one. The agent kills the others after a
-// failure, and their statuses can overtake that of the cause.
+// noteEnd sets the instance's message to why a member ended, unless an earlier failure caused that end. After a failure, the
+// agent kills the other members, and their statuses can arrive before the status of the member that failed.
 func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) {
 	isCause := s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if i.Dismissed || i.Phase == job.Killing && (!isCause || outcome(i, main) != n) {
@@ -71,8 +71,8 @@ func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) 
 	i.Message = job.Shorten(describeMember(i, n, main) + ": " + cmp.Or(message, s.GetState().String()))
 }
 
-// outcome returns the member whose end is that of the instance: the main task if it has succeeded, or else the first that has failed by
-// itself, was lost, or was killed, in that order. At least one of those must exist.
+// outcome returns the member that decides the instance's result. That's the main task if it succeeded. Otherwise, it's
+// the first member that failed by itself, was lost, or was killed, in that order. Such a member must exist.
 func outcome(i *job.Instance, main int) int {
 	if i.Containers[main].Phase == job.Succeeded {
 		return main

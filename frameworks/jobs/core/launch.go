@@ -42,7 +42,7 @@ func (c *Core) launch(e *cache.Entry, d *placement.Demand, s *placement.Candidat
 	return i
 }
 
-// withFiles returns the version to launch an instance with. It has the content of the templates in their place.
+// withFiles returns the version to launch an instance with: a copy in which each template is replaced by its rendered content.
 func withFiles(e *cache.Entry, i *job.Instance, v *job.Version) *job.Version {
 	r := e.Rendering(v.Revision)
 	if r == nil {

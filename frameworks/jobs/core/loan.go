@@ -7,14 +7,14 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// mayBorrow reports whether a job can use borrowed offers. That holds for all of its run, because each change is a call to the master.
+// mayBorrow reports whether a job can use borrowed offers. Each change costs a call to the master, so it's true for the whole run.
 func mayBorrow(e *cache.Entry) bool {
 	return e.Spec().Preemptible && e.LastRun().Phase == job.Running
 }
 
-// noteTakeBack dismisses an instance if a status says that the master ends it to take back borrowed room. Its end then isn't a failure, and
-// not a success either: it may have exited with 0 after a checkpoint. An answer to a reconciliation has lost that reason, so there, any kill
-// of a borrower counts that the scheduler didn't start.
+// noteTakeBack dismisses an instance that the master is killing to reclaim borrowed resources. Its end is neither a
+// failure nor a success: it may have exited with 0 after a checkpoint. A status from reconciliation lacks the reason
+// for a kill, so for such a status, any kill of a borrower counts unless the scheduler started it.
 func (c *Core) noteTakeBack(s *mesos.TaskStatus) {
 	reason, state := s.GetReason(), s.GetState()
 	preempted := reason == mesos.TaskStatus_REASON_CONTAINER_PREEMPTED

@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkMemberNames refuses a job such as etcd/0 beside a job etcd that tells its tasks the names of its indexes. In DNS, a job's name comes
-// first, so the members would take a stranger for their peer. specs has all of the team's jobs.
+// checkMemberNames refuses a job such as etcd/0 if a job etcd gives its tasks the DNS names of its indexes. In DNS, a job's name
+// wins over an index's, so the members would mistake the other job for their peer. specs has all of the team's jobs.
 func checkMemberNames(specs map[string]*job.Spec) error {
 	told := map[string]string{}
 	for name, s := range specs {

@@ -64,8 +64,8 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	}
 }
 
-// updatePod updates an instance as if it were one task, after the status of a container. It goes on without a container that has finished.
-// After any other end, the remaining ones are killed. It ends with the last one.
+// updatePod updates an instance as if it were one task, when a status arrives for a container. If the container succeeded, the
+// pod keeps running. If it ended in any other way, the other containers are killed. The instance ends with its last container.
 func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus) {
 	phase := phaseOf(s)
 	leader := slices.MinFunc(i.Containers, func(a, b job.ContainerState) int { return precedence(a) - precedence(b) })
@@ -81,7 +81,7 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 	if leader.Phase == job.Lost && phaseOf(whole) != job.Lost {
 		whole.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
 	}
-	// The agent kills the rest of a group after a failure, and their statuses can overtake that of the cause.
+	// After a failure, the agent kills the rest of a group. Their statuses can arrive before that of the failed container.
 	failed, isCause := !phase.Active() && phase != job.Succeeded, s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if failed && !i.Dismissed && (isCause || i.Phase != job.Killing) {
 		i.Message = job.Shorten(whole.GetMessage())
@@ -94,7 +94,7 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 // precedence orders containers by how much they say about their instance.
 func precedence(s job.ContainerState) int {
 	n := 2 * slices.Index([]job.Phase{job.Unreachable, job.Killing, job.Starting, job.Running, job.Failed, job.Lost, job.Succeeded}, s.Phase)
-	return n + step.Rank(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // another one's failure is the cause
+	return n + step.Rank(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // a kill only results from another container's failure
 }
 
 // isHealthy reports whether all of a pod's containers that haven't finished pass their health checks.

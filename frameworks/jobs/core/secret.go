@@ -8,9 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkLooseSecrets returns an error if a submission would leave a route without the secret that has its certificate, or a backup block
-// without its repository. secrets are the team's after the submission. Unlike a task's secrets, these belong to no version, because the
-// service doesn't restart for them.
+// checkLooseSecrets returns an error if a submission would remove the secret with a route's certificate or a backup's
+// repository. secrets has the team's secrets after the submission. Unlike a task's secrets, these belong to no version,
+// because changing them doesn't restart the service.
 func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string][]byte) error {
 	specs := slices.Clone(s.Jobs)
 	if len(s.Secrets) > 0 {

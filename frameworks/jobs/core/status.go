@@ -62,7 +62,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	}
 }
 
-// neverRan reports whether a status ends an instance that surely hasn't run. One that was out of touch may have.
+// neverRan reports whether a status ends an instance that certainly never ran. An instance that was unreachable may have run.
 func neverRan(i *job.Instance, s *mesos.TaskStatus) bool {
 	return i.Started.IsZero() && !job.OutOfTouch(i) && s.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION && slices.Contains([]mesos.TaskState{
 		mesos.TaskState_TASK_FAILED, mesos.TaskState_TASK_ERROR, mesos.TaskState_TASK_KILLED, mesos.TaskState_TASK_DROPPED,
@@ -116,7 +116,7 @@ func phaseOf(s *mesos.TaskStatus) job.Phase {
 // killMargin is how long an agent may take to hear that it must end a task, and to clean up.
 const killMargin = 5 * time.Second
 
-// awaitKill holds back the replacement of an instance with at_most_one, if the master has given up on it without its agent's word. That
+// awaitKill delays replacing an instance with at_most_one if the master reports its end before its agent has confirmed it. That
 // happens in a teardown, or when an operator marks the agent as gone. The agent only begins to kill the task then.
 func (c *Core) awaitKill(i *job.Instance, s *mesos.TaskStatus) {
 	e := c.cache.Jobs[i.Job]
@@ -138,14 +138,14 @@ func addressOf(s *mesos.TaskStatus) string {
 	return ""
 }
 
-// noteHostname learns the name that an instance's container has by default, which is the ID of the outermost one.
+// noteHostname records the default host name of an instance's container, which is the ID of the outermost container.
 func (c *Core) noteHostname(i *job.Instance, s *mesos.TaskStatus) {
 	if id := containerID(s); id != nil && i.Hostname == "" {
 		i.NoteHostname(c.cache.Jobs[i.Job].TaskOf(i), cmp.Or(id.GetParent(), id).GetValue())
 	}
 }
 
-// observe reads the address and the results of checks. What a status leaves out stays as it was.
+// observe copies the address and the check results from a status. Fields that the status omits keep their values.
 func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 	i.IP = cmp.Or(addressOf(s), i.IP)
 	noteContainer(i, s)
@@ -166,7 +166,7 @@ func (c *Core) observe(i *job.Instance, s *mesos.TaskStatus) {
 	}
 }
 
-// resultOf returns an Instance.Watched.
+// resultOf converts a check's result to a value for Instance.Watched. It returns nil if there is no result yet.
 func resultOf(s *mesos.CheckStatusInfo) *int {
 	switch {
 	case s.Command != nil && s.Command.ExitCode != nil:
@@ -209,7 +209,7 @@ func (c *Core) Probed(id string, condition job.Condition, problem string, fatal 
 	}
 }
 
-// How the agent's messages about checks begin, and how ours about the ready check does.
+// The prefixes of the agent's messages about checks, and of the scheduler's message about the ready check.
 const (
 	checkFailed  = "Check failed: "
 	healthFailed = "Health check failed: "
@@ -225,8 +225,8 @@ func messageOf(t *job.Task, s *mesos.TaskStatus) string {
 	return message
 }
 
-// explainChecks makes a running instance's message say why the agent's checks fail, and only that. The agent doesn't know which statuses
-// pass the ready check, and one of an earlier release gives no reason for it.
+// explainChecks sets a running instance's message to why the agent's checks fail, and to nothing else. The agent
+// doesn't know which status codes pass the ready check, and older agents don't say why that check failed.
 func explainChecks(i *job.Instance, result *mesos.CheckStatusInfo) {
 	why, aboutCheck := strings.CutPrefix(i.Message, checkFailed)
 	switch {
@@ -256,7 +256,7 @@ func describeResult(s *mesos.CheckStatusInfo) string {
 	return "the port doesn't accept connections"
 }
 
-// refusalMark comes before the reason in the status of a task that its agent can't take, as with a full disk.
+// refusalMark precedes the reason in a task's status when the agent refuses the task, for example because its disk is full.
 const refusalMark = "Failed to launch container: the agent refuses new tasks: "
 
 // refusalIn returns why the agent has refused a task, or "" if the status says something else.
@@ -270,7 +270,7 @@ func refusalIn(s *mesos.TaskStatus) string {
 	return ""
 }
 
-// noteStranger keeps track of a task that is no instance, but was one of a job with volumes or at_most_one, as after restoring a backup.
+// noteStranger tracks a task that belongs to a job with volumes or at_most_one, but to no known instance, as after restoring a backup.
 func (c *Core) noteStranger(id string, running bool) {
 	e := c.cache.Jobs[strings.ReplaceAll(id[:max(0, strings.LastIndex(id, "."))], "_", "/")]
 	if e == nil || !e.Spec().AtMostOne && !e.Spec().Task.HasVolume(job.Volume.Exclusive) {

@@ -10,8 +10,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// The caller evaluates templates, and brings their content into running containers. The core keeps that content, launches instances with
-// it, and replaces those that can't get it in another way. The store shares a job's Renderings, so they are replaced, never modified.
+// The caller renders templates, and copies the content into running containers. The core stores the content, launches instances with it,
+// and replaces the instances that can't get it otherwise. The store shares a job's Renderings, so they are replaced, never modified.
 
 // maxContainerID is longer than the IDs that agents choose.
 const maxContainerID = 64
@@ -73,7 +73,7 @@ func noteContainer(i *job.Instance, s *mesos.TaskStatus) {
 	}
 }
 
-// Delivered notes that an instance has got a generation of its files, or why it can't get them. Then it's replaced.
+// Delivered records that an instance has received a generation of its files. After a problem, the instance is replaced instead.
 func (c *Core) Delivered(id string, generation int, problem string) {
 	i := c.cache.Instances[id]
 	if i == nil || !job.Live(i) || c.cache.Jobs[i.Job].Rendering(i.Revision) == nil {

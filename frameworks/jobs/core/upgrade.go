@@ -17,8 +17,8 @@ func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	return slices.Concat(ran, ending, alive)
 }
 
-// renumberOld gives the latest instances of a service without homes the indexes below its count. Scaling down can have left higher ones,
-// whose data no replacement would get. It must come before the job's first review, which would end them.
+// renumberOld gives indexes below the count to the latest instances of a service without homes. Scaling down may have left higher
+// indexes, whose data no replacement would get. Call it before the job's first review, which would end those instances.
 func (c *Core) renumberOld(e *cache.Entry) {
 	if e.Settled || e.Spec().Type != job.Service {
 		return

@@ -61,8 +61,8 @@ func (c *Core) workerJobs(e *cache.Entry) []string {
 	return s.Task.Dispatches
 }
 
-// releaseWorkers stops the dispatches that a head has needed so far, and that no head needs now. It returns them. Job.WorkerJobs is stored
-// together with those stops, so the next leader does whatever this one hasn't.
+// releaseWorkers stops and returns the dispatches that a head used to need, unless another head needs them.
+// Job.WorkerJobs is stored together with the stops, so the next leader finishes whatever this leader hasn't.
 func (c *Core) releaseWorkers(head *cache.Entry) (stopped []*cache.Entry) {
 	before := head.WorkerJobs
 	if head.WorkerJobs = c.workerJobs(head); slices.Equal(before, head.WorkerJobs) {

@@ -30,8 +30,8 @@ func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map
 	return nil
 }
 
-// checkHeadsOf keeps a head from gaining a worker that its author may not dispatch. The policies can only be asked about
-// whoever makes a request, so that must be the head's author, or somebody who submits the head, too.
+// checkHeadsOf keeps a head from gaining a worker that the head's author may not dispatch. Policies can only be asked
+// about the sender of a request, so the sender must be the head's author, or must submit the head, too.
 func (c *Core) checkHeadsOf(worker *job.Version, s job.Submission) error {
 	for name, head := range c.cache.Jobs {
 		if !slices.Contains(head.Workers(), worker.Spec.Name) || head.Author() == worker.Author || slices.Contains(s.Stop, name) {

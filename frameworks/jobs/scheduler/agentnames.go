@@ -20,9 +20,9 @@ const (
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,253}$`)
 
-// checkNames replaces or drops what an agent says about itself in an invalid form. Its host name and address go into the templates,
-// variables and endpoints of tasks on other agents, where a newline or a quote could be code. Each stands in for the other, and
-// an agent without either gets no tasks.
+// checkNames replaces or drops invalid values that an agent reports about itself. Its host name and address go into the
+// templates, variables and endpoints of tasks on other agents, where a newline or a quote could become code. If only
+// one of the two is valid, it replaces the other. If neither is, the agent gets no tasks.
 func checkNames(a *fleet.Agent) {
 	host, address := validHost(a.Host), validHost(a.Address)
 	a.Closed = a.Closed || host == "" && address == ""

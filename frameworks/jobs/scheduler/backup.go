@@ -21,7 +21,7 @@ const (
 	progressPause = time.Second
 )
 
-// backUp takes turns with the other backups to the same repository, because restic locks that while it removes old ones.
+// backUp waits for other backups to the same repository, because restic locks the repository while it removes old backups.
 func (o *operation) backUp(ctx context.Context) error {
 	done, err := o.session.repositories.Take(ctx, o.Series.Secret, 1)
 	if err != nil {
@@ -90,7 +90,7 @@ func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, er
 	return restic.Output{}, errors.New("restic: " + strings.Replace(why, job.RaiseMem, "raise mem in the backup block", 1))
 }
 
-// awaitRun returns the first instance of the operation's job that ends. A second one would find the files of the first.
+// awaitRun waits for the first instance of the operation's job to end, and returns it. A retry would find that instance's files.
 func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 	var looked time.Time
 	for began := time.Now(); ; {
@@ -113,7 +113,7 @@ func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 	}
 }
 
-// measure notes how far restic has come. Older versions don't tell that of a restore, but the new volume does.
+// measure records restic's progress. Older versions of restic report none for a restore, so it uses the new volume's size.
 func (o *operation) measure(ctx context.Context, framework string, i *job.Instance) {
 	agent := o.agent(i.Agent)
 	if o.Kind == job.RestoreVolume {

@@ -12,11 +12,11 @@ import (
 // ErrStale means that a request wasn't carried out, because a job is no longer as its Basis says.
 var ErrStale = errors.New("the job has changed meanwhile")
 
-// Basis has the jobs that the decision about a request depends on, by name, as they were then.
+// Basis has the jobs that the decision about a request depends on, by name, as they were at the time of the decision.
 type Basis map[string]edition
 
-// edition tells a job from the same job at other times. It's zero if there is no job. A job that is purged and run again has the same
-// numbers as before, but not the same times.
+// edition identifies a job's state at one time. It's zero if there is no job. A job that is purged and run again has
+// the same version numbers as before, but different times.
 type edition struct {
 	version int
 	created time.Time
@@ -42,7 +42,7 @@ func WithBasis(ctx context.Context, b Basis) context.Context {
 
 type headKey struct{}
 
-// FromHead makes a team's methods fail, and change nothing, if a head no longer has some workers by the time they get their turn.
+// FromHead makes a team's methods fail, and change nothing, if the head no longer has these workers when the call gets its turn.
 func FromHead(ctx context.Context, name string, workers []string) context.Context {
 	return context.WithValue(ctx, headKey{}, func(c *core.Core) error { return c.CheckHead(name, workers...) })
 }

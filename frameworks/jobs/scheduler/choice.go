@@ -39,8 +39,8 @@ func (t *Team) choice() job.Choice {
 	return t.State().Choice
 }
 
-// choose waits until the master has said which role and user the team can have, unless the configuration names them. The team keeps
-// those that it has for as long as policies allow them. If they change, choose stores them and returns errChosen.
+// choose waits until the master says which role and user the team can have, unless the configuration names them. The team keeps
+// its current role and user for as long as policies allow. If they change, choose stores them and returns errChosen.
 func (s *session) choose(ctx context.Context) error {
 	t := s.team
 	if t.Principal == "" || t.Role != "" && t.User+t.LocalUser != "" {

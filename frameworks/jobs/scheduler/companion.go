@@ -87,7 +87,7 @@ func (t *Team) describeMember(whole placement.Launch, m job.Container, used reso
 	c.Volumes = append(c.Volumes, parentVolume(job.Mount{Path: m.Task.SharedPath(), Folder: initproto.SharedFolder}))
 	for _, p := range whole.Version.Spec.Task.Persistent {
 		for n, v := range c.Volumes {
-			if v.GetHostPath() == p.Path { // that's how a task has it at a path of its image
+			if v.GetHostPath() == p.Path { // the task mounts the volume at a path in its image
 				c.Volumes[n] = parentVolume(job.Mount{Path: v.GetContainerPath(), Folder: p.Path, ReadOnly: v.GetMode() == mesos.Volume_RO})
 			}
 		}

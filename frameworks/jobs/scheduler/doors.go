@@ -30,7 +30,7 @@ type Doors struct {
 	outdated <-chan struct{}
 
 	claimsMu sync.Mutex
-	// claims has the routes of the requests that are being stored. Each team has its own core, which can't know those of the others.
+	// claims has the routes of the requests that are being stored. Each team has its own core, which can't see other teams' routes.
 	claims map[*claim][]frontdoor.Route
 
 	holds holdCache
@@ -52,7 +52,7 @@ func (d *Doors) current() *frontdoor.Table {
 	return d.table
 }
 
-// claim keeps other requests from a request's routes, until the store has them.
+// claim reserves a request's routes against other requests, until the routes are stored.
 type claim struct{ team *Team }
 
 // take returns an error if another job has one of the submission's routes, or is about to.
@@ -106,7 +106,7 @@ func (t *Team) RouteStatus(j *job.Job) []job.RouteStatus {
 	return t.Doors.current().Status(t.Name, j.Name)
 }
 
-// watchDoors tells the core which of the team's draining instances the front doors no longer send requests to.
+// watchDoors tells the core when the front doors have stopped sending requests to the team's draining instances.
 func (s *session) watchDoors(ctx context.Context) error {
 	for {
 		began := time.Now()
@@ -126,7 +126,7 @@ func (s *session) watchDoors(ctx context.Context) error {
 	}
 }
 
-// unrouted returns the IDs of the instances that wait for the doors to drop them, and that all doors have dropped.
+// unrouted returns the IDs of the draining instances that all doors have just dropped.
 func (t *Team) unrouted() (ids []string) {
 	var waiting []*job.Instance
 	state := t.State()
@@ -152,7 +152,7 @@ func (t *Team) unrouted() (ids []string) {
 	return ids
 }
 
-// doorLabels returns the labels that let the front doors in, or that make the task one. Such a task has no other network than cluster.
+// doorLabels returns the labels that let front doors reach a task, or make it a front door. Such a task is only on the network cluster.
 func (t task) doorLabels() map[string]string {
 	labels := map[string]string{}
 	var ports []uint16

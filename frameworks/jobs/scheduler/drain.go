@@ -22,7 +22,7 @@ type frameworkLabels struct {
 	// drains and borrowing are the values that the master has, or will have.
 	drains    string
 	borrowing bool
-	// user is the framework's first one, if the team has another now. The master refuses updates without it.
+	// user is the framework's original user, if the team has another user now. The master refuses updates without the original.
 	user string
 }
 
@@ -42,7 +42,7 @@ func (s *session) announce(o *mesos.InverseOffer) {
 	s.core.Fleet.Announce(id, agent, start, end)
 }
 
-// sendLabels tells `mezzo agent drain` how far the team has come, and the master whether it wants borrowed offers, if either has changed.
+// sendLabels sends the framework's labels if they have changed. They report drain progress, and whether the team wants borrowed offers.
 func (s *session) sendLabels(borrowing bool) {
 	reports := map[string]evacuate.Report{}
 	for agent, r := range s.core.Rollouts.DrainReports() {
@@ -63,7 +63,7 @@ func (s *session) sendLabels(borrowing bool) {
 	}
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})
 	if begins && !s.suppressed {
-		s.framework.Revive() // a borrowed offer may be of no use without the ordinary one that was declined
+		s.framework.Revive() // a borrowed offer may be useless without the ordinary offer that was declined
 	}
 }
 

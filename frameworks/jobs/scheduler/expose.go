@@ -65,8 +65,8 @@ func (t *Team) exposures(l placement.Launch) (all []clusternet.Exposure) {
 	return all
 }
 
-// ownNetworkLabels returns the labels that a job has given a network. Versions that earlier releases have stored can have reserved labels,
-// which nobody was asked about, so those are left out.
+// ownNetworkLabels returns the labels that a job sets on a network. It leaves out reserved labels: versions stored by
+// earlier releases can have them, although no policy has approved them.
 func (t task) ownNetworkLabels(network string) map[string]string {
 	labels := maps.Clone(t.NetworkLabels[network])
 	maps.DeleteFunc(labels, func(key, _ string) bool { return job.IsReservedNetworkLabel(key) })

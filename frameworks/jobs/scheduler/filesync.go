@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// maxSyncWorkers is how many agents get files at once. Each gets those of one instance at a time.
+	// maxSyncWorkers is how many agents receive files at once. Each agent receives one instance's files at a time.
 	maxSyncWorkers  = 32
 	deliveryTimeout = 30 * time.Second
 	// A delivery has failed for good after maxRefusals refusals, or after any errors for retryDeadline. An agent that stays away becomes
@@ -35,8 +35,8 @@ const (
 	maxRetryBackoff = 15 * time.Second
 )
 
-// fileSyncer brings the content of templates into running containers, through sessions with the team's own rights. It compares what is
-// stored with what each instance is known to have, so the next leader continues where this one ends. An instance may get a signal twice.
+// fileSyncer copies rendered templates into running containers, through sessions with the team's own rights. It compares what is
+// stored with what each instance is known to have, so the next leader can continue its work. An instance may get a signal twice.
 type fileSyncer struct {
 	session *session
 	// pending has the instances that are behind, and busy the agents that are getting files.
@@ -44,13 +44,13 @@ type fileSyncer struct {
 	busy    map[string]bool
 }
 
-// delivery is what an instance has yet to get. While its agent is busy, it belongs to that one's goroutine.
+// delivery is what an instance has yet to receive. While its agent is busy, only that agent's goroutine may use the delivery.
 type delivery struct {
 	instance   *job.Instance
 	generation int
 	files      []job.RenderedFile
 	signals    []string
-	// Since the last success, there were so many failures and refusals, the first at failing.
+	// failures and refusals are counted since the last success. failing is the time of the first failure.
 	failures, refusals int
 	failing, next      time.Time
 }
@@ -139,7 +139,7 @@ func (f *fileSyncer) syncAgent(ctx context.Context, all []*delivery) {
 	}
 }
 
-// recordAttempt notes the result of an attempt, and reports whether the core should know it. It's tried again even then.
+// recordAttempt records an attempt's result, and reports whether to tell the core. A failed delivery is retried either way.
 func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (problem string, final bool) {
 	if err == nil {
 		d.failures, d.refusals = 0, 0

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 )
 
-// Forecast estimates by when a team's queued jobs will have room, by name. Only the leader can tell.
+// Forecast estimates the latest time at which each of a team's queued jobs will have room. Only the leader can tell.
 func Forecast(ctx context.Context, t *Team) (map[string]time.Time, error) {
 	return ask(ctx, t, func(c *core.Core) (map[string]time.Time, error) { return c.Queue.Forecast(), nil })
 }

@@ -59,7 +59,7 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 		env["LOCAL_WORLD_SIZE"] = "1"
 	}
 	if t.GPUs > 0 {
-		// NCCL expects processes with one host name to see each other's GPUs and /dev/shm. Instances on one agent don't.
+		// NCCL expects processes with the same host name to share GPUs and /dev/shm. Instances on the same agent don't.
 		env["NCCL_HOSTID"] = l.Instance.ID
 	}
 	if t.GPUs > 0 && len(t.Networks) == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Grants has the rights that a request gives to jobs, by the jobs' names. They are stored with the change, so that they can end later.
+// Grants has the rights that a request gives to jobs, by job name. They are stored with the change, so that they can be revoked.
 type Grants struct {
 	Claims ClaimGrants
 	// Heads has nil for a head whose author hasn't signed in.

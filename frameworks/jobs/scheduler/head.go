@@ -26,7 +26,7 @@ func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.Tas
 	if info.Container == nil {
 		info.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum()}
 	}
-	// Only an image has room for absolute paths, and only the agent knows where the sandbox is.
+	// A file can have an absolute path only in an image, and only the agent knows the sandbox's path.
 	mount := func(path string, content []byte) string {
 		if spec.Task.Image != "" {
 			path = "/" + path
@@ -66,7 +66,7 @@ func checkReach(s *job.Spec, api string) error {
 		job.ErrInvalid, s.Name, u.Host, s.Task.Networks[0])
 }
 
-// countWorkers returns how many jobs some heads name. The policies get several questions about each, even if it doesn't exist.
+// countWorkers returns how many jobs some heads name as workers. Each name costs several policy questions, even if no such job exists.
 func countWorkers(specs []job.Spec) int {
 	named := map[string]bool{}
 	for n := range specs {

@@ -17,8 +17,8 @@ type listeners struct {
 	all []chan *job.Event
 }
 
-// add returns a channel that gets events until ctx ends. It's closed at once unless the scheduler leads. That is checked under the
-// lock, so that the end of a session can't miss the channel.
+// add returns a channel that gets events until ctx ends. If this scheduler isn't the leader, the channel is closed at
+// once. add checks that under the lock, so that the end of a session can't miss the channel.
 func (ls *listeners) add(ctx context.Context, leads func() bool) <-chan *job.Event {
 	events := make(chan *job.Event, eventBuffer)
 	ls.mu.Lock()

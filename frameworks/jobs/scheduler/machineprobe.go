@@ -22,8 +22,8 @@ func (p *prober) noteAgents(agents []*fleet.Agent) {
 	}
 }
 
-// addMachineProbe watches the machine of an instance that has clients on the network cluster, but no forwarded port to connect to. The
-// agent's own port stands in for that. known is the instance's probe so far, or nil.
+// addMachineProbe watches the machine of an instance that has clients on the network cluster, but no forwarded port to
+// probe. It probes the agent's own port instead. known is the instance's existing probe, or nil.
 func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
 	key, ports := probeKey{i.ID, job.Reachable}, p.agentPorts.Load()
 	switch {

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// withMember gives a launch of a service its lasting name, and the variables of member_env and peers. domain is that of the team's names.
+// withMember gives a service's launch its stable name, and the variables of member_env and peers. domain is the team's DNS domain.
 func withMember(l placement.Launch, domain string) placement.Launch {
 	if l.Version.Spec.Type != job.Service {
 		return l

@@ -18,7 +18,7 @@ func (t *Team) startMeter(commit store.Commit) {
 	}
 }
 
-// meter keeps adding running instances to the ledger. It doesn't at the start or without a master, because they may have ended long ago.
+// meter keeps adding running instances to the ledger, except at the start or without a master, when they may have ended long ago.
 func (s *session) meter(ctx context.Context) error {
 	for {
 		select {
@@ -35,8 +35,8 @@ func (s *session) meter(ctx context.Context) error {
 	}
 }
 
-// withTimes adds to a step's change when it happened. If an instance has ended while the scheduler wasn't connected, the agent's clock
-// tells when, so that nobody pays for an outage.
+// withTimes adds timestamps to a step's change. If an instance ended while the scheduler was disconnected, the time
+// comes from the agent's clock, so that nobody is charged for an outage.
 func (s *session) withTimes(c job.Change) job.Change {
 	if len(c.Instances) == 0 {
 		return c

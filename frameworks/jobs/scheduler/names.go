@@ -17,8 +17,8 @@ import (
 type Names struct {
 	// Servers returns the schedulers' DNS servers, as the agent with an address reaches them. It's nil if there are none.
 	Servers func(agent string) []netip.AddrPort
-	// Public is set if other teams may see the team's names. Tasks on an agent's network can use each other's resolvers, so they get
-	// one only then.
+	// Public is set if other teams may see the team's names. Tasks on an agent's network can use each other's
+	// resolvers, so they get a resolver only if Public is set.
 	Public bool
 }
 
@@ -60,7 +60,7 @@ func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskIn
 	return info
 }
 
-// dropResolverVariable removes what a job has set the variable to, and reports whether it has. The agent would take that for the scheduler's.
+// dropResolverVariable removes a job's own jobproto.ResolverVariable, which the agent would trust, and reports whether it was set.
 func dropResolverVariable(info *mesos.TaskInfo) (found bool) {
 	isResolver := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")

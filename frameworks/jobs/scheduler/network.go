@@ -35,7 +35,7 @@ func (t *Team) ChooseNetworks(s *job.Submission) error {
 	return nil
 }
 
-// noteNetwork remembers that some of the agents have the network cluster. That stays so while they are away.
+// noteNetwork records that some agents have the network cluster. That stays recorded while those agents are away.
 func (t *Team) noteNetwork(agents []*fleet.Agent) {
 	if slices.ContainsFunc(agents, func(a *fleet.Agent) bool { return a.Attributes[clusternet.Attribute] == "true" }) {
 		t.hasCluster.Store(true)

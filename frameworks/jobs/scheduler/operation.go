@@ -86,8 +86,8 @@ func (o *operation) enter(ctx context.Context, step job.OperationStep) error {
 
 func (o *operation) agent(id string) volumeAgent { return volumeAgent{o.session.team.Masters, id} }
 
-// snapshot makes the scratch copy a picture of the volume, unless the operation reads the volume itself. It returns the name and the ID of
-// what to read.
+// snapshot copies the volume to the scratch copy, unless the operation reads the volume itself. It returns the name and
+// the ID of the volume to read.
 func (o *operation) snapshot(ctx context.Context) (name, id string, _ error) {
 	c := o.Copies[0]
 	if c.Scratch == "" {
@@ -132,7 +132,7 @@ func (o *operation) load(ctx context.Context, archive io.Reader) error {
 	return o.replace(ctx, made.ID)
 }
 
-// adopt gives the jobs what the target has under the volume's name.
+// adopt gives the jobs the volume of the same name that already exists on the target.
 func (o *operation) adopt(ctx context.Context) error {
 	c := o.Copies[0]
 	volumes, err := o.agent(c.At.Agent).list(ctx)
@@ -168,7 +168,7 @@ func (o *operation) move(ctx context.Context) error {
 	return o.switchOver(ctx, ids)
 }
 
-// checkMovable stops no job for a move that can't work, because an agent or the policies are too old.
+// checkMovable fails if an agent or the policies are too old for a move, so that no job is stopped for nothing.
 func (o *operation) checkMovable(ctx context.Context) error {
 	c := o.Copies[0]
 	for host, agent := range map[string]string{c.Volume.At.Host: c.From, c.At.Host: c.At.Agent} {
@@ -203,7 +203,7 @@ func (o *operation) copyOver(ctx context.Context, c transfer.Copy) (id string, _
 	return made.ID, nil
 }
 
-// replace gives the jobs of a restore, an import or an adoption the copy with an ID. They have kept running until now.
+// replace switches the jobs of a restore, an import or an adoption to the copy with an ID. The jobs have kept running until now.
 func (o *operation) replace(ctx context.Context, id string) error {
 	if err := o.stopJobs(ctx); err != nil {
 		return err
@@ -227,8 +227,8 @@ func (o *operation) stopJobs(ctx context.Context) error {
 	}
 }
 
-// switchOver makes the copies the volumes. From then on, the operation can't fail anymore: the core keeps asking the agent to put them in
-// place.
+// switchOver replaces the volumes with the copies. From then on, the operation can't fail: the core keeps asking the
+// agent to put the copies in place.
 func (o *operation) switchOver(ctx context.Context, ids []string) error {
 	if err := o.tell(ctx, func(ts *transfer.Transfers) error { return ts.Switch(o.ID, ids) }); err != nil {
 		return err

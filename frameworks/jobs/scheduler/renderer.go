@@ -17,11 +17,11 @@ import (
 const (
 	// templateRound is how often templates and their instances are looked at.
 	templateRound = 200 * time.Millisecond
-	// A change of endpoints counts when they have stayed the same for settleTime, or at the latest after maxSettleTime. That's less
-	// than the default of update.drain, so a balancer drops an instance before it's killed.
+	// Changed endpoints are rendered once they have been stable for settleTime, or after maxSettleTime at the latest.
+	// That's less than the default of update.drain, so a balancer drops an instance before it's killed.
 	settleTime    = time.Second
 	maxSettleTime = 3 * time.Second
-	// renderRest is how many times longer than it has worked a team's renderer rests.
+	// renderRest is the ratio of a team's renderer's rest time to its work time.
 	renderRest = 4
 	// maxRendered limits the content of all of a team's templates, in bytes.
 	maxRendered = 64 << 20
@@ -43,10 +43,10 @@ type revision struct {
 	number int
 }
 
-// watch has the tags of a revision's endpoints: the one that was rendered, and the latest one.
+// watch has two tags of a revision's endpoints: the tag that was rendered, and the latest tag.
 type watch struct {
 	rendered, seen string
-	// first and last are when changes were seen that aren't rendered yet.
+	// first and last are the times of the first and the latest change that isn't rendered yet.
 	first, last time.Time
 }
 
@@ -95,7 +95,7 @@ func (s *session) render(ctx context.Context) error {
 	}
 }
 
-// pass renders what is due, as far as one step of the core should store it. The rest stays due.
+// pass renders the templates that are due, up to what one step of the core should store. The rest stay due.
 func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) map[*job.Version][]job.RenderedFile {
 	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
 	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()

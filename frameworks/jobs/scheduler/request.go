@@ -55,7 +55,7 @@ func (s *session) sendRequest(pieces []queue.Piece) {
 				scalar.AllocationInfo, entry.Resources = role, append(entry.Resources, scalar)
 			}
 		}
-		// Only the number of ports counts. Without them, the free ones could be in another framework's offer.
+		// Only the number of ports matters. If the request had none, the free ports could be in another framework's offer.
 		if count := uint64(p.Amounts[fleet.Ports].Float()); count > 0 {
 			entry.Resources = append(entry.Resources, &mesos.Resource{
 				Name: new("ports"), Type: mesos.Value_RANGES.Enum(), AllocationInfo: role,
@@ -71,8 +71,8 @@ func (s *session) sendRequest(pieces []queue.Piece) {
 	s.framework.Send(&calls.Call{Type: calls.Call_REQUEST.Enum(), Request: call})
 }
 
-// watchRequest asks for the role's guarantee, and what the allocator does for the request, while the team waits for something. Older masters
-// and other allocators don't answer the second question. Jobs start without the answers, too.
+// watchRequest polls the role's guarantee and the status of the request, while the team waits for resources. Older
+// masters and other allocators don't report that status. Jobs can start without either answer.
 func (s *session) watchRequest(ctx context.Context) error {
 	for {
 		if err := backoff.Sleep(ctx, time.Second); err != nil {

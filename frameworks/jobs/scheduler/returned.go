@@ -14,12 +14,12 @@ import (
 // Two searches for unknown tasks are at least searchPause apart, and searchPausePerAgent longer for each agent.
 const searchPause, searchPausePerAgent = 5 * time.Second, 50 * time.Millisecond
 
-// returns decides when to ask the master for all of the team's tasks again. The question after subscribing covers only the agents that are
-// connected then. After a restore, the others come back with instances that are newer than the backup, and nobody else would mention those.
+// returns decides when to reconcile all of the team's tasks again. The reconciliation after subscribing covers only the agents that are
+// connected then. After a restore, other agents come back with instances newer than the backup, which nobody would report otherwise.
 type returns struct {
 	// seen has the IDs of the agents that had come back in an earlier list. It's nil before the first list.
 	seen map[string]bool
-	// unsearched is how many have come back since the last search, and next is the earliest time for another.
+	// unsearched is how many agents have come back since the last search. next is the earliest time for another search.
 	unsearched int
 	next       time.Time
 	// closed has the IDs of the agents that were closed in the last list.
@@ -75,16 +75,16 @@ func (s *session) askAbout(tasks []step.Task) {
 	}
 }
 
-// vanished holds back the news that an agent doesn't know a volume's writer. After a restore, that agent may have a later instance that
-// still writes, and the core must hear of that one before it starts another. An instance with at_most_one counts as a writer.
-// The zero value is ready.
+// vanished delays a status which says that an agent doesn't know a volume's writer. After a restore, that agent may run
+// a newer instance that still writes, and the core must learn about it before starting another. An instance with
+// at_most_one counts as a writer. The zero value is ready.
 type vanished struct {
 	// searched has the agents that a search has covered, and held the tasks that have been asked about again, by their IDs.
 	searched, held map[string]bool
 }
 
-// holdBack returns the calls to send in place of passing a status on, or nil. The master answers in order: first with all tasks that it
-// has, and then with this status again.
+// holdBack returns the calls to send instead of passing a status to the core, or nil. The master answers in order:
+// first with all tasks that it knows, and then with this status again.
 func (v *vanished) holdBack(status *mesos.TaskStatus, state func() *job.State) (questions []*calls.Call) {
 	task, agent := status.GetTaskId().GetValue(), status.GetAgentId().GetValue()
 	if status.GetState() != mesos.TaskState_TASK_GONE || status.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION {

@@ -33,7 +33,7 @@ func (t *Team) reserveIn() string {
 	return "jobs-" + t.Name
 }
 
-// pools returns the pools besides the team's own that its jobs use, with some more jobs.
+// pools returns the pools, besides the team's own, that its stored jobs and the jobs in more use.
 func (t *Team) pools(more []job.Spec) []fleet.Pool {
 	var specs []*job.Spec
 	for _, j := range t.State().Jobs() {
@@ -113,8 +113,8 @@ func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	return nil
 }
 
-// watchRoles adds the roles that jobs need to the framework, as far as policies allow. A session subscribes without them, because one
-// that is denied would stop all jobs.
+// watchRoles adds the roles that jobs need to the framework, as far as policies allow. A session subscribes without
+// these roles, because a single denied role would stop all jobs.
 func (s *session) watchRoles(ctx context.Context) error {
 	var asked []string
 	for retry := (time.Time{}); ; {

@@ -25,7 +25,7 @@ func (t *Team) makeUploadKey(commit store.Commit) {
 	}
 }
 
-// checkUploads makes sure that a majority of the schedulers has the uploads of some jobs. Those of stored versions have passed this before.
+// checkUploads makes sure that a majority of the schedulers has some jobs' uploads. Uploads of stored versions were checked before.
 func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
 	var checked map[string]bool
 	for n := range jobs {
@@ -66,7 +66,7 @@ func (t *Team) withUploads(l placement.Launch, info *mesos.TaskInfo) *mesos.Task
 	return info
 }
 
-// ownURLs returns where an agent may reach this scheduler's API. One that listens on all addresses and advertises none has to guess.
+// ownURLs returns where an agent may reach this scheduler's API. It guesses if the API listens on all addresses and advertises none.
 func (t *Team) ownURLs(agent string) (all []string) {
 	api, err := url.Parse(t.Store.API())
 	if err != nil || api.Hostname() != "" && !net.ParseIP(api.Hostname()).IsUnspecified() {

@@ -18,7 +18,7 @@ type Volumes struct{ team *Team }
 // VolumesOf returns a team's local volumes.
 func VolumesOf(t *Team) Volumes { return Volumes{t} }
 
-// List returns how they are doing.
+// List returns the status of each volume.
 func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 	all, err := ask(ctx, vs.team, func(c *core.Core) ([]job.VolumeStatus, error) { return c.Transfers.List(), nil })
 	for n, v := range all {
@@ -55,7 +55,7 @@ func (vs Volumes) Cancel(ctx context.Context, r job.VolumeRequest) (job.Operatio
 	return ask(ctx, vs.team, func(c *core.Core) (job.Operation, error) { return c.Transfers.Cancel(r) })
 }
 
-// Delete has a volume deleted that no job uses.
+// Delete schedules the deletion of a volume that no job uses.
 func (vs Volumes) Delete(ctx context.Context, r job.VolumeRequest) (job.VolumeStatus, error) {
 	return ask(ctx, vs.team, func(c *core.Core) (job.VolumeStatus, error) { return c.Transfers.Delete(r) })
 }

@@ -34,7 +34,7 @@ type volumeAgent struct {
 	id      string
 }
 
-// path returns that of a route below /volumes. The query has pairs of names and values.
+// path returns the path of a route below /volumes. query has pairs of names and values.
 func (a volumeAgent) path(route, name string, query ...string) string {
 	values := url.Values{"driver": {job.LocalDriver}, "name": {name}}
 	for n := 0; n < len(query); n += 2 {
@@ -43,7 +43,7 @@ func (a volumeAgent) path(route, name string, query ...string) string {
 	return "/agents/" + url.PathEscape(a.id) + "/volumes/" + route + "?" + values.Encode()
 }
 
-// agentError has only the agent's words.
+// agentError is an error whose text is only the agent's message.
 type agentError struct{ *leader.StatusError }
 
 func (e agentError) Error() string { return strings.TrimSpace(e.Text) }
@@ -128,7 +128,7 @@ func failureOf(err error) volume.Failure {
 	return volume.Failure{Message: err.Error(), Final: old || leader.IsStatus(err, http.StatusForbidden)}
 }
 
-// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. The name must be that of no volume.
+// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. No volume with the name may exist.
 func (a volumeAgent) checkCopies(ctx context.Context, name string) error {
 	err := a.do(ctx, volume.Chore{Name: name, To: name + "0"})
 	if isMissing(err) {

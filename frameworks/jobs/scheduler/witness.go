@@ -40,9 +40,9 @@ const (
 type witness struct {
 	questions singleflight.Group
 	asking    atomic.Int32
-	// settled is when missing agents have had the time to find the master. It's nil until the first list of agents.
+	// settled is when missing agents will have had enough time to find the master. It's nil until the first list of agents.
 	settled atomic.Pointer[time.Time]
-	// mostMissing belongs to noteAgents.
+	// mostMissing is used only by noteAgents.
 	mostMissing bool
 }
 
@@ -110,8 +110,9 @@ func (b *probe) needsWitness() bool {
 	return b.err != nil && b.condition == job.Reachable && !b.passed && b.verdict != agentAnswers && !(b.met && isRefusal(b.err))
 }
 
-// judgeUnreached judges a failed connection to an instance that this leader has never reached. It reports whether the failure is harmless:
-// there may be a firewall, or nothing listens by design. The master isn't asked again then, so an agent's restart changes nothing.
+// judgeUnreached evaluates a failed connection to an instance that this leader has never reached. It reports whether
+// the failure is harmless: there may be a firewall, or the instance may not listen by design. After a harmless failure,
+// the master isn't asked again, so an agent's restart changes nothing.
 func (p *prober) judgeUnreached(b *probe) (harmless bool) {
 	switch {
 	case !b.needsWitness():

@@ -47,7 +47,7 @@ type Usage struct {
 type scaler struct {
 	// previous has the last round's measurements, by instance.
 	previous map[string]Usage
-	// asked has the counts of recent rounds, except those that a later round has reached. So the first is the highest.
+	// asked has the counts that recent rounds asked for, highest first. A count is dropped once a later round asks for as many.
 	asked []askedCount
 }
 
@@ -76,7 +76,7 @@ func (s *scaler) highest(count int, now time.Time, window time.Duration) int {
 	return s.asked[0].count
 }
 
-// ruling returns the spec that sets the number of instances that serve. Until an update gets past its trial, that is the stable one.
+// ruling returns the spec that decides how many instances serve. Until an update has passed its trial, that's the stable spec.
 func ruling(j *job.Job) *job.Spec {
 	d, stable := j.Deployment, j.Version(j.Stable)
 	if stable != nil && (d.Trial || d.Phase == job.Pending || d.Phase == job.Failed && stable.Revision != j.Current().Revision) {
@@ -114,14 +114,14 @@ type load struct {
 	instances int
 }
 
-// warm reports whether an instance's use tells about the job's load. It doesn't before the instance has got requests, or just after its start.
+// warm reports whether an instance's usage reflects the job's load. It doesn't just after the start, or before the instance gets requests.
 func (ss *Scalers) warm(e *cache.Entry, i *job.Instance) bool {
 	settled := i.WasReady || !i.Ready.IsZero() && ss.Now.Sub(i.Ready) >= e.Spec().Update.HealthyFor.Value()
 	return i.Phase == job.Running && !i.Standby && settled && ss.Now.Sub(i.Started) >= ruling(&e.Job).Autoscale.WarmUpTime()
 }
 
-// loadOf counts an instance that is no longer ready only if its use is above the target: then it may be too busy to pass its checks. An idle
-// one gets no requests, which doesn't show that the job needs fewer instances.
+// loadOf adds up a job's load. An instance that is no longer ready counts only if its usage is above the target, because it may
+// be too busy to pass its checks. If it's idle, that's because it gets no requests, not because the job needs fewer instances.
 func (ss *Scalers) loadOf(e *cache.Entry, usage map[step.Task]Usage) (l load) {
 	targets, previous := ruling(&e.Job).Autoscale, ss.scalerOf(e).previous
 	ss.scalerOf(e).previous = map[string]Usage{}
@@ -160,7 +160,7 @@ func needed(used []float64, instances, count int, target float64) (int, *int) {
 		sum += percent
 	}
 	average, now := sum/float64(len(used)), float64(count)
-	// Instances without data count as idle for growing, and as busy for shrinking. The extra ones of an update don't add to the result.
+	// Instances without data count as idle when scaling up, and as busy when scaling down. An update's surge instances don't count.
 	least := average * float64(min(len(used), count)) / target
 	most := (sum + float64(instances-len(used))*max(100, target)) / target
 	switch {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxPaused is how many indexes of an array can pause before a retry while new ones still start. With more, something is wrong with
-	// all of them.
+	// maxPaused is how many indexes of an array may wait for a retry before new indexes stop starting. With more,
+	// something is probably wrong with all of them.
 	maxPaused = 100
 	// retrySize is about how many bytes a job.Retry takes, in the core and in the store.
 	retrySize = 80
@@ -20,7 +20,7 @@ const (
 	endedSize = 1 << 10
 )
 
-// beginArray prepares a run that stops pending. It keeps what it has taken over, unless the jobs before it have run again since then.
+// beginArray prepares a run that leaves Pending. The run keeps inherited progress, unless its dependencies have run again since.
 func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
 	stale := slices.ContainsFunc(e.Spec().After, func(name string) bool { return rs.cache.Jobs[name].LastRun().Ended.After(run.Array.Since) })
 	if count := *e.Spec().Count; stale || run.Array.Count != count {
@@ -41,7 +41,7 @@ func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
 		rs.End(e, job.Failed, fmt.Sprintf("%d of %d indexes failed: %s", len(a.Failed), a.Count, listFailed(a)))
 	case len(a.Failed) <= limit:
 		rs.queue.Request(e, &placement.Demand{Version: v, Indexes: rs.nextInArray(e, e.Wanted-len(own)), Peers: own})
-	case len(own) > 0: // their work counts if the run is taken over
+	case len(own) > 0: // let them finish: a later run can inherit their results
 		e.Waiting = fmt.Sprintf("no more start, because restart.max_failed is %d", limit)
 	default:
 		rs.End(e, job.Failed, fmt.Sprintf("%d indexes failed, and restart.max_failed is %d: %s", len(a.Failed), limit, listFailed(a)))
@@ -90,7 +90,7 @@ func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
 	switch {
 	case i.Phase == job.Succeeded:
 		run.Succeeded++
-		e.ForgetFailures() // lost instances pause the whole job, and short ones never run long enough to prove it
+		e.ForgetFailures() // lost instances delay the whole job, and short ones never reach cache.Proven
 	case i.Phase != job.Failed:
 		a.Again = append(a.Again, again)
 	case i.Failures < limits.RetryLimit():
@@ -102,7 +102,7 @@ func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// interruptArray notes the indexes that are cut off because the active run ends. A later run can take them over.
+// interruptArray records the indexes that the end of the active run interrupts, so that a later run can resume them.
 func interruptArray(e *cache.Entry) {
 	a := &e.LastRun().Array
 	for _, i := range e.Instances {
@@ -123,8 +123,8 @@ func Reprioritizes(e *cache.Entry, v *job.Version) bool {
 	return before.Revision == v.Revision && reflect.DeepEqual(before.Spec, v.Spec)
 }
 
-// Resumes reports whether a new version goes on with an array that hasn't succeeded. It must have the same work to do, but can have
-// other resources, secrets, constraints and limits: those are how users get the rest to succeed.
+// Resumes reports whether a new version continues an array that hasn't succeeded. The work must be the same. Resources,
+// secrets, constraints and limits may differ, because users change them to make the remaining indexes succeed.
 func Resumes(e *cache.Entry, v *job.Version) bool {
 	run, next := e.LastRun(), &v.Spec
 	if e.Purge || run.Phase == job.Succeeded || run.Array.Count == 0 || run.Array.Count != *next.Count || !next.IsArray() || next.Cron != nil {
@@ -136,7 +136,7 @@ func Resumes(e *cache.Entry, v *job.Version) bool {
 	return reflect.DeepEqual(*t, next.Task) && reflect.DeepEqual(before.Parameters, next.Parameters)
 }
 
-// Resume lets the current version go on with the latest run. If that has ended, a new one takes over the indexes that haven't succeeded.
+// Resume continues the latest run with the current version. If that run has ended, a new run takes the indexes that haven't succeeded.
 func (rs *Runs) Resume(e *cache.Entry) {
 	before := *e.LastRun()
 	if before.Phase.Active() {

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// KeptDispatches is how many dispatches that have succeeded a team keeps, and also how many that have failed or were stopped.
+	// KeptDispatches is how many successful dispatches a team keeps. It keeps the same number of failed or stopped dispatches.
 	KeptDispatches = 100
-	// ResultTime is how long an ended dispatch stays in any case, for those who wait for its result.
+	// ResultTime is the minimum time that an ended dispatch is kept, so that waiting clients can read its result.
 	ResultTime = 30 * time.Second
 )
 
 // Spent reports whether a job is a dispatch that has ended. It runs again only on request.
 func Spent(e *cache.Entry) bool { return e.Spec().DispatchOf != "" && !e.LastRun().Phase.Active() }
 
-// ExpireDispatches purges the oldest ended dispatches if this job is one too many. It must come before the rest of the job's review.
+// ExpireDispatches purges the oldest ended dispatches if this job's end exceeds KeptDispatches. Call it first in the job's review.
 func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 	if !Spent(e) || e.Purge || !rs.cache.Due(e, e.LastRun().Ended.Add(ResultTime)) {
 		return

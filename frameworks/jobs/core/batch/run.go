@@ -70,8 +70,8 @@ func (rs *Runs) beginRun(e *cache.Entry, run *job.Run) {
 	}
 }
 
-// trigger starts a run if the schedule says so, or if the batch jobs that come before have all run again. Times that were missed
-// result in one run.
+// trigger starts a run if the schedule says so, or if all batch jobs that this job depends on have run again. Several
+// missed times result in one run.
 func (rs *Runs) trigger(e *cache.Entry) {
 	cron, busy := e.Spec().Cron, e.LastRun().Phase.Active()
 	if cron == nil {
@@ -151,8 +151,8 @@ func (rs *Runs) countAttempt(e *cache.Entry, i *job.Instance) {
 
 const restarting = "its gang starts again"
 
-// reviewGang keeps a gang whole: all its instances run or have succeeded, or else all end. That also repairs a start or a preemption
-// during which the scheduler was killed.
+// reviewGang ends all instances of a gang unless every index is running or has succeeded. That also cleans up if the
+// scheduler was killed in the middle of a start or a preemption.
 func (rs *Runs) reviewGang(e *cache.Entry, v *job.Version, own []*job.Instance) {
 	run, size := e.LastRun(), *v.Spec.Count
 	if job.Count(own, job.Live)+run.Succeeded == size {
@@ -165,7 +165,7 @@ func (rs *Runs) reviewGang(e *cache.Entry, v *job.Version, own []*job.Instance) 
 	rs.queue.Request(e, &placement.Demand{Version: v, Indexes: job.FreeIndexes(nil, 0, size, nil)})
 }
 
-// countMember notes how an instance of a gang has ended. The others usually fail with it, and that doesn't count.
+// countMember records how an instance of a gang ended. The other instances usually fail with it, and their failures don't count.
 func (rs *Runs) countMember(e *cache.Entry, i *job.Instance) {
 	run := e.LastRun()
 	if i.Phase == job.Succeeded {

@@ -29,11 +29,11 @@ type Cache struct {
 	// OnEnd is called when an instance has ended.
 	OnEnd func(*Entry, *job.Instance)
 
-	// dependents has the jobs that come after a job, by that job's name.
+	// dependents maps a job's name to the jobs that depend on it.
 	dependents map[string][]*Entry
 	// pending has the jobs to review, each of them once.
 	pending []*Entry
-	// changed and edited have what this step has to store.
+	// changed and edited have the jobs and the instances that this step must store.
 	changed map[string]*Entry
 	edited  map[string]job.Event
 }
@@ -77,7 +77,7 @@ func (c *Cache) Modify(e *Entry) { c.changed[e.Name] = e }
 // Backlog returns how many jobs wait for a review.
 func (c *Cache) Backlog() int { return len(c.pending) }
 
-// Next returns the job that has waited longest for a review. It drops what the last review has found.
+// Next returns the job that has waited longest for a review, and clears the results of its previous review.
 func (c *Cache) Next() *Entry {
 	e := c.pending[0]
 	c.pending, e.InReview = step.WithoutFirst(c.pending), false
@@ -146,7 +146,7 @@ func (c *Cache) CountOf(s *job.Spec) int {
 	if s.Autoscale == nil {
 		return *s.Count
 	}
-	if e := c.Jobs[s.Name]; e != nil { // a job that has just got the block continues with the instances that it has
+	if e := c.Jobs[s.Name]; e != nil { // a job that has just gained an autoscale block keeps its current instances
 		return s.Autoscale.Limit(cmp.Or(e.Scaling.Count, e.Wanted, *s.Count))
 	}
 	return *s.Count

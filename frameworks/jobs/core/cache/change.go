@@ -45,8 +45,8 @@ func (c *Cache) Collect() {
 	clear(c.edited)
 }
 
-// unstored returns a job's versions that aren't stored yet, and notes which of the others it keeps. An update would otherwise write
-// the whole history again, while other teams wait.
+// unstored returns a job's versions that aren't stored yet, and records which stored versions the job keeps. Otherwise,
+// an update would write the whole history again while other teams wait.
 func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version) {
 	var kept []int
 	for _, v := range e.Versions {
@@ -72,7 +72,7 @@ func (c *Cache) dropStoredHistory(j, stored *job.Job) {
 	}
 }
 
-// overlap returns the part of old that a list begins with.
+// overlap returns the span of old that list starts with.
 func overlap[T any](old, list []T) (s job.Span) {
 	for n := range old {
 		if s.Keep < len(list) && reflect.DeepEqual(&old[n], &list[s.Keep]) {

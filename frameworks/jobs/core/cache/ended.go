@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// trimEnded forgets the ended instances before the latest ones. But a batch job keeps the last instance of each index of its latest run,
-// so that people can read its output. With more than job.MaxKeptIndexes, it keeps only those of the indexes that have failed for good.
+// trimEnded forgets all but the latest ended instances. A batch job also keeps the last instance of each index of its latest run, so that
+// people can read its output. With more than job.MaxKeptIndexes indexes, it does that only for those that have failed for good.
 func (e *Entry) trimEnded() {
 	run, recent := e.LastRun(), len(e.Ended)-job.RecentEnded
 	small := e.Spec().Type == job.Batch && *e.Spec().Count <= job.MaxKeptIndexes

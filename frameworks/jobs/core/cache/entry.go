@@ -12,44 +12,44 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// WaitingForOld is why a gang waits that has room.
+// WaitingForOld is why a gang waits even though it has room.
 const WaitingForOld = "waiting for its old instances to end"
 
 // Entry is a job with its instances. Only the job is stored.
 type Entry struct {
 	job.Job
 
-	// Instances can have ended ones until the job's next review.
+	// Instances may include ended instances until the job's next review.
 	Instances []*job.Instance
 	// Demands has the missing instances. Each review makes them anew.
 	Demands []*placement.Demand
 	// Wake is when the job has to be reviewed again, or zero.
 	Wake time.Time
-	// Size is that of the versions, in bytes.
+	// Size is the total size of the job's versions, in bytes.
 	Size int
 	// InReview is set while the job waits for a review.
 	InReview bool
-	// Revived is set if all offers were asked for since the demands last changed.
+	// Revived is set if offers have been revived since the demands last changed.
 	Revived bool
 	// Stalled is set if the job waits for a change of the agents, even without demands.
 	Stalled bool
 	// Move is the instance that rebalancing replaces, if any.
 	Move Move
-	// Blocked is since when the instances with old files can't get replacements, or zero.
+	// Blocked is when instances with old files first couldn't get replacements, or zero.
 	Blocked time.Time
-	// PerMachine is that of the latest demand for members.
+	// PerMachine is the Demand.PerMachine of the latest demand for members.
 	PerMachine int
-	// Returning is since when instances with kept ports wait for the agents that they had before, or zero.
+	// Returning is when instances with kept ports began to wait for their previous agents, or zero.
 	Returning time.Time
-	// Amended is when the job has last got volumes for its image.
+	// Amended is when volumes were last added for the VOLUME paths of the job's image.
 	Amended time.Time
-	// Killing is until when an agent may still be killing a task that the master has reported as gone.
+	// Killing is the time until which an agent may still be killing a task that the master has reported as gone.
 	Killing time.Time
 
 	stored job.Job
 }
 
-// Move is an instance that should be replaced by one on another agent. If that takes too long, it stays.
+// Move is an instance that should be replaced on another agent. If the replacement takes too long, the instance stays.
 type Move struct {
 	Instance, Agent string
 	Until           time.Time
@@ -60,7 +60,7 @@ func (e *Entry) Wanting() bool {
 	return slices.ContainsFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })
 }
 
-// Stall says why a job waits for a change of the agents, unless it has a better reason.
+// Stall marks a job as waiting for the agents to change. why becomes its reason for waiting, unless it has a better one.
 func (e *Entry) Stall(why string) {
 	if e.Stalled = true; e.Waiting == "" || e.Waiting == job.WaitingForOffers || e.Waiting == WaitingForOld {
 		e.Waiting = why
@@ -72,7 +72,7 @@ func (e *Entry) Anchored(i *job.Instance) bool {
 	return i.Reservation != "" || e.Spec().Type != job.System && e.TaskOf(i).HasVolume(job.Volume.Local)
 }
 
-// MoveAdvice says how to get an Anchored instance without persistent volumes off its agent. One move takes all of its volumes.
+// MoveAdvice says how to get an Anchored instance without persistent volumes off its agent. One command moves all of its volumes.
 func (e *Entry) MoveAdvice(i *job.Instance) string {
 	volumes := e.TaskOf(i).Volumes
 	first := volumes[slices.IndexFunc(volumes, job.Volume.Local)]
@@ -85,7 +85,7 @@ func (e *Entry) InArray(i *job.Instance) bool {
 	return run.Phase == job.Running && run.Number == i.Run && run.Array.Count > 0
 }
 
-// CanGoBack reports whether there is a stable version with other instances than the current one.
+// CanGoBack reports whether there is a stable version whose instances differ from the current version's.
 func (e *Entry) CanGoBack() bool {
 	stable := e.Version(e.Stable)
 	return stable != nil && stable.Revision != e.Current().Revision
@@ -94,7 +94,7 @@ func (e *Entry) CanGoBack() bool {
 // ForgetFailures ends the pause after failures.
 func (e *Entry) ForgetFailures() { e.Failures, e.NotBefore = 0, time.Time{} }
 
-// Unrendered returns why a version's instances can't be launched yet, if they can't.
+// Unrendered returns why a version's instances can't be launched yet, or "" if they can.
 func (e *Entry) Unrendered(v *job.Version) string {
 	r := e.Rendering(v.Revision)
 	if r == nil && len(v.Spec.Task.Templates()) > 0 {
@@ -117,8 +117,8 @@ func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 	}
 }
 
-// passOnReplaced keeps the Replaced of a service's instance for its successor, if its next phase means that it has failed or is lost.
-// The successor can start before the instance has ended.
+// passOnReplaced saves a service instance's count of replacements for its successor, if the next phase means that the
+// instance has failed or is lost. It can't wait for the end, because the successor may start before that.
 func (e *Entry) passOnReplaced(i *job.Instance, next job.Phase) {
 	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable
 	if !job.Live(i) || goesOn || i.Dismissed || e.Spec().Type == job.Batch {
@@ -130,7 +130,7 @@ func (e *Entry) passOnReplaced(i *job.Instance, next job.Phase) {
 	e.Replaced[i.Slot()] = i.Replaced + 1
 }
 
-// TakeReplaced returns the Replaced of a new instance.
+// TakeReplaced returns how many failed instances a new instance follows, for Instance.Replaced.
 func (e *Entry) TakeReplaced(i *job.Instance) int {
 	switch run := e.LastRun(); {
 	case e.InArray(i):

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// mayFinish reports whether an exit with 0 is a success for an instance. One that is being killed for its health checks has failed anyway.
+// mayFinish reports whether exit code 0 counts as success. It doesn't for a service that is being killed for failing health checks.
 func (e *Entry) mayFinish(i *job.Instance) bool {
 	return e.Spec().Type == job.Batch || e.VersionOf(i).Spec.Restart.When == job.OnFailure && i.Phase != job.Killing
 }
@@ -31,7 +31,7 @@ func (e *Entry) noteOutcome(i *job.Instance) {
 	}
 }
 
-// ForgetOutcomes lets a new deployment start instances again. Only those that have succeeded with the same task stay finished.
+// ForgetOutcomes lets a new deployment start finished indexes again, except those that succeeded with the same task.
 func (e *Entry) ForgetOutcomes() {
 	maps.DeleteFunc(e.Outcomes, func(s job.Slot, outcome job.Phase) bool {
 		return outcome != job.Succeeded || e.Stopped || !s.Of(e.Current().Revision) || e.Spec().Restart.When != job.OnFailure
@@ -41,7 +41,7 @@ func (e *Entry) ForgetOutcomes() {
 	}
 }
 
-// GivenUp returns why the current version lacks an instance that has used up its retries, or "" if it lacks none.
+// GivenUp describes an index of the current version that has used up its retries. It returns "" if there is none.
 func (e *Entry) GivenUp() string {
 	if e.CountOutcomes(job.Failed) == 0 {
 		return ""

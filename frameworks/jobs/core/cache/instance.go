@@ -14,8 +14,8 @@ import (
 // Proven is how long an instance must run for earlier failures to be forgotten.
 const Proven = time.Minute
 
-// instanceTransitions has the phases that an instance can enter from each phase. It's Starting at its launch. The phases that aren't keys
-// are ends.
+// instanceTransitions maps each phase to the phases that an instance can enter next. An instance begins in Starting.
+// Phases that aren't keys are final.
 var instanceTransitions = map[job.Phase][]job.Phase{
 	job.Starting:    {job.Running, job.Unreachable, job.Killing, job.Succeeded, job.Failed, job.Stopped, job.Lost},
 	job.Running:     {job.Draining, job.Unreachable, job.Killing, job.Succeeded, job.Failed, job.Stopped, job.Lost},
@@ -70,14 +70,14 @@ func (c *Cache) noteReady(i *job.Instance) {
 	}
 }
 
-// Dismiss ends an instance that is no longer needed. One that may have requests gets time to finish them.
+// Dismiss ends an instance that is no longer needed. If the instance may be serving requests, it gets time to finish them.
 func (c *Cache) Dismiss(i *job.Instance, why string) {
 	if job.Live(i) && c.Spend(c.Jobs[i.Job]) {
 		c.DismissNow(i, why)
 	}
 }
 
-// DismissNow is like Dismiss, whatever is left of the budget. The instance must be live.
+// DismissNow is like Dismiss, but ignores the budget. The instance must be live.
 func (c *Cache) DismissNow(i *job.Instance, why string) {
 	c.Edit(i)
 	i.Dismissed, i.Message = true, why
@@ -91,8 +91,8 @@ func (c *Cache) DismissNow(i *job.Instance, why string) {
 	}
 }
 
-// needsDrain reports whether an instance may have clients that need time to move on. On the network cluster, a service has clients
-// without any port block. They can move only if another instance serves.
+// needsDrain reports whether an instance may have clients that need time to switch to another instance. On the network
+// "cluster", a service can have clients without a port block. Those clients can switch only if another instance serves.
 func (e *Entry) needsDrain(i *job.Instance) bool {
 	task := e.TaskOf(i)
 	switch {
@@ -151,7 +151,7 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	c.OnEnd(e, i)
 }
 
-// backOff delays launches if replacements fail, too. Instances that were launched together count once.
+// backOff delays launches if replacements fail, too. Instances that were launched together count as one failure.
 func (c *Cache) backOff(e *Entry, i *job.Instance) {
 	if i.Launched.Before(e.NotBefore) {
 		return
@@ -163,7 +163,7 @@ func (c *Cache) backOff(e *Entry, i *job.Instance) {
 	e.NotBefore = c.Now.Add(DelayAfter(e.Failures, e.Spec().Restart))
 }
 
-// DelayAfter returns the pause after some failures in a row. The first is repaired at once.
+// DelayAfter returns the pause after some failures in a row. There is no pause after the first failure.
 func DelayAfter(failures int, r *job.Restart) time.Duration {
 	if failures < 2 || r.Delay.Value() == 0 {
 		return 0
@@ -199,7 +199,7 @@ func (c *Cache) watchUnreachable(e *Entry, i *job.Instance) {
 		if (!job.Live(i) || c.Due(e, i.Since.Add(e.Spec().Restart.Unreachable.Value()))) && c.Spend(e) {
 			c.End(i, job.Lost)
 		}
-	case e.Spec().Type == job.System && !e.Stopped: // it holds up no other agent
+	case e.Spec().Type == job.System && !e.Stopped: // it doesn't block instances on other agents
 		e.Stalled = true
 	case c.volumes.MayWrite(i, e.VersionOf(i)):
 		e.Stall(volume.WaitingFor(i))
@@ -215,7 +215,7 @@ func (c *Cache) MustAwait(i *job.Instance) bool {
 	return e.Spec().AtMostOne && !c.fleet.HasSuccessor(i) || c.volumes.MayWrite(i, e.VersionOf(i))
 }
 
-// watchAnchored says why an instance doesn't leave an agent.
+// watchAnchored says why an instance that is tied to its agent stays there.
 func (c *Cache) watchAnchored(e *Entry, i *job.Instance) {
 	if job.Live(i) && c.fleet.Leaving(i.Agent) && i.Reservation == "" && e.Anchored(i) {
 		e.Stall(fmt.Sprintf("%s stays on %.200s, which is leaving, because its local volume is there; %s", i.ID, i.Host, e.MoveAdvice(i)))

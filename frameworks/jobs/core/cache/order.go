@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Blocker returns which other job, or which template, this one waits for, if any.
+// Blocker describes the other job or the template that a job waits for, or returns "".
 func (c *Cache) Blocker(e *Entry) string {
 	s := e.Spec()
 	for n, name := range s.Predecessors() {
@@ -43,7 +43,7 @@ func (e *Entry) hasStarted() bool {
 	return slices.ContainsFunc(e.Instances, started) || slices.ContainsFunc(e.Ended, started)
 }
 
-// NoteStarted lets the jobs go on that only wait for an instance of another job to start.
+// NoteStarted wakes the jobs that only wait for an instance of this instance's job to start.
 func (c *Cache) NoteStarted(i *job.Instance) {
 	for _, o := range c.dependents[i.Job] {
 		if slices.Contains(o.Spec().AfterStart, i.Job) && (o.Deployment.Phase == job.Pending || o.LastRun().Phase == job.Pending) {

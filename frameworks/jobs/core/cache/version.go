@@ -59,7 +59,7 @@ func (c *Cache) AddVolumes(e *Entry, revision int, more []job.Volume) {
 	c.Touch(e)
 }
 
-// RevisionOf returns the revision whose instances a version can keep, or 0.
+// RevisionOf returns the existing revision whose instances also fit a version, or 0.
 func (e *Entry) RevisionOf(v *job.Version) int {
 	for _, o := range slices.Backward(e.Versions) {
 		if reflect.DeepEqual(o.Spec.Task.WithoutBackups(), v.Spec.Task.WithoutBackups()) && reflect.DeepEqual(o.Secrets, v.Secrets) && slices.Equal(o.Spec.Constraints, v.Spec.Constraints) &&
@@ -151,7 +151,7 @@ func overheadOf(v reflect.Value) (size int) {
 // HasDependents reports whether any job comes after this one.
 func (c *Cache) HasDependents(e *Entry) bool { return len(c.dependents[e.Name]) > 0 }
 
-// TouchDependents must not search all jobs, because one request can call it thousands of times.
+// TouchDependents touches the jobs that depend on e. One request can call it thousands of times, so it must not search all jobs.
 func (c *Cache) TouchDependents(e *Entry) {
 	var idle []*Entry
 	for _, o := range c.dependents[e.Name] {
@@ -165,7 +165,7 @@ func (c *Cache) TouchDependents(e *Entry) {
 	}
 }
 
-// link makes a job a dependent of those that its current version comes after, and a user of its volumes.
+// link registers a job with the jobs that its current version depends on, and as a user of its volumes.
 func (c *Cache) link(e *Entry) {
 	c.volumes.AddUser(&e.Job)
 	before := e.Spec().Predecessors()

@@ -33,7 +33,7 @@ func (fl *Fleet) Retract(offer string) {
 	}
 }
 
-// WatchNotices starts to empty agents, and reports when that is done. It returns whether any agent has begun or stopped leaving.
+// WatchNotices starts to empty agents, and accepts their inverse offers once they're empty. It reports if any began or stopped leaving.
 func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool) {
 	if len(fl.notices) == 0 {
 		return false
@@ -52,7 +52,7 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 		case !near:
 			fl.WakeAt(n.start.Add(-HeadStart))
 		case n.offer != "" && !used[agent]:
-			// Nothing says when an accepted offer no longer holds. Offers of the agent renew the notice while it does.
+			// The master doesn't say when accepted maintenance is canceled. So the notice expires, unless the agent's offers renew it.
 			fl.Out.Vacated, n.offer, n.end = append(fl.Out.Vacated, n.offer), "", step.Earlier(n.end, fl.Now.Add(step.Patience))
 		}
 		fl.WakeAt(n.end)
@@ -61,10 +61,10 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 	return changed
 }
 
-// refusalTime is how long an agent gets nothing after a refusal. The master stops offering it, unless one of the two is older than 0.2.0.
+// refusalTime is how long an agent gets no tasks after a refusal. The master also stops offering it, if both run 0.2.0 or later.
 const refusalTime = 30 * time.Second
 
-// refusal is why an agent has refused a launch, and until when it gets no other.
+// refusal is why an agent refused a launch, and until when the agent gets no more launches.
 type refusal struct {
 	reason string
 	until  time.Time

@@ -24,7 +24,7 @@ func customAmounts(amounts map[string]float64) (all []customAmount) {
 	return all
 }
 
-// addCustom adds some amounts to the room, or with the sign -1, takes them.
+// addCustom adds amounts to the room, or subtracts them if sign is -1.
 func (r *Room) addCustom(amounts []customAmount, sign resource.Scalar) {
 	if len(amounts) == 0 {
 		return

@@ -17,14 +17,14 @@ const Unlisted = "the master hasn't listed its agents yet"
 // Agent is a machine of the cluster.
 type Agent struct {
 	ID, Host, Address string
-	// Port is the one in the master's list of agents. It's 0 for an agent that is known only from an offer.
+	// Port is the agent's port in the master's list. It's 0 for an agent that is known only from an offer.
 	Port int
 	// Attributes include "hostname", and may include "region" and "zone".
 	Attributes  map[string]string
 	Total, Free Room
 	// Pools has the other pools that jobs use, and the reservations with persistent volumes.
 	Pools map[Pool]Stock
-	// Closed agents take no tasks. From Draining ones, instances also move away.
+	// Closed agents take no new tasks. Instances also move away from Draining agents.
 	Closed, Draining bool
 	// Deactivated agents were closed by an operator.
 	Deactivated bool
@@ -32,7 +32,7 @@ type Agent struct {
 	Reregistered bool
 	// Refusal says why the agent refuses new tasks, if it does.
 	Refusal string
-	// HasPort53 is set if the port of DNS is among its resources, for any role.
+	// HasPort53 is set if the agent's resources include port 53 (DNS), for any role.
 	HasPort53 bool
 
 	clone string // see Machine
@@ -55,7 +55,7 @@ type Fleet struct {
 	// Agents has the latest list, and the agents of later offers, by ID. It's complete only if Listed is set.
 	Agents map[string]*Agent
 	Listed bool
-	// Connected is since when there is a master. It's zero without one.
+	// Connected is when the connection to the master began, or zero if there is none.
 	Connected time.Time
 	// Rights changes through SetRights.
 	Rights PortRights
@@ -67,7 +67,7 @@ type Fleet struct {
 	clones map[string]string
 	// draining is true if any agent may be draining.
 	draining bool
-	// refusals has the agents that have refused a launch recently, and notices announced maintenance, by agent.
+	// refusals has the recently refused launches, and notices has the announced maintenance. Both are by agent.
 	refusals map[string]refusal
 	notices  map[string]*notice
 	patterns patterns
@@ -102,7 +102,7 @@ func (fl *Fleet) Connect(region string) {
 	}
 }
 
-// NoteOffer takes what an offer says about its agent, and returns that agent.
+// NoteOffer records what an offer says about its agent, and returns the agent.
 func (fl *Fleet) NoteOffer(o Offer) *Agent {
 	a := o.Agent
 	a.Total, a.Pools = a.Free, nil
@@ -120,7 +120,7 @@ func (fl *Fleet) NoteOffer(o Offer) *Agent {
 	return &a
 }
 
-// Snapshot returns a function that makes another fleet list these agents. It can be called from another goroutine.
+// Snapshot returns a function that copies this list of agents into another fleet. Another goroutine may call that function.
 func (fl *Fleet) Snapshot() func(*Fleet) {
 	agents, region, rights := maps.Clone(fl.Agents), fl.region, fl.Rights
 	for id, a := range agents {
@@ -153,7 +153,7 @@ func (fl *Fleet) Usable(agent string) bool {
 type Machine struct {
 	Host string
 	Port int
-	// clone is the agent's ID if nothing else tells it from another; see job.State.Clones.
+	// clone is the agent's ID if another agent has the same host and port; see job.State.Clones.
 	clone string
 }
 
@@ -173,7 +173,7 @@ func (fl *Fleet) address(h job.Home) Machine {
 	return Machine{Host: h.Host, Port: h.Port}
 }
 
-// noteClones stores which of the listed agents have the same host name and port, and marks all that ever had.
+// noteClones finds the listed agents that share a host name and port, and stores them. It marks every agent that has ever shared them.
 func (fl *Fleet) noteClones(agents []*Agent) {
 	listed, found := make(map[Machine]int, len(agents)), map[string]string{}
 	for _, a := range agents {
@@ -203,7 +203,7 @@ func (fl *Fleet) Locate(h job.Home) Machine {
 // AgentAt returns the listed agent that has a home now, or nil.
 func (fl *Fleet) AgentAt(h job.Home) *Agent { return fl.machines[fl.Locate(h)] }
 
-// HasSuccessor reports whether another agent has taken the place of an instance's. That shows that the instance is gone.
+// HasSuccessor reports whether a new agent has replaced an instance's agent, which proves that the instance is gone.
 func (fl *Fleet) HasSuccessor(i *job.Instance) bool {
 	successor := fl.machines[fl.address(i.Home())]
 	return i.AgentPort != 0 && successor != nil && !successor.Closed && successor.ID != i.Agent

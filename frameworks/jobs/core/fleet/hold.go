@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Hold keeps ports for a job even while no task of it has them, so that no other job gets its clients. Holds follow from what is stored.
+// Hold reserves ports for a job even while none of its tasks has them, so that no other job gets its clients. It's derived from the store.
 type Hold struct {
 	Team, Job string
 
@@ -21,7 +21,7 @@ type Hold struct {
 // IsDoor reports whether the holder is a front door.
 func (h *Hold) IsDoor() bool { return h.number == 0 }
 
-// HoldsOf returns those of a team's front doors and services.
+// HoldsOf returns the holds of a team's front doors and services.
 func HoldsOf(team string, state *job.State) (holds []Hold) {
 	for _, j := range state.Jobs() {
 		if j.Stopped {
@@ -55,7 +55,7 @@ func holders(j *job.Job, instances []*job.Instance) []*job.Instance {
 	return instances
 }
 
-// keptBy returns the numbers that an instance has asked for, and that its job still keeps. An ended instance lists only its first port.
+// keptBy returns the port numbers that an instance asked for and its job still keeps. An ended instance lists only its first port.
 func keptBy(j *job.Job, i *job.Instance) (numbers []int) {
 	v := j.VersionOf(i)
 	if v == nil {
@@ -74,13 +74,13 @@ func keptBy(j *job.Job, i *job.Instance) (numbers []int) {
 // PortRights says which ports a team's jobs must leave alone.
 type PortRights struct {
 	Team string
-	// Holds has those of all teams. It isn't modified.
+	// Holds has the holds of all teams. It must not be modified.
 	Holds []Hold
 	// Unprivileged is set if the team may not have ports below 1024.
 	Unprivileged bool
 }
 
-// Forbids reports whether the team may not have a number on any agent.
+// Forbids reports whether a port number is forbidden to the team on all agents.
 func (r *PortRights) Forbids(number int) bool { return r.Unprivileged && number < firstUnprivileged }
 
 // SetRights replaces Rights.
@@ -119,7 +119,7 @@ func (fl *Fleet) indexHolds() *holdIndex {
 			slices.Sort(numbers)
 			index.doors = append(index.doors, doorHold{h, fl.RulesOf(h.spec), numbers})
 		} else if a := fl.AgentAt(h.home); a != nil {
-			// A job that was stopped may have lost its port to another. If both held it, neither could start.
+			// A stopped job may have lost its port to another job. If both held it, neither could start, so the latest launch wins.
 			at := agentPort{a.ID, h.number}
 			if rival := index.kept[at]; rival == nil || rival.launched.Before(h.launched) {
 				index.kept[at] = h
@@ -129,7 +129,7 @@ func (fl *Fleet) indexHolds() *holdIndex {
 	return index
 }
 
-// Holder returns what keeps one of the team's jobs from a port of an agent, or nil. A job holds nothing where it may no longer run.
+// Holder returns the hold that denies a job a port on an agent, or nil. A job holds no ports on agents where it may no longer run.
 func (fl *Fleet) Holder(name string, a *Agent, number int, protocol string) *Hold {
 	if fl.held == nil {
 		fl.held = fl.indexHolds()

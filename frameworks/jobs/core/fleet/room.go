@@ -17,7 +17,7 @@ type Amounts [len(AmountNames)]resource.Scalar
 // AmountNames has the resources that jobs can use.
 var AmountNames = [...]string{"cpus", "mem", "disk", "gpus", "ports"}
 
-// Mem, GPUs and Ports are their places in AmountNames.
+// Mem, GPUs and Ports are indexes into AmountNames.
 const Mem, GPUs, Ports = 1, 3, 4
 
 // Plus returns the sum.
@@ -36,7 +36,7 @@ func (a Amounts) Times(factor int) Amounts {
 	return a
 }
 
-// Minus stops at 0.
+// Minus returns the difference, but no amount goes below 0.
 func (a Amounts) Minus(b Amounts) Amounts {
 	for n := range a {
 		a[n] = max(0, a[n]-b[n])
@@ -105,7 +105,7 @@ func NewRoom(r resource.Resources) (room Room) {
 type Need struct {
 	Amounts Amounts
 	Ports   []job.Port
-	// Withheld reports whether a port without Static should get another number than this, even if it's free. It can be nil.
+	// Withheld reports whether a port without Static should avoid a number, even if the number is free. It can be nil.
 	Withheld func(number int, protocol string) bool
 
 	custom    []customAmount // by name
@@ -164,7 +164,7 @@ func (r *Room) Lacks(n *Need) string {
 // HasFree reports whether a task can get a port.
 func (r *Room) HasFree(port int) bool { return r.Ports.has(port) && !slices.Contains(r.Taken, port) }
 
-// gives reports whether one of a task's ports can get a number.
+// gives reports whether the room can assign a number to one of a task's ports.
 func (r *Room) gives(n *Need, p job.Port, number int) bool {
 	return r.HasFree(number) && (n.Withheld == nil || !n.Withheld(number, p.Protocol))
 }
@@ -179,8 +179,8 @@ func (r *Room) Misses(n *Need) (count int) {
 	return count
 }
 
-// Take removes what a task needs, and returns its ports. They depend on the ID, so that a port that has just become free,
-// and may still get requests, is unlikely to be next.
+// Take removes what a task needs, and returns its ports. A port that has just become free may still get requests, so
+// the numbers depend on the ID, which makes it unlikely that this port is chosen next.
 func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount
@@ -197,7 +197,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 			ports[i].Number, r.Taken = p.Prefer, append(r.Taken, p.Prefer)
 		}
 	}
-	// People have noted the number that stands in for a preferred one, so it depends only on the job.
+	// Users remember the number that substitutes for a preferred one, so it depends only on the job's name.
 	ofInstance, ofJob := uint64(crc32.ChecksumIEEE([]byte(id))), uint64(crc32.ChecksumIEEE([]byte(job.NameOfInstance(id))))
 	for i, p := range n.Ports {
 		switch {
@@ -211,7 +211,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	return ports
 }
 
-// takePort takes the first free port from a position on, and moves the position there. A withheld one is the last resort.
+// takePort takes the first free port at or after position, and advances position to it. Withheld ports are the last resort.
 func (r *Room) takePort(n *Need, p job.Port, position *uint64) int {
 	among := r.Ports.forUnnumbered(r.Taken)
 	for left := among.count(); left > 0 && !r.gives(n, p, among.at(*position)); left-- {
@@ -248,11 +248,11 @@ type Pool struct {
 	Role string
 	// Reserved limits the pool to what is reserved for Role, and Unreserved to what isn't reserved.
 	Reserved, Unreserved bool
-	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool has its resources. The ID alone doesn't say
-	// whose they are: it's in a label, which a team with another role can copy.
+	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool includes its resources.
+	// The ID alone doesn't prove who owns them, because it's in a label, which a team with another role can copy.
 	Reservation string
-	// Revocable has the names of the resources of which the pool has only the revocable ones, with spaces between. Of the others, it has none
-	// that are revocable.
+	// Revocable is a space-separated list of resource names. For these, the pool has only revocable resources. For all
+	// other names, it has only non-revocable resources.
 	Revocable string
 }
 

@@ -60,7 +60,7 @@ func (p *patterns) compile(constraints []job.Constraint) (rules []Rule) {
 	return rules
 }
 
-// Matches reports whether an agent keeps the rule.
+// Matches reports whether an agent satisfies the rule.
 func (r *Rule) Matches(a *Agent) bool {
 	value, found := a.Attributes[r.Attribute]
 	if !found {
@@ -82,15 +82,15 @@ func Mismatch(rules []Rule, a *Agent) string {
 const (
 	// stepsPerChange is how many steps of matching take as long as changing an instance.
 	stepsPerChange = 10_000
-	// quickMatch is how many steps a match can take without being worth remembering.
+	// quickMatch is the most steps that a match can take without its result being cached.
 	quickMatch = 1000
 	// maxRemembered limits the memory of patterns, in bytes.
 	maxRemembered = 16 << 20
-	// MaxPlanned is how much of that a plan keeps from one job to the next. It has its own patterns, and tries each job only once.
+	// MaxPlanned is how many bytes of patterns a plan keeps between jobs. A plan has its own cache, and tries each job only once.
 	MaxPlanned = 2 << 20
 )
 
-// patterns remembers regular expressions and their slow results. Every review tries a job's expressions on all agents again.
+// patterns caches regular expressions and the results of slow matches, because every review tries a job's expressions on all agents.
 type patterns struct {
 	byText map[string]*pattern
 	size   int
@@ -98,7 +98,6 @@ type patterns struct {
 	steps int
 }
 
-// pattern is a regular expression.
 type pattern struct {
 	all      *patterns
 	compiled *regexp.Regexp
@@ -140,7 +139,7 @@ func (p *pattern) matches(value string) bool {
 	return result
 }
 
-// ChargeMatches takes the latest matches from the budget.
+// ChargeMatches charges the step's budget for the matches since the last call.
 func (fl *Fleet) ChargeMatches() {
 	changes := fl.patterns.steps / stepsPerChange
 	fl.Budget, fl.patterns.steps = fl.Budget-changes, fl.patterns.steps%stepsPerChange

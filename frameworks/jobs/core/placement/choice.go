@@ -46,7 +46,7 @@ func (p *Placer) prefers(a, b *Candidate, costA, costB int64) bool {
 	return a.Room.Amounts[0] > b.Room.Amounts[0]
 }
 
-// objector returns a tally that doesn't admit another instance at a candidate, or nil.
+// objector returns a tally that forbids another instance on a candidate, or nil.
 func (p *Placer) objector(at *Candidate) *tally {
 	for n, t := range p.tallies {
 		if !t.admits(*at.counts[n]) {
@@ -56,8 +56,8 @@ func (p *Placer) objector(at *Candidate) *tally {
 	return nil
 }
 
-// best returns where the next instance should go, or nil. Among equals, that is the one with the preferred ports, and then the one
-// with the most CPUs left.
+// best returns where the next instance should go, or nil. Ties go to the candidate that has the preferred ports, and
+// then to the candidate with the most CPUs left.
 func (p *Placer) best() *Candidate { return p.bestOf(p.candidates, nil) }
 
 // bestOf is like best. If the job has claims, it takes only candidates that are allowed.
@@ -123,11 +123,11 @@ func (p *Placer) PinsOf(index int) (*volume.Claim, []fleet.Machine) {
 	return nil, nil
 }
 
-// FitsInPlaceOf reports whether an instance can be replaced. That of a system job is on the same agent, which no other needs.
+// FitsInPlaceOf reports whether an instance's replacement fits. A system job's always does: it takes the old instance's agent.
 func (p *Placer) FitsInPlaceOf(i *job.Instance) bool { return p.system || p.BestFor(i.Index) != nil }
 
-// BestMove returns the agent of the worst placed peer, and a better one for it. Both are empty if there is none. With overlap, the instance
-// stays until its replacement serves. The placer can't be used afterward.
+// BestMove returns the agent of the worst placed peer, and a better agent for that peer. Both are empty if no move
+// helps. With overlap, the instance stays until its replacement serves. The placer can't be used afterward.
 func (p *Placer) BestMove(overlap bool) (from, to string) {
 	used := slices.DeleteFunc(slices.Clone(p.candidates), func(at *Candidate) bool { return *at.own == 0 })
 	if len(used) == 0 {
@@ -180,7 +180,7 @@ func (p *Placer) obstacle(at *Candidate, index int, objects func(*volume.Claim) 
 // Explain says why best has returned nil.
 func (p *Placer) Explain() string { return p.explain(-1) }
 
-// explain is for an index without a home.
+// explain says why no candidate can take an index that has no home.
 func (p *Placer) explain(index int) string {
 	if !p.listed {
 		return fleet.Unlisted
@@ -248,7 +248,7 @@ func (p *Placer) ExplainOnce(index int) string {
 // residences says where the indexes of a job with persistent volumes can run.
 type residences struct {
 	volumes int
-	// homes has the indexes that must return to their reservation, and sites where those are.
+	// homes has the indexes that must return to their reservation. sites has the site of each reservation.
 	homes map[int]job.Home
 	sites map[fleet.Pool]*Site
 	// busy has an instance that hasn't ended, by index.
@@ -256,8 +256,8 @@ type residences struct {
 	rules []fleet.Rule
 }
 
-// residencesOf returns nil for a job without persistent volumes. It adds the homes that have no peer to the counts by agent: their
-// instances will be back.
+// residencesOf returns nil for a job without persistent volumes. It also counts in byAgent the homes that have no peer
+// now, because their instances will be back.
 func (ps *Placers) residencesOf(s *job.Spec, sites []*Site, peers, present []*job.Instance, byAgent *tally) *residences {
 	if !s.Task.Resident() {
 		return nil

@@ -19,7 +19,7 @@ func (s *Site) Join(other *Site) {
 	}
 }
 
-// WithLoans calls place while the sites' rooms include their loans. It reports whether there were any; if not, it doesn't call place.
+// WithLoans calls place with each site's loan added to its room. If no site has a loan, it returns false and doesn't call place.
 func WithLoans(sites []*Site, place func()) bool {
 	var opened []*Site
 	for _, s := range sites {

@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// countMembers makes the placer of a job with members prefer the machines with the fewest. A member's data stays where it first runs, so
-// the homes count, whether their instances run or not. A machine can have several agents.
+// countMembers makes the placer prefer the machines with the fewest members of the job. A member's data stays where the
+// member first runs, so it counts homes, whether or not their instances run. A machine can have several agents.
 func (ps *Placers) countMembers(p *Placer, d *Demand) {
 	hosts := map[int]string{}
 	for _, i := range d.Peers {

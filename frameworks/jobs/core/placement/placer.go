@@ -30,7 +30,7 @@ type Placer struct {
 	pools  []fleet.Pool
 	system bool
 	listed bool
-	// gang fills the candidates in their order. tight fills those with the fewest GPUs left, which keeps whole agents free for gangs.
+	// With gang, candidates fill in order. With tight, those with the fewest GPUs left fill first, to keep whole agents free for gangs.
 	gang, tight bool
 	// mismatched is set if the job's rules exclude a site.
 	mismatched bool
@@ -40,10 +40,10 @@ type Placer struct {
 	excluded   map[string]int
 	tallies    []*tally
 
-	// perMachine is that of the demand.
+	// perMachine is Demand.PerMachine.
 	perMachine int
 	ports      portRules
-	// returns is that of the Demand.
+	// returns is Demand.Returns.
 	returns map[int]Return
 
 	// residences is nil unless the job has persistent volumes.
@@ -51,8 +51,8 @@ type Placer struct {
 
 	// The rest is only for jobs with named volumes.
 	claims []*volume.Claim
-	// byMachine has the candidates, and also agents before maintenance, which take only what can't go elsewhere. rejected says why
-	// the others take nothing.
+	// byMachine has the candidates, plus the agents that face maintenance, which take only instances that can't go
+	// elsewhere. rejected says why each other machine takes nothing.
 	byMachine map[fleet.Machine][]*Candidate
 	rejected  map[fleet.Machine]string
 	// exhausted is set once an index without a home has found no place. The others wouldn't either.
@@ -63,24 +63,24 @@ type Placer struct {
 type Candidate struct {
 	*Site
 
-	// Room and total are those of the pool, and need is what an instance takes of it. With a reservation, it returns to that.
+	// Room and total are the pool's, and need is what an instance takes from it. If Pool is a reservation, the instance returns there.
 	Pool        fleet.Pool
 	Room, total *fleet.Room
 	Need        *fleet.Need
 	Reservation string
 
-	// chosen is set once it has got an instance.
+	// chosen is set once the candidate has received an instance.
 	full, chosen bool
 	affinity     int
 	// taken counts the instances that the placer has put there.
 	taken int
-	// misses counts the preferred ports that it lacks.
+	// misses counts the preferred ports that the candidate lacks.
 	misses int
-	// Suspicion is the agent's rank in demand.suspects, or 0.
+	// Suspicion is the agent's rank in Demand.Suspects, or 0.
 	Suspicion int
 	// earlier is how many launches the site had at first.
 	earlier int
-	// own is the number of instances on the agent, and counts has its number in each tally.
+	// own is the number of instances on the agent. counts has the count for the agent's value in each tally.
 	own    *int
 	counts []*int
 	// members is nil unless the job has any; see Members.
@@ -89,7 +89,7 @@ type Candidate struct {
 
 const closed = "disconnected, deactivated, leaving or refusing tasks (`mezzo status` says why)"
 
-// refusing describes such an agent, and comes before the reason.
+// refusing precedes the reason in the description of an agent that refuses tasks.
 const refusing = "refusing new tasks: "
 
 // ForSpec returns a placer that ignores volumes, and instances other than the peers.
@@ -97,7 +97,7 @@ func (ps *Placers) ForSpec(s *job.Spec, sites []*Site, peers []*job.Instance) *P
 	return ps.placerFor(s, sites, peers, nil, nil)
 }
 
-// Alone returns a placer for the time when a job has no instances but some peers. Those that are present still count for max_per.
+// Alone returns a placer that acts as if the peers were the job's only instances. The instances in present still count for max_per.
 func (ps *Placers) Alone(v *job.Version, sites []*Site, peers, present []*job.Instance) *Placer {
 	return ps.placerFor(&v.Spec, sites, peers, present, ps.volumes.ClaimsOf(v, peers, true))
 }
@@ -151,7 +151,7 @@ func (ps *Placers) placerFor(s *job.Spec, sites []*Site, peers, present []*job.I
 	return p
 }
 
-// reject notes why an agent is no candidate, in words for several agents and for one.
+// reject records why an agent isn't a candidate. many is the wording for several agents, and one for a single agent.
 func (p *Placer) reject(a *fleet.Agent, many, one string) {
 	if p.excluded[many]++; len(p.claims) > 0 {
 		p.rejected[a.Machine()] = one
@@ -181,7 +181,7 @@ func (p *Placer) add(at *Candidate, own *int, affinities []fleet.Rule, leaving b
 
 func (p *Placer) measure(at *Candidate) {
 	crowded := len(at.Launches) >= maxLaunches || at.Ports >= maxLaunchedPorts
-	if p.gang { // a trial adds no launches, and must have the same result
+	if p.gang { // a trial adds no launches, but must give the same result as a real placement
 		crowded = at.earlier+*at.own >= p.perOffer()
 	}
 	var elsewhere []int
@@ -203,7 +203,7 @@ func (p *Placer) Trusting() *Placer {
 // Unchecked reports whether the placer waits for an agent to confirm that it still has a volume.
 func (p *Placer) Unchecked() bool { return slices.ContainsFunc(p.claims, (*volume.Claim).Unchecked) }
 
-// Within limits what the placer takes, and takes it from the allowance, too.
+// Within limits the placer to an allowance, and deducts each placed instance from that allowance.
 func (p *Placer) Within(a *Allowance) *Placer {
 	if p.allowance = a; a != nil {
 		for _, at := range slices.Concat(append(slices.Collect(maps.Values(p.byMachine)), p.candidates)...) {

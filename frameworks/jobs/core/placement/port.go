@@ -11,13 +11,13 @@ import (
 type portRules struct {
 	fleet *fleet.Fleet
 	job   string
-	// offered has the numbers of the job's ports with Keep that an agent offers on which the job could run. byMachine says which agent.
+	// offered has the job's Keep ports that at least one suitable agent offers. byMachine has the same numbers by machine.
 	offered   []int
 	byMachine map[fleet.Machine][]int
 }
 
-// portRulesOf also counts the agents that are away, so that their absence changes no number. A system job runs on each agent, whatever
-// the others offer.
+// portRulesOf includes agents that are away, so that their absence doesn't change a job's port numbers. A system job
+// runs on every agent, regardless of which ports the other agents offer.
 func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portRules {
 	r := portRules{fleet: ps.fleet, job: s.Name}
 	if !s.Task.KeepsPorts() || p.system {
@@ -36,7 +36,7 @@ func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portR
 	return r
 }
 
-// add notes the numbers among a machine's resources, unless those are too few for an instance.
+// add records which of the numbers a machine offers, unless the machine is too small for an instance.
 func (r *portRules) add(m fleet.Machine, total *fleet.Room, n *fleet.Need) {
 	if total.Lacks(n) != "" {
 		return
@@ -52,7 +52,7 @@ func (r *portRules) add(m fleet.Machine, total *fleet.Room, n *fleet.Need) {
 	}
 }
 
-// offeredTo returns the offered numbers of the machines to which its volumes limit an index.
+// offeredTo returns the Keep ports that are offered by the machines on which an index's volumes let it run.
 func (p *Placer) offeredTo(index int) (numbers []int) {
 	if len(p.ports.offered) == 0 {
 		return nil
@@ -87,8 +87,8 @@ type TakenPort struct {
 	Hold *fleet.Hold
 }
 
-// missingPort returns a port that the job must get, and that a candidate can't give it. Its Number is 0 if there is none. A port with Keep
-// must get its number if the candidate offers that, or if it's among those that are offered elsewhere.
+// missingPort returns a port that the job must get, but a candidate can't give. Its Number is 0 if there is none. A
+// port with Keep must get its preferred number if the candidate offers that number, or if the number is in elsewhere.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {
@@ -119,7 +119,7 @@ func (p *Placer) TakenPorts() (taken []TakenPort) {
 // Return is the agent that an index had before. Its clients know that agent's address.
 type Return struct {
 	Agent string
-	// Awaited is set while the index takes no other agent.
+	// Awaited is set while the index waits for this agent, and accepts no other.
 	Awaited bool
 }
 

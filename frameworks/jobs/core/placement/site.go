@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Demand is instances that are missing.
+// Demand describes a job's missing instances.
 type Demand struct {
 	Version *job.Version
 	Indexes []int
@@ -19,7 +19,7 @@ type Demand struct {
 	// Suspects ranks the agents where the job has just failed; see package queue. Offers of those above Tolerated are passed over.
 	Suspects  map[string]int
 	Tolerated int
-	// PerMachine passes over the machines that have this many members, unless it's 0. It doesn't apply to an index with a home.
+	// PerMachine, unless 0, skips the machines that already have this many members. It doesn't apply to an index with a home.
 	PerMachine int
 	// Returns has the indexes with kept ports that should go back to an agent.
 	Returns map[int]Return
@@ -37,10 +37,10 @@ const (
 	Hopeless
 )
 
-// Acceptable returns the offers that a demand doesn't pass over.
+// Acceptable returns the offers whose agents aren't too suspect for a demand.
 func (d *Demand) Acceptable(offers []*Site) []*Site { return d.Ranked(offers, d.Tolerated) }
 
-// Ranked returns the sites whose agents have at most a rank among the suspects.
+// Ranked returns the sites whose agents' rank in Suspects is no higher than most.
 func (d *Demand) Ranked(sites []*Site, most int) []*Site {
 	if len(d.Suspects) == 0 {
 		return sites
@@ -75,7 +75,7 @@ type Launch struct {
 	Pool fleet.Pool
 	// Peers has all instances of a gang, by index.
 	Peers []job.Instance
-	// HasPort53 is that of the agent.
+	// HasPort53 is the agent's fleet.Agent.HasPort53.
 	HasPort53 bool
 	// VolumeIDs has the local volumes that the agent must not create, with their IDs where those are known.
 	VolumeIDs map[string]string
@@ -88,9 +88,9 @@ type Site struct {
 	Agent *fleet.Agent
 	Room  fleet.Room
 	Loan  Loan
-	// Ports counts those of the launches.
+	// Ports is the number of ports that the launches use.
 	Ports int
-	// Stock has the other pools, and rooms what is left of those that were looked at.
+	// Stock has the other pools. rooms has what is left of each pool that has been looked at.
 	Stock map[fleet.Pool]fleet.Stock
 	rooms map[fleet.Pool]*fleet.Room
 }
@@ -133,7 +133,7 @@ func (s *Site) roomIn(p fleet.Pool) *fleet.Room {
 	return s.rooms[p]
 }
 
-// Fork returns a copy whose rooms change separately.
+// Fork returns a copy whose rooms can change without affecting the original.
 func (s *Site) Fork() *Site {
 	other := new(*s)
 	other.rooms = nil
@@ -143,8 +143,8 @@ func (s *Site) Fork() *Site {
 	return other
 }
 
-// candidateIn returns a site as a candidate, in the first pool that has room, or else in the first. Because pools overlap, all launches
-// on an offer come from the same one.
+// candidateIn returns a site as a candidate in the first pool that has room, or else in pools[0]. Pools overlap, so all
+// launches on an offer must use the same pool.
 func (s *Site) candidateIn(pools []fleet.Pool, n *fleet.Need) *Candidate {
 	open := func(p fleet.Pool) bool { return len(s.Launches) == 0 || s.Launches[0].Pool == p }
 	at := &Candidate{Site: s, Pool: pools[0], Room: &fleet.Room{}, Need: n}

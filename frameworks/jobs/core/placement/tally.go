@@ -13,7 +13,7 @@ type tally struct {
 	job.Constraint
 
 	counts map[string]*int
-	// open has the counts of the values that can get instances, and least is the lowest of them.
+	// open has the counts of the attribute values that can take instances. least is the lowest of these counts.
 	open         []*int
 	least, total int
 	// leaving is how many of the total are being replaced, or are ending.
@@ -27,7 +27,7 @@ func (t *tally) of(value string) *int {
 	return t.counts[value]
 }
 
-// admits reports whether a value with n instances can get another.
+// admits reports whether an attribute value that has n instances can take another.
 func (t *tally) admits(n int) bool {
 	return (t.MaxPer == 0 || n < t.MaxPer) && (t.GroupBy == 0 || n <= t.least) && (!t.Same || n > 0 || t.total == 0)
 }
@@ -93,7 +93,7 @@ func (ps *Placers) tallies(s *job.Spec, rules []fleet.Rule, byAgent map[string]*
 	return all
 }
 
-// findOpen finds the values that can get instances. That takes a look at all agents, even for a single offer.
+// findOpen finds the attribute values that can take instances. It must look at all agents, even for a single offer.
 func (ps *Placers) findOpen(t *tally, rules []fleet.Rule) {
 	looks := len(ps.fleet.Agents)
 	for _, a := range ps.fleet.Agents {

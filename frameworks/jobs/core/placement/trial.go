@@ -18,7 +18,7 @@ type Allowance struct {
 	byAgent map[string]fleet.Amounts
 }
 
-// Clone returns a copy that changes separately.
+// Clone returns an independent copy.
 func (a *Allowance) Clone() *Allowance {
 	if a == nil {
 		return nil
@@ -57,7 +57,7 @@ type Fit struct {
 	excludes bool
 }
 
-// Try places some indexes of a demand, as if the job's old instances had ended, except for d.present.
+// Try places some indexes of a demand, as if the job's old instances had ended, except for d.Present.
 func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowance) (best Fit) {
 	s, groups := &d.Version.Spec, [][]*Site{sites}
 	excludes := false
@@ -102,7 +102,7 @@ func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 	return left
 }
 
-// Spare returns what others could take beside a placement.
+// Spare returns what is left for other jobs after a placement.
 func (f Fit) Spare() *Allowance {
 	left := &Allowance{f.placer.allowance.Total, map[string]fleet.Amounts{}}
 	for _, at := range f.placer.candidates {
@@ -122,7 +122,7 @@ func (f Fit) Counts() map[string]int {
 	return counts
 }
 
-// Choosy reports whether it takes more than free resources for an agent to suit the instances.
+// Choosy reports whether the instances need more from an agent than free resources, such as attributes, volumes or certain ports.
 func (f Fit) Choosy() bool {
 	p := f.placer
 	return f.excludes || !p.Uniform() || slices.ContainsFunc(p.tallies, func(t *tally) bool { return t.Same || t.MaxPer > 0 || t.GroupBy != 0 }) ||
@@ -135,7 +135,7 @@ func (f Fit) LacksQuota() bool { return !f.placer.allowance.Total.Covers(f.place
 // Explain says why the first missing index doesn't fit.
 func (f Fit) Explain() string { return f.placer.ExplainFor(f.Missing[0]) }
 
-// arrange returns the groups of sites in which to try a gang, each in the order in which to fill it.
+// arrange returns the groups of sites in which to try a gang. Each group is sorted in the order in which it should be filled.
 func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]*Site) {
 	var places []gang.Place[*Site]
 	for _, at := range p.candidates {
@@ -154,7 +154,7 @@ func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]
 		}
 		groups = append(groups, sites)
 	}
-	if len(groups) == 0 { // a placer can say what is wrong with them
+	if len(groups) == 0 { // with all sites, a placer can explain why none fits
 		return [][]*Site{all}
 	}
 	return groups
@@ -163,7 +163,7 @@ func (p *Placer) arrange(size int, all []*Site, allowed *Allowance) (groups [][]
 // perOffer returns how many instances of a gang can go into one offer, and so onto one agent.
 func (p *Placer) perOffer() int { return min(maxLaunches, maxLaunchedPorts/max(1, len(p.need.Ports))) }
 
-// capacity returns how many instances fit on a candidate, whatever the others get.
+// capacity returns how many instances fit on a candidate, ignoring what other candidates get.
 func (p *Placer) capacity(at *Candidate, allowed *Allowance) int {
 	most, room := p.perOffer(), at.Room.Amounts
 	if allowed != nil {

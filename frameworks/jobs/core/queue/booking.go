@@ -19,9 +19,9 @@ import (
 const (
 	// startTime is how long an instance is expected to take from its launch until its timeout begins.
 	startTime = 10 * time.Second
-	// maxBooked is how many instances of a job that is no gang are booked at a time.
+	// maxBooked is how many instances are booked at a time for a job that isn't a gang.
 	maxBooked = 1000
-	// maxTried is how many jobs are tried as the head, and how many gangs for passing it.
+	// maxTried limits how many jobs are tried as the head, and how many gangs are tried for starting ahead of it.
 	maxTried = 100
 )
 
@@ -30,7 +30,7 @@ type booking struct {
 	head *cache.Entry
 	// start is the latest time at which the room will be free. It's zero if that depends on an instance without a timeout.
 	start time.Time
-	// spare is what will be left beside the head then.
+	// spare is what will be left for other jobs once the head has started.
 	spare *placement.Allowance
 	// soon is set if the head waits only for instances that are ending.
 	soon bool
@@ -57,7 +57,7 @@ func (q *Queue) behind(e *cache.Entry) bool {
 	return q.booking != nil && e.Spec().Type == job.Batch && job.InOrder(&e.Job, &q.booking.head.Job) > 0
 }
 
-// NoteLaunch notes that the room has changed. The head, a job before it or a service may have taken what was booked.
+// NoteLaunch records a launch. Unless the job is behind the head, it may have taken booked room, so the booking becomes invalid.
 func (q *Queue) NoteLaunch(e *cache.Entry) {
 	q.request.noteLaunch(e, q.Now)
 	if q.presentSites = nil; q.booking != nil && !q.behind(e) {
@@ -92,9 +92,9 @@ func (q *Queue) planQueue() {
 	switch b := q.booking; {
 	case b == nil && before == nil:
 	case b == nil || before == nil || b.head != before.head:
-		q.Out.Revive = true // what was kept for the old head has been declined
+		q.Out.Revive = true // the offers that were kept for the old head have been declined
 		q.cache.TouchAll((*cache.Entry).Wanting)
-	case was != overtaken && before.start.After(q.Now): // or else a series of slow starts could put it off forever
+	case was != overtaken && before.start.After(q.Now): // otherwise, a series of slow starts could delay the head forever
 		b.start = step.Earlier(b.start, before.start)
 	}
 	waiting = slices.DeleteFunc(waiting, func(e *cache.Entry) bool { return e.Demands[0].Prospect != placement.LacksOffers })
@@ -107,16 +107,16 @@ func (q *Queue) planQueue() {
 	}
 }
 
-// unit is instances that end together: a gang, or a single one.
+// unit is a set of instances that end together: a gang, or a single instance.
 type unit struct {
 	occupants []occupant
 	// ends is the latest time at which they are gone, or zero if there is none.
 	ends time.Time
-	// ending units need nothing more to end, and victims can be preempted.
+	// ending is set if the unit is already ending, and victim if it can be preempted.
 	ending, victim bool
 }
 
-// units returns the instances that will end, in the order in which a job can expect their room, and those that won't.
+// units returns the instances that will end, sorted by when head can expect their room. staying has all other instances.
 func (q *Queue) units(head *cache.Entry) (units []unit, staying []occupant) {
 	for _, e := range q.cache.Find(func(e *cache.Entry) bool { return len(e.Instances) > 0 }) {
 		s, gangAt := e.Spec(), -1
@@ -161,8 +161,8 @@ func (q *Queue) bySoonest(a, b unit) int {
 		a.ends.Compare(b.ends), first.Launched.Compare(second.Launched))
 }
 
-// book finds the earliest room for a job, and preempts if that is all it takes. It returns nil if the end of the team's batch instances
-// wouldn't be enough.
+// book finds the earliest room for a job, and preempts other jobs if preemption alone makes that room. It returns nil
+// if the job wouldn't fit even after all of the team's batch instances have ended.
 func (q *Queue) book(e *cache.Entry) *booking {
 	if !q.fleet.Listed {
 		return &booking{head: e, spare: &placement.Allowance{}}
@@ -206,7 +206,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 	return b
 }
 
-// leaves reports whether a unit can stay beside the head. If so, it takes its room.
+// leaves reports whether a unit can keep running beside the head. If so, it deducts the unit's resources from b.spare.
 func (b *booking) leaves(u unit) bool {
 	left := b.spare.Clone()
 	for _, o := range u.occupants {

@@ -15,11 +15,11 @@ import (
 // forecastWork limits how many agents and instances one forecast looks at, because the team's launches wait for it.
 const forecastWork = 100_000
 
-// forecast plays the queue forward. Every instance runs until its timeout, the jobs start in order, and other frameworks keep what they use.
+// forecast simulates the queue. It assumes that instances run until their timeout, jobs start in order, and other frameworks don't change.
 type forecast struct {
 	*Queue
 
-	// at is how far the forecast has come.
+	// at is the simulated time.
 	at time.Time
 	// ending has the instances that are known to end, the soonest first, and staying has the others.
 	ending  []unit
@@ -27,8 +27,8 @@ type forecast struct {
 	work    int
 }
 
-// Forecast estimates by when the next instance of each queued job will have room. It leaves out the jobs for which timeouts don't tell,
-// and those far back in a long queue. It changes nothing.
+// Forecast estimates the latest time at which each queued job's next instance will have room. It omits jobs whose start
+// can't be derived from timeouts, and jobs far back in a long queue. It changes nothing.
 func (q *Queue) Forecast() map[string]time.Time {
 	starts := map[string]time.Time{}
 	if !q.fleet.Listed {
@@ -46,7 +46,7 @@ func (q *Queue) Forecast() map[string]time.Time {
 			continue
 		}
 		start, complete := f.play(e)
-		if start.Equal(q.Now) { // something other than room holds it up, so there's no telling when the others get their turn
+		if start.Equal(q.Now) { // it waits for something other than room, so later jobs can't be forecast
 			break
 		}
 		if !start.IsZero() {
@@ -59,7 +59,7 @@ func (q *Queue) Forecast() map[string]time.Time {
 	return starts
 }
 
-// keepsRoomFor reports whether a job would hold up those behind it for as long as it waits.
+// keepsRoomFor reports whether a waiting job would block the jobs behind it.
 func (q *Queue) keepsRoomFor(e *cache.Entry) bool { return q.ranked || e.Spec().Queues() }
 
 // endOf returns the latest time at which an instance's room is free, or zero if there is none. In an array, the next index takes the room.
@@ -102,7 +102,7 @@ func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
 	return first, len(d.Indexes) == 0
 }
 
-// advance goes to the first time at which a whole gang fits, or at least one instance of another job. If there is none, it stays.
+// advance moves to the first time at which a whole gang fits, or one instance of any other job. If there is none, the time doesn't move.
 func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 	slices.SortStableFunc(f.ending, func(a, b unit) int { return a.ends.Compare(b.ends) })
 	needed := d.Indexes
@@ -120,7 +120,7 @@ func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 	return f.try(d, d.Indexes, 0), true
 }
 
-// try places some indexes as if the first of the ending instances were gone.
+// try places some indexes as if the instances in f.ending[:gone] had ended.
 func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.Fit {
 	left := slices.Clip(f.staying)
 	for _, u := range f.ending[gone:] {

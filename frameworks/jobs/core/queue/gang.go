@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// judgeGang says why a gang waits, and notes whether it's worth holding offers, or booking room.
+// judgeGang says why a gang waits, and records whether the queue should hold offers or book room for it.
 func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	if !q.fleet.Listed {
 		return fleet.Unlisted
@@ -50,7 +50,7 @@ func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	return job.WaitingForOffers
 }
 
-// NeverFits says why a gang wouldn't even fit an idle cluster, if so.
+// NeverFits says why a gang wouldn't fit even into an idle cluster, or returns "".
 func (q *Queue) NeverFits(d *placement.Demand) string {
 	sites, size := q.placers.Vacancies(), len(d.Indexes)
 	for _, s := range sites {
@@ -72,7 +72,7 @@ func (q *Queue) NeverFits(d *placement.Demand) string {
 	}
 }
 
-// placeGang launches a whole gang, or else holds the offers that it can use, if it's its turn.
+// placeGang launches a whole gang. If that fails and the gang is next in line, it holds the offers that the gang can use.
 func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 	if len(d.Indexes) == 0 || d.Prospect == placement.Hopeless || len(e.Instances) > 0 {
 		return
@@ -120,14 +120,14 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 	return true
 }
 
-// maxExpired is how often the pause after a failed delivery doubles.
+// maxExpired is how many times the pause after a failed delivery doubles.
 const maxExpired = 5
 
 // gangState is how far the admission of the next gang has come. A team admits one gang at a time.
 type gangState int
 
 const (
-	// idle means that no gang has room and lacks only offers.
+	// idle means that no gang is waiting just for offers.
 	idle gangState = iota
 	// holding means that the gang keeps the offers that it can use, until they are enough.
 	holding
@@ -152,9 +152,9 @@ type admission struct {
 	next *cache.Entry
 	// hold times the holding and the pauses.
 	hold gang.Hold
-	// offers are those that are held. Outside of holding, they return to the queue at its next pass.
+	// offers has the held offers. In any state but holding, they return to the queue at its next pass.
 	offers []*placement.Site
-	// launches has the launches that wait, by agent. It has some exactly while delivering, and they are given up at the deadline.
+	// launches has the waiting launches, by agent. It's empty unless the state is delivering. They are abandoned at the deadline.
 	launches map[string][]placement.Launch
 	deadline time.Time
 	// expired counts the deliveries in a row that were given up.
@@ -168,7 +168,7 @@ func (g *admission) enter(state gangState) {
 	g.state = state
 }
 
-// admit notes that the next gang has got its instances. No gang does while another one is delivered.
+// admit records that the next gang's instances have been placed. No gang is admitted while another is being delivered.
 func (g *admission) admit(state gangState) {
 	g.next, g.hold = nil, gang.Hold{}
 	g.enter(state)
@@ -200,9 +200,9 @@ func (q *Queue) watchHold() (again bool) {
 	return g.state != holding
 }
 
-// placeAhead launches the next gang on agents that haven't all been offered, if holding doesn't help. Offers count toward a quota, and one
-// large agent's can use up all of it, so a team with a quota may never hold enough at once. Each instance is then sent with the next offer
-// of its agent.
+// placeAhead places the next gang before all of its agents have been offered, if holding offers doesn't help. Offers
+// count toward a quota, and one large agent's offer can use up all of it, so a team with a quota may never hold enough
+// offers at once. Each instance is then launched with its agent's next offer.
 func (q *Queue) placeAhead() {
 	g := &q.admission
 	if q.limit == fleet.Unlimited() || len(g.offers) == 0 {
@@ -277,7 +277,7 @@ func (q *Queue) watchDelivery() {
 	g.launches, g.hold, g.expired = nil, gang.Hold{Until: q.Now.Add(step.Patience << g.expired)}, min(g.expired+1, maxExpired)
 }
 
-// takeHeld returns the held offers to the others. An agent that has another offer by now is given back, so that the master joins them.
+// takeHeld moves the held offers back to q.offers. If an agent now has two offers, both are declined, so that the master merges them.
 func (q *Queue) takeHeld() {
 	again := map[string]bool{}
 	if len(q.admission.offers) > 0 {
@@ -301,8 +301,8 @@ func (q *Queue) takeHeld() {
 	}), nil
 }
 
-// worthJoining says for each agent without loans whether its offers would have room for more instances if they were one. The allocator
-// offers a request's room again only twice, so giving it back for each leftover would lose it before the other agents' room is complete.
+// worthJoining reports, for each agent without loans, whether merging its offers would make room for more instances. The allocator repeats
+// the offer for a request only twice. Declining it for every small leftover would lose it before the other agents have enough room.
 func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
 	times := func(room fleet.Amounts) int {
 		most := math.MaxInt

@@ -22,8 +22,8 @@ func (q *Queue) heldBackFrom(s *job.Spec) fleet.Amounts {
 	return q.standing.HeldBack.Plus(q.standing.Borrowable)
 }
 
-// withoutHeldBack takes the room that is kept for other roles' guarantees out of quota. The unused part of the team's own
-// guarantee always stays in it.
+// withoutHeldBack subtracts from quota the room that is kept for other roles' guarantees. It never subtracts the unused
+// part of the team's own guarantee.
 func (q *Queue) withoutHeldBack(s *job.Spec, sites []*placement.Site, staying []occupant, quota *placement.Allowance) {
 	held := q.heldBackFrom(s)
 	if held == (fleet.Amounts{}) {

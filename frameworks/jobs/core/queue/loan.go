@@ -42,8 +42,8 @@ func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	}
 }
 
-// loansFor returns the sites whose loans a job may use. The master decides with an instance's first init step whether all of its tasks
-// borrow. That step comes with the instance's GPUs, so it surely borrows if the ordinary offer has too few of those, or no CPUs at all.
+// loansFor returns the sites whose loans a job may use. At an instance's first init step, the master decides whether all of its tasks
+// borrow. That step carries the instance's GPUs, so it's sure to borrow if the ordinary offer has too few GPUs, or no CPUs at all.
 func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	if !s.Preemptible {
 		return nil

@@ -12,8 +12,8 @@ import (
 // spreadPatience is how long a new member waits for the offer of a machine that has room, and fewer members than the others.
 const spreadPatience = 15 * time.Second
 
-// awaitEmptier makes new members pass over the offers of machines that have more members than the best one with room. Offers come one by
-// one, and a member that takes the first would share its machine for good.
+// awaitEmptier makes new members skip offers from machines that have more members than the emptiest machine with room. Offers
+// arrive one by one, and a member that took the first offer could share its machine with another member for good.
 func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	if !d.Version.HasMembers() {
 		return
@@ -30,6 +30,6 @@ func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.P
 		}
 	}
 	if d.PerMachine != e.PerMachine {
-		e.PerMachine, e.Revived = d.PerMachine, false // it needs the offers again that it has passed over
+		e.PerMachine, e.Revived = d.PerMachine, false // it needs the skipped offers again
 	}
 }

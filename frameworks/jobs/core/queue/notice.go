@@ -10,9 +10,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A notice asks for borrowed room on one agent, but the allocator doesn't know which workers are idle, and often any agent would do. So
-// before the team stops busy instances, it stops idle ones on other agents and leaves the notice unanswered. The master rescinds it if
-// that was enough. An answered notice would be withdrawn without a word.
+// A notice asks for borrowed room on one agent. But the allocator doesn't know which workers are idle, and often any
+// agent would do. So the team first stops idle instances on other agents, and leaves the notice unanswered. If that
+// frees enough, the master rescinds the notice. The master wouldn't say so for a notice that has been answered.
 
 // settleTime is how long the allocator gets to withdraw notices after idle instances have ended.
 const settleTime = 2 * time.Second
@@ -23,19 +23,19 @@ type debt struct {
 	amounts  fleet.Amounts
 }
 
-// notice is one that the team hasn't answered yet.
+// notice is a notice that the team hasn't answered yet.
 type notice struct {
 	debt
 
 	offer, agent string
-	// latest is when busy instances are stopped at the latest: halfway to the deadline.
+	// latest is the last moment to stop busy instances: halfway to the deadline.
 	latest time.Time
 }
 
 // notices has the unanswered notices, the oldest first.
 type notices struct {
 	open []notice
-	// fresh is set if one has come since the last step.
+	// fresh is set if a notice has arrived since the last step.
 	fresh bool
 	// settled is when the allocator will have seen the end of the idle instances that were stopped.
 	settled time.Time
@@ -43,7 +43,7 @@ type notices struct {
 
 // GiveBack notes a notice that asks for borrowed room on an agent. See AnswerNotices.
 func (q *Queue) GiveBack(offer, agent string, amounts fleet.Amounts, deadline time.Time) {
-	// A repeated notice may be older than the end of the instances that were stopped for it.
+	// The master may have repeated the notice before the instances that were stopped for it had ended.
 	if d := q.debts[agent]; d.deadline.Equal(deadline) && d.amounts.Covers(amounts) {
 		q.Out.Vacated = append(q.Out.Vacated, offer)
 		return
@@ -62,8 +62,8 @@ func (q *Queue) RetractNotice(offer string) {
 // ForgetNotices forgets the unanswered notices. The master repeats those that still stand for the next subscription.
 func (q *Queue) ForgetNotices() { q.notices.open = nil }
 
-// AnswerNotices stops instances for the notices, without waiting for the deadlines, so that they have all of their kill_timeout. Idle ones
-// go first, then those of the jobs with the lowest priority, and among them the youngest. They return to the queue without using a retry.
+// AnswerNotices stops instances to satisfy the notices. It doesn't wait for the deadlines, so that instances get their full kill_timeout.
+// Idle instances go first, then those of the lowest priority, youngest first. They are queued again without using up a retry.
 func (q *Queue) AnswerNotices() {
 	ns := &q.notices
 	if len(ns.open) == 0 {
@@ -72,7 +72,7 @@ func (q *Queue) AnswerNotices() {
 	if _, ending := q.borrowers(ns.isIdleElsewhere); ending != (fleet.Amounts{}) {
 		ns.settled = q.Now.Add(settleTime)
 	}
-	// In between, the notices may still ask for room that idle instances have just freed.
+	// Until ns.settled, the notices may still ask for room that idle instances have just freed.
 	if ns.fresh || !q.Now.Before(ns.settled) {
 		ns.fresh = false
 		q.stopIdle()
@@ -110,7 +110,7 @@ func (q *Queue) stopIdle() {
 	}
 }
 
-// vacate stops the instances on a notice's agent that it still takes, and accepts the notice.
+// vacate stops as many instances on a notice's agent as the notice still requires, and accepts the notice.
 func (q *Queue) vacate(n notice) {
 	for id, d := range q.debts {
 		if q.fleet.Agents[id] == nil && d.deadline.Before(q.Now) {
@@ -143,17 +143,17 @@ func (ns *notices) isIdleElsewhere(i *job.Instance) bool {
 	return i.Idle && !slices.ContainsFunc(ns.open, func(n notice) bool { return n.isHere(i) })
 }
 
-// borrower is instances that end together: a gang, or a single one.
+// borrower is a set of instances that end together: a gang, or a single instance.
 type borrower struct {
 	instances []*job.Instance
-	// amounts is what those of them use that borrow and were asked for, and launched is when one of those was launched.
+	// amounts is the total of the instances that borrow and match the search. launched is the launch time of one of them.
 	amounts  fleet.Amounts
 	launched time.Time
 	priority int
 	idle     bool
 }
 
-// borrowers returns the matching instances that borrow, in the order in which to stop them, and what those use that are ending already.
+// borrowers returns the matching instances that borrow, in the order in which to stop them. ending is what is already being freed.
 func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, ending fleet.Amounts) {
 	gangs := map[string]*borrower{}
 	for _, i := range q.cache.Instances {
@@ -181,7 +181,7 @@ func (q *Queue) borrowers(match func(*job.Instance) bool) (all []*borrower, endi
 	return all, ending
 }
 
-// fewestFor returns the first borrowers that cover some amounts, without those that the later ones make unnecessary.
+// fewestFor picks borrowers in order until they cover amounts, and then drops the picks that later picks make unnecessary.
 func fewestFor(amounts fleet.Amounts, borrowers []*borrower) (chosen []*borrower) {
 	var sum fleet.Amounts
 	for _, b := range borrowers {

@@ -11,11 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxLaunched limits the size of the tasks that the master doesn't have yet: those for the offers at hand, and earlier ones that wait to be
-// sent. Each has a copy of its job.
+// maxLaunched limits the total size of the tasks that haven't reached the master: those for the current offers, and
+// earlier ones that wait to be sent. Each task has a copy of its job.
 const maxLaunched = 16 << 20
 
-// minLaunches is how many instances place may launch without any budget. In a large cluster, the placer alone can use that up in each step.
+// minLaunches is how many instances place may launch with no budget left. In a large cluster, the placer alone can use up each budget.
 const minLaunches = 100
 
 // Offered notes an offer. It's never kept for later.
@@ -32,8 +32,8 @@ func (q *Queue) Offered(o fleet.Offer) {
 // SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
 func (q *Queue) SetUnsent(size int) { q.unsent = size }
 
-// Rescinded forgets an offer. If it has launches already, the next step answers it, and the master will report them as dropped.
-// It returns whether there will be such an answer.
+// Rescinded forgets an offer, and reports whether it will still be answered. That happens in the next step if the offer
+// already has launches. The master then reports them as dropped.
 func (q *Queue) Rescinded(offer string) (answered bool) {
 	gone := func(s *placement.Site) bool {
 		switch {
@@ -98,7 +98,7 @@ func (q *Queue) useOffers() {
 }
 
 func (q *Queue) answer(s *placement.Site) {
-	// What was killed in the meantime ends when the master says that it doesn't know the task.
+	// Drop the launches that were killed meanwhile. They end when the master says that it doesn't know their tasks.
 	s.Launches = slices.DeleteFunc(s.Launches, func(l placement.Launch) bool { i := q.cache.Instances[l.Instance.ID]; return i == nil || !job.Live(i) })
 	s.Release = q.volumes.ReleasableIn(s.Stock)
 	q.answers = append(q.answers, s.Answer)
@@ -134,7 +134,7 @@ func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 			continue
 		}
 		if q.unsent+q.launched >= maxLaunched {
-			e.Revived = false // it needs the offers again that are declined now
+			e.Revived = false // it needs the offers that are being declined again
 			q.cache.Touch(e)
 			break
 		}

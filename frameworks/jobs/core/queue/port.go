@@ -16,7 +16,7 @@ const (
 	// returnPatience is how long an instance with kept ports waits for room on its predecessor's agent. The offers of other agents often
 	// come first, and the list of agents may still count the predecessor.
 	returnPatience = 10 * time.Second
-	// maxHolders limits how many holders of a port a job names.
+	// maxHolders limits how many holders of a port are named in a job's status.
 	maxHolders = 3
 )
 

@@ -1,4 +1,4 @@
-// Package queue decides which job gets an offer: in order of priority, with room booked for the first, with preemption, and for a gang all at once.
+// Package queue decides which job gets an offer. It orders jobs by priority, books room for the first, preempts, and starts gangs whole.
 package queue
 
 import (
@@ -35,28 +35,28 @@ type Queue struct {
 	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
 
-	// limit is the team's quota, others what other frameworks use of each agent, and freed what the team no longer does; see FindOthers.
+	// limit is the team's quota. By agent, others is what other frameworks use, and freed is what the team just released; see FindOthers.
 	limit         fleet.Amounts
 	others, freed map[string]fleet.Amounts
-	// unused is what was left of the limit at the last list, and share what other frameworks leave of it.
+	// unused is what was left of limit at the last list of agents. share is limit minus what other frameworks use of it.
 	unused, share fleet.Amounts
-	// presentSites and presentQuota are the result of Present, until a launch or the end of the step.
+	// presentSites and presentQuota cache the result of Present, until a launch or the end of the step.
 	presentSites []*placement.Site
 	presentQuota *placement.Allowance
 
-	// booking is nil if the queue has no head. It was made at planned.
+	// booking is nil if the queue has no head. planned is when the booking was made.
 	booking  *booking
 	validity validity
 	planned  time.Time
-	// ranked is set while a job has a negative priority, so that the default one means something, too.
+	// ranked is set while any job has a negative priority. Jobs with the default priority then outrank that job.
 	ranked bool
 
 	admission admission
 
-	// request is what the team has asked the allocator for, and standing what that does about it.
+	// request is what the team has asked the allocator for, and standing is the allocator's response.
 	request  request
 	standing Standing
-	// guarantee is what other frameworks leave of the role's guarantee. It's unlimited for the resources that have none.
+	// guarantee is the role's guarantee minus what other frameworks use of it. It's unlimited for resources without a guarantee.
 	guarantee fleet.Amounts
 	// collectUntil is when a gang stops, or last stopped, holding offers beyond the fair share.
 	collectUntil time.Time
@@ -138,8 +138,8 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 // flowTime is how long an array counts as flowing after an instance has changed.
 const flowTime = 3 * time.Second
 
-// flowing reports whether a job is an array whose instances come and go. It then doesn't say why the others wait, because finding out
-// takes a look at all agents, in every step.
+// flowing reports whether a job is an array whose instances keep starting and ending. Such a job doesn't say why its
+// other indexes wait, because finding out would mean looking at all agents in every step.
 func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 	return s.IsArray() && q.allowanceOf(e, s) == nil && slices.ContainsFunc(slices.Concat(step.Last(e.Ended, 1), step.Last(e.Instances, 1)),
 		func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
@@ -191,11 +191,11 @@ const (
 	retryPatience = 5 * time.Second
 )
 
-// suspects ranks the agents where a version has failed recently, and hasn't succeeded since. The one with the latest failure has the highest
-// rank, so retries take turns if they fail everywhere. A service that had run for a while isn't blamed on its agent.
+// suspects ranks the agents where a version has failed recently, and hasn't succeeded since. The latest failure has the highest rank, so
+// retries rotate among agents if they fail everywhere. If a service ran for a while before it failed, its agent isn't blamed.
 func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]int) {
 	ended := e.LatestEnded()
-	if v.Spec.Gang && e.LastFailure != nil { // the ends of the other instances can push it out
+	if v.Spec.Gang && e.LastFailure != nil { // the gang's other instances can push it off that list
 		ended = append([]*job.Instance{e.LastFailure}, ended...)
 	}
 	for n, i := range ended {
@@ -210,7 +210,7 @@ func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]i
 	return ranks
 }
 
-// awaitsOthers reports whether a retry still waits for the offers of better agents. That of the agent where it has failed often comes first.
+// awaitsOthers reports whether a retry still waits for offers from better agents. The agent where it failed is often offered first.
 func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	if len(d.Suspects) == 0 || d.Version.Spec.Type == job.System {
 		return false
@@ -218,7 +218,7 @@ func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	return !q.cache.Due(e, e.LastFailure.Since.Add(retryPatience)) || !q.cache.Due(e, e.NotBefore.Add(retryPatience))
 }
 
-// awaitBetter makes a demand pass over the offers of agents that are more suspect than the best one with room, which can be nil.
+// awaitBetter makes a demand skip offers from agents that are more suspect than best, the best candidate with room. best can be nil.
 func (q *Queue) awaitBetter(e *cache.Entry, d *placement.Demand, best *placement.Candidate) {
 	if best != nil && !volume.Stateful(d.Version) && q.awaitsOthers(e, d) {
 		d.Tolerated = best.Suspicion

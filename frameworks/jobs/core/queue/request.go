@@ -14,9 +14,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The team tells the master what it waits for, so that the allocator keeps room for it, and takes back what the team has lent. A request is
-// all or nothing. So it has the waiting instances that fit into the unmet guarantee, which all come back within one notice period. If there
-// are none, it has the least that lets a job go on: the first gang, or one instance.
+// The team tells the master what it's waiting for, so that the allocator keeps room for it, and reclaims what the team has lent.
+// A request is all or nothing, so it lists only the waiting instances that fit into the unmet guarantee: all of that comes back
+// within one notice period. If none fit, it lists the least that lets a job proceed: the first gang, or one instance.
 
 // requestDelay is how long a request may lag behind the queue. Most jobs start sooner, and need none.
 const requestDelay = 250 * time.Millisecond
@@ -24,7 +24,7 @@ const requestDelay = 250 * time.Millisecond
 // maxRequested limits the instances of a divisible request, so that it fits into a call.
 const maxRequested = 400
 
-// Piece is instances of one size that the team waits for.
+// Piece is a number of equally sized instances that the team waits for.
 type Piece struct {
 	// Agent is empty if any agent will do.
 	Agent   string
@@ -35,15 +35,15 @@ type Piece struct {
 // request is what the team has asked for.
 type request struct {
 	pieces []Piece
-	// jobs has those whose instances are in the pieces.
+	// jobs has the jobs whose instances are in the pieces.
 	jobs []*cache.Entry
 	// divisible is set if a part of the request could start, too.
 	divisible bool
-	// due is when to make it again. It's zero while the queue hasn't changed.
+	// due is when to rebuild the request. It's zero while the queue hasn't changed.
 	due time.Time
-	// since is when the pieces last changed, or room was last being taken back for them.
+	// since is when the pieces last changed, or when the allocator was last reclaiming room for them.
 	since time.Time
-	// most limits the instances of a divisible request, after a larger one has got nothing. 0 is no limit.
+	// most limits the instances in a divisible request after a larger request got nothing. 0 means no limit.
 	most int
 	// passed has the jobs that are too large for the fair share, and that the allocator has given up on. Until an instance starts, the
 	// team asks for the jobs behind them.
@@ -57,7 +57,7 @@ func (r *request) size() (instances int) {
 	return instances
 }
 
-// noteChange has the request made again, at the latest at a time.
+// noteChange schedules the request to be rebuilt, no later than latest.
 func (r *request) noteChange(latest time.Time) { r.due = step.Earlier(r.due, latest) }
 
 // noteLaunch keeps the allocator from taking back room for instances that have just started.
@@ -136,7 +136,7 @@ func (q *Queue) undelivered() (r request) {
 	return r
 }
 
-// withinGuarantee returns a request for the waiting instances that fit into what the team's own leave of its guarantee.
+// withinGuarantee returns a request for the waiting instances that fit into the guarantee, after subtracting the instances in own.
 func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r request) {
 	if q.guarantee == fleet.Unlimited() {
 		return r
@@ -167,7 +167,7 @@ func (q *Queue) withinGuarantee(waiting []*cache.Entry, own []occupant) (r reque
 	return r
 }
 
-// timesGuaranteed returns how often a need fits into the unmet guarantee. It's 0 for a need of nothing that is guaranteed.
+// timesGuaranteed returns how many times a need fits into the unmet guarantee. It's 0 if the need includes no guaranteed resource.
 func (q *Queue) timesGuaranteed(need, unmet fleet.Amounts) int {
 	times, unlimited := math.MaxInt, fleet.Unlimited()
 	for n, amount := range need {
@@ -240,8 +240,8 @@ func (q *Queue) fit(e *cache.Entry, n int, room prospects) (pieces []Piece) {
 	return pieces
 }
 
-// emptiestFirst orders sites by how near they are to having room for a need. Room that the allocator keeps counts as free, so a request
-// stays with its agents unless others get ahead of them.
+// emptiestFirst orders sites by how close they are to having room for a need. Room that the allocator keeps counts as
+// free, so a request sticks to its agents unless other agents come closer.
 func (q *Queue) emptiestFirst(sites []*placement.Site, need fleet.Amounts) []*placement.Site {
 	times := make(map[*placement.Site]float64, len(sites))
 	for _, s := range sites {

@@ -11,29 +11,29 @@ import (
 )
 
 const (
-	// requestPatience is how long a divisible request may go without a take-back before it's halved. Other teams' tasks that don't borrow
-	// can leave gaps that are too small for some of its instances, and the allocator then takes back nothing at all.
+	// requestPatience is how long a divisible request may go without any room being reclaimed before it's halved. Other teams' tasks that
+	// don't borrow can leave gaps that are too small for some of the instances, and the allocator then reclaims nothing at all.
 	requestPatience = 4 * time.Second
 	// collectTime is how long a gang holds offers beyond the team's fair share, and how long it pauses afterward.
 	collectTime = 20 * time.Second
-	// gatherTime is how long a gang that the team has asked for holds an instance's room while it waits for the others'. The allocator
-	// offers all of it at once, but the offers can arrive one by one, and before the list of agents shows that there is room.
+	// gatherTime is how long a requested gang holds the room for one instance while it waits for the rest. The allocator offers
+	// all of the room at once, but the offers can arrive one by one, and before the list of agents shows that there is room.
 	gatherTime = 1500 * time.Millisecond
 )
 
 // Standing is what the allocator does for the team's request.
 type Standing struct {
-	// Keeping is set while it keeps room for the request, and TakingBack while borrowers have to make room for it.
+	// Keeping is set while the allocator keeps room for the request, and TakingBack while borrowers have to make room for it.
 	Keeping, TakingBack bool
 	// BeyondShare is set if the request is larger than the team's fair share, which is the most that the allocator keeps.
 	BeyondShare bool
-	// Offered is set if it has offered the request its room, and Refused if it has decided to keep nothing for it.
+	// Offered is set if the allocator has offered the requested room, and Refused if it has decided to keep none.
 	Offered, Refused bool
-	// HeldBack has to stay free for the guarantees of other roles. Only preemptible jobs can get the Borrowable part of those.
+	// HeldBack must stay free for other roles' guarantees. Borrowable is the part of those guarantees that preemptible jobs can get.
 	HeldBack, Borrowable fleet.Amounts
 }
 
-// tooLarge is why a job waits that needs more than the allocator keeps.
+// tooLarge is the reason for waiting of a job that needs more than the allocator keeps.
 const tooLarge = "it's larger than the team's fair share, so it may wait until other teams are idle; make it smaller, or ask an operator for a guarantee"
 
 func (s Standing) explanation() string {
@@ -86,7 +86,7 @@ func (q *Queue) SetStanding(s Standing) {
 	}
 }
 
-// ExplainRequest adds to why a job waits what the allocator does for it.
+// ExplainRequest extends a job's reason for waiting with what the allocator is doing for the job.
 func (q *Queue) ExplainRequest(e *cache.Entry) {
 	var why string
 	if slices.Contains(q.request.jobs, e) {
@@ -103,8 +103,8 @@ func (q *Queue) ExplainRequest(e *cache.Entry) {
 	}
 }
 
-// collect holds the unused offers for the gang that the team has asked for. The allocator keeps only the team's fair share, and offers it
-// once the held offers make up the rest. So unlike in placeGang, even an offer that is too small for an instance is worth holding.
+// collect holds the unused offers for the requested gang. The allocator keeps only the team's fair share, and offers that share
+// once the held offers cover the rest. So unlike in placeGang, even an offer that is too small for an instance is worth holding.
 func (q *Queue) collect() {
 	e := q.collector()
 	if e == nil {

@@ -13,7 +13,7 @@ func (q *Queue) SetLimit(limits, unused map[string]float64) {
 	q.limit, q.unused = fleet.LimitOf(limits), fleet.LimitOf(unused)
 }
 
-// occupant is an instance, and what it takes of its agent.
+// occupant is an instance, with the resources that it uses on its agent.
 type occupant struct {
 	*job.Instance
 
@@ -53,8 +53,8 @@ func (q *Queue) NoteFreed(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// FindOthers works out how much of each listed agent, and of the quota, other frameworks use. The core knows its own instances better than the list does,
-// which is seconds old by the time of the next.
+// FindOthers works out how much of each listed agent, and of the quota, other frameworks use. The list gets seconds old
+// before the next one arrives, so the core counts the team's own instances itself.
 func (q *Queue) FindOthers() {
 	for _, e := range q.cache.Jobs {
 		for _, o := range Occupants(e) {
@@ -73,7 +73,7 @@ func (q *Queue) FindOthers() {
 	clear(q.freed)
 }
 
-// project returns the room on each agent, and what is left of the quota, if the team had only some of its instances.
+// project returns the room on each agent, and the unused quota, as if the team had only the instances in staying.
 func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allowance) {
 	sites, byID, quota := q.placers.Vacancies(), make(map[string]*placement.Site, len(q.fleet.Agents)), &placement.Allowance{Total: q.share}
 	for _, s := range sites {

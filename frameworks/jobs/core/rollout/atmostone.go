@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// byIndex reports whether each new instance replaces the one with its index. The current version decides about at_most_one, also for
-// the instances of others.
+// byIndex reports whether each new instance replaces the old instance with the same index. The current version's
+// at_most_one applies to the instances of all versions.
 func (g goal) byIndex(e *cache.Entry) bool {
 	return volume.Stateful(g.version) || g.version.Spec.NamesMembers() || e.Spec().AtMostOne
 }
 
-// vacant returns the indexes of a job with at_most_one that no task can still have, and says what the others wait for.
+// vacant returns the indexes of an at_most_one job that certainly have no task, and says what the other indexes wait for.
 func (ro *Rollouts) vacant(e *cache.Entry, g goal, indexes []int) []int {
 	if stranger := ro.volumes.Stranger(e.Name); stranger != "" && len(indexes) > 0 { // its index is unknown
 		e.Waiting = cmp.Or(e.Waiting, waitingForEnd(stranger))

@@ -22,8 +22,8 @@ type goal struct {
 	first int
 }
 
-// converge moves a group of instances toward a goal, as far as the update's limits allow. It returns how many of those that stay
-// have proven healthy.
+// converge moves a group of instances toward a goal, as far as the update's limits allow. It returns how many of the
+// remaining instances have proven healthy.
 func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (healthy int) {
 	u := e.Spec().Update
 	healthyFor := u.HealthyFor.Value()
@@ -64,7 +64,7 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 		staying, _ = job.Split(group, func(i *job.Instance) bool { return ro.fleet.Usable(i.Agent) })
 		missing = g.count - len(staying)
 	} else {
-		// What others are killing is replaced at once, unless the job must never have too many instances.
+		// An instance that someone else is killing is replaced at once, unless max_surge is 0.
 		present := len(alive) + job.Count(ending, func(i *job.Instance) bool { return i.Dismissed || *u.MaxSurge == 0 })
 		missing = min(missing, g.count+*u.MaxSurge-present)
 	}
@@ -81,8 +81,8 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 	return healthy
 }
 
-// replaceBeside starts the new instances of a system job beside the old ones, each of which serves until its agent has a proven one.
-// The agents of others get no new instance.
+// replaceBeside starts a system job's new instances beside the old ones. Each old instance serves until its agent has a
+// proven new instance. Agents that run an instance in others get no new instance.
 func (ro *Rollouts) replaceBeside(e *cache.Entry, g goal, old, proven, others []*job.Instance) {
 	replaced := map[string]bool{}
 	for _, i := range proven {
@@ -98,7 +98,7 @@ func (ro *Rollouts) replaceBeside(e *cache.Entry, g goal, old, proven, others []
 	ro.queue.Request(e, &placement.Demand{Version: g.version, Indexes: indexes, Peers: others})
 }
 
-// outdated returns why an instance has to be replaced, if it has to.
+// outdated returns why an instance has to be replaced, or "".
 func (ro *Rollouts) outdated(e *cache.Entry, i *job.Instance, g goal) string {
 	switch {
 	case i.Revision != g.version.Revision && !g.mixed:
@@ -128,7 +128,7 @@ func (ro *Rollouts) dismissStrays(g goal, all []*job.Instance) []*job.Instance {
 	})
 }
 
-// dismissTwins leaves each agent one instance of a system job's revision, and returns those. Release 0.2.0 could start a second one.
+// dismissTwins keeps one instance per agent of a system job's revision, and returns the kept instances. 0.2.0 could start two.
 func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	type place struct {
 		agent    string
@@ -145,8 +145,8 @@ func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	})
 }
 
-// sortByWorth puts the instances first that should be kept longest. One that has only just become ready may be about to crash. One whose
-// index is replaced goes before its equals, so that the addresses of the other indexes keep working.
+// sortByWorth sorts the instances that should be kept longest to the front. An instance that has only just become ready may be about to
+// crash. Among equals, an instance whose index has a replacement is dismissed first, so that the other indexes' addresses keep working.
 func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec, replaced map[int]bool) {
 	healthyFor, order := s.Update.HealthyFor.Value(), map[string]int{job.Youngest: 1, job.Oldest: -1}[s.KillFirst]
 	rank := func(i *job.Instance) int {
@@ -164,7 +164,7 @@ func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec, replaced map[i
 	})
 }
 
-// rebalance moves the worst placed instance of a healthy service. Each move lowers the total cost, so they come to an end.
+// rebalance moves the worst placed instance of a healthy service. Each move lowers the total cost, so the moves eventually stop.
 func (ro *Rollouts) rebalance(e *cache.Entry) {
 	if !e.Spec().Rebalance || len(e.Instances) != e.Wanted || e.Spec().Task.HasVolume(job.Volume.Local) {
 		return
@@ -177,9 +177,9 @@ func (ro *Rollouts) rebalance(e *cache.Entry) {
 	}
 }
 
-// dismissSurplus dismisses the members and the instances with local volumes or at_most_one whose index isn't part of a goal, and returns the
-// others. Scaling down by any other rule would leave a gap among the names, or make a replacement take the data of another index or start
-// beside the instance that it replaces.
+// dismissSurplus dismisses the instances whose index is outside of a goal, and returns the rest. It applies to members,
+// and to instances with local volumes or at_most_one. Scaling those down by any other rule would leave a gap in the
+// names, give a replacement another index's data, or start it beside the instance that it replaces.
 func (ro *Rollouts) dismissSurplus(e *cache.Entry, g goal, all []*job.Instance) []*job.Instance {
 	return slices.DeleteFunc(all, func(i *job.Instance) bool {
 		surplus := i.Index >= g.first+g.count &&
@@ -191,8 +191,8 @@ func (ro *Rollouts) dismissSurplus(e *cache.Entry, g goal, all []*job.Instance) 
 	})
 }
 
-// makeWay dismisses old instances of a stateful job, as long as more than needed serve. One that is in the way of its replacement has to go
-// first, even if the update allows none to be unavailable. But none goes if its replacement couldn't start.
+// makeWay dismisses a stateful job's old instances while more than needed are serving. An instance that blocks its own
+// replacement must go first, even if max_unavailable is 0. But no instance goes if its replacement couldn't start.
 func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance, needed int) {
 	if len(old) == 0 {
 		return
@@ -213,7 +213,7 @@ func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance
 		serving -= step.Rank(i.Serving())
 		ro.cache.Dismiss(i, ro.outdated(e, i, g))
 	}
-	// Instances that have shared a volume must all end before one can start that doesn't share it with them.
+	// If old instances share a volume that the new version doesn't share, they must all end before a new instance can start.
 	left, _ := job.Split(old, job.Live)
 	if vacant := job.FreeIndexes(slices.Concat(staying, left), g.first, g.count-len(staying)-len(left), nil); len(vacant) > 0 && g.version.Spec.Type != job.System {
 		ro.unblock(e, g, left, vacant, p)
@@ -225,8 +225,8 @@ func excludesReplacement(e *cache.Entry, i *job.Instance, g goal) bool {
 	return e.Spec().AtMostOne || g.version.Spec.NamesMembers() || i.Reservation != "" || volume.Clash(e.VersionOf(i), g.version) != nil
 }
 
-// Crowding returns a function that reports whether an old instance takes the room that its replacement needs on the agent with their local
-// volume. None does while another one is being replaced or is ending, because that may make room.
+// Crowding returns a function that reports whether an old instance occupies the room that its replacement needs on the agent with their
+// local volume. The function returns false while another instance is being replaced or is ending, because that may make room.
 func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job.Instance) func(*job.Instance) bool {
 	replaced := job.IndexesOf(staying)
 	if len(old) == 0 || !v.Spec.Task.HasVolume(job.Volume.Local) || slices.ContainsFunc(old, func(i *job.Instance) bool { return replaced[i.Index] }) ||
@@ -264,8 +264,8 @@ func (ro *Rollouts) placerWithout(e *cache.Entry, v *job.Version, peers []*job.I
 	return ro.placers.Alone(v, sites, peers, nil)
 }
 
-// nextIndexes returns n indexes for new instances of a stateful job. Those come first that have no instance, then those whose instance is
-// ending, and then the others.
+// nextIndexes returns n indexes for new instances of a stateful job. It prefers indexes without an instance, then
+// indexes whose instance is ending, and then the rest.
 func (g goal) nextIndexes(group, staying []*job.Instance, n int) []int {
 	if n <= 0 {
 		return nil

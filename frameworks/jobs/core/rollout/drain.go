@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// drainLinger is how long a drain outlasts its inverse offer. The master rescinds one before it repeats it.
+	// drainLinger is how long a drain outlasts its inverse offer, because the master rescinds an inverse offer before repeating it.
 	drainLinger = 5 * time.Second
 	// roomPatience is how long an instance on a drained agent waits for room elsewhere. The list of agents may be out of date.
 	roomPatience = 3 * time.Second
@@ -30,19 +30,19 @@ const (
 	NoQuota    = "the team's quota has no room for another instance"
 )
 
-// drain is an operator's request to leave an agent before it kills its tasks. Unlike before maintenance, instances that can't move stop,
-// so that they leave discovery first. Batch jobs run for as long as they can.
+// drain is an operator's request to leave an agent before the agent kills its tasks. Unlike before maintenance,
+// instances that can't move are stopped, so that they leave discovery first. Batch jobs run for as long as they can.
 type drain struct {
-	// offer belongs to the connection that began at connected.
+	// offer is the inverse offer. It's valid only on the connection to the master that began at connected.
 	offer     string
 	connected time.Time
-	// start identifies the request, and began is when it came. end is zero while the offer holds.
+	// start identifies the request, and began is when it arrived. end is zero while the inverse offer is valid.
 	start, began, deadline, end time.Time
 	// active is set while the agent is deactivated. Other agents of its machine get the same request.
 	active bool
-	// moving is set while instances that can move are there. The others stay until then, because those may need them.
+	// moving is set while the agent has instances that can move. They may depend on the other instances, so those stay until then.
 	moving bool
-	// stuck has since when jobs have no room elsewhere, and stopped why they had to stop an instance before it was replaced.
+	// stuck maps each job without room elsewhere to when that began. stopped says why a job stopped an instance before replacing it.
 	stuck   map[string]time.Time
 	stopped map[string]string
 	// held says why members of jobs stay for now.
@@ -51,7 +51,7 @@ type drain struct {
 	volumes string
 }
 
-// DrainReport says how many instances have yet to leave an agent, and what keeps them or made them stop.
+// DrainReport says how many instances have yet to leave an agent, and why instances are staying or were stopped.
 type DrainReport struct {
 	Start time.Time
 	Left  int
@@ -79,7 +79,7 @@ func (ro *Rollouts) RetractDrain(offer string) {
 	}
 }
 
-// WatchDrains begins and ends drains, and has the jobs reviewed that this concerns.
+// WatchDrains begins and ends drains, and queues the affected jobs for review.
 func (ro *Rollouts) WatchDrains() {
 	if len(ro.drains) == 0 {
 		return
@@ -96,7 +96,7 @@ func (ro *Rollouts) WatchDrains() {
 		}
 		a := cmp.Or(ro.fleet.Agents[id], &fleet.Agent{})
 		over := !d.end.IsZero() && (a.Draining || !ro.Now.Before(d.end))
-		active := !over && (a.Deactivated || d.active && a.Closed) // a new master doesn't say it until the agent is back
+		active := !over && (a.Deactivated || d.active && a.Closed) // a new master lacks Deactivated until the agent is back
 		if active && !d.active {
 			d.volumes = job.Shorten(strings.Join(ro.volumes.NamesOn(a.Machine()), ", "))
 		}
@@ -120,8 +120,9 @@ func (ro *Rollouts) drainOf(i *job.Instance) *drain {
 	return nil
 }
 
-// awaited reports whether a drain waits for an instance. It doesn't for one that is being killed, so that it can shorten the grace period.
-// A system job without ports and routes has no discovery to leave, and other teams' services may still need it.
+// awaited reports whether a drain waits for an instance. It doesn't wait for an instance that is being killed, so that
+// it can shorten the grace period. Nor does it wait for a system job without ports or routes, which isn't in discovery,
+// and which other teams' services may still need.
 func (ro *Rollouts) awaited(i *job.Instance) bool {
 	e := ro.cache.Jobs[i.Job]
 	kind, listed := e.Spec().Type, len(i.Ports) > 0 || e.Spec().Task.Routed != nil
@@ -132,12 +133,12 @@ func movable(e *cache.Entry, i *job.Instance) bool {
 	return e.Spec().Type == job.Service && !e.Anchored(i)
 }
 
-// movesOff reports whether a drain has an instance replaced as in an update.
+// movesOff reports whether a drain replaces an instance the way an update does.
 func (ro *Rollouts) movesOff(e *cache.Entry, i *job.Instance) bool {
 	return ro.drainOf(i) != nil && movable(e, i)
 }
 
-// whyMoved returns the message of an instance that movesOff.
+// whyMoved returns the message for an instance that a drain replaces.
 func whyMoved(e *cache.Entry, i *job.Instance) string {
 	if v := volume.Clash(e.VersionOf(i), e.VersionOf(i)); v != nil {
 		return fmt.Sprintf("%sonly one instance may write to the volume %.60q", stopsFirst, v.Name)
@@ -203,7 +204,7 @@ func whyStays(e *cache.Entry, i *job.Instance) string {
 	return why + "; " + e.MoveAdvice(i)
 }
 
-// stopIfStuck stops instances whose replacements can't start. If it's enough that they get out of the way, they stop one at a time.
+// stopIfStuck stops instances whose replacements can't start. If stopping one makes room for its replacement, they stop one at a time.
 func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	d := ro.drainOf(waiting[0])
 	why, stuck := ro.stuck(e, func(i *job.Instance) bool { return ro.drainOf(i) == nil && !i.Launched.Before(d.began) })

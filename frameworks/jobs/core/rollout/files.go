@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// MaxRounds is how often a job in a loop is replaced for its files, unless they stay the same for calm.
+	// MaxRounds is how many times a job in a loop of templates is replaced for new files. The count resets if they don't change for Calm.
 	MaxRounds = 3
 	Calm      = time.Hour
 )
@@ -38,7 +38,7 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 		return
 	}
 	needed := e.Templating(e.Instances)
-	// Until the current version has its own, it may need the last good files of others.
+	// Until the current version has been rendered, it may need the last good files of other versions.
 	if e.Stopped || e.Rendering(e.Current().Revision) != nil || len(e.Spec().Task.Templates()) == 0 {
 		e.Renderings = slices.DeleteFunc(slices.Clone(e.Renderings), func(r *job.Rendering) bool {
 			return !slices.ContainsFunc(needed, func(v *job.Version) bool { return v.Revision == r.Revision })
@@ -79,7 +79,7 @@ func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job
 	ro.cache.SetRendering(e, &r)
 }
 
-// loopThrough follows the endpoints whose changes replace the instances of from. If they lead to e, it returns the job that reads e's.
+// loopThrough follows the jobs whose endpoints, when they change, restart from. If that leads to e, it returns the job that reads e.
 func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool) string {
 	if from == nil || seen[from] || from.Spec().Type == job.Batch {
 		return ""

@@ -23,8 +23,8 @@ func (g goal) namesMember(e *cache.Entry, i *job.Instance) bool {
 	return g.version.Spec.NamesMembers() && e.VersionOf(i).Spec.NamesMembers()
 }
 
-// withoutTaken returns the indexes whose instances have ended, so that no two members have one name. It doesn't wait for an unreachable
-// instance that was given up, which only at_most_one does.
+// withoutTaken drops the indexes whose old instances haven't ended, so that no two members have the same name. Unlike
+// at_most_one, it doesn't wait for an unreachable instance that was given up.
 func withoutTaken(indexes []int, group []*job.Instance) []int {
 	present, _ := job.Split(group, func(i *job.Instance) bool { return i.Phase.Active() && !job.OutOfTouch(i) })
 	taken := job.IndexesOf(present)
@@ -36,7 +36,7 @@ func (ro *Rollouts) faltering(e *cache.Entry, i *job.Instance) bool {
 	return clustered(e) && i.Phase == job.Running && !i.Serving() && !ro.cache.Due(e, i.Unready.Add(electionTime))
 }
 
-// awaitedPeer returns the index that must be ready before a member may stop, or -1. A member that is of no use to the others can always stop.
+// awaitedPeer returns the index that must be ready before a member may stop, or -1. A member that its peers don't need can always stop.
 func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	if !clustered(e) || member.Index >= e.Wanted || !member.Serving() && !ro.faltering(e, member) {
 		return -1
@@ -53,9 +53,9 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	return -1
 }
 
-// holdsMember reports whether a member stays on a drained agent, and notes why. It stays past the drain's deadline, so that the drain fails.
-// Waiting saves nothing if the agent has all members. Nor does it if the awaited peer has its data there, too. But a job that names its
-// members surely needs a quorum, so the operator must decide about that one.
+// holdsMember reports whether a member stays on a drained agent until a peer is ready, and records why. It stays past the
+// deadline, so that the drain fails. Waiting is pointless if the agent has all members, or has the awaited peer's data, too. In
+// the second case, a job that names its members still waits: it certainly needs a quorum, so the operator must decide.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

@@ -40,8 +40,8 @@ func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Place
 	return &Rollouts{State: s, fleet: fl, volumes: vs, placers: ps, cache: c, queue: q}
 }
 
-// rolloutTransitions has the phases that a deployment can enter from each phase. A new one has the empty phase, which that of a batch job keeps
-// until the job is stopped.
+// rolloutTransitions maps each phase to the phases that a deployment can enter next. A new deployment has the empty
+// phase. A batch job's deployment keeps the empty phase until the job is stopped.
 var rolloutTransitions = map[job.Phase][]job.Phase{
 	"":          {job.Pending, job.Running, job.Succeeded},
 	job.Pending: {job.Running, job.Stopped},
@@ -155,7 +155,7 @@ func (ro *Rollouts) Review(e *cache.Entry) {
 	}
 }
 
-// ReviewReplacements deals with the instances that have to go because of their files or a drain. It comes after the job's demands are known.
+// ReviewReplacements handles the instances that must go because of their files or a drain. Call it once the job's demands are known.
 func (ro *Rollouts) ReviewReplacements(e *cache.Entry) {
 	ro.reviewTemplates(e)
 	ro.stopStale(e)
@@ -170,7 +170,7 @@ func (ro *Rollouts) Wanted(s *job.Spec) int {
 	return ro.placers.ForSpec(s, ro.placers.Vacancies(), nil).Matching()
 }
 
-// enough returns how many instances make a job complete. An agent that never had room for a system job doesn't block its updates.
+// enough returns how many instances complete a deployment. Agents that never had room for a system job don't block its updates.
 func enough(e *cache.Entry, wanted int) int {
 	if e.Spec().Type == job.System && e.Deployment.Before > 0 {
 		return min(wanted, e.Deployment.Before)
@@ -212,7 +212,7 @@ func (ro *Rollouts) overdue(e *cache.Entry, deadline time.Duration) bool {
 	return deadline > 0 && !ro.fleet.Connected.IsZero() && ro.cache.Due(e, ro.fleet.Connected.Add(deadline)) && ro.cache.Due(e, e.Deployment.Progress.Add(deadline))
 }
 
-// whyUnhealthy says why the instances of the current version aren't healthy. Those that were killed for it have no successors with a result yet.
+// whyUnhealthy says why the current version's instances aren't healthy. If their successors have no results yet, it uses the last failure.
 func whyUnhealthy(e *cache.Entry) string {
 	const general = "new instances don't pass their checks"
 	why := job.WhyNotReady(e.Instances, e.Current().Revision)
@@ -225,8 +225,8 @@ func whyUnhealthy(e *cache.Entry) string {
 	return general + ": " + why
 }
 
-// rollBackFailed deploys the stable version after an update has failed. If that gets new secrets and fails, too, the next rollback undoes
-// the secrets, and is the last.
+// rollBackFailed deploys the stable version after a failed update. If the rollback gets new secrets and fails, too, one
+// last rollback restores the old secrets.
 func (ro *Rollouts) rollBackFailed(e *cache.Entry, why string) {
 	stable := e.Version(e.Stable)
 	v := *stable

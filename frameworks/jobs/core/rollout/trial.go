@@ -24,8 +24,8 @@ func (ro *Rollouts) InPlace(e *cache.Entry) bool {
 	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers()) && ro.HeldFromTrial(stable, e.Current()) == nil
 }
 
-// HeldFromTrial returns a volume that the instances on trial wouldn't get by replacing old ones, because other old ones write to it, too.
-// stable can be nil.
+// HeldFromTrial returns a volume that trial instances can't get by replacing old instances, because other old instances
+// write to it, too. stable can be nil.
 func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	size := ro.TrialSize(&next.Spec)
 	if stable == nil || size == 0 || size >= ro.cache.CountOf(&stable.Spec) {
@@ -47,7 +47,7 @@ func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	})
 }
 
-// reviewTrial runs the new version beside the complete old one, or else in place of its first instances.
+// reviewTrial runs the new version beside all old instances, or else in place of the first few.
 func (ro *Rollouts) reviewTrial(e *cache.Entry) {
 	current, stable, size := e.Current(), e.Version(e.Stable), ro.TrialSize(e.Spec())
 	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0

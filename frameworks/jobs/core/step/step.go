@@ -17,7 +17,7 @@ const (
 	MapSize = 256
 	// Limit is how many instances a step launches or ends.
 	Limit = 1000
-	// LooksPerChange is how many agents or instances can be looked at in the time that it takes to change one.
+	// LooksPerChange is how many agents or instances can be examined in the time that it takes to change one instance.
 	LooksPerChange = 100
 	// Patience is how long to wait for the master to repeat something.
 	Patience = 30 * time.Second
@@ -52,7 +52,7 @@ type Effects struct {
 // Task identifies a task.
 type Task struct{ ID, Agent string }
 
-// Look takes a look at n agents or instances from the budget.
+// Look charges the budget for examining n agents or instances.
 func (s *State) Look(n int) { s.Budget -= n / LooksPerChange }
 
 // WakeAt asks for a step at a time, unless that is zero.
@@ -72,7 +72,7 @@ func Sorted[T any](m map[string]T) (values []T) {
 	return values
 }
 
-// Earlier takes the zero time to mean never.
+// Earlier returns the earlier of two times. The zero time means never.
 func Earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

@@ -14,7 +14,7 @@ import (
 // Find returns the record that a request names.
 func (ts *Transfers) Find(request job.VolumeRequest) (*job.LocalVolume, error) {
 	return ts.find(request, func(r *job.LocalVolume) bool {
-		return ts.exists(r) && (!r.Unexpected || request.On != "") // an unexpected one isn't yet the volume of any job
+		return ts.exists(r) && (!r.Unexpected || request.On != "") // an unexpected volume belongs to no job yet
 	})
 }
 
@@ -39,7 +39,7 @@ func (ts *Transfers) find(request job.VolumeRequest, match func(*job.LocalVolume
 	return nil, fmt.Errorf("%w: several machines have a volume %s: %.400s; choose one with --on", job.ErrConflict, request.Volume, strings.Join(hosts, ", "))
 }
 
-// exists reports whether a record is that of a volume that users can name. One without data or users only tells of a failed operation.
+// exists reports whether users can name a record's volume. A record without data or users only documents a failed operation.
 func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	if r.State == job.VolumeNew {
 		return len(ts.volumes.UsersOf(r)) > 0
@@ -47,7 +47,7 @@ func (ts *Transfers) exists(r *job.LocalVolume) bool {
 	return r.InService() || r.State == job.VolumeRetired
 }
 
-// Concerned returns the names of the jobs whose data a request reads or changes, also purged ones.
+// Concerned returns the names of the jobs whose data a request reads or changes, including purged jobs.
 func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ error) {
 	r, err := ts.Find(request)
 	if err != nil && !errors.Is(err, job.ErrNotFound) {
@@ -65,7 +65,7 @@ func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ err
 	return slices.Compact(slices.Sorted(slices.Values(names))), nil
 }
 
-// Begin starts an operation, which the next Review returns. If the request has started one before, it returns that, without copies.
+// Begin starts an operation, which the next Review returns. A repeated request gets the existing operation, without its Copies.
 func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 	for _, r := range ts.records.Named(request.Volume) {
 		if r.Operation != nil && r.Operation.ID == request.ID {
@@ -86,7 +86,7 @@ func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 	return *run, nil
 }
 
-// unmade returns a record without a key or a machine, for a volume that a restore, an import or an adoption makes.
+// unmade returns a record without a key or a machine, for a volume that a restore, an import or an adoption is about to create.
 func (ts *Transfers) unmade(request job.VolumeRequest, notFound error) (*job.LocalVolume, error) {
 	_, index := job.SplitVolumeName(request.Volume)
 	if index >= 0 || request.Kind == job.RestoreVolume && len(ts.volumes.Naming(request.Volume)) == 0 {
@@ -181,7 +181,7 @@ func (ts *Transfers) start(run *Run, group []*job.LocalVolume, at job.Home) {
 	ts.begun = append(ts.begun, *run)
 }
 
-// place stores the record of a volume that has none, so that its jobs wait for the operation.
+// place stores the first record of a volume, so that the volume's jobs wait for the operation.
 func (ts *Transfers) place(r *job.LocalVolume, at job.Home) *job.LocalVolume {
 	if leftover := ts.records.On(r.Name, ts.fleet.Locate(at)); leftover != nil && leftover.State == job.VolumeNew {
 		ts.records.Drop(leftover)
@@ -219,7 +219,7 @@ func blockOf(j *job.Job, name string) job.Volume {
 	return job.Volume{}
 }
 
-// Delete has a volume deleted that no job uses.
+// Delete schedules the deletion of a volume that no job uses.
 func (ts *Transfers) Delete(request job.VolumeRequest) (job.VolumeStatus, error) {
 	r, err := ts.find(request, func(r *job.LocalVolume) bool { return ts.exists(r) || r.State == job.VolumeRetiring })
 	if err != nil {

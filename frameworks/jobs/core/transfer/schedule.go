@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// failureLife is how long the record of a volume that a failed operation was to make stays, so that its author can read why.
+// failureLife is how long a record stays after the operation that should have created its volume failed, so that users can read why.
 const failureLife = time.Hour
 
 // Series is the backups of one volume.
@@ -79,8 +79,8 @@ func scheduleOf(j *job.Job, b *job.Backup) string {
 	return strings.TrimSpace(b.Schedule + " " + b.TimeZone)
 }
 
-// isCurrent reports whether a volume's backups follow a block that still has the same schedule. Finding that block anew would take a look
-// at all homes.
+// isCurrent reports whether the schedule of a volume's backups still matches their backup block. That's cheaper than
+// finding the block again, which means looking at all homes.
 func (ts *Transfers) isCurrent(r *job.LocalVolume) bool {
 	e := ts.cache.Jobs[r.Backups.Job]
 	if e == nil || e.Stopped {
@@ -106,7 +106,7 @@ func (ts *Transfers) reschedule(r *job.LocalVolume) {
 	}
 }
 
-// backUp starts a scheduled backup. One that can't start, as while its machine is away, stays due.
+// backUp starts a scheduled backup. If it can't start, for example because its machine is away, it stays due.
 func (ts *Transfers) backUp(r *job.LocalVolume) {
 	run, err := ts.begin(r, job.VolumeRequest{Kind: job.BackUpVolume, Volume: r.Name, Scheduled: true})
 	if err == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// companions returns a volume, and the others on its machine that must move with it: those of the same instances, and so on.
+// companions returns a volume, and all volumes on its machine that must move with it because an instance links them, directly or not.
 func (ts *Transfers) companions(r *job.LocalVolume) []*job.LocalVolume {
 	group, m := []*job.LocalVolume{r}, ts.fleet.Locate(r.At)
 	for n := 0; n < len(group); n++ {
@@ -31,7 +31,7 @@ func (ts *Transfers) companions(r *job.LocalVolume) []*job.LocalVolume {
 	return group
 }
 
-// usersOf returns the users of some volumes. Those of a volume without a machine are the first indexes of the jobs that name it.
+// usersOf returns the users of some volumes. For a volume without a machine, they are the first indexes of the jobs that name it.
 func (ts *Transfers) usersOf(group []*job.LocalVolume) (users []volume.User) {
 	for _, r := range group {
 		if r.Key != "" {
@@ -87,8 +87,8 @@ func (ts *Transfers) named(group []*job.LocalVolume, request job.VolumeRequest) 
 	return nil, err
 }
 
-// besideOthers returns the working agent that has another volume of the same instance, or nil. An instance whose machine is dead gets its
-// volumes back one by one.
+// besideOthers returns the usable agent that has another volume of the same instance, or nil. After a machine has died,
+// an instance's volumes are restored one by one, and must end up together.
 func (ts *Transfers) besideOthers(r *job.LocalVolume) *fleet.Agent {
 	for _, u := range ts.usersOf([]*job.LocalVolume{r}) {
 		e := ts.cache.Jobs[u.Job]
@@ -105,7 +105,7 @@ func (ts *Transfers) besideOthers(r *job.LocalVolume) *fleet.Agent {
 	return nil
 }
 
-// roomiest returns the agent with the most free memory of those that suit.
+// roomiest returns the suitable agent with the most free memory.
 func (ts *Transfers) roomiest(group []*job.LocalVolume, kind job.OperationKind) (*fleet.Agent, error) {
 	sites := ts.placers.Vacancies()
 	slices.SortStableFunc(sites, func(a, b *placement.Site) int {

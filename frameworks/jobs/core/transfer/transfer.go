@@ -59,7 +59,7 @@ type Copy struct {
 	Volume job.LocalVolume
 	// From is the ID of the volume's agent. It's empty if that is away.
 	From string
-	// Scratch is the name of the operation's own copy, which is At an agent. It's empty if the operation reads the volume itself.
+	// Scratch names the operation's own copy, and At is its agent. Scratch is empty if the operation reads the volume itself.
 	Scratch string
 	At      job.Home
 	// Size is that of a new copy, as in "20GiB", or empty for the default.
@@ -170,7 +170,7 @@ func (ts *Transfers) Launch(id string, spec job.Spec, volumeID string) error {
 	return nil
 }
 
-// Stop ends the instances that use an operation's volumes, and keeps others from starting. It reports whether none is in the way anymore.
+// Stop ends the instances that use an operation's volumes, and keeps others from starting. It reports whether all are out of the way.
 func (ts *Transfers) Stop(id string) (stopped bool, _ error) {
 	if err := ts.Enter(id, job.StepStopping); err != nil {
 		return false, err
@@ -248,7 +248,7 @@ func (ts *Transfers) checkVacant(id string) error {
 // relocate sends a volume's users to another machine, and leaves a record for the copy that stays behind.
 func (ts *Transfers) relocate(r *job.LocalVolume, to job.Home) {
 	if leftover := ts.records.On(r.Name, ts.fleet.Locate(to)); leftover != nil {
-		ts.records.Drop(leftover) // the arrival retires what is there
+		ts.records.Drop(leftover) // the copy that is there is retired when the new one arrives
 	}
 	for _, u := range ts.volumes.UsersOf(r) {
 		ts.volumes.SetHome(u, r.Name, to)
@@ -275,7 +275,7 @@ type Result struct {
 	// Err is nil if it has succeeded. Note then says what else there is to know.
 	Err  error
 	Note string
-	// Taken is the moment that a new or restored backup shows. Snapshots is what the repository has after a backup.
+	// Taken is the point in time that a new or restored backup captures. Snapshots lists the repository's content after a backup.
 	Taken     time.Time
 	Snapshots []job.Snapshot
 }

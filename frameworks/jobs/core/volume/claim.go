@@ -16,24 +16,24 @@ type Claim struct {
 	job.Volume
 
 	job string
-	// alone is set if the new instances can't write to the volume together. With reserve, they don't even take turns.
+	// alone is set if new instances can't write to the volume at the same time. With reserve, they can't take turns either.
 	alone, reserve bool
-	// blockers has an instance that writes to the volume, by its machine. The zero machine stands for all.
+	// blockers maps each machine to an instance that writes to the volume there. The zero machine stands for all machines.
 	blockers map[fleet.Machine]*job.Instance
-	// holders has the other service that holds the volume, in the same way.
+	// holders maps each machine to another service that holds the volume there. The zero machine again stands for all.
 	holders map[fleet.Machine]string
 	// busy has the instance that writes to an anonymous volume, by index.
 	busy map[int]*job.Instance
-	// hindrances says why no instance can have the volume at a place, and unchecked why the next one must wait for its agent's list.
+	// hindrances says why no instance can use the volume at a place. unchecked says why a launch must wait for the agent's volume list.
 	hindrances, unchecked map[place]string
-	// survey says why the next one must wait for all agents' lists.
+	// survey says why a launch must wait for the volume lists of all agents.
 	survey string
 	// homes has the machine of each index, and owners the reverse.
 	homes  map[int]fleet.Machine
 	owners map[fleet.Machine]int
 	// Found has the machines where other jobs have a local volume of this name, with one of those jobs. New indexes go there.
 	Found map[fleet.Machine]string
-	// suitable limits where the job's first instance can go, unless it's empty; see steer.
+	// suitable, unless it's empty, limits where the job's first instance can go; see steer.
 	suitable map[fleet.Machine]bool
 }
 
@@ -43,7 +43,7 @@ type place struct {
 	machine fleet.Machine
 }
 
-// ClaimsOf returns the claims of a version's next instances. With vacated, they are as if the job had no instances but its peers.
+// ClaimsOf returns the claims of a version's next instances. With vacated, it acts as if the peers were the job's only instances.
 func (vs *Volumes) ClaimsOf(v *job.Version, peers []*job.Instance, vacated bool) (all []*Claim) {
 	s, staying := &v.Spec, map[*job.Instance]bool{}
 	if !s.Task.HasVolume(Named) {
@@ -134,7 +134,7 @@ func Remedies(volume, name, host string) string {
 // Trust drops the checks that only a launch needs.
 func (cl *Claim) Trust() { cl.unchecked, cl.survey = nil, "" }
 
-// Unchecked reports whether a launch has to wait for such a check.
+// Unchecked reports whether a launch must wait for an agent to list its volumes.
 func (cl *Claim) Unchecked() bool { return len(cl.unchecked) > 0 || cl.survey != "" }
 
 func (cl *Claim) holder(m fleet.Machine) string {
@@ -190,7 +190,7 @@ func (vs *Volumes) findHomes(cl *Claim, s *job.Spec) {
 			if _, owned := cl.owners[m]; name == s.Name || h == (job.Home{}) || owned && cl.reserve {
 				continue
 			}
-			// Of an agent that is away, only the name is known.
+			// For an agent that is away, only the host name is known.
 			if a := vs.fleet.AgentAt(h); a != nil && fleet.Mismatch(rules, a) == "" || a == nil && fleet.Mismatch(byName, &fleet.Agent{Attributes: map[string]string{"hostname": m.Host}}) == "" {
 				cl.Found[m] = name
 			}
@@ -207,7 +207,7 @@ func (cl *Claim) block(m fleet.Machine, i *job.Instance) {
 	}
 }
 
-// Pins returns the machines of which an index must get one, or nil if it can go anywhere.
+// Pins returns the machines that an index is limited to, or nil if it can go anywhere.
 func (cl *Claim) Pins(index int) []fleet.Machine {
 	if m, known := cl.homes[index]; known {
 		return []fleet.Machine{m}

@@ -65,8 +65,8 @@ func (vs *Volumes) cohortOf(s *job.Spec) []*job.Spec {
 	return cohort
 }
 
-// steer decides where a job's first instance goes if none of its local volumes exists yet. The rest of its cohort will have to follow, so it
-// joins those that have a machine already, or else takes one that suits them all.
+// steer decides where a job's first instance goes if none of its local volumes exists yet. The rest of the cohort will have to
+// follow. So the job joins the cohort's machine if there is one, and otherwise takes a machine that suits the whole cohort.
 func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	first := slices.IndexFunc(claims, func(cl *Claim) bool { return cl.homes != nil })
 	if first < 0 || slices.ContainsFunc(claims, func(cl *Claim) bool { return len(cl.homes)+len(cl.Found) > 0 }) {

@@ -12,7 +12,7 @@ import (
 // A service holds each volume that one of its instances has written to. Between two instances, only the hold keeps a waiting job from
 // taking the volume.
 
-// LoadHolds notes the holds of a stored job. Releases without holds have stored only the instances.
+// LoadHolds records the holds of a stored job. Older releases didn't store holds, so it also derives them from the instances.
 func (vs *Volumes) LoadHolds(j *job.Job, instances []*job.Instance) {
 	for _, h := range j.Holds {
 		vs.addHolder(j, h)

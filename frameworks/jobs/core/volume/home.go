@@ -1,5 +1,5 @@
-// Package volume decides where volumes let an instance run. It keeps each index with its data, a volume from getting a second writer, and
-// an instance from starting with any other data than its own.
+// Package volume decides where volumes let an instance run. It keeps each index with its data, prevents a second writer
+// on a volume, and never lets an instance start with data that isn't its own.
 package volume
 
 import (
@@ -28,9 +28,9 @@ type Volumes struct {
 	writers   map[volumeID]map[*job.Instance]writer
 	// users has the jobs whose current versions name a local volume, by volume and job.
 	users map[string]map[string]*job.Job
-	// strangers has, by job, tasks that aren't instances, may write to its volumes, and are being killed.
+	// strangers has, for each job, the tasks that aren't instances, but may write to the job's volumes. They are being killed.
 	strangers map[string][]string
-	// releasable says which released reservations are free to be destroyed, and missing since when others haven't been listed.
+	// releasable has the released reservations that can be destroyed. missing has when each of the others was first absent from the list.
 	releasable map[fleet.Pool]bool
 	missing    map[string]time.Time
 }
@@ -49,16 +49,16 @@ func New(s *step.State, fl *fleet.Fleet, homes map[string][]job.Home, records ma
 	return vs
 }
 
-// Named reports whether a volume is a driver's, and not a path of the machine.
+// Named reports whether a volume comes from a driver, rather than being a host path.
 func Named(v job.Volume) bool { return v.Name != "" }
 
-// Stateful reports whether a version's volumes decide where or when its instances can start. Each then replaces the one with its index.
+// Stateful reports whether a version's volumes decide where or when its instances can start. If so, instances are replaced by index.
 func Stateful(v *job.Version) bool {
 	return v.Spec.Task.Resident() || v.Spec.Task.HasVolume(func(o job.Volume) bool { return o.Local() || o.Exclusive() })
 }
 
-// Bind notes the volumes of a new instance, which has the agent with a port. If it has persistent volumes, it returns to a reservation, or makes
-// one if that is empty.
+// Bind records the volumes of a new instance. port is its agent's port. An instance with persistent volumes returns to
+// reservation, or makes a new reservation if that argument is empty.
 func (vs *Volumes) Bind(j *job.Job, i *job.Instance, v *job.Version, port int, reservation string) {
 	if v.Spec.Task.HasVolume(Named) {
 		i.AgentPort = port
@@ -134,7 +134,7 @@ func (vs *Volumes) Settle(j *job.Job, i *job.Instance, v *job.Version, launching
 	}
 }
 
-// Unsettle removes the homes that no other instance has had, because this one has never run. There is no data to return to.
+// Unsettle removes the homes that were created for an instance that never ran. They have no data to return to.
 func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	for _, volume := range t.Volumes {
 		if volume.Local() && vs.homeOf(i, volume).First == job.SerialOf(i) {
@@ -149,7 +149,7 @@ func (vs *Volumes) Unsettle(i *job.Instance, t *job.Task) {
 	vs.Records.Recheck(i, t)
 }
 
-// DropSpareHomes removes a job's homes, which would outlive it, except where no other job tells that an agent has the volume.
+// DropSpareHomes removes a job's homes, which would otherwise outlive the job. It keeps a home if no other job has one on that machine.
 func (vs *Volumes) DropSpareHomes(s *job.Spec) {
 	for _, volume := range s.Task.Volumes {
 		all := vs.homes[volume.Name]

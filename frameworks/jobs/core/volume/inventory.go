@@ -12,13 +12,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The scheduler visits each agent that has some of the team's volumes: it has the agent rename and delete what the records call for, and
-// then list its volumes. Only a list changes a record, so a lost answer does no harm. Each call names the volume's ID, so a late one
-// doesn't either.
+// The scheduler visits each agent that has any of the team's volumes. The agent renames and deletes volumes as the
+// records require, and then lists its volumes. Only that list changes a record, so a lost answer is harmless. Each call
+// names the volume's ID, so a late call is harmless, too.
 const (
-	// usualPause is the time between visits, and shortPause the same while something waits for them.
+	// usualPause is the time between visits. shortPause replaces it while something waits for a visit.
 	usualPause, shortPause = 30 * time.Second, time.Second
-	// checkLife is how long a list vouches for a volume on an agent that may not check IDs itself.
+	// checkLife is how long a list counts as proof that a volume exists, on an agent that might not check IDs itself.
 	checkLife = 5 * time.Second
 	// maxVisits is how many agents are visited at once.
 	maxVisits = 32
@@ -29,7 +29,7 @@ type Visit struct {
 	Agent  string
 	Chores []Chore
 
-	// records are those on the agent when the visit began. The list says nothing about later ones.
+	// records has the agent's records from when the visit began. The agent's list says nothing about later records.
 	records []*job.LocalVolume
 	// awaited is set if a launch was waiting for the list.
 	awaited bool
@@ -80,9 +80,9 @@ type sighting struct {
 	at       time.Time
 	presence presence
 	failure  string
-	// refused is set if the failure is that of a chore, and Final.
+	// refused is set if a chore failed, and its Failure is Final.
 	refused bool
-	// vouchesUntil is zero unless a launch has waited for the visit, and no instance with the volume has ended since.
+	// vouchesUntil is when the visit stops counting for launches. It's zero if no launch waited, or if a user of the volume has ended.
 	vouchesUntil time.Time
 }
 
@@ -99,7 +99,7 @@ func newInventory() inventory {
 	return inventory{sightings: map[string]sighting{}, visiting: map[string]bool{}, wanted: map[string]bool{}}
 }
 
-// lookAgain forgets what is known about a volume, and has its agent visited at once.
+// lookAgain forgets what is known about a volume, and schedules an immediate visit to its agent.
 func (in *inventory) lookAgain(key string) {
 	delete(in.sightings, key)
 	in.nextRound = time.Time{}
@@ -132,7 +132,7 @@ func (rs *Records) Lost(r *job.LocalVolume) bool {
 // Used returns how many bytes of a volume were in use at the last visit.
 func (rs *Records) Used(r *job.LocalVolume) uint64 { return rs.sightings[r.Key].Used }
 
-// Hindrance says why no instance can have a volume now, even if its machine takes instances. It's empty if one can.
+// Hindrance says why no instance can use a volume now, even if its machine takes instances. It returns "" if the volume is usable.
 func (rs *Records) Hindrance(r *job.LocalVolume) string {
 	s, host := rs.sightingOf(r), rs.fleet.Locate(r.At).Host
 	var why string
@@ -158,15 +158,15 @@ func (rs *Records) Hindrance(r *job.LocalVolume) string {
 	return strings.TrimSuffix(why+": "+s.failure, ": ")
 }
 
-// unchecked says why a launch must wait for a list, or returns "". An agent that has told a volume's ID checks it at each launch. Others
-// would create a missing volume.
+// unchecked says why a launch must wait for a list, or returns "". An agent that has reported a volume's ID checks that
+// ID at each launch. Other agents would create an empty volume in place of a missing one.
 func (rs *Records) unchecked(r *job.LocalVolume) string {
 	a := rs.fleet.AgentAt(r.At)
 	if a == nil || r.State != job.VolumePresent || r.ID != "" && a.ID == r.At.Agent {
 		return ""
 	}
 	s := rs.sightingOf(r)
-	// An agent that has kept its ID has kept its folder, too. So a job isn't held up only because that agent can't list.
+	// An agent that has kept its ID has kept its folder, too. So a job isn't blocked just because that agent can't list its volumes.
 	if rs.Now.Before(s.vouchesUntil) && (s.failure == "" || a.ID == r.At.Agent) {
 		return ""
 	}
@@ -189,7 +189,7 @@ func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	}
 }
 
-// Recheck has the agent of an instance that has never run visited soon. It may have refused a volume.
+// Recheck schedules a visit to the agent of an instance that never ran, because the agent may have refused a volume.
 func (rs *Records) Recheck(i *job.Instance, t *job.Task) {
 	if t.HasVolume(job.Volume.Local) {
 		rs.want(i.Agent)

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Unused stands for a job in the homes of a volume that was imported, retired or found. A job that names the volume then finds it, as it would
-// that of a purged job.
+// Unused is the placeholder job in the homes of a volume that was imported, retired or found. A job that names the
+// volume then finds it, just as it would find a purged job's volume.
 const Unused = "_unused"
 
 // recordSize is about how many bytes a job.LocalVolume takes, with its operation and its list of backups.
@@ -122,7 +122,7 @@ func (rs *Records) store(key string, r *job.LocalVolume) {
 	rs.changed = true
 }
 
-// Retire takes a volume out of service, and keeps its data. Its operation fails.
+// Retire takes a volume out of service, and keeps its data. A running operation on the volume fails.
 func (rs *Records) Retire(r *job.LocalVolume) {
 	switch {
 	case r.State == job.VolumeArriving:
@@ -136,7 +136,7 @@ func (rs *Records) Retire(r *job.LocalVolume) {
 	}
 }
 
-// Delete has a volume's data deleted. Its operation fails.
+// Delete schedules the deletion of a volume's data. A running operation on the volume fails.
 func (rs *Records) Delete(r *job.LocalVolume) {
 	rs.Put(job.LocalVolume{Key: r.Key, Name: r.Name, ID: r.ID, At: r.At, State: job.VolumeDeleting, Size: r.Size})
 }
@@ -164,7 +164,7 @@ func (rs *Records) Of(i *job.Instance, t *job.Task) (found []*job.LocalVolume) {
 	return found
 }
 
-// bind gives each local volume of an instance a record. The state is for those that have none.
+// bind makes sure that each local volume of an instance has a record. New records get the given state.
 func (rs *Records) bind(i *job.Instance, t *job.Task, state job.VolumeState) {
 	for _, v := range t.Volumes {
 		if v.Local() {
@@ -205,8 +205,8 @@ func (vs *Volumes) NoteStarted(i *job.Instance, t *job.Task) {
 	}
 }
 
-// RecordOld makes records for the volumes that a release without them has stored. The agents must be listed. jobOf returns nil for a
-// purged job.
+// RecordOld creates records for the volumes from older releases, which stored none. The agents must be listed. jobOf
+// returns nil for a purged job.
 func (vs *Volumes) RecordOld(jobOf func(string) *job.Job, instances map[string]*job.Instance) {
 	unstarted := map[string]bool{}
 	for _, i := range step.Sorted(instances) {

@@ -13,10 +13,10 @@ import (
 )
 
 // Each index of a job with persistent volumes has a reservation, which its first launch makes. The reservation's ID is stored as a home
-// before that, so the cluster never has one that the store doesn't know. A reservation that is no longer needed becomes a home of the job
-// released, until its agent no longer lists it. Nothing else is ever destroyed, so restoring a backup deletes no data.
+// first, so the cluster never has a reservation that the store doesn't know. An unneeded reservation becomes a home of the placeholder job
+// "released" until its agent stops listing it. Nothing else is ever destroyed, so restoring a backup deletes no data.
 const (
-	// residence is the name of the volume under which Core.homes has reservations.
+	// residence is the volume name under which Volumes.homes stores reservations.
 	residence = ""
 	released  = ""
 )
@@ -31,7 +31,7 @@ func (vs *Volumes) residenceOf(name string, index int) job.Home {
 // Residences returns a job's reservations, by index. The caller must not modify them.
 func (vs *Volumes) Residences(name string) []job.Home { return vs.homes[residence][name] }
 
-// reside gives a new instance its reservation. If that is empty, the instance makes one.
+// reside gives a new instance its reservation. If reservation is empty, the instance makes a new one.
 func (vs *Volumes) reside(i *job.Instance, s *job.Spec, reservation string) {
 	if reservation == "" {
 		vs.Release(i.Job, i.Index)
@@ -65,8 +65,8 @@ func (vs *Volumes) ReleaseAll(name string) {
 	}
 }
 
-// WatchReleased finds the released reservations that are free to be destroyed, and forgets those that are gone. A list of agents can be
-// older than a reservation, so it must be missing for a while.
+// WatchReleased finds the released reservations that can be destroyed, and forgets those that are gone. A list of
+// agents can be older than a reservation, so a reservation counts as gone only after it has been missing for a while.
 func (vs *Volumes) WatchReleased(instances map[string]*job.Instance) {
 	before, missing := vs.releasable, vs.missing
 	if vs.releasable, vs.missing = nil, nil; len(vs.homes[residence][released]) == 0 {

@@ -26,7 +26,7 @@ type survey struct {
 	// pending is set while launches wait. Afterward, surveyUntil is when the survey ends.
 	pending            bool
 	began, surveyUntil time.Time
-	// prefixes begin the names of the team's volumes. It's empty if only the policies know them.
+	// prefixes has the prefixes of the team's volume names. It's empty if only the policies know them.
 	prefixes []string
 	// surveyed has the agents that have answered, and tried when the others were last asked.
 	surveyed map[string]bool

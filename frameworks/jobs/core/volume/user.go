@@ -41,7 +41,7 @@ func (vs *Volumes) Naming(name string) []*job.Job {
 	return step.Sorted(vs.users[stem])
 }
 
-// NamesOn returns the names of the volumes on a machine that would have to move if it didn't return. Those of system jobs don't.
+// NamesOn returns the volumes that would have to move if a machine were gone for good. It leaves out the volumes of system jobs.
 func (vs *Volumes) NamesOn(m fleet.Machine) (names []string) {
 	for _, r := range vs.Records.All() {
 		if r.State == job.VolumePresent && vs.fleet.Locate(r.At) == m && slices.ContainsFunc(vs.UsersOf(r), func(u User) bool { return u.Index >= 0 }) {
@@ -86,8 +86,8 @@ func (vs *Volumes) RemoveUnused(r *job.LocalVolume) {
 	}
 }
 
-// Abandon forgets a job's local volumes on the agents with a host name. If it was their last writer, the jobs that only read them follow
-// it. A volume that no job is left with is retired. The result has the jobs that have lost a volume. jobOf returns nil for a purged job.
+// Abandon forgets a job's local volumes on the agents with a host name. If the job was a volume's last writer, the volume's readers lose
+// it, too. A volume with no job left is retired. The result has the jobs that lost a volume. jobOf returns nil for a purged job.
 func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (losers map[string]bool) {
 	losers = map[string]bool{}
 	for _, stem := range slices.Sorted(maps.Keys(vs.homes)) {
@@ -112,8 +112,8 @@ func (vs *Volumes) Abandon(name, host string, jobOf func(string) *job.Job) (lose
 	return losers
 }
 
-// followers returns the jobs that give up a volume together with one that has. Otherwise, that job would go back for the data that a
-// purged one has left, and a reader would keep the old copy.
+// followers returns the jobs that must give up a volume when the named job does. Otherwise, the named job would return
+// to the data that a purged job has left, and a reader would keep the old copy.
 func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Job) (purged []string) {
 	var readers []string
 	lastWriter := jobOf(name) != nil && writes(jobOf(name).Spec(), stem)
@@ -133,7 +133,7 @@ func (vs *Volumes) followers(name, stem, host string, jobOf func(string) *job.Jo
 	return purged
 }
 
-// abandonLost retires those volumes of a system job that are lost. It has no use for another machine, so it keeps the others.
+// abandonLost retires a system job's lost volumes. A system job can't move to another machine, so it keeps its other volumes.
 func (vs *Volumes) abandonLost(s *job.Spec, host string) (found bool) {
 	for _, stem := range localNames(s) {
 		for _, r := range step.Sorted(vs.Records.byStem[stem]) {
@@ -160,8 +160,8 @@ func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
 	return found
 }
 
-// Forget is for a job that is purged. Its anonymous volumes are deleted. Its other homes stay, as the data does, unless it has only
-// served an operation.
+// Forget cleans up after a purged job, and deletes its anonymous volumes. Its other homes stay, as their data does,
+// unless the job only ran restic for an operation.
 func (vs *Volumes) Forget(j *job.Job) {
 	delete(vs.strangers, j.Name)
 	vs.setHolds(j, nil)
@@ -186,8 +186,8 @@ func (vs *Volumes) forgetVolume(name string, v job.Volume) {
 	}
 }
 
-// LostAnonymous returns the records of an index's anonymous volumes that are lost. There are none while another volume keeps the index on
-// their machine, unless that machine is there. A machine that is away after a drain isn't lost.
+// LostAnonymous returns the records of an index's lost anonymous volumes. It returns none while another volume ties the
+// index to their machine, and that machine is away. A machine that is away after a drain isn't lost.
 func (vs *Volumes) LostAnonymous(s *job.Spec, index int) (lost []*job.LocalVolume) {
 	kept := map[fleet.Machine]bool{}
 	for _, v := range s.Task.Volumes {

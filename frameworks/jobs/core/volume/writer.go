@@ -8,12 +8,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// volumeID names a volume. With job.LocalDriver, it's another one on each machine.
+// volumeID names a volume. With job.LocalDriver, the same ID means a different volume on each machine.
 type volumeID struct{ driver, name string }
 
 func idOf(v job.Volume) volumeID { return volumeID{v.DriverName(), v.Stem()} }
 
-// writer is how an instance writes to a volume. It does from its launch until the cluster says that it has ended.
+// writer describes how an instance writes to a volume. It counts as writing from its launch until the cluster reports its end.
 type writer struct {
 	job.Sharing
 
@@ -52,7 +52,7 @@ func (w writer) admits(next writer, sameJob, peer bool) bool {
 // Clash returns a volume to which the instances of two versions of a job can't write at once, or nil.
 func Clash(old, next *job.Version) *job.Volume { return ClashAmong(old, next, Named) }
 
-// ClashAmong is like clash, for the volumes that match.
+// ClashAmong is like Clash, for the volumes that match.
 func ClashAmong(old, next *job.Version, match func(job.Volume) bool) *job.Volume {
 	for _, v := range next.Spec.Task.Volumes {
 		if v.Written() && old.Spec.Task.HasVolume(func(o job.Volume) bool {
