@@ -22,7 +22,6 @@ type operation struct {
 	name, record, verb string
 }
 
-// The operations.
 var (
 	opRun               = operation{authorizer.RunJob, "run", "RUN_JOB", "run"}
 	opRestart           = operation{authorizer.RunJob, "restart", "RESTART_JOB", "restart"}

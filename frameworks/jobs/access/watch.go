@@ -21,7 +21,7 @@ const (
 type Watch struct {
 	// hidden maps each job to when it was last found to be hidden.
 	hidden map[string]time.Time
-	// The jobs of this state were checked at that time. versions has those that were seen, if only the master can tell.
+	// checked is when the jobs of state were checked. versions has the versions found visible, if only the master can decide that.
 	state    weak.Pointer[job.State]
 	checked  time.Time
 	versions map[weak.Pointer[job.Version]]bool

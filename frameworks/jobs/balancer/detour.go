@@ -32,7 +32,7 @@ func Through(tunnel Tunnel) Option {
 	}
 }
 
-// detours has a second way to each target. A nil one has none.
+// detours has a fallback route to each target. A nil *detours has none.
 type detours struct {
 	tunnel Tunnel
 
@@ -109,7 +109,7 @@ func isTimeout(err error) bool {
 	return ok && failure.Timeout()
 }
 
-// dial connects through the tunnel. It opens that first if there is none, or if it has broken.
+// dial connects through the tunnel. It first opens the tunnel if it's closed or broken.
 func (d *detour) dial(ctx context.Context, tunnel Tunnel) (net.Conn, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The pause after an attempt grows fourfold each time. So a host fails at most five times in an hour, which is Let's Encrypt's limit.
+// The pause grows fourfold with each attempt, so that a host fails at most five times an hour, which is Let's Encrypt's limit.
 const (
 	firstPause   = 30 * time.Second
 	longestPause = 6 * time.Hour
@@ -17,13 +17,13 @@ const (
 	shortPause = 15 * time.Minute
 )
 
-// attempts are the orders for a host that haven't succeeded. One is counted before it begins, so schedulers that keep failing over pause too.
+// attempts counts a host's unsuccessful orders. Each is counted before it begins, so that the pauses apply even across failovers.
 type attempts struct {
 	Count int       `json:"count"`
 	Last  time.Time `json:"last"`
-	// Settings identifies the ACME settings that they were made with.
+	// Settings identifies the ACME settings that the attempts were made with.
 	Settings string `json:"settings"`
-	// Problem is why the latest finished one has failed. Refused is set if the server has said so, and wasn't just out of reach.
+	// Problem is why the last finished attempt failed. Refused is set if the server refused it, and wasn't just unreachable.
 	Problem string `json:"problem,omitempty"`
 	Refused bool   `json:"refused,omitempty"`
 	// RetryAfter is the time that the server has asked for.

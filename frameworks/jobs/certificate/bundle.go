@@ -21,8 +21,8 @@ import (
 // maxCertificates limits a secret's certificates. Finding their order takes a signature check for each pair.
 const maxCertificates = 10
 
-// bundle is a private key with its certificate and chain, in a form that the proxy is sure to load. A single file that it can't load would
-// keep it from taking any new configuration.
+// bundle is a private key with its certificate and chain, in a form that the proxy is sure to load. A single unloadable
+// file would make the proxy reject every new configuration.
 type bundle struct {
 	// PEM is empty in a host's entry if Digest names an entry that has it.
 	PEM       string    `json:"pem,omitempty"`
@@ -50,7 +50,7 @@ type candidate struct {
 
 	// names has the certificate's names in lower case. There can be thousands, and as many hosts.
 	names map[string]bool
-	// summary has the first of them, for messages.
+	// summary has the first few names, for messages.
 	summary string
 }
 
@@ -232,7 +232,7 @@ func isStrong(key crypto.PublicKey) bool {
 	return false
 }
 
-// attributeSET is a part of a name. The end of the type's name makes package asn1 treat it as a set.
+// attributeSET is a part of a name. Package asn1 treats a type whose name ends with SET as a set.
 type attributeSET []struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue

@@ -23,7 +23,7 @@ type Claim struct {
 
 // Demand is what the jobs of all teams ask of the keeper.
 type Demand struct {
-	// Claims has one for each route that the doors serve, the oldest first. If a team names several secrets for a host, the first one wins.
+	// Claims has a claim for each served route, oldest first. If a team names several secrets for a host, the first one wins.
 	Claims []Claim
 	// ACME is nil while ACME is off.
 	ACME *job.ACME
@@ -31,8 +31,8 @@ type Demand struct {
 	Doors []string
 }
 
-// DemandOf returns what the teams' states ask for. If several front doors have ACME settings, the first by its team's name and
-// its own wins.
+// DemandOf returns what the teams' states ask for. If several front doors have ACME settings, the first wins, sorted by
+// team and then by name.
 func DemandOf(states map[string]*job.State) (d Demand) {
 	routes := frontdoor.Routes(states)
 	slices.SortStableFunc(routes, func(a, b frontdoor.Route) int { return a.Since.Compare(b.Since) })
@@ -76,8 +76,9 @@ func byHost(all []Claim) (names []string, claims map[string][]Claim) {
 	return names, claims
 }
 
-// choose returns the claim that counts for a host. TLS picks a certificate before the path is known, so teams that share a host also share
-// its certificate. The team that has the host keeps choosing, or else a newcomer could break that team's clients with a bad certificate.
+// choose returns the claim that decides a host's certificate. TLS picks a certificate before the path is known, so
+// teams that share a host also share its certificate. The team that had the host first keeps the choice. Otherwise, a
+// newcomer could break that team's clients with a bad certificate.
 func choose(claims []Claim, team string) Claim {
 	chosen := claims[max(0, slices.IndexFunc(claims, func(c Claim) bool { return c.Team == team }))]
 	for _, c := range claims {

@@ -45,7 +45,7 @@ func awaitDoors(ctx context.Context, doors []string, host, thumbprint string) er
 	return all.Wait()
 }
 
-// tryChallenge asks a door what an ACME server would. It uses no proxy, and follows no redirect.
+// tryChallenge sends a door the request that an ACME server would send. It uses no proxy, and follows no redirect.
 func tryChallenge(ctx context.Context, door, host string) (answer string, _ error) {
 	const longestAnswer = 256
 	ctx, cancel := context.WithTimeout(ctx, doorTimeout)

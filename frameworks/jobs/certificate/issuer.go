@@ -31,7 +31,7 @@ type issuer struct {
 	key      crypto.Signer
 	web      *http.Client
 
-	// signingIn keeps the first orders from making an account each.
+	// signingIn keeps concurrent first orders from each creating an account.
 	signingIn sync.Mutex
 	// contactSent is set once the account is known to have the e-mail address.
 	contactSent bool

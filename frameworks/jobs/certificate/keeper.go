@@ -19,7 +19,7 @@ const (
 	round = 500 * time.Millisecond
 	// retention is how long a certificate from ACME outlives its host's last route. Servers limit how often they issue the same one in a week.
 	retention = 7 * 24 * time.Hour
-	// maxOutdated limits the bytes of a team's certificates that its secrets no longer have. It's as much as those can have.
+	// maxOutdated limits the bytes of a team's certificates that are no longer in its secrets. It equals the limit on secrets.
 	maxOutdated = 4 << 20
 )
 
@@ -118,7 +118,7 @@ func (k *Keeper) pass(now time.Time) (due []string, _ error) {
 	return due, k.Commit(job.Change{Secrets: changes})
 }
 
-// put adds a host to some changes, unless it's stored like that. An empty host is deleted.
+// put adds a host to changes, unless it's already stored with that value. An empty host is deleted.
 func (k *Keeper) put(changes map[string][]byte, name string, h host) {
 	switch h {
 	case k.hosts[name]:
@@ -131,7 +131,7 @@ func (k *Keeper) put(changes map[string][]byte, name string, h host) {
 	}
 }
 
-// putTexts adds the certificates that hosts have begun to use to some changes, and deletes those that none uses.
+// putTexts adds the newly used certificates to changes, and deletes the certificates that no host uses.
 func (k *Keeper) putTexts(changes map[string][]byte) {
 	stored, used := k.State(StoreName).Secrets, map[string]bool{}
 	for _, h := range k.hosts {
@@ -149,7 +149,7 @@ func (k *Keeper) putTexts(changes map[string][]byte) {
 	maps.DeleteFunc(k.texts, func(digest string, _ []byte) bool { return !used[digest] })
 }
 
-// outdatedCertificates adds up what hosts keep after their secrets have changed, which the teams' quotas don't count.
+// outdatedCertificates adds up the certificates that hosts keep after their secrets have changed. The teams' quotas don't count these.
 type outdatedCertificates struct {
 	counted map[[2]string]bool // by team and digest
 	sizes   map[string]int     // by team

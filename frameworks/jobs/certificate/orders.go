@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// All teams share one account, for which Let's Encrypt takes 300 orders in three hours. So each team has a token bucket, and one
-	// team can't use them all up. Hosts that have failed leave the last tokens to the team's other hosts.
+	// All teams share one account, for which Let's Encrypt allows 300 orders in three hours. So that one team can't use them all
+	// up, each team has a token bucket. Hosts that have failed before leave the last tokens to the team's other hosts.
 	orderBurst    = 50
 	orderInterval = 2 * time.Minute
 	spareOrders   = 10
@@ -92,7 +92,7 @@ func accountKey(stored Stored, changes map[string][]byte) (crypto.Signer, error)
 	return key, err
 }
 
-// review reports whether to order a host's certificate now, and counts the attempt. If something keeps it from that, it notes what.
+// review reports whether to order a host's certificate now, and counts the attempt. If the order has to wait, review records why.
 func (o *orders) review(h *host, c Claim, now time.Time) bool {
 	h.Waiting = ""
 	if c.Secret != "" || o.running[c.Host] != nil {

@@ -41,7 +41,7 @@ type host struct {
 	// Issued is the latest certificate from ACME, and Directory is the server that has issued it.
 	Issued    bundle `json:"issued,omitzero"`
 	Directory string `json:"directory,omitempty"`
-	// Attempts are those since the last success.
+	// Attempts counts the attempts since the last success.
 	Attempts attempts `json:"attempts,omitzero"`
 	// Waiting says why a certificate that is due isn't being ordered.
 	Waiting string `json:"waiting,omitempty"`
@@ -83,7 +83,7 @@ func (s Stored) hostNames() (names []string) {
 	return names
 }
 
-// thumbprint returns that of the ACME account's key, or "" while ACME is off.
+// thumbprint returns the thumbprint of the ACME account's key, or "" while ACME is off.
 func (s Stored) thumbprint() string { return string(s.entries[thumbprintEntry]) }
 
 // tls returns what the doors need.

@@ -26,7 +26,7 @@ func (s *service) claimFolders() {
 	}
 }
 
-// isUsers reports whether a path means something on the user's machine, like ./data, and not on any machine, like /var/log.
+// isUsers reports whether a path is specific to the user's machine, like ./data, rather than valid on any machine, like /var/log.
 func (t *translator) isUsers(source, written string) bool {
 	return !filepath.IsAbs(written) && !path.IsAbs(written) || within(t.model.WorkingDir, source)
 }
@@ -36,7 +36,7 @@ func within(folder, name string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// shortName returns a path of the user's in a form that stays the same when the project moves.
+// shortName returns a path on the user's machine in a form that stays the same when the project moves.
 func (t *translator) shortName(source, written string) string {
 	if relative, err := filepath.Rel(t.model.WorkingDir, source); err == nil && within(t.model.WorkingDir, source) {
 		return strings.TrimSuffix("./"+filepath.ToSlash(relative), "/.")

@@ -53,7 +53,7 @@ var reasons = map[string]string{
 	"sysctls":         "the CNI plugin tuning sets them in the agent's network configuration",
 }
 
-// sections are the keys whose own keys get the warnings, because the translation uses some of those.
+// sections are the keys that the translation uses in part. Warnings name their subkeys instead of the whole key.
 var sections = []string{
 	"bind", "configs", "depends_on", "deploy", "devices", "gpus", "healthcheck", "limits", "networks", "placement", "ports", "preferences",
 	"reservations", "resources", "restart_policy", "secrets", "tmpfs", "update_config", "volume", "volumes",

@@ -164,14 +164,14 @@ func (s *service) healthcheck() {
 		check.Args, check.Command = nil, strings.Join(test[1:], " ")
 	}
 	s.task.Ready, s.task.ImageHealthCheck = check, new(false)
-	// A slow start only has to fit into an update's deadline.
+	// A slow start needs no setting of its own, as long as it fits into an update's deadline.
 	const usualDeadline = 10 * time.Minute
 	if start := duration(take(&h.StartPeriod)).Value(); start > usualDeadline/2 {
 		s.spec.Update = &job.Update{Deadline: job.Duration((start + usualDeadline).String())}
 	}
 }
 
-// update comes after ports and volumes.
+// update translates the update settings. Call it after ports and volumes.
 func (s *service) update() {
 	if s.spec.Type == job.Batch {
 		return

@@ -7,8 +7,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// key is the way to a value, such as services, web, ports, 80. Merging files renumbers lists, so an item of a list is named by some of
-// its text. The empty text stands for any item.
+// key is the path to a value, such as services, web, ports, 80. Merging files renumbers lists, so a list item is
+// identified by some of its text. The empty text stands for any item.
 type key []string
 
 func (k key) with(more ...string) key { return slices.Concat(k, more) }
@@ -96,7 +96,7 @@ func descend(n *yaml.Node, k key, reached position) position {
 	return best
 }
 
-// mentions reports whether an item of a list has a text, and not only as the start or end of a longer name or number.
+// mentions reports whether a list item contains a text, other than as part of a longer name or number.
 func mentions(item *yaml.Node, text string) bool {
 	has := func(n *yaml.Node) bool {
 		words := strings.FieldsFunc(n.Value, func(r rune) bool { return strings.ContainsRune(":=/ ", r) })

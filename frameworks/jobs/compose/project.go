@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// translator turns a project into jobs. It takes apart the model as it goes.
+// translator turns a project into jobs. It removes each value from the model as it translates it.
 type translator struct {
 	*report
 	model       *model

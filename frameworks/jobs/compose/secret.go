@@ -67,7 +67,7 @@ func (s *service) configs() {
 		definition, k := types.FileObjectConfig(s.model.Configs[name]), key{"configs", name}
 		s.used[k.String()] = true
 		target := below("/", cmp.Or(take(&reference.Target), name))
-		// A job has little room for files, but only those in the job can have another mode.
+		// A job has little room for files, but only a file that is embedded in the job can have a custom mode.
 		const largestInJob = 8 << 10
 		info, err := os.Stat(definition.File)
 		switch {
@@ -102,7 +102,7 @@ func below(folder, target string) string {
 	return path.Join(folder, target)
 }
 
-// fileMode is readable for all by default, as under Docker, because many entrypoints switch to another user.
+// fileMode defaults to world-readable, as under Docker, because many entrypoints switch to another user.
 func fileMode(mode *types.FileMode) job.Mode {
 	if mode == nil {
 		return job.ReadableMode

@@ -21,7 +21,7 @@ type service struct {
 	spec     job.Spec
 	task     *job.Task
 	waitsFor []*service
-	// fillers are the services that fill the volumes which this one only reads.
+	// fillers are the services that fill the volumes that this service only reads.
 	fillers []*service
 }
 

@@ -41,7 +41,7 @@ func (s *service) volumes() {
 	s.spec.KeepImageVolumes = s.isService() && s.task.Image != ""
 }
 
-// refuseRepeatedVolumes says now what the agent would say at the launch.
+// refuseRepeatedVolumes reports repeated volumes now, because the agent would refuse them at the launch.
 func (s *service) refuseRepeatedVolumes() {
 	paths := map[string]string{}
 	for _, v := range s.task.Volumes {

@@ -20,17 +20,17 @@ const (
 	// contactInterval is the pause between two calls to the leading master, and contactTimeout how long one may take.
 	contactInterval = 2 * time.Second
 	contactTimeout  = 5 * time.Second
-	// handOverTime is how long the leader must have been without the masters, and another scheduler with them, before that one takes over.
-	// So nothing changes when the masters fail or return for all schedulers at about the same time.
+	// handOverTime is how long the leader must have lost the masters, while another scheduler reaches them, before that scheduler
+	// takes over. So nothing changes when the masters fail or return for all schedulers at about the same time.
 	handOverTime = 10 * time.Second
 	// maxProblem limits the text that says why a scheduler can't run jobs, in characters.
 	maxProblem = 500
 )
 
-// contact is how a scheduler gets on with the masters. The zero value is ready, and it's safe for concurrent use.
+// contact tracks whether a scheduler can reach the masters. The zero value is ready, and it's safe for concurrent use.
 type contact struct {
 	mu sync.Mutex
-	// failure is that of the latest call. since is when the calls began to fail, or to succeed. It's zero before the first one.
+	// failure is the latest call's error. since is when the calls began to fail, or to succeed. It's zero before the first call.
 	failure error
 	since   time.Time
 	// ofTeams says which team's jobs can't run, and why.
@@ -72,7 +72,7 @@ func (c *contact) addTo(about func() group.About) func() group.About {
 	return func() group.About { return c.describe(about(), time.Now()) }
 }
 
-// watch keeps calling the masters until ctx ends. While it leads without them, the scheduler looks for one that can take over.
+// watch keeps calling the masters until ctx ends. If this scheduler leads but can't reach them, it looks for another to take over.
 func (c *contact) watch(ctx context.Context, t *teams) error {
 	c.mu.Lock()
 	c.ofTeams = t.firstProblem
@@ -84,7 +84,7 @@ func (c *contact) watch(ctx context.Context, t *teams) error {
 		if c.isLost(time.Now()) {
 			if to := t.server.Store.HandOver(ctx, func(a group.About) bool { return a.ReachesMasters }); to != "" {
 				t.log.Warn("handing over to a scheduler that can reach the masters", "address", to, "error", err)
-				pause = handOverTime // if that one loses the election, the group gets some rest
+				pause = handOverTime // if the other scheduler loses the election, don't retry at once
 			}
 		}
 		if err := backoff.Sleep(ctx, pause); err != nil {
@@ -93,7 +93,7 @@ func (c *contact) watch(ctx context.Context, t *teams) error {
 	}
 }
 
-// callMasters returns an error if the leading master can't be reached. A refusal is no such error: it concerns only the team that calls.
+// callMasters returns an error if the leading master can't be reached. A refusal doesn't count: it concerns only the calling team.
 func (t *teams) callMasters(ctx context.Context) error {
 	open, _ := t.current()
 	masters := t.server.Masters

@@ -49,8 +49,8 @@ func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, t *tea
 	return l, nil
 }
 
-// streamAddresses returns where resolvers connect over TCP, which is where they send datagrams. shared is set if the API has the port
-// on some of these addresses, and own has the others.
+// streamAddresses returns where resolvers connect over TCP, which is also where they send datagrams. shared is set if
+// the API already listens on that port on some of these addresses. own has the remaining addresses.
 func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPort) {
 	switch {
 	case names.Port() != api.Port():
@@ -60,7 +60,7 @@ func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPo
 	case !names.Addr().IsUnspecified():
 		return false, []netip.AddrPort{names}
 	}
-	// The API has one address, so nobody can listen on all at once.
+	// The API has the port on one address, so no listener can bind it on the wildcard address.
 	all, _ := net.InterfaceAddrs() // without them, resolvers use only UDP
 	for _, a := range all {
 		prefix, _ := netip.ParsePrefix(a.String())

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// tendLeftovers logs the jobs and secrets that belong to no team, and takes the hosts from those of a shared team that was removed. The
-// scheduler never deletes them.
+// tendLeftovers logs the jobs and secrets that belong to no team. If a shared team was removed, its jobs lose their
+// hosts. The scheduler never deletes these jobs and secrets.
 func (t *teams) tendLeftovers(open map[string]*openTeam, commit store.Commit) {
 	for name, state := range t.server.Store.States() {
 		if open[name] != nil || !state.HasData() || name == certificate.StoreName {
@@ -31,7 +31,7 @@ func (t *teams) wasRemoved(name string) bool {
 	return err == nil && slices.Contains(shared.Removed, name)
 }
 
-// withoutHosts returns the change that ends all routes of a team. If the team returns, so do those that the policies allow.
+// withoutHosts returns the change that ends all routes of a team. If the team returns, it gets back the routes that the policies allow.
 func withoutHosts(state *job.State) (change job.Change) {
 	for _, j := range state.Jobs() {
 		if j.Claims == nil || len(j.Routes()) == 0 {

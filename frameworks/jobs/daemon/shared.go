@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// minClusterKey is the least number of characters in a key, as for raft_key_file.
+	// minClusterKey is the minimum length of a key, in characters, as for raft_key_file.
 	minClusterKey = 32
-	// awaitTime is longer than a master holds back an unchanged document.
+	// awaitTime is longer than a master's long poll for an unchanged document.
 	awaitTime = 40 * time.Second
 )
 
@@ -81,7 +81,7 @@ func (d *documents) signIn(login leader.Config, principal string) leader.Config 
 
 // list returns the Raft addresses of the listed schedulers.
 func (d *documents) list() store.List {
-	current := d.listCurrent.Load() // first, or it could be about a newer list
+	current := d.listCurrent.Load() // read first, or it could describe a newer list
 	listed, err := d.schedulers.Get()
 	var peers []string
 	for _, s := range listed.Schedulers {

@@ -26,10 +26,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// quotaShare says what part of the machine's memory a team can fill. With 4 GiB, that's enough for 200,000 instances with a port.
+// quotaShare lets a team fill one eighth of the machine's memory. With 4 GiB, that's enough for 200,000 instances with a port.
 const quotaShare = 8
 
-// teams gives the API, the DNS servers and the leader the teams of the configuration and of the shared document.
+// teams combines the teams of the configuration and of the shared document, for the API, the DNS servers and the leader.
 type teams struct {
 	config    *Config
 	documents *documents
@@ -173,8 +173,8 @@ func wantedOf(name string, s team.Team) wanted {
 	return w
 }
 
-// usualUser returns who runs a shared team's tasks that have neither an image nor a user. The scheduler doesn't ask the master, as it does
-// for a team block, because the master's authorizer may get a change of the teams a moment later.
+// usualUser returns who runs a shared team's tasks that have neither an image nor a user. Unlike for a team block, the
+// scheduler doesn't ask the master, because the master's authorizer may learn of a changed team a moment later.
 func usualUser(allowed []string) string {
 	if len(allowed) == 0 || slices.Contains(allowed, team.Nobody) {
 		return team.Nobody

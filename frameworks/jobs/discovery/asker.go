@@ -28,16 +28,16 @@ func ViewOf(t *job.Task) View {
 	return Outside
 }
 
-// asker is who has sent a DNS query. The zero value is a client that nothing is known about.
+// asker is the sender of a DNS query. The zero value is a client that nothing is known about.
 type asker struct {
 	view View
 	// job is empty unless the asker is a task. machine is the address of its agent, if that is known.
 	job, machine string
-	// task is the ID that it has sent.
+	// task is the task ID that the asker has sent.
 	task string
-	// relative is set if it has left out the team's domain.
+	// relative is set if the asker has left out the team's domain.
 	relative bool
-	// follows is set if its resolver makes addresses last.
+	// follows is set if the asker's resolver redirects the addresses of instances that end.
 	follows bool
 	// ownTeam is set if it's a task that asks for a name of its own team.
 	ownTeam bool
@@ -66,8 +66,8 @@ func (a asker) isRemote(e Endpoint) bool {
 // marathonDomain is where Mesos-DNS has the names of Marathon's apps.
 const marathonDomain = ".marathon.mesos"
 
-// findInGroup returns the jobs that a relative name means in the asker's own group, or else in the nearest group around that: for shop/web,
-// db is shop/db, or else the jobs in shop with the alias db. That holds only on the network cluster.
+// findInGroup resolves a relative name in the asker's own group, or else in the nearest enclosing group. For shop/web,
+// db means shop/db, or else the jobs in shop with the alias db. This applies only on the network cluster.
 func (a asker) findInGroup(state *job.State, dnsName string) []*job.Job {
 	if !a.relative || a.view != Inside {
 		return nil
@@ -98,8 +98,8 @@ func (a asker) findAll(state *job.State, dnsName string) []*job.Job {
 	return namedOrAliased(a.find(state, dnsName), aliased)
 }
 
-// namedOrAliased prefers the job with a name, which can be nil, unless it's stopped. Whoever may deploy only some of a team's jobs
-// mustn't get the requests for another.
+// namedOrAliased prefers the job with the name to the jobs with that alias, unless it's nil or stopped. Somebody who
+// may deploy only some of a team's jobs must not get the requests for another job.
 func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
 	if named == nil || named.Stopped && len(aliased) > 0 {
 		return aliased

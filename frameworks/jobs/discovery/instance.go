@@ -21,8 +21,8 @@ var likeInstance = regexp.MustCompile(`^[a-z2-7]{8}-[0-9]+\.`)
 
 var errNoAddress = fmt.Errorf("%w: the instance has no address yet", job.ErrUnavailable)
 
-// instance returns the endpoint for an instance's own name. Peers that start together ask for each other too early, so it waits while the
-// instance has no address. It also waits for an unknown one, because a follower's store can be behind.
+// instance returns the endpoint for an instance's own name. Peers that start together ask for each other too early, so it waits
+// while the instance has no address. It also waits for an unknown instance, because a follower's store can be behind.
 func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]Endpoint, error) {
 	if d.waiting.Add(1) > maxWaiting {
 		wait = 0

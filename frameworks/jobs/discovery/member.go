@@ -20,7 +20,7 @@ const allTasks = "tasks"
 // likeContainer matches the host names that containers get by default.
 var likeContainer = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// match is what such a name means at one moment.
+// match is what one of these names resolves to at one moment.
 type match struct {
 	// exists is set even if the name has no instance now.
 	exists    bool
@@ -76,8 +76,8 @@ func (a asker) match(state *job.State, dnsName string) match {
 	return m
 }
 
-// findMembersJob returns the job that follows an index or "tasks" in a name, or nil. An alias with a dot doesn't count, because it would
-// hide hosts of somebody's domain. Neither does one that several jobs have.
+// findMembersJob returns the job that follows an index or "tasks" in a name, or nil. It ignores an alias with a dot,
+// which would hide hosts in somebody's domain. It also ignores an alias that several jobs have.
 func (a asker) findMembersJob(state *job.State, dnsName string) *job.Job {
 	if !a.ownTeam {
 		return state.JobInDNS(dnsName)
@@ -92,7 +92,8 @@ func (a asker) findMembersJob(state *job.State, dnsName string) *job.Job {
 	return jobs[0]
 }
 
-// matchIndex chooses one instance, although an index can have two during an update. An instance gets itself, so that it can listen on its name.
+// matchIndex chooses one instance, although an index can have two during an update. An instance resolves to itself, so
+// it can listen there.
 func (a asker) matchIndex(state *job.State, j *job.Job, index int) match {
 	if self := state.InstanceOfTask(a.task); self != nil && self.Job == j.Name && self.Index == index {
 		return match{exists: true, instances: []*job.Instance{self}}
@@ -131,7 +132,7 @@ func (a asker) matchHost(state *job.State, name string) match {
 	return match{exists: len(found) > 0, instances: found, soon: likeContainer.MatchString(name)}
 }
 
-// findComposeName returns the job and the index that Compose's name of a container means: shop-db-1 and shop_db_1 are index 0 of shop/db.
+// findComposeName returns the job and the index for a Compose container name: shop-db-1 and shop_db_1 are index 0 of shop/db.
 func findComposeName(state *job.State, name string) (_ *job.Job, index int) {
 	name = strings.ReplaceAll(name, "_", "-")
 	end := strings.LastIndexByte(name, '-')

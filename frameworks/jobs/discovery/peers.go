@@ -22,7 +22,7 @@ func (d *Directory) peers(dnsName string, from asker) (endpoints []Endpoint) {
 	return endpoints
 }
 
-// await calls look with each new state, until it returns true or the time is up. It doesn't wait if too many queries do.
+// await calls look with each new state, until look returns true or the time is up. It doesn't wait if too many queries are waiting.
 func (d *Directory) await(wait time.Duration, look func(*job.State) bool) {
 	if d.waiting.Add(1) > maxWaiting {
 		wait = 0
@@ -65,7 +65,7 @@ func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, 
 	}
 	endpoints = shuffled(endpoints)
 	if len(own) > 0 {
-		// A server that listens on its own name takes the first address, which mustn't be that of the instance that it replaces.
+		// A server that listens on its own name takes the first address, so that must be its own, and not its predecessor's.
 		endpoints = append(own, slices.DeleteFunc(endpoints, func(e Endpoint) bool { return e.Instance == own[0].Instance })...)
 	}
 	return endpoints, early && len(endpoints) == 0

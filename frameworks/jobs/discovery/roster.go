@@ -40,7 +40,7 @@ type taggedRoster struct {
 	tag    string
 }
 
-// addOrigins tells a resolver whose addresses an answer has, so that it can redirect them when those instances end.
+// addOrigins tells a resolver which instances an answer's addresses belong to, so that it can redirect them when those instances end.
 func (d *Directory) addOrigins(m *dns.Msg, endpoints []Endpoint, dnsName string, from asker) {
 	if !from.follows || from.view != Inside || len(m.Answer) == 0 {
 		return
@@ -85,7 +85,7 @@ func memberOf(j *job.Job, i *job.Instance) (taskdns.Member, bool) {
 	return member, address.Is4() && j.TaskOf(i).OnCluster()
 }
 
-// watch answers a query with taskdns.Watch, whose value is request. It waits while the roster is the one that the resolver has.
+// watch answers a query with taskdns.Watch, whose value is request. It waits until the roster differs from the resolver's copy.
 func (v taskView) watch(query *dns.Msg, request string) *dns.Msg {
 	m := new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	known, service, _ := strings.Cut(request, " ")

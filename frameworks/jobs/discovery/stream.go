@@ -60,8 +60,8 @@ func readQuery(in io.Reader) ([]byte, error) {
 	return raw, err
 }
 
-// Share lets resolvers use the port of an HTTP server, which gets the returned listener. The first byte tells the clients apart: a
-// query's length begins with 0, 1 or 2, which neither HTTP nor TLS does. To the HTTP server, a resolver's connection ends without a request.
+// Share lets resolvers share an HTTP server's port. The HTTP server must use the returned listener. The first byte tells the clients
+// apart: a query's length begins with 0, 1 or 2, unlike HTTP and TLS. The HTTP server sees a resolver's connection end without a request.
 func (d *TaskDNS) Share(l net.Listener) net.Listener { return sharedListener{l, d} }
 
 type sharedListener struct {

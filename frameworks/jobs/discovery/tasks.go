@@ -118,7 +118,7 @@ func (d *TaskDNS) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	_ = w.WriteMsg(d.reply(query, w.TsigStatus() == nil, false))
 }
 
-// reply returns the answer to a query, marked to be signed. valid says whether the query's first signature is, if it has one.
+// reply returns the answer to a query, marked to be signed. valid says whether the query's first signature, if any, is valid.
 func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	signature := taskdns.Signature(query)
 	if signature == nil || !valid {

@@ -140,7 +140,7 @@ func portOf(s *job.Spec, r job.Route) string {
 	return r.Port
 }
 
-// sample returns at most some of the servers. It chooses by a hash, so that they are on many machines, and change little.
+// sample returns up to most of the servers. It chooses by hash, so that they are spread over many machines, and rarely change.
 func sample(servers []netip.AddrPort, most int) []netip.AddrPort {
 	if len(servers) <= most {
 		return servers

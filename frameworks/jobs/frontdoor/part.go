@@ -17,7 +17,7 @@ type entry struct {
 	team string
 	// key is unique, and chooses the entry's part.
 	key string
-	// An entry is either a job's, or has the certificate of some hosts.
+	// An entry belongs either to a job, or to the certificate of some hosts.
 	job       jobID
 	certifies []string
 
@@ -25,7 +25,7 @@ type entry struct {
 	text strings.Builder
 }
 
-// add appends lines to a file. They begin with a space in the part, so none can be taken for the name of a file.
+// add appends lines to a file. In the part, each line begins with a space, so that it can't be mistaken for a file name.
 func (e *entry) add(file, lines string) {
 	if file != e.file {
 		e.file = file

@@ -16,13 +16,13 @@ type Route struct {
 	job.Route
 
 	Team, Job string
-	// Since is when the job has got the host and the path.
+	// Since is when the job got the host and the path.
 	Since time.Time
 }
 
 // TLS is what front doors need for HTTPS.
 type TLS struct {
-	// Thumbprint is that of the ACME account's key. With it, the doors answer HTTP-01 challenges for the hosts of routes with TLSACME.
+	// Thumbprint identifies the ACME account's key. The doors use it to answer HTTP-01 challenges for routes with TLSACME.
 	Thumbprint string
 	// Certificates has, by host, a certificate, its chain and its private key, in PEM. Never show them.
 	Certificates map[string][]byte
@@ -50,7 +50,7 @@ func Routes(states map[string]*job.State) (all []Route) {
 	return slices.CompactFunc(all, func(a, b Route) bool { return a.Same(b.Route) })
 }
 
-// holderFor names the route's job for a member of a team. Other teams' jobs are none of their business.
+// holderFor describes the route's job to a member of a team. It doesn't name the jobs of other teams.
 func (r Route) holderFor(team string) string {
 	if r.Team == team {
 		return "the job " + r.Job

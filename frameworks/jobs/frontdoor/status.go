@@ -61,7 +61,7 @@ func (t *Table) readyDoors() (_ []door, problem string) {
 	return nil, "no front door is installed; an administrator can run `mezzo install ingress`"
 }
 
-// addressOfPort returns where the first of the doors that has a TCP port takes it, or "".
+// addressOfPort returns the address of a TCP port at the first door that has the port, or "".
 func addressOfPort(doors []door, port int) string {
 	for _, d := range doors {
 		if slices.Contains(d.settings().RoutePorts(), port) {

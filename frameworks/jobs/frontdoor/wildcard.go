@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A wildcard gets neither the requests nor the handshakes of a host that has a route of its own, whatever that route's path and
-// certificate. The wildcard's entries list these exceptions, so they also hold if there is no room for the other host's entries.
+// A wildcard gets neither the requests nor the handshakes for a host that has its own route, whatever that route's path and certificate.
+// The wildcard's own entries list these exceptions, so that they apply even if there is no room for the other host's entries.
 
 // HAProxy refuses a list of certificates with a line of 64 KiB or 2,048 words, and would then load no team's changes.
 const (
@@ -17,7 +17,7 @@ const (
 	maxExceptionsBytes = 60 << 10
 )
 
-// exceptions has the exact hosts of routes, by the wildcard that would stand for them.
+// exceptions maps each wildcard to the exact hosts of routes that it would otherwise cover.
 type exceptions map[string][]string
 
 // exceptionsOf takes routes that are sorted by host.
@@ -31,7 +31,7 @@ func exceptionsOf(routes []Route) exceptions {
 	return all
 }
 
-// addExceptions keeps the requests for exact hosts from the wildcards among a job's routes, which are sorted by host.
+// addExceptions keeps a job's wildcard routes from getting the requests for exact hosts. routes must be sorted by host.
 func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	for _, r := range slices.CompactFunc(slices.Clone(routes), func(a, b job.Route) bool { return a.Host == b.Host }) {
 		for _, host := range all[r.Host] {

@@ -17,14 +17,14 @@ func withoutDefaults(s *job.Spec) *job.Spec {
 	return r.spec
 }
 
-// reduction is a job that gets shorter. Its spec always completes to want.
+// reduction is a job from which defaults are being removed. Completing its spec always gives want.
 type reduction struct {
 	spec *job.Spec
 	want []byte
 }
 
-// fieldPath leads from a job to a field, by the index of each field on the way. It means that field in all items of a list, so that the
-// work doesn't grow with the square of a list's length.
+// fieldPath leads from a job to a field, by the index of each field on the way. In a list, it selects that field in all
+// items, so that the work doesn't grow with the square of the list's length.
 type fieldPath []int
 
 // in returns the fields of a job that the path leads to. The empty path leads to the job.

@@ -27,8 +27,8 @@ func Format(jobs []job.Spec) ([]byte, error) {
 	return bytes.Join(blocks, []byte("\n")), nil
 }
 
-// FormatJob returns the block of a valid job, without the settings that have their defaults. Some jobs from the APIs have settings that
-// no file can give. differences has a line for each of those, and a comment above the block repeats them.
+// FormatJob returns the block of a valid job, without the settings that have their defaults. Some jobs from the APIs have settings that no
+// file can express. differences has a line for each such setting, and a comment above the block repeats these lines.
 func FormatJob(s job.Spec) (text []byte, differences []string, _ error) {
 	undoScheduler(&s)
 	if err := s.Normalize(); err != nil {
@@ -56,7 +56,7 @@ func undoScheduler(s *job.Spec) {
 	s.ImageVolumePrefix = ""
 }
 
-// differencesFrom reads a job's block, and says where the result isn't that job.
+// differencesFrom parses a job's block, and lists where the result differs from want.
 func differencesFrom(want *job.Spec, text []byte) []string {
 	f, err := Read(want.Name, bytes.NewReader(text))
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// include is the function file. HCL's strings are normalized Unicode, so it returns a stand-in for any other content; see restore.
+// include implements the function file. HCL normalizes the Unicode in strings, so other content gets a placeholder; see restore.
 func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	if f.dir == "" {
 		return cty.NilVal, errors.New("packages can't read your files")
@@ -43,7 +43,7 @@ func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	return cty.StringVal(standIn), nil
 }
 
-// restore replaces the stand-ins in a job by their files' content. JSON can't carry binary data as text, so only files can have that.
+// restore replaces the placeholders in a job with their files' content. JSON text can't be binary, so only files can have such content.
 func (f *File) restore(s *job.Spec) error {
 	if len(f.standIns) == 0 {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// doubledSign matches what already looks like an escaped ${ or %{. Doubling its sign once more wouldn't give it back.
+// doubledSign matches text that already looks like an escaped ${ or %{. Escaping it again wouldn't round-trip.
 var doubledSign = regexp.MustCompile(`\$\$+\{|%%+\{`)
 
 func tokensOfScalar(v reflect.Value) hclwrite.Tokens {
@@ -48,7 +48,7 @@ func quoted(text string) hclwrite.Tokens {
 	if !doubledSign.MatchString(text) {
 		return tokens
 	}
-	// hclwrite has doubled the last sign before each brace. Written by their numbers, the signs mean nothing to HCL.
+	// hclwrite has doubled the last sign before each brace. As Unicode escapes, the signs mean nothing to HCL.
 	byNumber := strings.NewReplacer("$${", `\u0024{`, "%%{", `\u0025{`, "$", `\u0024`, "%", `\u0025`)
 	tokens[1].Bytes = []byte(byNumber.Replace(string(tokens[1].Bytes)))
 	return tokens

@@ -12,7 +12,7 @@ import (
 const (
 	// maxSteps is enough for a few lines about each of 2,000 endpoints. A step takes about a microsecond.
 	maxSteps = 500_000
-	// bytesPerStep is how much text takes as long as a step, and stepsPerNumber is how long it takes to print a number.
+	// bytesPerStep is how many bytes of text cost one step, and stepsPerNumber is the cost of printing a number.
 	bytesPerStep   = 16
 	stepsPerNumber = 8
 	// maxNumberBits limits the binary exponent of a number, which decides how long it is in print.
@@ -21,9 +21,9 @@ const (
 	maxValueDepth = 6
 )
 
-// meter limits the time and memory of a template. Templates need loops, so the limits of job files aren't enough. Every expression pays
-// for the size of its result, and HCL does nothing with a result that takes much longer than reading it. HCL can't be stopped, and goes on
-// after errors, so the meter panics when the steps are used up.
+// meter limits the time and memory of a template. Templates need loops, so the limits of job files aren't enough. Every
+// expression is charged for the size of its result, because nothing that HCL does with a result takes much longer than
+// reading it. HCL can't be canceled, and continues after errors, so the meter panics when the steps are used up.
 type meter struct{ left int }
 
 func (m *meter) spend(steps int) {

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// check has a result that Marathon only shows with the task.
+// check is a check whose result Marathon only displays with the task, and doesn't act on.
 type check struct {
 	HTTP *struct {
 		checkedPort
@@ -79,7 +79,7 @@ func (t *translation) addChecks() {
 
 func rooted(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 
-// addHealthChecks puts the check first that most needs to run on the agent. The scheduler runs the others.
+// addHealthChecks puts first the check that most needs to run on the agent. The scheduler runs the other checks.
 func (t *translation) addHealthChecks() {
 	for n, h := range t.HealthChecks {
 		c, all := t.healthCheck(h), t.task.Health

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// warning is about a field that was accepted, but has no effect or another one than in Marathon.
+// warning is about a field that was accepted, but has no effect, or a different effect than in Marathon.
 type warning struct {
 	// ID is that of the app, the pod or the group.
 	ID      string `json:"id"`
@@ -28,8 +28,8 @@ func (ch *change) warn(id string, warnings ...warning) {
 	}
 }
 
-// withWarnings adds a change's warnings to its answer. They're also headers, because POST /v2/apps returns an app instead, and some
-// clients fail on an app with a field that they don't know.
+// withWarnings adds a change's warnings to its answer. It also sends them as headers, because POST /v2/apps returns an
+// app instead, and some clients fail on an app with an unknown field.
 func (c *call) withWarnings(ch *change, answer object) object {
 	for _, w := range ch.warnings[:min(len(ch.warnings), maxWarningHeaders)] {
 		c.header.Add("Warning", fmt.Sprintf("299 - %+.300q", w.ID+": "+w.Path+": "+w.Message))
@@ -50,7 +50,7 @@ func (c *call) readKnown(into any) ([]warning, error) {
 	return warnings, convert(fields, into)
 }
 
-// dropUnknown removes the fields that a type lacks from decoded JSON, which is at a path. Marathon ignores them.
+// dropUnknown removes the fields that a type lacks from decoded JSON, because Marathon ignores them. at is the path of value.
 func dropUnknown(value any, t reflect.Type, at string) []warning {
 	var s sieve
 	s.sift(value, t, []string{at})

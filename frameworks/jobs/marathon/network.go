@@ -38,8 +38,8 @@ func (d *definition) completeNetworks() {
 	}
 }
 
-// applyDefaultNetwork puts the apps and pods of a change on the network cluster, if that is the team's default and they name no other.
-// Those that run elsewhere stay there. An app keeps its mode, and with that its kind of ports, so its file means the same as before.
+// applyDefaultNetwork puts a change's apps and pods on the network cluster, if that is the team's default and they name no other network.
+// Those that already run elsewhere stay there. An app keeps its mode, and so its kind of ports, so that its file means the same as before.
 func (c *call) applyDefaultNetwork(ch *change) {
 	if c.team.Site().TeamDefault != clusternet.Name {
 		return

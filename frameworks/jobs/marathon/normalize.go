@@ -58,8 +58,8 @@ func (d *definition) modernizeNetworks() error {
 	return nil
 }
 
-// normalizePorts drops the port mappings of an app on its agent's network. Any other gets one by default, and at least one for each
-// port definition.
+// normalizePorts drops the port mappings of an app on its agent's network. Any other app gets one mapping by default,
+// and at least one for each port definition.
 func (d *definition) normalizePorts() {
 	c := &d.Container
 	if len(d.Networks) == 0 || strings.EqualFold(d.Networks[0].Mode, hostMode) {

@@ -30,7 +30,7 @@ func scopeOf(path string) scope {
 	return scope{strings.HasPrefix(path, "/v2/pods"), strings.HasPrefix(path, "/v2/apps") || strings.HasPrefix(path, "/v2/tasks")}
 }
 
-// has reports whether a job is an app or a pod in the scope. One that is deleted is gone at once, while its tasks may still be ending.
+// has reports whether a job is an app or a pod in the scope. A deleted job disappears at once, although its tasks may still be ending.
 func (s scope) has(j *job.Job) bool {
 	return isApp(j) && !j.Stopped && (isPod(j) && !s.noPods || !isPod(j) && !s.noApps)
 }

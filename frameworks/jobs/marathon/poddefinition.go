@@ -133,7 +133,7 @@ type checkedEndpoint struct {
 	Scheme   string `json:"scheme,omitempty"`
 }
 
-// storedPod is how a job's Meta has a pod. No app begins like it.
+// storedPod is the form of a pod in a job's Meta. No stored app begins with the same text.
 type storedPod struct {
 	Pod *pod `json:"pod"`
 }

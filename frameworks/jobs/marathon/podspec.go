@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// podTranslation turns a pod into a job. It describes the pod and each of its containers as apps, so that all fields mean what they do there.
+// podTranslation turns a pod into a job. It describes the pod and each container as apps, so that fields mean the same as in an app.
 type podTranslation struct {
 	*pod
 	problems translation
@@ -49,7 +49,7 @@ func (d *definition) podSpec(role string) (job.Spec, error) {
 // rounded returns an amount as the master counts it, so that the parts of a pod add up.
 func rounded(amount float64) float64 { return math.Round(amount*1000) / 1000 }
 
-// check has the rules that apps lack.
+// check applies the rules that pods have and apps don't.
 func (t *podTranslation) check() {
 	require, own := t.problems.require, t.ExecutorResources
 	require(len(t.Containers) > 0 && len(t.Containers) <= maxContainers, "containers", "a pod needs 1 to %d", maxContainers)

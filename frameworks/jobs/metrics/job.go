@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// jobKey has the labels of a job's series. All dispatches of a job have the same: that job's name, and the type dispatch.
+// jobKey has the labels of a job's series. All dispatches of a job share one key: the job's name, and the type dispatch.
 type jobKey struct {
 	name string
 	kind job.Type
@@ -77,7 +77,7 @@ func lastEnd(group []*job.Job, phase job.Phase) (end time.Time) {
 func overdueTime(j *job.Job, now time.Time) time.Duration {
 	since := j.Current().Time // before that, the job may have been stopped, or had another schedule
 	for _, run := range j.Runs {
-		if run.Phase != job.Pending && run.Phase != job.Stopped { // a stopped one may have waited for other jobs until it was replaced
+		if run.Phase != job.Pending && run.Phase != job.Stopped { // a stopped run may have waited for other jobs until it was replaced
 			since = later(since, run.Started)
 		}
 	}

@@ -59,7 +59,7 @@ func collectTeam(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	}
 }
 
-// emptySince returns since when a job without instances has wanted some.
+// emptySince returns when a job without instances began to want some.
 func emptySince(j *job.Job) time.Time {
 	since := j.Current().Time
 	if j.Spec().Type == job.Batch {

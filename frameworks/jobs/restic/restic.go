@@ -29,7 +29,7 @@ const (
 //go:embed task.sh
 var script string
 
-// Job returns the normalized job that carries out a team's backup or restore. taken is the moment that a backup shows.
+// Job returns the normalized job that carries out a team's backup or restore. taken is the point in time that a backup captures.
 func Job(team string, run transfer.Run, repository job.Repository, taken time.Time) (job.Spec, error) {
 	series, c := run.Series, run.Copies[0]
 	owner := &series.Owner.Task

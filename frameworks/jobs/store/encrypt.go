@@ -26,7 +26,7 @@ const (
 	storeDir    = "store"
 	copyDir     = "store.encrypting"
 	replacedDir = "store.replaced"
-	// keyIDFile has the ID of the key that everything in its folder is encrypted with. It's the last thing that a copy gets.
+	// keyIDFile has the ID of the key that encrypts everything in its folder. A copy of the store writes this file last.
 	keyIDFile = "key-id"
 )
 
@@ -66,7 +66,7 @@ func finishCopy(dataDir string) error {
 	return os.RemoveAll(in(replacedDir))
 }
 
-// encrypt makes the first key that of the whole store. Call it before anything is written.
+// encrypt encrypts the whole store with the first key. Call it before anything is written.
 func (f *folder) encrypt() error {
 	o, dir := f.options, f.db.dir
 	if len(o.Keys) == 0 || keyID(o.Dir, storeDir) == o.Keys[0].id {

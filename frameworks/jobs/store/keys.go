@@ -19,9 +19,9 @@ import (
 	"strings"
 )
 
-// An encrypted message is magic, the ID of a key, a salt, and then chunks that are sealed with AES-256-GCM. Each message has its own AES
-// key, derived from the key and the salt, so a chunk's number can be its nonce. The last chunk, and only that, isn't full. So a message
-// that was cut off can't pass for a whole one.
+// An encrypted message is magic, the ID of a key, a salt, and then chunks that are sealed with AES-256-GCM. Each
+// message has its own AES key, derived from the key and the salt, so a chunk's number can be its nonce. Every chunk is
+// full except the last, which never is. So a truncated message can't pass for a whole one.
 const (
 	magic      = "mezzo-encrypted-1 " // JSON never begins like this
 	idSize     = 16
@@ -106,7 +106,6 @@ func (c *chunks) nextNonce() []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, c.NonceSize()-8, c.NonceSize()), c.count)
 }
 
-// encrypter writes a message.
 type encrypter struct {
 	chunks
 
@@ -144,7 +143,6 @@ func (e *encrypter) flush() error {
 	return err
 }
 
-// decrypter reads a message.
 type decrypter struct {
 	chunks
 
@@ -154,7 +152,7 @@ type decrypter struct {
 	left int64
 }
 
-// decrypter returns the content of size bytes, and its size. If they aren't encrypted, they are their own content.
+// decrypter returns a reader for the plaintext of size bytes, and the plaintext's size. Unencrypted data passes through unchanged.
 func (k Keys) decrypter(r io.Reader, size int64) (io.Reader, int64, error) {
 	buffered := bufio.NewReaderSize(r, headerSize)
 	header, _ := buffered.Peek(headerSize) // the next read has the same error

@@ -16,11 +16,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// lastMemberWait is how long the last listed scheduler waits for a removed one that it needs for a majority.
+// lastMemberWait is how long the last listed scheduler waits for a removed scheduler that it needs for a majority.
 const lastMemberWait = 5 * time.Second
 
-// ErrLastMember means that the only other member was removed from the list and doesn't answer, so there is no majority that could drop it.
-// In a group of two, each has all committed changes. So close the store, call Recover, and open it again.
+// ErrLastMember means that the only other member was removed from the list and doesn't answer, so no majority can drop it. In a
+// group of two, each member has all committed changes. So it's safe to close the store, call Recover, and open it again.
 var ErrLastMember = errors.New("the only other scheduler has left, and doesn't answer")
 
 // List is the shared list of schedulers.
@@ -75,7 +75,7 @@ func (s *Store) foundIfFirst(ctx context.Context, list List) error {
 	return s.found()
 }
 
-// adjustToList adds the listed schedulers that answer. It removes one member that has lost its data or isn't listed, which can be this one.
+// adjustToList adds the listed schedulers that answer. It also removes one member, possibly itself, that is unlisted or lost its data.
 func (s *Store) adjustToList(ctx context.Context, list List) error {
 	applied := s.raft.AppliedIndex()
 	peers := s.survey(ctx, s.withMembers(list.Peers))

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file has what uploads need, which are stored outside the log.
+// This file has what uploads need from the store. The uploads themselves are stored outside the log.
 
 // Majority returns how many schedulers are a majority of those that vote.
 func (s *Store) Majority() int {
@@ -42,12 +42,12 @@ func (k Keys) Encrypt(w io.Writer, r io.Reader) (int64, error) {
 // Decrypt returns the content of size bytes that Encrypt has written, and the content's size.
 func (k Keys) Decrypt(r io.Reader, size int64) (io.Reader, int64, error) { return k.decrypter(r, size) }
 
-// IsOutdated reports whether something that Encrypt has written should be written again, because there is another first key now.
+// IsOutdated reports whether output of Encrypt should be encrypted again, because the first key has changed.
 func (k Keys) IsOutdated(r io.Reader) bool {
 	start := make([]byte, len(magic)+idSize)
 	_, _ = io.ReadFull(r, start) // what is shorter isn't encrypted
 	return len(k) > 0 && !bytes.Equal(start, []byte(magic+k[0].id))
 }
 
-// Keys returns those that the store is encrypted with.
+// Keys returns the keys that the store is encrypted with.
 func (s *Store) Keys() Keys { return s.options.Keys }

@@ -20,7 +20,6 @@ import (
 // pause is the time between two looks at the jobs that are followed.
 const pause = 300 * time.Millisecond
 
-// lister is the state of a call of List.
 type lister struct {
 	Query
 

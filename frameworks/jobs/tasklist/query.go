@@ -71,7 +71,7 @@ func stillCounts(s *api.Status, i *job.Instance) bool {
 	return i.Index < s.Wanted+len(s.Outcomes) || len(s.Instances) == 0
 }
 
-// chooseOne returns the current or the previous one of some instances, or none.
+// chooseOne picks the current or the previous instance from known, or none.
 func (q Query) chooseOne(s *api.Status, known []*job.Instance) []*job.Instance {
 	now := current(known)
 	if !q.Previous {

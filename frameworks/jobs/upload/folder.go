@@ -28,10 +28,10 @@ import (
 )
 
 const (
-	// grace is how long an upload that no job uses is kept after it was last sent or offered. It's shortGrace if the team needs the room.
+	// grace is how long an unused upload is kept after it was last sent or offered. shortGrace applies if the team needs the room.
 	grace      = time.Hour
 	shortGrace = time.Minute
-	// minCharge is the least that an upload counts toward the quota, which so limits the number of files, too.
+	// minCharge is the least that an upload counts toward the quota, so that the quota also limits the number of files.
 	minCharge = 64 << 10
 	// partial begins the names of files that aren't complete yet.
 	partial   = "partial-"
@@ -50,7 +50,7 @@ type Folder struct {
 	accounts sync.Map // *account, by the team's name
 }
 
-// account is locked while a team's files are counted, deleted, or saved from that.
+// account is locked while a team's files are counted, deleted, or protected from deletion.
 type account struct {
 	sync.Mutex
 
@@ -74,7 +74,7 @@ func (f *Folder) path(team, digest string) string {
 
 func digestOf(file string) string { return strings.Replace(file, "-", ":", 1) }
 
-// teams returns those that have ever had an upload.
+// teams returns the teams that have ever had an upload.
 func (f *Folder) teams() (names []string) {
 	entries, _ := os.ReadDir(f.Dir) // it's made with the first upload
 	for _, e := range entries {
@@ -217,7 +217,7 @@ func (f *Folder) Check(team, digest string, size int64) error {
 	return err
 }
 
-// reserve takes room for an upload. One that a stored job uses always gets it: the team has paid for it on other schedulers.
+// reserve reserves room for an upload. An upload that a stored job uses always gets room: it has passed the quota on other schedulers.
 func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
 	a, charge, used := f.lock(team), max(size, minCharge), f.Used(team)
 	defer a.Unlock()

@@ -106,8 +106,8 @@ func (g *Group) link(holder, team, digest string) uploaduri.Link {
 	return l
 }
 
-// URI returns what an agent fetches. own has the URLs at which the agent reaches this scheduler. Agents cache a download by its URI,
-// so that stays the same for as long as the schedulers do, whichever of them leads.
+// URI returns the URI that an agent fetches. own has the URLs at which the agent reaches this scheduler. Agents cache
+// downloads by URI, so the URI depends only on the set of schedulers, and not on which one leads.
 func (g *Group) URI(team, digest string, own []string) string {
 	l := g.link(agent, team, digest)
 	l.Schedulers = slices.Sorted(slices.Values(slices.Concat(own, g.Peers())))

@@ -68,7 +68,6 @@ func (g *Group) Repair(ctx context.Context, p *Progress) error {
 	}
 }
 
-// reference names an upload.
 type reference struct{ team, digest string }
 
 // lacking returns the uploads that stored jobs use, and of which this scheduler has no file. It doesn't read the files, which may take gigabytes.
@@ -83,8 +82,8 @@ func (g *Group) lacking() (uploads []reference) {
 	return uploads
 }
 
-// obtainAll copies one upload at a time, and returns an error for each that it couldn't. An upload that no scheduler has is no failure
-// of this one. Its job says so when an instance starts.
+// obtainAll copies one upload at a time, and returns an error for each failed copy. An upload that no scheduler has
+// doesn't count as a failure here. Its job reports that when an instance starts.
 func (g *Group) obtainAll(ctx context.Context, uploads []reference) (failures []error) {
 	if len(uploads) > 0 {
 		g.survey(ctx) // a new scheduler may not know the others yet

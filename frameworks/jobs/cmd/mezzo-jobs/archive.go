@@ -86,7 +86,7 @@ func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 	}
 }
 
-// writeArchive gives a file what a function writes, compressed if its name says so.
+// writeArchive saves the output of write in a file, compressed if the file's name says so.
 func writeArchive(file string, write func(io.Writer) error) error {
 	if strings.HasSuffix(file, ".gz") || strings.HasSuffix(file, ".tgz") {
 		write = compressed(write)
@@ -185,7 +185,7 @@ func (a *app) importVolume(ctx context.Context, r job.VolumeRequest, file string
 	return err
 }
 
-// interruptible returns a reader that fails as soon as ctx ends. Otherwise, a request would wait for a pipe that has nothing to say.
+// interruptible returns a reader that fails as soon as ctx ends. Otherwise, a request could block on a silent pipe.
 func interruptible(ctx context.Context, from io.Reader) io.Reader {
 	reader, writer := io.Pipe()
 	context.AfterFunc(ctx, func() { writer.CloseWithError(ctx.Err()) })

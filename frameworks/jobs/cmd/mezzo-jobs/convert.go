@@ -38,7 +38,7 @@ folder, because the paths of uploads are relative to that.
 	return files.addFlags(c)
 }
 
-// format returns the jobs as a job file, and warns of what that can't say.
+// format returns the jobs as a job file, and warns about settings that a job file can't express.
 func (l *loaded) format() ([]byte, error) {
 	var parts [][]byte
 	if l.Project != nil && len(l.Project.Secrets) > 0 {

@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// keepFillings gives each upload that has already filled a volume the digest that the running job has. Newer files wouldn't reach the
-// volume, but they would replace the job's instances.
+// keepFillings reuses the running job's digest for each upload that has already filled a volume. Newer files wouldn't
+// reach the volume, but a new digest would replace the job's instances.
 func (a *app) keepFillings(ctx context.Context, jobs []job.Spec) {
 	for n := range jobs {
 		t := &jobs[n].Task
@@ -40,7 +40,7 @@ func filledBy(t *job.Task, up job.Upload) *job.Volume {
 	return nil
 }
 
-// isStoredAs reports whether a volume of a file is a stored one, whose name has the team's prefix already. Either may be nil.
+// isStoredAs reports whether a volume in a job file matches a stored volume, whose name has the team's prefix. Either may be nil.
 func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }

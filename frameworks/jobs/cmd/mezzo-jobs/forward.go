@@ -68,7 +68,7 @@ func (f forwarder) open(ctx context.Context, instance, port string) (address str
 	return opened.Address, nil
 }
 
-// mezzoPath returns the command line's program. It's beside this one, or in bin if this one is installed in lib/mezzo.
+// mezzoPath returns the path of mezzo. It's beside this program, or in bin if this program is installed in lib/mezzo.
 func mezzoPath() string {
 	self, _ := os.Executable() // without it, the PATH decides
 	for _, folder := range []string{filepath.Dir(self), filepath.Join(filepath.Dir(self), "..", "..", "bin")} {

@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// isGroup reports whether an argument means the jobs below a path, as shop/ does. No job's name ends with a slash, so a slip can't stop
-// a whole group.
+// isGroup reports whether an argument names the jobs below a path, as shop/ does. No job's name ends with a slash, so a
+// typo can't stop a whole group.
 func isGroup(name string) bool { return strings.HasSuffix(name, "/") }
 
 // jobsBelow returns the jobs of a group, such as shop/, and of the groups in it.
@@ -57,7 +57,7 @@ func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error
 	return jobs, nil
 }
 
-// stop stops jobs and groups. It starts over if a job of a group is gone before the request arrives, as the workers of a head often are.
+// stop stops jobs and groups. It starts over if a group's job is gone before the request arrives, as often happens with workers.
 func (a *app) stop(ctx context.Context, args []string, purge bool) (err error) {
 	for tried := []string(nil); ; {
 		names, failed := a.expandGroups(ctx, args)

@@ -27,7 +27,7 @@ const (
 	marathonFile
 )
 
-// Keys count only at the start of a line, because any of these files can hold another one, indented.
+// Keys count only at the start of a line, because any of these formats can embed another file as indented text.
 var (
 	jobBlock       = regexp.MustCompile(`(?m)^job\s+("|[\w-]+\s*\{)`)
 	nomadSetting   = regexp.MustCompile(`(?m)^\s*(group\s+"[^"]*"\s*\{|datacenters\s*=|driver\s*=\s*"(docker|podman|exec|raw_exec|java|qemu)")`)

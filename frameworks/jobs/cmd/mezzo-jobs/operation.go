@@ -194,7 +194,7 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 	}
 }
 
-// wasReplacedBy reports whether a copy that is out of service is that of one of an operation's volumes, and not a much older one.
+// wasReplacedBy reports whether a copy that is out of service was replaced by this operation, and not by a much older one.
 func wasReplacedBy(v job.VolumeStatus, o job.Operation) bool {
 	return slices.ContainsFunc(o.Volumes, func(name string) bool {
 		return v.Name == name || strings.HasPrefix(v.Name, name+".retired-") && v.Name >= job.RetiredName(name, o.Started)

@@ -7,10 +7,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxListedInstances is for how many instances of a job printPorts prints addresses.
+// maxListedInstances limits how many instances of a job printPorts lists.
 const maxListedInstances = 5
 
-// printPorts says where the ports are that prefer a number, because they may have got another one.
+// printPorts prints the addresses of the ports that prefer a number, because they may have gotten another number.
 func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 	if a.detach || a.output == "json" {
 		return

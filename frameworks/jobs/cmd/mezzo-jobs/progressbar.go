@@ -11,7 +11,7 @@ import (
 	"github.com/moby/term"
 )
 
-// redrawInterval is also how long a step may take without a bar.
+// redrawInterval is the time between redraws, and also the delay before a bar first appears.
 const redrawInterval = 100 * time.Millisecond
 
 // progressBar shows how far a step has come, in one line of a terminal. It's safe for concurrent use.

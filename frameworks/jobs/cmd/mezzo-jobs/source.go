@@ -137,7 +137,7 @@ func translate(ctx context.Context, options compose.Options) (*loaded, error) {
 	return &loaded{Jobs: project.Jobs, Dir: project.Dir, Project: project}, nil
 }
 
-// makeRelative keeps the place of a project's folder out of its jobs. Otherwise, running it from another copy would replace the instances.
+// makeRelative keeps the project folder's location out of its jobs. Otherwise, running it from another copy would replace the instances.
 func makeRelative(uploads []job.Upload, dir string) {
 	for n, u := range uploads {
 		if relative, err := filepath.Rel(dir, u.Source); err == nil {

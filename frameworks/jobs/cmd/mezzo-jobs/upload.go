@@ -79,7 +79,7 @@ func (u *uploader) prepareOne(ctx context.Context, spec *job.Spec, up *job.Uploa
 	if err != nil {
 		return err
 	}
-	if os.Remove(file.Name()) != nil { // so that nothing is left if the command is killed, but Windows doesn't allow it yet
+	if os.Remove(file.Name()) != nil { // unlink it now, so that a kill leaves nothing; Windows can't remove open files
 		defer os.Remove(file.Name())
 	}
 	defer file.Close()
@@ -108,7 +108,7 @@ func (u *uploader) pack(ctx context.Context, w io.Writer, key packing, up *job.U
 	return nil
 }
 
-// maxSize returns the scheduler's limit, so that a folder with a data set isn't packed to its end. It's 0 if the user may not see it.
+// maxSize returns the scheduler's limit, so that packing a huge folder can stop early. It's 0 if the user may not see the limit.
 func (u *uploader) maxSize(ctx context.Context) (int64, error) {
 	if u.limits == nil {
 		limits, err := u.client.UploadLimits(ctx)

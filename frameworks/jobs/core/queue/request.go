@@ -32,7 +32,6 @@ type Piece struct {
 	Count   int
 }
 
-// request is what the team has asked for.
 type request struct {
 	pieces []Piece
 	// jobs has the jobs whose instances are in the pieces.

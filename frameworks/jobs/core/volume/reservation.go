@@ -14,7 +14,7 @@ import (
 
 // Each index of a job with persistent volumes has a reservation, which its first launch makes. The reservation's ID is stored as a home
 // first, so the cluster never has a reservation that the store doesn't know. An unneeded reservation becomes a home of the placeholder job
-// "released" until its agent stops listing it. Nothing else is ever destroyed, so restoring a backup deletes no data.
+// (released) until its agent stops listing it. Nothing else is ever destroyed, so restoring a backup deletes no data.
 const (
 	// residence is the volume name under which Volumes.homes stores reservations.
 	residence = ""

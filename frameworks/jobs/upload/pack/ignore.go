@@ -24,8 +24,8 @@ type ignorer struct {
 	prefix string
 }
 
-// newIgnorer reads the files between the top of a repository and a folder in it, as Git does. If they ignore the folder itself, as with
-// the output of a build, the user wants it anyway. Then they don't apply.
+// newIgnorer reads the ignore files between the top of a repository and a folder in it, as Git does. If they ignore the
+// folder itself, as with the output of a build, the user clearly wants it anyway, so they don't apply.
 func newIgnorer(root string, all bool) (*ignorer, error) {
 	alone := &ignorer{all: all, patterns: gitignore.New("")}
 	top := repositoryOf(root)

@@ -119,8 +119,8 @@ func (l *listing) addFile(name, local string, info fs.FileInfo) {
 	l.entries, l.total = append(l.entries, e), l.total+e.Size
 }
 
-// addLink adds a link that stays in the folder. Following others could send files that the user doesn't expect, and keeping them would
-// make them mean something else on the agent.
+// addLink adds a link whose target is inside the folder. Following other links could send files that the user doesn't
+// expect, and keeping them as links would change their meaning on the agent.
 func (l *listing) addLink(name string) error {
 	link := l.local(name)
 	to, err := os.Readlink(link)
