@@ -41,13 +41,14 @@ func TestTutorials(t *testing.T) {
 	t.Parallel()
 	blocks := regexp.MustCompile("(?s)```(sh|text)\n(.*?)```")
 	varying := regexp.MustCompile(`\d{4}-\d\d-\d\d [\d:]+|\.[a-z0-9]{8}-\d+|\b3\d{4}\b| +`)
-	for _, name := range []string{"service", "batch"} {
+	for name, page := range map[string]string{"service": "tutorial-service.md", "batch": "batch-jobs.md"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			text, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "tutorial-"+name+".md"))
+			text, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", page))
 			must(t, err)
+			runnable, _, _ := strings.Cut(string(text), "\n## Arrays\n") // the later examples name programs that don't exist
 			parts := map[string]string{}
-			for _, block := range blocks.FindAllStringSubmatch(string(text), -1) {
+			for _, block := range blocks.FindAllStringSubmatch(runnable, -1) {
 				parts[block[1]] += block[2]
 			}
 			out := runScript(t, local+parts["sh"])
