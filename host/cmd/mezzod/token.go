@@ -32,7 +32,7 @@ doesn't have to be running. To revoke a token, add its ID to revoked_join_tokens
 				return err
 			}
 			if s.Master == nil || s.Master.JoinKeyFile == "" {
-				return fmt.Errorf("%s has no master block with join_key_file: see docs/reference/certificates.md#tokens-in-a-cluster-that-you-set-up-by-hand", file)
+				return fmt.Errorf("%s has no master block with join_key_file: see docs/reference/certificates.md#without-cluster-init", file)
 			}
 			authority, err := tlsconfig.JoinAuthority(s.Master)
 			if err != nil {
