@@ -165,7 +165,7 @@ func TestWiring(t *testing.T) {
 			if i == module+"/host/internal/daemon" && !below(p.ImportPath, module+"/host/cmd") {
 				t.Errorf("%s imports %s", p.ImportPath, i)
 			}
-			if below(i, module+"/plugins") && !below(p.ImportPath, module+"/host/sim", module+"/host/cmd/mezzo-bench") {
+			if below(i, module+"/plugins") && !below(p.ImportPath, module+"/host/sim") {
 				t.Errorf("%s imports %s", p.ImportPath, i)
 			}
 		}

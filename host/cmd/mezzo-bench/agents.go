@@ -133,12 +133,7 @@ const earlierMaster = "c0ffee00-0000-4000-8000-000000000000"
 // registration returns the registration of the nth agent, with its share of the tasks.
 func (m *masters) registration(n int) (*linkv1.Register, error) {
 	id, owner := fmt.Sprintf("%s-S%d", earlierMaster, n), longRunning()
-	var more []*mesos.Resource
-	if m.ports {
-		ports := &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: proto.Uint64(31000), End: proto.Uint64(32000)}}}
-		more = append(more, &mesos.Resource{Name: proto.String("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: ports})
-	}
-	r, err := registration(id, n, owner, more...)
+	r, err := registration(id, n, owner)
 	for i := n; i < m.tasks && err == nil; i += m.agents {
 		var t *linkv1.Task
 		t, err = runningTask(id, fmt.Sprint("task-", i), owner.GetId().GetValue(), "*")

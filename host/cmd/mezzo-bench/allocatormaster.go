@@ -22,21 +22,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// worker is an allocator that works for a benchMaster, which tells it what happens.
-type worker interface {
-	effect.Allocator
-	// begin has it take the master's snapshot, and propose from then on.
-	begin(ctx context.Context) error
-	// halt has it propose nothing more.
-	halt(ctx context.Context) error
-	// round is called in the master's loop after the effects of some events have been carried out.
-	round(ctx context.Context) error
-}
-
 // benchMaster is a master's state machine with its real loop and effects. What it sends to frameworks is encoded and goes
 // nowhere; the registry is at once what is committed.
 type benchMaster struct {
-	worker     worker
+	driver     *driver
 	loop       *effect.Loop[master.Event, master.Effect, master.State]
 	started    time.Time
 	cancel     context.CancelFunc
@@ -57,26 +46,17 @@ type benchFramework struct {
 	offers   []*mesos.OfferID
 }
 
-// newBenchMaster makes a master with agents, two running tasks on each, and frameworks, for which the worker that makes
-// returns is to work.
-func newBenchMaster(ctx context.Context, agents, frameworks, roles int, makes func(*benchMaster) (worker, error)) (*benchMaster, error) {
+// newBenchMaster makes a master with agents, two running tasks on each, and frameworks. Its allocator is process.
+func newBenchMaster(ctx context.Context, process *pluginProcess, agents, frameworks, roles int) (*benchMaster, error) {
 	b := &benchMaster{started: time.Now(), agents: agents, ended: make(chan error, 1), more: make(chan struct{}, 1)}
-	var err error
-	if b.worker, err = makes(b); err != nil {
-		return nil, err
-	}
+	b.driver = process.driver(b)
 	info := &mesos.MasterInfo{Id: proto.String("bench"), Ip: proto.Uint32(0), Port: proto.Uint32(5050)}
 	machine := master.New(master.Config{ID: "bench", Epoch: 1, Info: info, Started: b.started}, registry.NewState(), b.now())
 	executor := effect.NewMasterExecutor(effect.MasterPorts{
-		Schedulers: b, Agents: nobody{}, Registry: instant{b}, Allocator: b.worker, Timers: timeless{b}, Replies: nobody{},
+		Schedulers: b, Agents: nobody{}, Registry: instant{b}, Allocator: b.driver, Timers: timeless{b}, Replies: nobody{},
 		Log: slog.New(slog.DiscardHandler),
 	})
-	b.loop = effect.NewLoop(machine, b.now, func(ctx context.Context, effects []master.Effect) error {
-		if err := executor.Run(ctx, effects); err != nil {
-			return err
-		}
-		return b.worker.round(ctx)
-	}, master.EventName)
+	b.loop = effect.NewLoop(machine, b.now, executor.Run, master.EventName)
 	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	b.cancel = cancel
 	go func() { b.ended <- b.loop.Run(running) }()
@@ -174,7 +154,7 @@ func (b *benchMaster) do(ctx context.Context, events []master.Event) error {
 // first is from an allocator that knows nothing to all that is free being offered.
 func (b *benchMaster) first(ctx context.Context) error {
 	b.expectNothing()
-	if err := b.worker.begin(ctx); err != nil {
+	if err := b.driver.begin(ctx); err != nil {
 		return err
 	}
 	return b.wait(ctx, b.agents)
@@ -182,7 +162,7 @@ func (b *benchMaster) first(ctx context.Context) error {
 
 // undo stops the allocator and has the frameworks decline what they were offered.
 func (b *benchMaster) undo(ctx context.Context) error {
-	if err := b.worker.halt(ctx); err != nil {
+	if err := b.driver.halt(ctx); err != nil {
 		return err
 	}
 	var declines []master.Event
@@ -257,7 +237,7 @@ func (b *benchMaster) wait(ctx context.Context, offers int) error {
 }
 
 func (b *benchMaster) close(ctx context.Context) error {
-	err := b.worker.halt(ctx)
+	err := b.driver.halt(ctx)
 	b.cancel()
 	return errors.Join(err, <-b.ended)
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
@@ -17,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// pluginProcess is a shipped plugin in a process of its own.
+// pluginProcess is the allocator's process.
 type pluginProcess struct {
 	dir       string
 	host      *plugin.Host
@@ -25,12 +24,8 @@ type pluginProcess struct {
 	documents *replica.Replica
 }
 
-func newAllocatorProcess(ctx context.Context, bin string) (*pluginProcess, error) {
-	return newPluginProcess(ctx, bin, fmt.Sprintf("plugin \"allocator\" \"drf\" {\n  config {\n    allocation_interval = %q\n  }\n}\n", benchInterval))
-}
-
-// newPluginProcess starts the first plugin that a part of a master's configuration describes.
-func newPluginProcess(ctx context.Context, bin, block string) (_ *pluginProcess, err error) {
+// newAllocatorProcess starts the plugin drf.
+func newAllocatorProcess(ctx context.Context, bin string) (_ *pluginProcess, err error) {
 	p := &pluginProcess{log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 	if p.dir, err = os.MkdirTemp("", "mezzo-bench-"); err != nil {
 		return nil, err
@@ -40,7 +35,7 @@ func newPluginProcess(ctx context.Context, bin, block string) (_ *pluginProcess,
 			p.close()
 		}
 	}()
-	spec, err := p.spec(bin, block)
+	spec, err := p.spec(bin)
 	if err != nil {
 		return nil, err
 	}
@@ -53,16 +48,24 @@ func newPluginProcess(ctx context.Context, bin, block string) (_ *pluginProcess,
 	return p, p.host.Start(ctx, []plugin.Spec{spec}, plugin.Strict)
 }
 
-// benchInterval is so short an allocation_interval that what is given back is offered again at once.
-const benchInterval = time.Microsecond
+// allocatorHCL has so short an allocation_interval that what is given back is offered again at once.
+const allocatorHCL = `master {
+  data_dir = %q
+}
+plugin "allocator" "drf" {
+  config {
+    allocation_interval = "1us"
+  }
+}
+`
 
-func (p *pluginProcess) spec(bin, block string) (plugin.Spec, error) {
+func (p *pluginProcess) spec(bin string) (plugin.Spec, error) {
 	bin, err := filepath.Abs(bin)
 	if err != nil {
 		return plugin.Spec{}, err
 	}
 	file := filepath.Join(p.dir, "bench.hcl")
-	text := fmt.Sprintf("master {\n  data_dir = %q\n}\n", p.dir) + block
+	text := fmt.Sprintf(allocatorHCL, p.dir)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return plugin.Spec{}, err
 	}
@@ -111,8 +114,6 @@ func (d *driver) halt(context.Context) error {
 	}
 	return nil
 }
-
-func (d *driver) round(context.Context) error { return nil }
 
 // pluginAllocator drives the allocator's process, and accepts what it proposes.
 type pluginAllocator struct {
@@ -189,6 +190,14 @@ func (p *pluginAllocator) Propose(_ context.Context, generation uint64, proposed
 	default:
 	}
 	return nil
+}
+
+func accept(proposed []allocator.Allocation) []allocator.Answer {
+	answers := make([]allocator.Answer, len(proposed))
+	for i, a := range proposed {
+		answers[i] = allocator.Answer{ID: a.ID, OfferID: fmt.Sprintf("bench-O%d", a.ID)}
+	}
+	return answers
 }
 
 // Rescind does nothing: in this benchmark, no offer is outstanding.

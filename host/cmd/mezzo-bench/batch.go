@@ -72,29 +72,3 @@ func newArray(r *report, bin *string) *cobra.Command {
 	countFlag(cmd, &parallel, "max-parallel", mostUnfinished, "how many run at once")
 	return cmd
 }
-
-func newGang(r *report, bin *string) *cobra.Command {
-	m, count := &masters{opa: true, ports: true}, 0
-	cmd := m.command(r, bin, "gang", "Measure how fast the job scheduler starts a gang", func(ctx context.Context) ([]figure, error) {
-		if err := m.startAgents(ctx, &m.crowd, 0, m.agents); err != nil {
-			return nil, err
-		}
-		return m.all[0].withJobs(ctx, "", func(s jobScheduler) ([]figure, error) {
-			cpu := m.countCPU()
-			spec := job.Spec{Count: &count, Gang: true, Task: job.Task{Command: "train", CPUs: 48}} // one fits on each agent
-			took, err := s.runBatch(ctx, spec, 20*time.Millisecond, func(s *api.Status) bool { return s.Serving == count })
-			master, agents := cpu()
-			own, cpuErr := cpuTime(s.process.Process.Pid)
-			return []figure{
-				{"tasks", "", m.crowd.Tasks(), ""},
-				{"running_seconds", "s", took, "2 for 512 on 1,000 agents"},
-				{"scheduler_cpu_seconds", "s", own, ""},
-				{"master_cpu_seconds", "s", master, ""},
-				{"agents_cpu_seconds", "s", agents, ""},
-			}, cmp.Or(err, cpuErr)
-		})
-	})
-	countFlag(cmd, &m.agents, "agents", 1000, "number of simulated agents")
-	countFlag(cmd, &count, "count", 512, "number of instances, each on its own agent")
-	return cmd
-}

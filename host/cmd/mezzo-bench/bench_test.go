@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -18,22 +17,5 @@ func TestAgentHasRoomForAllTasks(t *testing.T) {
 	has, err := resource.Parse(resourcesFor(tasks), "*")
 	if err != nil || has.Amount("cpus").Float() < tasks*taskCPUs || has.Amount("mem").Float() < tasks*taskMem {
 		t.Errorf("the agent has %v: %v", has, err)
-	}
-}
-
-// BenchmarkFirstAllocation is for profiles of what `mezzo-bench allocator` measures in a master.
-func BenchmarkFirstAllocation(b *testing.B) {
-	m, err := newBenchMaster(b.Context(), 20_000, 1000, 100, newCalled)
-	for err == nil && b.Loop() {
-		err = m.first(b.Context())
-		b.StopTimer()
-		err = errors.Join(err, m.undo(b.Context()))
-		b.StartTimer()
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
-	if err := m.close(b.Context()); err != nil {
-		b.Fatal(err)
 	}
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -26,16 +25,4 @@ func (p *positive) Set(text string) error {
 	}
 	*p = positive(n)
 	return nil
-}
-
-// fullAgentsFlag adds a flag for a number of tasks that fill whole agents.
-func fullAgentsFlag(cmd *cobra.Command, name string, value int) *int {
-	countFlag(cmd, &value, name, value, fmt.Sprint("number of tasks, a multiple of ", tasksPerAgent))
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if value%tasksPerAgent != 0 {
-			return fmt.Errorf("--%s must be a multiple of %d", name, tasksPerAgent)
-		}
-		return nil
-	}
-	return &value
 }

@@ -104,3 +104,31 @@ func timeContainer(run *exec.Cmd) (output, exit float64, err error) {
 	}
 	return output, milliseconds(time.Since(began)), nil
 }
+
+// withNetworks runs a cluster that has the network cluster and a CNI bridge while something is measured.
+func withNetworks(ctx context.Context, bin string, containers int, measure func(*cluster) error) (err error) {
+	dir, err := os.MkdirTemp("", "mezzo-bench-cni-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if _, err := writeBridge(dir); err != nil {
+		return err
+	}
+	isolators := cniPlugin(dir) + `plugin "isolator" "cluster" {}` + "\n"
+	c, err := startClusterWith(ctx, bin, containers, `plugin "hook" "cluster" {}`+"\n", isolators)
+	if err != nil {
+		return err
+	}
+	return errors.Join(measure(c), c.stopWithNetwork())
+}
+
+// stopWithNetwork stops the cluster, and removes the network, which would outlive the agent.
+func (c *cluster) stopWithNetwork() error {
+	remove := exec.Command(filepath.Join(c.bin, "isolator-cluster"), "remove", filepath.Join(c.dir, "agent", "plugins", "isolator-cluster"))
+	out, err := remove.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("remove the network: %w: %s", err, out)
+	}
+	return errors.Join(err, c.stop())
+}

@@ -3,7 +3,6 @@ package main
 import (
 	"archive/tar"
 	"bytes"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -70,25 +69,4 @@ func writeImage(folder string) error {
 		return err
 	}
 	return tarball.WriteToFile(filepath.Join(folder, imageName+".tar"), tag, image)
-}
-
-// writeRoot writes the image's files into a folder.
-func writeRoot(folder string) error {
-	program, err := os.ReadFile(busybox)
-	if err != nil {
-		return err
-	}
-	bin := filepath.Join(folder, "bin")
-	if err := os.MkdirAll(bin, 0o755); err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(bin, "busybox"), program, 0o755); err != nil { //nolint:gosec // a program
-		return err
-	}
-	for _, applet := range applets {
-		if err := os.Symlink("busybox", filepath.Join(bin, applet)); err != nil {
-			return fmt.Errorf("make %s: %w", applet, err)
-		}
-	}
-	return nil
 }

@@ -35,13 +35,11 @@ in the same run.`,
 	output := root.PersistentFlags().StringP("output", "o", "table", "output format: table or json (a single object)")
 	bin := root.PersistentFlags().String("bin", "bin", "folder that contains the Mezzo binaries")
 	r := &report{output: output, w: os.Stdout}
-	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newRecovery(r, bin), newNetworks(r, bin), newContainers(r, bin), newCrun(r, bin),
-		newPull(r, bin), newAllocator(r, bin), newFilters(r), newQuota(r), newFailover(r, bin), newSim(r))
-	root.AddCommand(newGroups(r, bin), newExecutors(r, bin))
-	root.AddCommand(newExec(r, bin), newClusterNetwork(r, bin), newNomad(r, bin), newDocker(r, bin))
-	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newSoak(r, bin), newLarge(r, bin), newDocuments(r, bin), newLeases(r, bin))
-	root.AddCommand(newAuthorizer(r, bin), newPolicyDiff(r, bin), newPs(r, bin))
-	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newGang(r, bin), newService(r, bin))
+	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newNetworks(r, bin), newPull(r, bin))
+	root.AddCommand(newNomad(r, bin), newDocker(r, bin))
+	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin), newAllocator(r, bin))
+	root.AddCommand(newPlacement(r, bin), newArray(r, bin))
+	root.AddCommand(newSim(r))
 	return root
 }
 
@@ -92,8 +90,6 @@ func show(v any) string {
 	case float64:
 		return fmt.Sprintf("%.2f", v)
 	case allocatorFigures:
-		return fmt.Sprintf("first allocation %.2f, cycle with 1%% changed %.2f", v.First, v.Cycle)
-	case ratio:
 		return fmt.Sprintf("first allocation %.2f, cycle with 1%% changed %.2f", v.First, v.Cycle)
 	case quantiles:
 		return fmt.Sprintf("p50 %.2f, p99 %.2f", v.P50, v.P99)

@@ -40,14 +40,10 @@ type masters struct {
 	// tasks is how many the agents have from the start.
 	followers, agents, tasks int
 	secured, opa             bool
-	// ports gives the agents some ports, besides CPUs and memory.
-	ports bool
 	// defaults turns authentication on and leaves all limits as they are, except for settings. Each agent then has an address of its own.
 	defaults bool
 	settings []string
 	secret   string // of all principals
-	// plugins has further blocks for the configuration.
-	plugins string
 
 	crowd crowd.Crowd
 	// fail ends the benchmark.
@@ -166,7 +162,7 @@ func (m *masters) configure(ctx context.Context, bin, dir string) error {
 		lock := exec.CommandContext(ctx, filepath.Join(bin, "mezzo"), "plugin", "lock", c.masterConfig)
 		lock.Stderr = os.Stderr
 		o, err := daemon.RegistryOptions(&config.Master{DataDir: c.dir, RaftListen: ports[6+i]}, slog.Default())
-		if err := cmp.Or(err, os.Mkdir(c.dir, 0o755), os.WriteFile(c.masterConfig, []byte(text+m.plugins), 0o600), lock.Run()); err != nil {
+		if err := cmp.Or(err, os.Mkdir(c.dir, 0o755), os.WriteFile(c.masterConfig, []byte(text), 0o600), lock.Run()); err != nil {
 			return fmt.Errorf("configure a master: %w", err)
 		}
 		m.all, registries = append(m.all, c), append(registries, o)

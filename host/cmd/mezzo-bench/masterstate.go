@@ -105,11 +105,11 @@ func fullRegistration(id string, n int) (*linkv1.Register, error) {
 }
 
 // registration is what an agent registers with, but for its tasks, which a framework has.
-func registration(id string, n int, owner *mesos.FrameworkInfo, more ...*mesos.Resource) (*linkv1.Register, error) {
+func registration(id string, n int, owner *mesos.FrameworkInfo) (*linkv1.Register, error) {
 	hostname := fmt.Sprintf("host-%d", n)
 	r := crowd.Registration(n, &mesos.AgentInfo{
 		Id: &mesos.AgentID{Value: &id}, Hostname: &hostname, Port: proto.Int32(5051),
-		Resources: append([]*mesos.Resource{scalar("cpus", 64), scalar("mem", 65536)}, more...),
+		Resources: []*mesos.Resource{scalar("cpus", 64), scalar("mem", 65536)},
 	})
 	framework, err := proto.Marshal(owner)
 	r.FrameworkInfos = [][]byte{framework}

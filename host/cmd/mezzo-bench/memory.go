@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 // idle is how long the cluster is left alone before its memory is read.
@@ -78,4 +81,42 @@ func measureMemory(ctx context.Context, c *cluster, tasks int) ([]figure, error)
 		{"per_task_pss_mib", "MiB", (after.pss - before.pss) / float64(tasks), "4"},
 		{"master_bytes_per_task", "bytes", perTask, "1500"},
 	}, nil
+}
+
+// runSleepers launches tasks that sleep and waits until all are running.
+func runSleepers(ctx context.Context, s *testScheduler, n int) error {
+	offer, err := s.offer(ctx, float64(n)*taskCPUs)
+	if err != nil {
+		return err
+	}
+	var infos []*mesos.TaskInfo
+	for i := range n {
+		infos = append(infos, sleeper(fmt.Sprintf("sleep-%d", i), offer))
+	}
+	if err := s.launch(ctx, offer, infos); err != nil {
+		return err
+	}
+	return s.awaitRunning(ctx, n)
+}
+
+// awaitRunning waits until n more tasks are running.
+func (s *testScheduler) awaitRunning(ctx context.Context, n int) error {
+	for running := 0; running < n; {
+		e, err := s.next(ctx, scheduler.Event_UPDATE)
+		if err != nil {
+			return err
+		}
+		status := e.event.GetUpdate().GetStatus()
+		if err := s.acknowledge(ctx, status); err != nil {
+			return err
+		}
+		switch status.GetState() {
+		case mesos.TaskState_TASK_STARTING:
+		case mesos.TaskState_TASK_RUNNING:
+			running++
+		default:
+			return fmt.Errorf("task %s: %s: %s", status.GetTaskId().GetValue(), status.GetState(), status.GetMessage())
+		}
+	}
+	return nil
 }

@@ -28,21 +28,6 @@ func descendants(pid int) ([]int, error) {
 	return all, nil
 }
 
-// sleepers are the sleeping tasks below a process.
-func sleepers(pid int) ([]int, error) {
-	all, err := descendants(pid)
-	if err != nil {
-		return nil, err
-	}
-	var out []int
-	for _, p := range all {
-		if isSleep(p) {
-			out = append(out, p)
-		}
-	}
-	return out, nil
-}
-
 // isSleep tells whether a process runs a benchmark's sleep.
 func isSleep(pid int) bool {
 	process, err := procfs.NewProc(pid)

@@ -26,9 +26,6 @@ import (
 // Crowd is a group of simulated agents. The zero value has none. Only one goroutine may add agents; all other methods are
 // safe for concurrent use.
 type Crowd struct {
-	// Reads are the owners whose documents the agents read. Set it before Add.
-	Reads []string
-
 	running sync.WaitGroup
 	size    atomic.Int64
 	tasks   atomic.Int64
@@ -36,7 +33,6 @@ type Crowd struct {
 	mu         sync.Mutex
 	epoch      uint64 // the latest
 	registered int    // in that epoch
-	copies     []Copy
 }
 
 // mostJoining is how many new agents register at a time. Unlike real ones, they share their CPUs.
@@ -53,7 +49,6 @@ func (c *Crowd) Add(ctx context.Context, r *linkv1.Register, masters []string, d
 		return err
 	}
 	a.client = link.NewClient(masters, dial, a, slog.New(slog.DiscardHandler))
-	c.subscribe(a)
 	c.running.Go(func() { a.client.Run(ctx) })
 	return nil
 }
