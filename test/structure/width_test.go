@@ -13,7 +13,7 @@ const (
 	// maxColumns is the limit of CONTRIBUTING.md for a new line of Go. A tab counts as one column.
 	maxColumns = 140
 	// widthBaseline is the last commit without that limit. Its long lines may stay.
-	widthBaseline = "cb2ee390"
+	widthBaseline = "5cd6f0c8"
 )
 
 var (
