@@ -42,8 +42,8 @@ func (s *Server) authenticate(r *http.Request) (access.Caller, error) {
 	return who, err
 }
 
-// refuseWithoutTeam refuses a request that has no team. The routes of the scheduler's own API still read it, so that the record says what
-// it was for.
+// refuseWithoutTeam refuses a request that has no team. The routes of the scheduler's own API still parse the request,
+// so that the audit record says what it was for.
 func (s *Server) refuseWithoutTeam(w http.ResponseWriter, r *http.Request, who access.Caller, refusal rest.Error) error {
 	r = s.from(r, who, teamIn(r))
 	if _, pattern := s.noTeam.Routes.Handler(r); pattern != "" && !strings.Contains(r.URL.Path, "..") {
@@ -55,8 +55,8 @@ func (s *Server) refuseWithoutTeam(w http.ResponseWriter, r *http.Request, who a
 	return refusal
 }
 
-// Strangers must not be able to push other records out of the audit files. So wrong credentials get a burst of records, and then one at
-// each interval: for each address, and for all together.
+// Strangers must not be able to push other records out of the audit files. So records of wrong credentials are
+// rate-limited, per address and overall: a burst is allowed, and then one record per interval.
 const (
 	burstOfOne, intervalOfOne = 10, time.Minute
 	burstOfAll, intervalOfAll = 100, 6 * time.Second

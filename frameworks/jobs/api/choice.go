@@ -16,8 +16,8 @@ func teamIn(r *http.Request) string {
 	return cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
 }
 
-// chooseTeam returns the team that a request names, or else its sender's only one. It doesn't guess among several: the wrong team's members
-// could read the sender's jobs and secrets, and whoever manages a team's group can add the sender to it.
+// chooseTeam returns the team that a request names, or else its sender's only team. It doesn't guess among several: the wrong
+// team's members could read the sender's jobs and secrets, and whoever manages a team's group can add the sender to it.
 func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	roster, name := s.Roster(), teamIn(r)
 	found := roster.candidates(who, name, isWatch(r))
@@ -42,8 +42,8 @@ func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	return nil, rest.NewError(http.StatusForbidden, s.notAMember(who, name))
 }
 
-// candidates returns the teams that a request can be for, as far as the roster tells. Anybody can name a team. Otherwise, those that the
-// sender may change come before those that it only watches.
+// candidates returns the teams that a request may be meant for, according to the roster. Anybody can name a team.
+// Without a name, teams that the sender may change take precedence over teams that the sender may only view.
 func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*Team {
 	for _, fits := range []func(*Team) bool{
 		func(t *Team) bool { return name == t.Name || name == "" && who.Principal == t.Principal },
@@ -66,8 +66,8 @@ func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*T
 	return nil
 }
 
-// seenWhole returns the teams whose jobs the policies let somebody view, whatever their names. The teams' jobs play no part in that, so
-// no team can attract other people's requests.
+// seenWhole returns the teams in which the policies let somebody view jobs of any name. The result doesn't depend on
+// the teams' actual jobs, so no team can attract other people's requests.
 func (s *Server) seenWhole(ctx context.Context, who access.Caller, roster *Roster) ([]*Team, error) {
 	seen, err := s.policies.SeesWhole(ctx, who, s.guards(who, roster))
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *Server) seenWhole(ctx context.Context, who access.Caller, roster *Roste
 	return found, nil
 }
 
-// guards returns all teams of a roster as somebody may use them.
+// guards returns an access.Team for each team of a roster, limited to one caller's rights.
 func (s *Server) guards(who access.Caller, roster *Roster) []*access.Team {
 	all := make([]*access.Team, len(roster.Teams))
 	for n, t := range roster.Teams {
@@ -115,5 +115,5 @@ func payer(who access.Caller, s access.Standing, t *Team) string {
 	return guest(who)
 }
 
-// guest returns the gate's principal for somebody who is no member.
+// guest returns the gate's principal for somebody who isn't a member.
 func guest(who access.Caller) string { return "(guest) " + who.Principal }

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// headRoutes are the only ones that take the token of a head, each with what a head can do there. Package access limits them
-// to its workers.
+// headRoutes maps each route that accepts a head's token to the action that a head can take there. Package access
+// limits those actions to the head's workers.
 var headRoutes = map[string]authorizer.Action{
 	"GET /v1/jobs": authorizer.ViewJob, "GET /v1/jobs/{name...}": authorizer.ViewJob, "GET /v1/dispatches/{name...}": authorizer.ViewJob,
 	"POST /v1/dispatch/{name...}": authorizer.DispatchJob, "POST /v1/idle/{name...}": authorizer.DispatchJob,

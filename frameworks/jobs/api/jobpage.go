@@ -31,7 +31,7 @@ func fileOfJob(t *access.Team, r *http.Request) (any, error) {
 	return JobFile{Version: j.Current().Number, HCL: string(text)}, nil
 }
 
-// formatCopy writes a deep copy of a job, because formatting normalizes it, and the stored one must never change.
+// formatCopy formats a deep copy of a job, because formatting normalizes the job, and a stored job must never change.
 func formatCopy(stored *job.Spec) ([]byte, error) {
 	data, err := json.Marshal(stored)
 	if err != nil {

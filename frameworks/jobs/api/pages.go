@@ -94,7 +94,7 @@ func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
 	})(w, r)
 }
 
-// usable returns the teams that somebody belongs to, or may view. If that is only some of a team's jobs, the team must be the chosen one.
+// usable returns the teams that somebody belongs to or may view. If only some of its jobs are visible, a team must be the chosen one.
 func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) ([]listedTeam, error) {
 	roster, teams := s.Roster(), []listedTeam{}
 	guards := s.guards(who, roster)

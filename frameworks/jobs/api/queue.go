@@ -22,7 +22,7 @@ type QueuedJob struct {
 	Demand  Demand `json:"demand"`
 	// Waiting says why they wait.
 	Waiting string `json:"waiting,omitempty"`
-	// Start estimates by when the next instance will have room, from the timeouts of the team's jobs. It's left out if those don't tell.
+	// Start estimates the latest time at which the next instance will have room. It's left out if the jobs' timeouts allow no estimate.
 	Start time.Time `json:"estimated_start,omitzero"`
 }
 

@@ -19,7 +19,7 @@ type Team struct {
 
 	// These have principals, and groups as "group:NAME". The team's own principal is a member, too.
 	Members, Viewers, Balancers []string
-	// Deployers has the patterns of the jobs that each deploys.
+	// Deployers maps each deployer to the patterns of the jobs that it may deploy.
 	Deployers map[string][]string
 	Directory *discovery.Directory
 	// Routes gets the team's requests, with an access.Team in their context. Other APIs can be added.
@@ -31,7 +31,7 @@ func (t *Team) admits(who access.Caller) bool {
 	return who.Principal == t.Principal || who.In(t.Members)
 }
 
-// standing returns what the team's own lists make somebody. Being a balancer counts only in a request for endpoints.
+// standing returns somebody's standing according to the team's own lists. Being a balancer counts only in a request for endpoints.
 func (t *Team) standing(who access.Caller, endpoints bool) access.Standing {
 	s := access.Standing{Viewer: who.In(t.Viewers)}
 	for deployer, patterns := range t.Deployers {
@@ -88,7 +88,7 @@ func (r *Roster) lists(who access.Caller) bool {
 	})
 }
 
-// standing is like that of the team, but knows the admins.
+// standing is like Team.standing, but also knows the admins.
 func (r *Roster) standing(who access.Caller, t *Team, endpoints bool) access.Standing {
 	if who.In(r.Admins) {
 		return access.Standing{Membership: authorizer.MembershipAdmin}
@@ -96,8 +96,8 @@ func (r *Roster) standing(who access.Caller, t *Team, endpoints bool) access.Sta
 	return t.standing(who, endpoints)
 }
 
-// membership returns what somebody is for a part of the scheduler that concerns all teams. An anonymous client is an admin if all teams
-// are open to it.
+// membership returns a caller's membership for a part of the scheduler that concerns all teams. An anonymous client is
+// an admin if all teams are open to it.
 func (r *Roster) membership(who access.Caller, part string) string {
 	open := who.Principal == "" && len(r.Teams) > 0 && !slices.ContainsFunc(r.Teams, func(t *Team) bool { return !t.admits(who) })
 	switch {
@@ -109,7 +109,7 @@ func (r *Roster) membership(who access.Caller, part string) string {
 	return ""
 }
 
-// checkStanding returns an error if somebody has lost a standing in a team of an earlier roster.
+// checkStanding returns an error if somebody has lost the standing that they had in a team of an earlier roster.
 func (r *Roster) checkStanding(who access.Caller, earlier *Team, had access.Standing) error {
 	at := slices.IndexFunc(r.Teams, func(t *Team) bool { return t.Name == earlier.Name })
 	switch {

@@ -20,7 +20,7 @@ import (
 
 const (
 	uploadsPath = "/v1/uploads/"
-	// uploadStall is how long an upload may go without progress. It can take any time as a whole.
+	// uploadStall is how long an upload may go without progress. Its total time is unlimited.
 	uploadStall = time.Minute
 	// maxOffer has room for the largest job.
 	maxOffer = 256 << 10
@@ -33,8 +33,8 @@ func isUpload(r *http.Request) bool {
 	return r.Method == http.MethodPut && (strings.HasPrefix(r.URL.Path, uploadsPath) || r.URL.Path == importPath)
 }
 
-// steadyBody replaces the limit on the time for a whole body with one for each read. It ends with its request, as when the sender's
-// rights are taken away.
+// steadyBody replaces the timeout for a whole body with a timeout for each read. Reads fail once the request is
+// canceled, as when the sender loses their rights.
 type steadyBody struct {
 	io.ReadCloser
 

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// maxSends is how often an upload is sent if it keeps breaking off.
+// maxSends is how many times an upload is sent if it keeps breaking off.
 const maxSends = 3
 
 // UploadLimits returns the room for the team's uploads.
@@ -26,8 +26,8 @@ func (c *Client) UploadLimits(ctx context.Context) (limits job.UploadLimits, _ e
 	return limits, err
 }
 
-// Upload sends an archive unless the scheduler has it, and reports whether it did. It returns once a majority of the schedulers has it.
-// progress gets the number of bytes that have been sent, on another goroutine.
+// Upload sends an archive unless the scheduler has it, and reports whether it was sent. It returns once a majority of
+// the schedulers has the archive. progress is called on another goroutine, with the number of bytes sent.
 func (c *Client) Upload(ctx context.Context, digest string, offer job.UploadOffer, archive io.ReaderAt, progress func(int64)) (sent bool, _ error) {
 	for attempt := 1; ; attempt++ {
 		var receipt job.UploadReceipt

@@ -41,7 +41,7 @@ func requestIn(r *http.Request) (job.VolumeRequest, error) {
 	}, nil
 }
 
-// archiveWriter begins the response with the archive's first bytes, so that an earlier error gets its own status.
+// archiveWriter sends the response's header only with the archive's first bytes, so that an earlier error can set the status.
 type archiveWriter struct {
 	http.ResponseWriter
 
@@ -65,7 +65,7 @@ func exportVolume(w http.ResponseWriter, r *http.Request) error {
 	archive := &archiveWriter{ResponseWriter: w}
 	err = access.VolumesOf(access.From(r.Context())).Export(r.Context(), request, archive)
 	if err != nil && archive.begun {
-		panic(http.ErrAbortHandler) // the client must not take a part for the whole
+		panic(http.ErrAbortHandler) // the client must not mistake a partial archive for a complete one
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func (c *Client) CancelOperation(ctx context.Context, r job.VolumeRequest) (o jo
 	return o, err
 }
 
-// DeleteVolume has a volume deleted that no job uses. That happens as soon as its agent can be reached.
+// DeleteVolume schedules the deletion of a volume that no job uses. It's deleted as soon as its agent can be reached.
 func (c *Client) DeleteVolume(ctx context.Context, r job.VolumeRequest) (s job.VolumeStatus, err error) {
 	err = c.Post(ctx, volumesPath+"/delete", r, &s)
 	return s, err

@@ -11,7 +11,7 @@ import (
 // letsEncrypt is the directory for an operator who gives only an e-mail address.
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
-// emailAddress only catches slips. The certificate authority decides what it accepts.
+// emailAddress only catches typos. The certificate authority decides what it accepts.
 var emailAddress = regexp.MustCompile(`^[^@\s<>,]+@[^@\s<>,]+$`)
 
 // ACME has the scheduler get and renew certificates for the routes of all teams. By setting `email` or `directory`, you turn it on, and

@@ -52,7 +52,7 @@ func (s *State) indexAliases(c Change) *iradix.Tree[string] {
 		}
 	}
 	for _, j := range c.Jobs {
-		if j.Versions == nil { // it keeps those that it has
+		if j.Versions == nil { // the job keeps its stored versions
 			continue
 		}
 		forget(j.Name)

@@ -50,13 +50,13 @@ func (s *Spec) normalizeCount(p *problems) {
 // instance, or is in Again or Failed.
 type Array struct {
 	Count int `json:"count"`
-	// Next is the lowest index from which on none has been launched.
+	// Next is the first index that has never been launched. No higher index has been launched either.
 	Next int `json:"next"`
 	// Again has the indexes that wait for another launch.
 	Again []Retry `json:"again,omitempty"`
 	// Failed has the indexes that have used up their retries, in order.
 	Failed []int `json:"failed,omitempty"`
-	// Since is when the first of the runs began that have made this progress.
+	// Since is when the first run that contributed to this progress began.
 	Since time.Time `json:"since,omitzero"`
 }
 

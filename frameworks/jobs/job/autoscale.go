@@ -15,7 +15,7 @@ type Autoscale struct {
 	CPU float64 `json:"cpu,omitempty" hcl:"cpu,optional"`
 	// Mem is the target, in percent of the task's `mem`. Cached files don't count.
 	Mem float64 `json:"mem,omitempty" hcl:"mem,optional"`
-	// DownAfter is how long fewer instances must have been enough before some end.
+	// DownAfter is how long the load must stay low before instances are removed.
 	DownAfter Duration `json:"down_after,omitempty" hcl:"down_after,optional"`
 	// WarmUp is how long the use of a new instance is ignored, because a start can take much more than the work does. By default, it's one minute.
 	WarmUp Duration `json:"warm_up,omitempty" hcl:"warm_up,optional"`
@@ -23,7 +23,7 @@ type Autoscale struct {
 
 // Scaling is what Autoscale has seen and done.
 type Scaling struct {
-	// Count is the number of instances. It replaces that of the versions that have Autoscale.
+	// Count is the number of instances. It overrides the count of the versions that have Autoscale.
 	Count int `json:"count"`
 	// Decision says how and why Count last changed, and Decided when.
 	Decision string    `json:"decision,omitempty"`
@@ -62,7 +62,7 @@ func (s *Spec) normalizeAutoscale(p *problems) {
 	p.duration("autoscale.warm_up", new(a.WarmUp), defaultWarmUp) // it stays empty, so that a file equals the job that an older release made of it
 }
 
-// SetCount changes the count of the submission's only job. One that autoscales gets no new version, and continues from that count.
+// SetCount changes the count of the submission's only job. A job that autoscales gets no new version, and continues from that count.
 func (s *Submission) SetCount(n int) {
 	if spec := &s.Jobs[0]; spec.Autoscale == nil {
 		spec.Count = &n

@@ -70,7 +70,7 @@ func (s *Spec) RunsRestic() bool {
 	return slices.ContainsFunc(s.Task.Secrets, func(secret Secret) bool { return secret.Repository })
 }
 
-// WithoutBackups returns the task as its instances have it.
+// WithoutBackups returns the task without its backup blocks, which don't affect its instances.
 func (t *Task) WithoutBackups() Task {
 	plain := *t
 	plain.Volumes = slices.Clone(t.Volumes)
@@ -90,14 +90,14 @@ const overdueAfter = time.Hour
 type Backups struct {
 	// Job has the backup block.
 	Job string `json:"job"`
-	// Series is the host name of the volume's snapshots, without the team: the job and the index that it had at its first backup or restore.
+	// Series is the host name in the volume's snapshots, without the team. It's the volume's job and index at its first backup or restore.
 	Series string `json:"series,omitempty"`
 	// Schedule is that block's schedule and time zone. It's empty while the job is stopped.
 	Schedule string `json:"schedule,omitempty"`
 	// Next is when the next one starts. Due is the earliest scheduled time since the last success.
 	Next time.Time `json:"next,omitzero"`
 	Due  time.Time `json:"due,omitzero"`
-	// Last is the moment that the latest successful backup shows.
+	// Last is the point in time that the latest successful backup captures.
 	Last time.Time `json:"last,omitzero"`
 	// Failure says why the latest backup has failed, if it has.
 	Failure string `json:"failure,omitempty"`
@@ -111,7 +111,7 @@ type Snapshot struct {
 	Time time.Time `json:"time"`
 }
 
-// BackupOverdue reports whether a scheduled backup is missing. One that is under way has until the next scheduled time.
+// BackupOverdue reports whether a scheduled backup is missing. A running backup isn't overdue until the next scheduled time.
 func (v *LocalVolume) BackupOverdue(now time.Time) bool {
 	b := v.Backups
 	underWay := v.Busy() && v.Operation.Kind == BackUpVolume && b.Failure == "" && now.Before(b.Next)
@@ -150,8 +150,8 @@ func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
 	return r, nil
 }
 
-// ParseRepository reads the value of a Backup's secret. Values are taken as they are, apart from quotes around them, so that a password
-// with a dollar sign stays the one that its owner knows. Errors never quote the text.
+// ParseRepository reads the value of a Backup's secret. It removes quotes around values, but expands nothing, so that a
+// password with a dollar sign stays as its owner wrote it. Errors never quote the text.
 func ParseRepository(secret []byte) (Repository, error) {
 	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), secret) // Windows PowerShell saves files as UTF-16
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// ChecksAtAddress returns the Version.ChecksAtAddress of a job's next version. j is nil for a new job. A task that the job already has keeps
-// its checks where they are, so that a restart, a new secret or another count can't make its instances fail.
+// ChecksAtAddress returns the Version.ChecksAtAddress of a job's next version. j is nil for a new job. If the task is unchanged,
+// its checks keep their target, so that a restart, a new secret or another count can't make its instances fail.
 func ChecksAtAddress(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {

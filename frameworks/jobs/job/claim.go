@@ -12,11 +12,11 @@ import (
 // DoorClaim is the claim of a front door. No host has an underscore.
 const DoorClaim = "front_door"
 
-// Claims has those of a job's claims that the policies don't allow its team. It's never modified.
+// Claims lists a job's claims that the policies deny its team. It's never modified.
 type Claims struct {
-	// Exempt has those that the job keeps, because somebody with more rights than the team has made them, such as an administrator.
+	// Exempt has the claims that the job keeps, because somebody with more rights than the team made them, such as an administrator.
 	Exempt []string `json:"exempt,omitempty"`
-	// Lost has those that were taken from the team. Routes for such a host aren't served, and such a front door is stopped.
+	// Lost has the claims that were revoked. Routes for a lost host aren't served, and a lost front door is stopped.
 	Lost []string `json:"lost,omitempty"`
 	// Reason is the policies' reason for the first of Lost.
 	Reason string `json:"reason,omitempty"`
@@ -33,8 +33,8 @@ func (c *Claims) Equal(o *Claims) bool {
 	return slices.Equal(c.Exempt, o.Exempt) && slices.Equal(c.Lost, o.Lost) && c.Reason == o.Reason
 }
 
-// Checked returns the Claims after the policies have denied the team some, for the reasons in a map. c is nil if they were never asked
-// about the job. Nothing is known to have been taken away then.
+// Checked returns the Claims after a check by the policies. denied maps each denied claim to a reason. c is nil if the
+// policies were never asked about the job. In that case, no claim counts as lost.
 func (c *Claims) Checked(denied map[string]string) *Claims {
 	next := &Claims{}
 	for _, claim := range slices.Sorted(maps.Keys(denied)) {
@@ -48,7 +48,7 @@ func (c *Claims) Checked(denied map[string]string) *Claims {
 	return next
 }
 
-// Renewed returns the Claims after somebody has been allowed to make some. exempt has those of them that the team lacks. c can be nil.
+// Renewed returns the Claims after somebody was allowed to make some claims. exempt has those that the team itself lacks. c can be nil.
 func (c *Claims) Renewed(made, exempt []string) *Claims {
 	next := *cmp.Or(c, &Claims{})
 	others := func(claims []string) []string {

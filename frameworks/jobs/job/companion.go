@@ -44,7 +44,7 @@ func (t *Task) InitSteps() (n int) {
 	return n
 }
 
-// SharedPath returns where one of several tasks has the folder that they share.
+// SharedPath returns the path at which a task mounts the folder that it shares with the instance's other tasks.
 func (t *Task) SharedPath() string {
 	if t.Image == "" {
 		return cmp.Or(t.SharedDir, "shared")
@@ -65,7 +65,7 @@ func (t *Task) Request() Request {
 	if !t.HasCompanions() {
 		return Request{t.CPUs, t.Mem, t.Disk, t.GPUs, t.Resources}
 	}
-	// Masters round each task's amounts, and the executor must not pay for that.
+	// Masters round each task's amounts, and the difference must not come out of the executor's resources.
 	round := func(amount float64) float64 { return math.Round(amount*1000) / 1000 }
 	sum := Request{CPUs: MinExecutorCPUs, Mem: MinExecutorMem, Custom: map[string]float64{}}
 	for _, m := range t.Members() {

@@ -3,7 +3,7 @@ package job
 const (
 	// RecentEnded is how many of its latest ended instances every job keeps.
 	RecentEnded = 10
-	// MaxKeptIndexes is the largest count with which a batch job also keeps the last instance of every index.
+	// MaxKeptIndexes is the largest count for which a batch job also keeps the last instance of every index.
 	MaxKeptIndexes = 100
 )
 

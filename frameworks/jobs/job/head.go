@@ -11,14 +11,14 @@ const (
 	HeadCAFile    = ".mezzo-head/ca.pem"
 )
 
-// Grantor is whoever has last run, restarted or rolled back a head, as they had signed in then.
+// Grantor is the person who last ran, restarted or rolled back a head, with the identity that they had at that time.
 type Grantor struct {
 	Principal string            `json:"principal"`
 	Groups    []string          `json:"groups,omitempty"`
 	Claims    map[string]string `json:"claims,omitempty"`
 	// IsMember is set for a member of the team, or an administrator.
 	IsMember bool `json:"is_member,omitempty"`
-	// IsUser is set for a user of the shared logins, which have their current groups.
+	// IsUser is set for a user of the shared logins, where the user's current groups can be looked up.
 	IsUser bool `json:"is_user,omitempty"`
 }
 
@@ -31,7 +31,7 @@ func (s *Spec) checkDispatches(p *problems) {
 	if !s.IsHead() {
 		return
 	}
-	// Whoever may dispatch such a job would get its token, without being asked about its workers.
+	// Anyone who may dispatch such a job would get its token, without any policy check for its workers.
 	p.require(len(s.Parameters) == 0, "a job can have parameters or dispatches, not both")
 	p.between("the number of dispatches", len(s.Task.Dispatches), 0, maxBlocks)
 	seen := map[string]bool{s.Name: true}

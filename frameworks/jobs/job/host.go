@@ -25,8 +25,8 @@ func (s *State) instancesUnder(prefix string, most int) (found []*Instance) {
 	return found
 }
 
-// NoteHostname sets the host name of an instance with a network of its own, given the ID of its outermost container. It leaves out a
-// name that the job has chosen, which could take the requests for another host. Only an alias may do that, because policies decide on those.
+// NoteHostname sets the host name of an instance with its own network, given the ID of its outermost container. It ignores a name that the
+// job has chosen, which could attract the requests for another host. Only an alias may do that, because policies check aliases.
 func (i *Instance) NoteHostname(t *Task, container string) {
 	name := strings.ToLower(container)
 	if t.Hostname == "" && len(t.Networks) > 0 && hostname.MatchString(name) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// The labels that ask the agent to use the USER and the HEALTHCHECK of a task's image. If the image has a HEALTHCHECK, the task's
-// statuses have that label, too.
+// The labels that ask the agent to use the USER and the HEALTHCHECK of a task's image. If the image has a HEALTHCHECK,
+// the task's statuses carry the second label, too.
 const (
 	ImageUserLabel   = "image_user"
 	ImageHealthLabel = "image_health_check"
@@ -26,8 +26,8 @@ func (s *Spec) DropDefaults(imageDefaults bool) {
 	}
 }
 
-// lacksCheck reports whether nothing says if an instance works. Job files add a ready check that only connects, so that doesn't count.
-// A batch job needs no check: it often borrows the image of a service, whose check it would fail.
+// lacksCheck reports whether a job has no check that shows whether an instance works. The ready check that job files add only
+// connects, so it doesn't count. A batch job needs no check: it often reuses the image of a service, whose check it would fail.
 func (s *Spec) lacksCheck() bool {
 	t := &s.Task
 	return s.Type != Batch && len(t.Health) == 0 && (t.Ready == nil || !t.Ready.IsCommand() && t.Ready.Path == "")
@@ -38,7 +38,8 @@ func (t *Task) NamesUser() bool {
 	return t.User != "" || slices.ContainsFunc(t.DockerParameters, func(p string) bool { return strings.HasPrefix(p, "user=") || strings.HasPrefix(p, "u=") })
 }
 
-// UsesImageUser reports whether users are those of the image, as under Docker. Its USER then applies, unless the task or the team names one.
+// UsesImageUser reports whether user names come from the image, as under Docker. Its USER applies unless the task or
+// the team names a user.
 func (v *Version) UsesImageUser() bool {
 	t := &v.Spec.Task
 	return t.Image != "" && choose(t.ImageUser, v.ImageDefaults)

@@ -10,7 +10,7 @@ func Live(i *Instance) bool {
 	return i.Phase == Starting || i.Phase == Running || i.Phase == Unreachable
 }
 
-// OutOfTouch reports whether the master has last called an instance unreachable. The instance can be in any phase.
+// OutOfTouch reports whether the master's last report on an instance said that it's unreachable. The instance can be in any phase.
 func OutOfTouch(i *Instance) bool {
 	return i.TaskState == "TASK_UNREACHABLE"
 }

@@ -16,7 +16,7 @@ type LocalVolume struct {
 	// Key is its key in State.Volumes. It stays the same when the volume is moved or restored.
 	Key  string `json:"key"`
 	Name string `json:"name"`
-	// ID is also stored with the data. It's empty until the agent has told it, which agents of 0.2.0 never do.
+	// ID is also stored with the data. It's empty until the agent has reported it, which agents of 0.2.0 never do.
 	ID    string      `json:"id,omitempty"`
 	At    Home        `json:"at"`
 	State VolumeState `json:"state"`
@@ -26,8 +26,8 @@ type LocalVolume struct {
 	Written bool `json:"written,omitempty"`
 	// Drained is set for an anonymous volume whose agent was last seen drained or deactivated. That machine is expected back.
 	Drained bool `json:"drained,omitempty"`
-	// Unexpected is set if the scheduler has found it after its store was restored, while its jobs have a volume of that name elsewhere.
-	// Somebody has to say which is the right one.
+	// Unexpected is set if the scheduler found the volume after its store was restored, while the jobs have a volume of
+	// that name elsewhere. A user must decide which copy is the right one.
 	Unexpected bool `json:"unexpected,omitempty"`
 	// Size is in bytes. It's 0 if it isn't known, or if nothing limits the volume.
 	Size uint64 `json:"size,omitempty"`
@@ -38,7 +38,7 @@ type LocalVolume struct {
 	Backups   Backups    `json:"backups,omitzero"`
 }
 
-// VolumeState says what a machine has of a volume, and what is to become of that.
+// VolumeState says what a machine has of a volume, and what will happen to it next.
 type VolumeState string
 
 // The states of volumes.
@@ -66,11 +66,11 @@ const (
 	scratchMark   = ".tmp-"
 )
 
-// RestoredNote is the note of a team whose state comes from a backup. It's JustRestored until the agents have said which volumes they have,
-// and then has the time until which the scheduler asks those that come later.
+// RestoredNote is the note of a team whose state comes from a backup. Its value is JustRestored until the agents have
+// listed their volumes. After that, it's the time until which the scheduler still surveys agents that connect later.
 const RestoredNote, JustRestored = "restored", "now"
 
-// Doubt tells the users of a volume about an Unexpected one with its name.
+// Doubt returns a warning for the users of a volume that has the same name as this Unexpected volume.
 func (v *LocalVolume) Doubt() string {
 	return fmt.Sprintf("%.200s has a volume %.100q that is newer than the restored backup of the cluster; "+
 		"to choose the right copy, run: mezzo job volume adopt %.100[2]s --to MACHINE", v.At.Host, v.Name)
@@ -84,7 +84,7 @@ func IsScratch(name string) bool {
 	return strings.Contains(name, scratchMark) && RetiredFrom(name) == ""
 }
 
-// Stem is the same for all volumes that a block stands for: its name, or for an anonymous volume, what comes before the index.
+// Stem returns what all volumes of a block have in common: the name, or for an anonymous volume, the part before the index.
 func (v Volume) Stem() string {
 	if v.Anonymous {
 		return v.Name + anonymousMark
@@ -113,7 +113,7 @@ func SplitVolumeName(name string) (stem string, index int) {
 	return name[:at+len(anonymousMark)], index
 }
 
-// RetiredName returns the name for a copy that is replaced at some time. It keeps the team's prefix, and no job gets it unasked.
+// RetiredName returns the name for a copy that is replaced now. It keeps the team's prefix, and no job gets it without asking for it.
 func RetiredName(name string, now time.Time) string {
 	return name + retiredMark + now.UTC().Format("20060102-150405")
 }
@@ -177,7 +177,7 @@ type VolumeStatus struct {
 	Progress Progress `json:"progress,omitzero"`
 }
 
-// VolumeNotes says what a job's owner must know about its data: which backups are missing, and what isn't kept or was lost.
+// VolumeNotes returns warnings about a job's data: which backups are missing, and which data isn't kept or was lost.
 func (s *State) VolumeNotes(j *Job, now time.Time) (notes []string) {
 	if t := &j.Spec().Task; len(t.Backups()) > 0 || s.Notes[RestoredNote] != "" && t.HasVolume(Volume.Local) {
 		for _, v := range s.Volumes {

@@ -13,7 +13,7 @@ import (
 const NameVariable = "MEZZO_NAME"
 
 const (
-	// maxMemberText limits what the placeholders of a job's tasks can become together. Each launch has a copy.
+	// maxMemberText limits the total size of a job's placeholders once they are expanded. Each launch has a copy.
 	maxMemberText = 32 << 10
 	// maxDNSName is the length of the longest name in DNS.
 	maxDNSName = 253
@@ -90,7 +90,7 @@ func (l Peers) separator() string { return cmp.Or(l.Separator, ",") }
 // Reference returns what stands for a variable of MemberEnv or Peers in Task.Args.
 func Reference(variable string) string { return "$(" + variable + ")" }
 
-// FillReferences returns arguments with the values of some variables, for an image that has no shell to do that.
+// FillReferences replaces the references to variables in arguments, because an image may have no shell to do that.
 func FillReferences(args []string, env map[string]string) []string {
 	if len(env) == 0 {
 		return args

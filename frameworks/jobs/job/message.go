@@ -19,7 +19,7 @@ const RaiseMem = "raise the task's mem"
 // overDisk matches Mesos's message for a task that has written more than its disk resource.
 var overDisk = regexp.MustCompile(`Disk usage \(\w+\) exceeds quota \(\w+\)$`)
 
-// OneLine returns a message as one printable line. Of a long one, it keeps the first and the last words, because an error's cause comes last.
+// OneLine returns a message as one printable line. It shortens a long message in the middle, because an error's cause comes last.
 func OneLine(message string) string {
 	const looked = 2 * maxLine // a message can have megabytes
 	head := message[:min(len(message), looked)]

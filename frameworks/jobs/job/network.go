@@ -12,8 +12,8 @@ import (
 // hostNetwork is the name by which a job asks for its agents' network.
 const hostNetwork = "host"
 
-// Site is what a scheduler knows about its cluster's networks. The names "cluster" and "host" can also be those of a site's own CNI
-// networks, so they get their special meanings only where the operator has opted in. The zero value has no special names.
+// Site is what a scheduler knows about its cluster's networks. A site's own CNI networks can also be named "cluster"
+// and "host", so these names are special only where the operator has opted in. The zero value has no special names.
 type Site struct {
 	// Default is the scheduler's default network, which is only for jobs with an image. It can be empty.
 	Default string
@@ -72,7 +72,7 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	if t.Hostname != "" && t.Image == "" && len(t.Networks) == 0 {
 		return fmt.Errorf("%w %q: %s", ErrInvalid, s.Name, hostnameNeedsNetworks)
 	}
-	// What the job has counts, too, because a new leader hasn't listed the agents yet.
+	// The job's stored network counts, too, because a new leader hasn't listed the agents yet.
 	isMezzos := site.HasCluster || site.Default == clusternet.Name || site.TeamDefault == clusternet.Name || before.Task.OnCluster()
 	t.ClusterNetwork = t.needsCluster() || isMezzos && slices.Contains(t.Networks, clusternet.Name)
 	if t.ClusterNetwork && len(t.Networks) > 1 {
@@ -114,8 +114,8 @@ func (s *Spec) chooseInnerPorts() error {
 	return nil
 }
 
-// DefaultNetwork returns the network that a new job with the spec would get by default, or "". After ChooseNetwork, a spec has one only
-// if it stays on its agents' network because its job was there before.
+// DefaultNetwork returns the network that a new job with the spec would get by default, or "". After ChooseNetwork, it
+// returns a network only for an existing job that stays on its agents' network.
 func (s *Spec) DefaultNetwork(site Site) string {
 	name := site.TeamDefault
 	if name == "" && s.Task.Image != "" {
@@ -140,7 +140,7 @@ func (s *Spec) leavesNetworkOpen() bool {
 		!slices.ContainsFunc(t.DockerParameters, namesNetwork) && !s.allowsWindows()
 }
 
-// allowsWindows reports whether the job has constraints on the operating system, and Windows keeps them.
+// allowsWindows reports whether the job has constraints on the operating system, and Windows satisfies them.
 func (s *Spec) allowsWindows() (allowed bool) {
 	const windows = "windows"
 	for _, c := range s.Constraints {

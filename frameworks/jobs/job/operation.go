@@ -17,7 +17,7 @@ const (
 	MoveVolume    OperationKind = "move"
 	ExportVolume  OperationKind = "export"
 	ImportVolume  OperationKind = "import"
-	// AdoptVolume takes what a machine has under the volume's name for the volume, without a copy.
+	// AdoptVolume takes over the data that a machine already has under the volume's name, without copying it.
 	AdoptVolume OperationKind = "adoption"
 )
 
@@ -90,7 +90,7 @@ type VolumeRequest struct {
 
 	Kind   OperationKind `json:"-"`
 	Author string        `json:"-"`
-	// Scheduled is set for a backup that nobody has asked for just now.
+	// Scheduled is set for a backup that the schedule has started, and not a user.
 	Scheduled bool `json:"-"`
 }
 

@@ -226,8 +226,8 @@ func (j *Job) Routes() []Route {
 	return slices.DeleteFunc(slices.Clone(j.WantedRoutes()), func(r Route) bool { return j.Claims.HasLost(r.Claim()) })
 }
 
-// WantedRoutes returns the routes that a job asks for. Until an update has succeeded, it also keeps those of its stable version, because it
-// may go back to that. A stopped job has none.
+// WantedRoutes returns the routes that a job asks for. Until an update has succeeded, they include the stable version's
+// routes, because the job may roll back. A stopped job has none.
 func (j *Job) WantedRoutes() []Route {
 	if j.Stopped {
 		return nil
@@ -243,7 +243,7 @@ func (j *Job) WantedRoutes() []Route {
 	return routes
 }
 
-// RoutedSince returns since when a job has held a route's host and path, as far as its stored versions tell.
+// RoutedSince returns when a job got a route's host and path, as far as its stored versions tell.
 func (j *Job) RoutedSince(r Route) (since time.Time) {
 	for _, v := range slices.Backward(j.Versions) {
 		if slices.ContainsFunc(v.Spec.Routes, r.Same) {

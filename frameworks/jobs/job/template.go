@@ -21,8 +21,8 @@ type Rendering struct {
 	// Generation counts the changes of Files, and Changed is the time of the latest.
 	Generation int       `json:"generation,omitempty"`
 	Changed    time.Time `json:"changed,omitzero"`
-	// Round is the generation at which the latest round of replacements began. It replaces the instances that were launched before, if they
-	// need it. Rounds counts the recent ones.
+	// Round is the generation at which the latest round of replacements began. A round replaces the instances launched
+	// before that generation, if they need the new files. Rounds counts the recent rounds.
 	Round  int `json:"round,omitempty"`
 	Rounds int `json:"rounds,omitempty"`
 	// Loop is set once rounds have stopped because two jobs keep restarting each other. It names the other job, or this one if it restarts itself.
@@ -34,7 +34,7 @@ type Rendering struct {
 // RenderedFile is the result of a template.
 type RenderedFile struct {
 	Path string `json:"path"`
-	// Content is the last good one. It's from the generation Since, which is 0 if there is none.
+	// Content is the last content that rendered without errors. Since is its generation, or 0 if there is none.
 	Content string `json:"content,omitempty"`
 	Since   int    `json:"since,omitempty"`
 	// Problem says why the template fails now.
@@ -46,10 +46,10 @@ type RenderedFile struct {
 
 // Templated says which content of its templates an instance has.
 type Templated struct {
-	// Launched is the Rendering's generation at its launch, and Delivered the latest that it has got since.
+	// Launched is the Rendering's generation at the instance's launch. Delivered is the latest generation that it has received.
 	Launched  int `json:"launched"`
 	Delivered int `json:"delivered"`
-	// Undelivered is set while it can't get a later one.
+	// Undelivered is set while the instance can't receive a later generation.
 	Undelivered bool `json:"undelivered,omitempty"`
 	// Container is the ID of its container, once it runs.
 	Container string `json:"container,omitempty"`
@@ -70,7 +70,7 @@ func (t *Task) Templates() (all []File) {
 	return append(all, t.FrontDoor.Files()...)
 }
 
-// Rendering returns that of a revision, or nil.
+// Rendering returns the rendering of a revision, or nil.
 func (j *Job) Rendering(revision int) *Rendering {
 	if n := slices.IndexFunc(j.Renderings, func(r *Rendering) bool { return r.Revision == revision }); n >= 0 {
 		return j.Renderings[n]

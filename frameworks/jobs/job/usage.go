@@ -18,7 +18,7 @@ type UsageReport struct {
 	Records []UsageRecord `json:"records"`
 }
 
-// UsageRecord is what the instances that one person has started for one job have held from Start to End.
+// UsageRecord is the resources that one person's instances of one job held from Start to End.
 type UsageRecord struct {
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"`
@@ -48,7 +48,7 @@ func (c Consumer) Overflow() Consumer { return Consumer{Person: c.Person} }
 // meter counts what a team's instances hold. State.Apply updates it, so the end of an instance and its usage are stored together, and
 // no failover can lose one of them or count it twice.
 type meter struct {
-	// until is zero before counting has begun. The ledger has all usage before then, and that of the instances that have ended since.
+	// until is zero before counting begins. The ledger has all usage up to until, plus that of the instances that ended later.
 	until  time.Time
 	ledger ledger.Ledger[Consumer]
 }
@@ -108,7 +108,7 @@ func (s *State) instance(job, id string) *Instance {
 // holds reports whether an instance has resources. Those of an unreachable agent don't count.
 func holds(i *Instance) bool { return i.Phase.Active() && i.Phase != Unreachable && !OutOfTouch(i) }
 
-// useOf returns what an instance holds until some time, without what the ledger has. That can be an empty use.
+// useOf returns an instance's usage up to a time, minus what the ledger already has. The result can be empty.
 func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
 	j := s.Job(i.Job)
 	if !holds(i) || j == nil || j.VersionOf(i) == nil {
@@ -123,8 +123,8 @@ func (s *State) useOf(i *Instance, until time.Time) (u ledger.Use[Consumer]) {
 	return u
 }
 
-// personOf returns the author of the version that an instance was launched with. An automatic rollback has no author, so it counts for
-// that of the version before. If the history no longer has those, it's the author of the oldest version that it has.
+// personOf returns the author of the version that an instance was launched with. An automatic rollback has no author, so the
+// previous version's author counts. If the history no longer has these versions, the author of its oldest version counts.
 func (j *Job) personOf(i *Instance) (person string) {
 	for _, v := range j.Versions {
 		if v.Number <= i.Version || person == "" {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// LocalDriver is the default driver. Its volumes are on the agents' disks, so a name means another volume on each agent.
+// LocalDriver is the default driver. Its volumes are on the agents' disks, so one name means a different volume on each agent.
 const LocalDriver = "local"
 
 // DriverName returns the driver of a named volume.
@@ -77,9 +77,9 @@ func (v Volume) check(p *problems) {
 }
 
 // Sharing says who can write to a job's volumes although they aren't declared shared. Until format 4 of the store, everybody could, so
-// jobs from that time may depend on it. Even they never share a volume with an instance that they replace.
+// older jobs may depend on it. Even in those jobs, an instance never shares a volume with the instance that it replaces.
 type Sharing struct {
-	// Peers means the job's instances among themselves, and Jobs the other jobs that have this set.
+	// Peers lets the job's instances share with each other. Jobs lets them share with other jobs that also have Jobs set.
 	Peers bool `json:"peers,omitempty"`
 	Jobs  bool `json:"jobs,omitempty"`
 }
@@ -92,7 +92,7 @@ func (v *Version) Shares() Sharing {
 	return *v.Sharing
 }
 
-// Shares returns the Sharing of the job's next version. A count of 0 says nothing about it, so the one before that decides.
+// Shares returns the Sharing of the job's next version. A version with a count of 0 is skipped in favor of the one before it.
 func (j *Job) Shares() Sharing {
 	for _, v := range slices.Backward(j.Versions) {
 		if v.Sharing != nil || *v.Spec.Count > 0 {
@@ -107,7 +107,7 @@ type Home struct {
 	Agent string `json:"agent,omitempty"`
 	Host  string `json:"host,omitempty"`
 	Port  int    `json:"port,omitempty"`
-	// First identifies the instance that was launched first with the volume, until there is another.
+	// First identifies the first instance that was launched with the volume. It's cleared when a second instance is launched.
 	First string `json:"first,omitempty"`
 
 	// The rest is only for persistent volumes. Reservation is the ID of their reservation in Role, and Task that of its latest instance.
@@ -130,8 +130,8 @@ type Mode string
 // ReadableMode is the default for a task's files. An entrypoint can drop root, and still read them.
 const ReadableMode Mode = "0444"
 
-// FileMode returns the mode of files that have none. It's empty, for the agent's 0400, if a job from format 3 of the store hasn't opted in to
-// its image's user: programs refuse a private key that others can read.
+// FileMode returns the default mode for files. For a job from format 3 of the store that hasn't opted in to its image's
+// user, it's empty, which means the agent's 0400. That's because programs refuse a private key that others can read.
 func (v *Version) FileMode() Mode {
 	if v.ImageDefaults || v.UsesImageUser() {
 		return ReadableMode
