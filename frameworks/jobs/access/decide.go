@@ -68,7 +68,7 @@ func nextBatch(objects []object) (batch []map[string]any, _ error) {
 	return batch, nil
 }
 
-// filter is like decide, with the answer to a question without objects. If that has a predicate, the master isn't asked again.
+// filter is like decide, given the answer to a question without objects. If that answer has a predicate, the master isn't asked again.
 func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Action, a remoteauth.Answer, objects []object) ([]verdict, error) {
 	if a.Filter == nil {
 		return p.decide(ctx, c, action, objects)

@@ -60,8 +60,8 @@ type remembered struct {
 	epoch int64
 }
 
-// inOutage returns what stands in for the answer to a question that nobody can decide now. If the last answer is old, or the teams have
-// changed since, the caller may have lost the rights in it. Then only its denials count.
+// inOutage returns the answer to use while nobody can decide a question. If the last answer is old, or the teams have
+// changed since, the caller may have lost the rights that it grants. Then only its denials count.
 func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	switch {
 	case r.until.IsZero():

@@ -25,7 +25,7 @@ type Team struct {
 	// outside is what an outsider is told in place of a denial.
 	outside string
 
-	// filter is the answer about view_job, which the request got at filtered.
+	// filter is the answer about view_job, and filtered is when the request got it.
 	filter   remoteauth.Answer
 	filtered time.Time
 }
