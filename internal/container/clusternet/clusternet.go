@@ -1,4 +1,4 @@
-// Package clusternet has the names by which frameworks, policies and the plugin isolator-cluster speak of the network cluster.
+// Package clusternet has the names that frameworks, policies and the plugin isolator-cluster use for the network "cluster".
 //
 // It imports only the standard library.
 package clusternet
@@ -9,16 +9,16 @@ const Name = "cluster"
 // Attribute is the attribute of agents that have the network. Its value is "true".
 const Attribute = "mezzo.network.cluster"
 
-// TaskTTL is the time to live by which agents know the packets of tasks, and of pulls that must be treated alike.
+// TaskTTL is the IP time to live that marks the packets of tasks, and of image pulls that agents must treat like tasks.
 const TaskTTL = 160
 
-// The labels that a task can give the network. Containers of the same principal reach each other without any.
+// The labels that a task can give the network. Containers of the same principal need no label to reach each other.
 const (
 	// ExposeLabel opens ports of the container to other principals. See ParseExposures.
 	ExposeLabel = "mezzo.expose"
 	// RoutedLabel lists the container's TCP ports that front doors reach, such as "80,8080".
 	RoutedLabel = "mezzo.routed"
-	// FrontDoorLabel makes the container a front door. It lists the machine's TCP ports that lead to it, as in "80:8080,443:8443".
+	// FrontDoorLabel makes the container a front door. It maps the machine's TCP ports to the container's, as in "80:8080,443:8443".
 	FrontDoorLabel = "mezzo.front_door"
 )
 
@@ -39,7 +39,7 @@ type Exposure struct {
 	Principal string
 }
 
-// Forward leads a port of the machine to a port of a container.
+// Forward maps a port of the machine to a port of a container.
 type Forward struct {
 	MachinePort   uint16
 	ContainerPort uint16

@@ -34,8 +34,8 @@ func ParseLabels(labels map[string]string) (Labels, error) {
 	return parsed, nil
 }
 
-// ParseExposures reads the value of ExposeLabel, such as "5432/tcp=billing,53/udp=*". Without a protocol, a port is TCP's.
-// A principal is escaped like a part of a URL's path, so it can contain a comma.
+// ParseExposures reads the value of ExposeLabel, such as "5432/tcp=billing,53/udp=*". The default protocol is TCP. A
+// principal is escaped like a part of a URL's path, so it can contain a comma.
 func ParseExposures(value string) ([]Exposure, error) { return parseList(value, parseExposure) }
 
 // FormatExposures returns the value of ExposeLabel.

@@ -7,6 +7,6 @@ const ReportName = "report"
 // agents. It's separate from the plugins' health, because an agent whose tunnel doesn't work can still run tasks.
 type Report struct {
 	Problems []string `json:"problems,omitempty"`
-	// Warnings are about a network that works.
+	// Warnings are problems that don't stop the network from working.
 	Warnings []string `json:"warnings,omitempty"`
 }

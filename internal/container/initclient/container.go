@@ -24,20 +24,20 @@ import (
 // handleVersion is the version of a Record. Increase it if an older runtime would misread one.
 const handleVersion = 1
 
-// Record is the data of a container's handle. Its members have the names that they had in the checkpoints of agents that started containers
-// themselves, so that such a checkpoint is a valid handle.
+// Record is the data in a container's handle. Agents used to start containers themselves. Record keeps the field names
+// of their checkpoints, so that such a checkpoint is a valid handle.
 type Record struct {
 	Boot  string `json:"boot"` // Pid and Start are valid only during this boot
 	Pid   int    `json:"pid,omitempty"`
 	Start uint64 `json:"start,omitempty"`
-	// Control says that the first process is a mezzo-init with a control socket. That of older releases has none, and passes
-	// on the signals that it gets itself.
+	// Control says that the first process is a mezzo-init with a control socket. The mezzo-init of older releases has
+	// no such socket, and forwards the signals that it receives.
 	Control bool `json:"control,omitempty"`
 	// SharedPID says that the container is in the machine's pid namespace, although others have their own.
 	SharedPID bool `json:"shared_pid,omitempty"`
-	// JoinedNetwork is the path of the network namespace that it has joined. Only one of mezzo-init's threads is in there.
+	// JoinedNetwork is the path of the network namespace that the container has joined. Only one thread of mezzo-init is in it.
 	JoinedNetwork string `json:"joined_network,omitempty"`
-	// Guest says that the first process is the command itself, and a child of the root container's mezzo-init, the host.
+	// Guest says that the first process is the command itself. Its parent, the host, is the root container's mezzo-init.
 	Guest     bool     `json:"guest,omitempty"`
 	HostPid   int      `json:"host_pid,omitempty"`
 	HostStart uint64   `json:"host_start,omitempty"`
@@ -49,11 +49,11 @@ type Heritage struct {
 	// Sandbox is the sandbox on the machine, and Inside where the container sees it.
 	Sandbox string `json:"sandbox,omitempty"`
 	Inside  string `json:"inside,omitempty"`
-	// Hosts says that its processes are in the pid namespace of a mezzo-init that can start guests.
+	// Hosts says that the container is in the pid namespace of a mezzo-init that can start guests.
 	Hosts bool `json:"hosts,omitempty"`
-	// Idle says that it has no command.
+	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
-	// Traces says that it could take over processes that enter it, and its mezzo-init.
+	// Traces says that the container could take over its mezzo-init, and any process that enters the container.
 	Traces bool `json:"traces,omitempty"`
 }
 
@@ -68,7 +68,7 @@ type Process interface {
 	Wait(ctx context.Context) error
 	// Ended reports whether the process itself has ended.
 	Ended() bool
-	// Close frees what the runtime holds of the process. It doesn't end the process.
+	// Close frees the runtime's resources for the process. It doesn't end the process.
 	Close()
 }
 
@@ -144,7 +144,7 @@ func (c *Container) Root() *Container {
 	return c
 }
 
-// Own reports whether this runtime has started the container's mezzo-init, which is of the same release then.
+// Own reports whether this runtime started the container's mezzo-init. If so, both are from the same release.
 func (c *Container) Own() bool {
 	p, ok := c.First.(*initProcess)
 	return ok && p.Child
@@ -159,7 +159,7 @@ func (c *Container) plain() bool { return c.runtime.System == nil || c.SharedPID
 // ControlFolder returns the folder of all control sockets, which only the runtime's user can enter.
 func (c *Container) ControlFolder() string { return filepath.Dir(c.Status) + ".control" }
 
-// bundle returns the folder of the container's OCI bundle, which it only has for hooks.
+// bundle returns the folder of the container's OCI bundle. Only containers with hooks have a bundle.
 func (c *Container) bundle() string { return filepath.Join(filepath.Dir(c.Status)+".bundle", c.ID) }
 
 // Keep keeps a file open until mezzo-init has set the container up, and returns a path by which it can open the file.
@@ -226,8 +226,8 @@ func (c *Container) released(ctx context.Context) bool {
 // exit returns how a container has ended.
 func (c *Container) exit() isolator.ExitStatus {
 	s, _ := ReadStatus(c.Status)
-	// If mezzo-init ended while no runtime was there, another process may have the ID by now. On Linux, the command has died with mezzo-init.
-	// Elsewhere it keeps running, so we take the risk.
+	// If mezzo-init ended while no runtime was there, another process may have the ID by now. On Linux, the command has
+	// died with mezzo-init. Elsewhere it keeps running, so we take the risk.
 	stale := c.First == nil && (goruntime.GOOS == "linux" || c.Boot != c.runtime.boot)
 	if !s.Exited && !s.Reaped && s.Pid > 0 && c.plain() && !stale {
 		killGroup(s.Pid) // mezzo-init was killed before it could do that
@@ -248,7 +248,7 @@ func (c *Container) exit() isolator.ExitStatus {
 	return isolator.ExitStatus{}
 }
 
-// close frees what the runtime holds of the container. If its command wasn't released, mezzo-init ends.
+// close frees the runtime's resources for the container. If the command wasn't released, mezzo-init exits.
 func (c *Container) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -45,7 +45,7 @@ func (c *Conversation) Ask(m initproto.Message) (initproto.Message, error) {
 	return ReadReply(c)
 }
 
-// ReadReply reads a message from mezzo-init. Any but Done is also an error.
+// ReadReply reads a message from mezzo-init. For any message other than Done, it also returns an error.
 func ReadReply(r io.Reader) (initproto.Message, error) {
 	reply, err := initproto.ReadMessage(func(b []byte) error {
 		_, err := io.ReadFull(r, b)

@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Enter runs another command in a container; see isolator.Enterer. A mezzo-init joins the container's namespaces for that, invisible to it, so
-// no process inside has to keep its rights. It kills the command if this process ends.
+// Enter runs another command in a container; see isolator.Enterer. A new mezzo-init, which the container can't see, joins
+// its namespaces, so no process inside has to keep its privileges. That mezzo-init kills the command if the runtime exits.
 func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, started func(pid int)) (_ isolator.ExitStatus, err error) {
 	v := visit{request: request}
 	defer v.closeFiles()
@@ -74,14 +74,14 @@ type visit struct {
 
 func (v *visit) closeFiles() { closeFiles(v.files[:]...) }
 
-// visit runs a command until it or ctx ends. That's a session: a container that has nothing of its own but mezzo-init.
+// visit runs a command in a session until the command or ctx ends. A session is a container with only a mezzo-init of its own.
 func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Container)) (none isolator.ExitStatus, err error) {
 	s := r.newContainer(v.request.Container.Instance, v.request.ID)
 	if s.Parent, err = r.Find(v.request.Container.ID); err != nil {
 		return none, err
 	}
 	s.session, s.charged = true, true
-	// removeOrphan mustn't find it: its command would survive it, and during a reload we still serve it. It ends with this process anyway.
+	// removeOrphan must skip it: its command would survive, and a reload may still be serving it. It ends with this process.
 	s.name += " session"
 	status, err := MakeStatus(s.Status)
 	if err != nil {
@@ -193,8 +193,8 @@ func (r *Runtime) Inspect(ctx context.Context, request isolator.InspectRequest) 
 	return found, err
 }
 
-// Describe is like Inspect, and also reports whether the container has its own root filesystem. An agent that has written the note itself
-// gets that as its memo, without the secrets.
+// Describe is like Inspect, and also reports whether the container has its own root filesystem. If an agent wrote the
+// note itself, the memo is that note without its secrets.
 func (r *Runtime) Describe(ctx context.Context, id string) (found isolator.Inspection, ownRoot bool, err error) {
 	c, err := r.Find(id)
 	if err != nil {

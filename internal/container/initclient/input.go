@@ -32,7 +32,7 @@ type input struct {
 	fd int // -1 after Close
 }
 
-// errNoInput is the answer about a command that has no input, or no longer.
+// errNoInput means that a command has no input, or that its input is closed.
 var errNoInput = sdk.Errorf(sdk.NotFound, "the container takes no input")
 
 // openInput returns the command's input.

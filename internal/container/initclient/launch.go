@@ -115,7 +115,7 @@ func (l *Launch) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// hold returns the connection that containers keep open for the agent, or nil.
+// hold returns the connection that containers keep open so that no task can take the agent's ports, or nil.
 func (r *Runtime) hold(path string) *os.File {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,7 +165,7 @@ type Init struct {
 	Cgroup string
 }
 
-// Fork starts a mezzo-init. It returns that, and our end of its start socket.
+// Fork starts a mezzo-init. It returns the process, and our end of its start socket.
 func (r *Runtime) Fork(i Init) (p *proc.Process, socket *os.File, err error) {
 	socket, theirs, err := proc.SocketPair()
 	if err != nil {
@@ -239,7 +239,7 @@ func AwaitReady(socket io.Reader) error {
 	return errors.New("set up the container: mezzo-init ended before it was ready")
 }
 
-// errInterrupted is about a container whose mezzo-init has lost its start socket.
+// errInterrupted means that a container's mezzo-init has lost its start socket.
 var errInterrupted = errors.New("the container runtime was restarted during the launch")
 
 // Start releases a container's command; see isolator.Launcher.
@@ -268,8 +268,8 @@ func (r *Runtime) Start(ctx context.Context, request isolator.StartRequest) erro
 	return nil
 }
 
-// release lets mezzo-init start the command once it's ready, and waits until it has. Once Go is written there is no error any more: even
-// if no reply comes, the command may be running.
+// release lets mezzo-init start the command once it's ready, and waits until it has. After sending Go, release returns
+// no error, because the command may be running even if no reply comes.
 func (c *Container) release(ctx context.Context) (err error) {
 	if system := c.runtime.System; system != nil && c.charged {
 		err = system.Charge(c)

@@ -15,10 +15,10 @@ const noteVersion = 1
 // maxNoted is how many bytes of text a note can have. The runtime reads it again for every command.
 const maxNoted = 256 << 10
 
-// Texts are strings with any bytes. As strings, JSON would change some bytes, and make others six times as long.
+// Texts are strings of arbitrary bytes. In a JSON string, some bytes would change, and others would get six times as long.
 type Texts [][]byte
 
-// newTexts subtracts their size from room, and stops once that's negative.
+// newTexts subtracts the size of the strings from room, and stops once room is negative.
 func newTexts(list []string, room *int) (t Texts) {
 	const overhead = 8
 	for _, s := range list {
@@ -72,7 +72,7 @@ type Note struct {
 
 	NoUserNamespaces bool
 
-	// Memo is the agent's. The notes that agents have written themselves have none, but the fields below.
+	// Memo is the agent's data. Notes that an agent wrote itself have the fields below instead.
 	Memo        []byte   `json:",omitempty"`
 	User        string   `json:",omitempty"`
 	ImageUser   bool     `json:",omitempty"`
@@ -113,7 +113,7 @@ func ProbeAt(all []Probe, index uint32) (isolator.Command, error) {
 	return isolator.Command{Path: command[0], Args: command[1:], Env: all[index].Env.Strings()}, nil
 }
 
-// Encode returns the note with an environment and checks. One that is too large says only that, unless it has checks.
+// Encode returns the note with an environment and checks. An oversized note becomes a "too large" marker, or an error if it has checks.
 func (n Note) Encode(env []string, checks []isolator.Command) (_ string, err error) {
 	room := maxNoted - len(n.Dir) - len(n.Memo) - 64*len(n.Rlimits)
 	n.Version, n.Env = noteVersion, newTexts(env, &room)

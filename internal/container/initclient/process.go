@@ -48,9 +48,9 @@ func (p *initProcess) Stop(ctx context.Context, s initproto.Stopping) error {
 	return p.Signal(ctx, syscall.Signal(s.Signal))
 }
 
-// Kill kills the container. In a pid namespace, killing mezzo-init ends all processes, but loses the output that it hasn't copied yet, so
-// mezzo-init is asked first. Without one, processes that left the command's process group would survive that, so Kill kills only the
-// command, and mezzo-init then kills the rest.
+// Kill kills the container. In a pid namespace, killing mezzo-init ends all processes but loses the output that it
+// hasn't copied yet, so Kill asks mezzo-init first. Without a pid namespace, processes that left the command's process
+// group would outlive mezzo-init. So Kill kills only the command, and mezzo-init kills the rest.
 func (p *initProcess) Kill() {
 	c, r := p.c, p.c.runtime
 	force := func() { _ = p.Process.Signal(syscall.SIGKILL) } // an error means that it has ended

@@ -47,7 +47,7 @@ type System interface {
 	Complete(l *Launch) error
 	// StartInit is like Runtime.Fork, but may use a process that it has started earlier.
 	StartInit(i Init) (*proc.Process, *os.File, error)
-	// StartGuest starts the process of a guest. It returns that, and our end of its start socket.
+	// StartGuest starts a guest. It returns the process, and our end of its start socket.
 	StartGuest(ctx context.Context, l *Launch) (Process, *os.File, error)
 	// FindGuest returns the process of a guest that an earlier runtime has started, or nil if it has ended.
 	FindGuest(c *Container) (Process, error)
@@ -106,7 +106,7 @@ func New(c Config) (r *Runtime, err error) {
 	return r, err
 }
 
-// Close frees what the runtime holds. Containers keep running, unless their commands haven't started.
+// Close frees the runtime's resources. Containers keep running, unless their commands haven't started.
 func (r *Runtime) Close() error {
 	r.cancel()
 	r.mu.Lock()
@@ -164,8 +164,8 @@ func (r *Runtime) add(c *Container) {
 	r.containers[c.ID] = c
 }
 
-// Look calls f, which uses a file system that a container controls. It returns when ctx ends, even if a task keeps a folder locked. Only a few
-// calls with the same key can be waiting, because each takes a thread, and Go ends a program that has too many.
+// Look calls f, which uses a file system that a container controls. It returns when ctx ends, even if a task keeps a folder
+// locked. Each waiting call takes a thread, and Go aborts a program with too many threads, so only a few calls per key can wait.
 func (r *Runtime) Look(ctx context.Context, key string, f func() error) error {
 	return r.blocked.Await(ctx, key, looksAtOnce, f)
 }
@@ -198,7 +198,7 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 // killed. It's short and shared by all of them, because everybody waits for the agent, and a task can make its own setup take minutes.
 const settlePatience = 500 * time.Millisecond
 
-// State returns how far containers have come; see isolator.Stater.
+// State reports how far the launch of each container has got; see isolator.Stater.
 func (r *Runtime) State(ctx context.Context, request isolator.StateRequest) ([]isolator.State, error) {
 	ctx, stop := context.WithTimeout(ctx, settlePatience)
 	defer stop()
@@ -242,7 +242,7 @@ func (r *Runtime) Signal(ctx context.Context, request isolator.SignalRequest) er
 	case signal != syscall.SIGKILL:
 		return Final(c.First.Signal(ctx, signal))
 	}
-	// Wait for the last resort. If this process ends before, the agent repeats the call.
+	// Wait for Kill's last resort. If this process exits first, the agent repeats the call.
 	c.Kill()
 	ctx, stop := context.WithTimeout(ctx, Patience+flushPatience)
 	defer stop()
@@ -259,8 +259,8 @@ func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) 
 	return Final(r.remove(ctx, c))
 }
 
-// remove ends a container and forgets it. A mezzo-init that waits for a dead file system may not end before that answers. If it hasn't
-// started its command, it never will, so remove needn't wait for it.
+// remove ends a container and forgets it. A mezzo-init that is blocked on a dead file system may not exit until the
+// file system answers. If it hasn't started its command, it never will, so remove needn't wait for it.
 func (r *Runtime) remove(ctx context.Context, c *Container) error {
 	if c.First != nil && !c.gone.Load() {
 		c.Kill()
@@ -287,7 +287,7 @@ func (r *Runtime) remove(ctx context.Context, c *Container) error {
 	return c.removeFiles()
 }
 
-// removeOrphan ends a container that has no handle, if it has a status file. Of a session, it only removes the files; see visit.
+// removeOrphan ends a container that has a status file but no handle. For a session, it only removes the files; see visit.
 func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) error {
 	c := r.newContainer(known.Instance, known.ID)
 	if _, exists := ReadStatus(c.Status); !exists {
@@ -305,7 +305,7 @@ func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) er
 	return cmp.Or(err, c.removeFiles())
 }
 
-// Final gives an error the code that makes the agent report it, unless it has one. It also shortens it, because it can quote the task.
+// Final gives an error without a code the code that makes the agent report it. Errors can quote the task, so Final also shortens them.
 func Final(err error) error {
 	const longest = 4 << 10
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {

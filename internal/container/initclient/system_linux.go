@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// seal copies a program into memory, where nobody can change it, and returns a path that leads this process and its children to the copy.
-// The path is valid until the file is closed. Every container contains a process that runs mezzo-init: if root in one of them managed to
-// write to its program, that would otherwise be the one that all others are started with.
+// seal copies a program into memory, where nobody can change it, and returns a path that leads this process and its
+// children to the copy. The path is valid until the file is closed. Every container has a process that runs mezzo-init.
+// Without the copy, root in one container might overwrite the program that starts all other containers.
 func seal(path string, system System) (string, *os.File, error) {
 	program, err := os.ReadFile(path)
 	if err != nil {
@@ -78,7 +78,7 @@ func calmInit(f func()) {
 	const slack = 10 * time.Millisecond
 	goruntime.LockOSThread()
 	defer goruntime.UnlockOSThread()
-	// Errors only make it slower.
+	// An error here only makes the launch slower.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
 	f()
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) // the default

@@ -1,7 +1,7 @@
 package initproto
 
-// OutputProbe is Probe or QuietProbe, but if the command fails, the last MaxProbeOutput bytes that it has printed follow the wait status in
-// the reply. It's been there since version 6.
+// OutputProbe is like Probe or QuietProbe. If the command fails, the reply has the last MaxProbeOutput bytes of its
+// output after the wait status. It was added in version 6.
 const OutputProbe = 10
 
 // MaxProbeOutput is how much of a command's output a reply can have.

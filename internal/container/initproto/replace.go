@@ -1,10 +1,10 @@
 package initproto
 
-// ReplaceFiles is the path in a session's plan that makes mezzo-init replace files and send signals itself, so that works with any image.
-// The arguments and the output are those of jobproto.ReplaceFiles. Env has the process ID of the container's mezzo-init, and the sandbox.
+// ReplaceFiles, as the path in a session's plan, makes mezzo-init replace files and send signals itself, which works with any image. The
+// arguments and the output are those of jobproto.ReplaceFiles. Env has the process ID of the container's mezzo-init, and the sandbox.
 const ReplaceFiles = "mezzo:replace-files"
 
-// The output of ReplaceFiles. Unhandled is followed by the name of a signal, and the files are replaced then, too.
+// The output of ReplaceFiles. Unhandled is followed by the name of a signal; the files were still replaced.
 const (
 	Replaced  = "replaced\n"
 	Unhandled = "no process handles "

@@ -1,6 +1,6 @@
 package initproto
 
-// Requests that have been there since version 5.
+// Requests that were added in version 5.
 const (
 	// Stop starts the grace period of the container or of a guest. The body is a Stopping. From then on, the command's end is recorded only
 	// when all other processes have ended, too. SIGKILL ends that wait, or Sweep for a guest. A second Stop does nothing.
@@ -13,7 +13,7 @@ const (
 type Stopping struct {
 	Guest  string // empty for the container itself
 	Signal uint32
-	// Told says that the command knows that it has to end. Only the processes that it leaves behind get the signal.
+	// Told says that the command was already told to stop. Only the processes that it leaves behind get the signal.
 	Told bool
 }
 

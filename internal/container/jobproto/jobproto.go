@@ -3,7 +3,7 @@
 // read them, so these forms never change.
 //
 // The agent turns them into LaunchRequest.Resolver and a call of ReplaceFiles for a runtime with isolator.CanDiscover. Other runtimes get
-// them as they are, because the isolator-linux of 0.1.0 reads them itself. Today's still does that for an agent of 0.1.0.
+// them as they are, because the isolator-linux of 0.1.0 reads them itself. The current one still does so for an agent of 0.1.0.
 //
 // The package imports only initproto and the SDK's contracts.
 package jobproto
@@ -22,18 +22,18 @@ import (
 const (
 	// ResolverVariable has a task's resolver: the domain, the key and the servers, with spaces between.
 	ResolverVariable = "MEZZO_DNS"
-	// MaxServers is how many servers it has at most.
+	// MaxServers is the maximum number of servers in a resolver.
 	MaxServers = 7
-	// MoveResolvers is the first argument with which isolator-linux gives running containers other servers, and exits. The others are the
-	// folder with the data of the agent's plugins, the port of the former servers, and the host:port of each new one.
+	// MoveResolvers, as its first argument, makes isolator-linux switch running containers to other servers, and exit. The other
+	// arguments are the folder with the data of the agent's plugins, the port of the old servers, and the host:port of each new server.
 	MoveResolvers = "move-resolvers"
 
 	// ReplaceFiles is the command of a session that replaces files. Its arguments are the names of signals with spaces between, and then
 	// the path and the content of each file.
 	ReplaceFiles = initproto.ReplaceFiles
-	// Replaced is its output if all went well.
+	// Replaced is the output of ReplaceFiles if all went well.
 	Replaced = initproto.Replaced
-	// Unhandled, and the name of a signal, is its output if it has replaced the files, but no process handles that signal.
+	// Unhandled, followed by a signal's name, is the output if the files were replaced, but no process handles that signal.
 	Unhandled = initproto.Unhandled
 )
 
@@ -46,8 +46,8 @@ func FormatResolver(domain, key string, servers []netip.AddrPort) string {
 	return strings.Join(fields, " ")
 }
 
-// TakeResolver returns an environment without ResolverVariable, and the resolver that it described, or nil. A value from the image, which
-// may be nil, isn't a scheduler's. The last two arguments go into the resolver.
+// TakeResolver removes ResolverVariable from an environment, and returns the resolver that it described, or nil. A value
+// that the image sets doesn't count: it isn't a scheduler's. image may be nil. The last two arguments go into the resolver.
 func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetworkOnly bool) (rest []string, r *isolator.Resolver) {
 	for _, v := range env {
 		text, found := strings.CutPrefix(v, ResolverVariable+"=")
@@ -65,7 +65,7 @@ func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetw
 
 var resolverShape = regexp.MustCompile(`^[a-z0-9-]+(\.[a-z0-9_-]+)+ [[:alnum:]]+( [!-~]+)+$`)
 
-// parseResolver returns nil for an invalid text. Any tenant can have made it up.
+// parseResolver returns nil if the text is invalid. Any tenant can set the text.
 func parseResolver(text string) *isolator.Resolver {
 	if len(text) > 1024 || !resolverShape.MatchString(text) {
 		return nil

@@ -7,7 +7,7 @@ const (
 	// VolumeExists is the value of VolumeLabel for a volume that must exist, whatever its ID is.
 	VolumeExists = "exists"
 
-	// ImageVolumesLabel, on a task, asks for the VOLUME paths of its image at which it has no mount. If there are any, the status
+	// ImageVolumesLabel, on a task, asks which of its image's VOLUME paths have no mount. If there are any, the status
 	// TASK_RUNNING has a label with the same key, and the paths as a JSON list.
 	ImageVolumesLabel = "mezzo.image_volumes"
 	// RefuseImageVolumes is the value of ImageVolumesLabel for a task that must not start with such paths on an agent with the driver

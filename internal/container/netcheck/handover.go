@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// HandOver connects as a TCP check does, and sends the connection to the socket r.HandOver. It doesn't use the budget of the tenant's
-// checks, which its users' connections mustn't delay.
+// HandOver connects as a TCP check does, and sends the connection to the socket r.HandOver. Users' connections mustn't
+// delay the tenant's checks, so HandOver doesn't use the checks' budget.
 func HandOver(ctx context.Context, r isolator.CheckRequest, enter func(syscall.RawConn) error) (none isolator.CheckResult, err error) {
 	address, err := netip.ParseAddrPort(r.Address)
 	if err != nil {

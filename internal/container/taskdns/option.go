@@ -19,8 +19,8 @@ const (
 	Lasting
 	// Follow asks for a Roster of each job whose addresses the answer has, in the additional section.
 	Follow
-	// Watch asks for a job's whole Roster. It has the Tag of the one that the resolver knows, the team and the job, with spaces between them.
-	// The reply comes when the tag differs, or without a record after Hold.
+	// Watch asks for a job's whole Roster. Its value is the Tag of the resolver's current roster, the team and the job,
+	// separated by spaces. The reply comes when the tag differs. After Hold, it comes without a record.
 	Watch
 )
 

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// MaxMembers is how many members fit into a reply over TCP. The addresses of a larger job don't last.
+	// MaxMembers is how many members fit into a reply over TCP. A larger job has no roster, so its addresses can't be taken over.
 	MaxMembers = 4096
 	// Hold is how long a scheduler keeps a query with Watch waiting for a change.
 	Hold = 4 * time.Second
@@ -37,7 +37,7 @@ const (
 // Scope says which instances may take over an address. It depends on the name that the address was given out for.
 type Scope uint8
 
-// The scopes, from the widest.
+// The scopes, the widest first.
 const (
 	AnyIndex Scope = iota
 	SameIndex
@@ -48,7 +48,7 @@ const (
 // Member is an instance with an IPv4 address on the network cluster.
 type Member struct {
 	Address netip.Addr `json:"address"`
-	// Instance is a checksum of the instance's ID. It tells apart those that have had the same address.
+	// Instance is a checksum of the instance's ID. It tells apart instances that have had the same address.
 	Instance uint32 `json:"instance"`
 	Index    uint32 `json:"index"`
 	State    State  `json:"-"`
@@ -60,7 +60,7 @@ type Service struct {
 	Job  string `json:"job"`
 }
 
-// Roster has instances of one job: all of them in the reply to Watch, and those that the answer names in the reply to Follow.
+// Roster lists instances of one job. A reply to Watch lists all of them, and a reply to Follow lists those in the answer.
 type Roster struct {
 	Service
 
@@ -85,7 +85,7 @@ func Tag(record *dns.NULL) string {
 	return strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(record.Data))), 16)
 }
 
-// RosterIn decodes a record. It reports false for any other than a roster's, and for one with over MaxMembers.
+// RosterIn decodes a record. It reports false if the record isn't a roster, or has more than MaxMembers members.
 func RosterIn(record dns.RR) (Roster, bool) {
 	null, ok := record.(*dns.NULL)
 	if !ok {

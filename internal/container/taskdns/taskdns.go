@@ -1,7 +1,7 @@
 // Package taskdns is the protocol between the job scheduler and the resolvers of tasks; see isolator.Resolver.
 //
-// Queries and answers are signed with the team's key (TSIG, RFC 8945). So the scheduler knows who asks, and nobody else can answer for it,
-// not even with its port while it's down.
+// Queries and answers are signed with the team's key (TSIG, RFC 8945). So the scheduler knows who asks, and nobody can
+// pose as the scheduler, even by taking its port while it's down.
 //
 // The package imports only miekg/dns and jobproto.
 package taskdns

@@ -14,7 +14,7 @@ import (
 // maxAudience is the most bytes that an audience can have.
 const maxAudience = 1024
 
-// CheckAudience returns an error if no token can have an audience.
+// CheckAudience returns an error if the audience is invalid.
 func CheckAudience(audience string) error {
 	switch {
 	case audience == "":

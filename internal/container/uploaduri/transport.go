@@ -21,7 +21,7 @@ const patience = 30 * time.Second
 // Transport answers requests for the URIs. If a scheduler fails, even in the middle, the download goes on with the next one. Reading
 // ends with io.EOF only if the content matches its digest.
 type Transport struct {
-	// Schedulers connects to them.
+	// Schedulers is the transport that connects to the schedulers.
 	Schedulers http.RoundTripper
 }
 
@@ -44,7 +44,7 @@ type download struct {
 	link      Link
 	transport http.RoundTripper
 
-	// next selects the scheduler for the next attempt, and breaks counts those that have failed in the middle.
+	// next selects the scheduler for the next attempt. breaks counts the attempts that failed in mid-download.
 	next, breaks   int
 	body           io.ReadCloser
 	size, received int64

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// Scheme is that of the URIs.
+	// Scheme is the scheme of upload URIs.
 	Scheme = "mezzo-upload"
 	// Path is where a scheduler serves uploads. The team and the digest follow.
 	Path = "/uploads/"
