@@ -1,5 +1,5 @@
-// Package backupfile reads and writes the file of `mezzo cluster backup`. That is a tar archive in gzip, whose checksum shows any damage.
-// The masters and the job scheduler have encrypted each part, so whoever makes or checks the file needs no key.
+// Package backupfile reads and writes the file of `mezzo cluster backup`. The file is a gzipped tar archive, so gzip's checksum reveals
+// any damage. The masters and the job scheduler have encrypted each part, so whoever makes or checks the file needs no key.
 //
 // The package imports only the standard library, so the commands of the host and of the job scheduler can use it.
 package backupfile

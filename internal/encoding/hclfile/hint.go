@@ -11,7 +11,6 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// shorter has shorter texts for the parser's most common errors.
 var shorter = map[string]struct{ summary, detail string }{
 	"Invalid multi-line string":             {"Missing quote", `This string has no closing ".`},
 	"Unterminated template string":          {"Missing quote", `This string has no closing ".`},

@@ -82,8 +82,8 @@ func (s *Scope) addLocals(block *hcl.Block) {
 	}
 }
 
-// local evaluates a local after those that it uses. waiting has the locals that led to it. After the first error, it does nothing, because
-// further errors would follow from that one.
+// local evaluates a local after the locals that it uses. waiting has the locals that depend on this one. After the
+// first error, local does nothing, because further errors would only follow from the first.
 func (s *Scope) local(name string, waiting []string) {
 	a := s.locals[name]
 	if _, done := s.values[name]; done || s.diags.HasErrors() {
@@ -116,7 +116,7 @@ func (s *Scope) local(name string, waiting []string) {
 	}
 }
 
-// references returns the names that an expression uses below a root, such as "var". One that uses the root as a whole uses all of them.
+// references returns the names that an expression uses below a root, such as "var". Using the root as a whole counts as using every name.
 func references[V any](expr hcl.Expression, root string, all map[string]V) (names []string) {
 	for _, t := range expr.Variables() {
 		switch name := member(t); {

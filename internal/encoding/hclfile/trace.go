@@ -11,9 +11,9 @@ import (
 
 // Use is something that a value is made from.
 type Use struct {
-	// Name is such as var.rack, local.zone or env.HOME.
+	// Name is the full name, such as var.rack, local.zone or env.HOME.
 	Name string `json:"name"`
-	// From says where that got its value: a file and line, a flag, or the environment.
+	// From says where the value was set: a file and line, a flag, or the environment.
 	From string `json:"from"`
 	// Sensitive is set for a variable that must not be shown.
 	Sensitive bool `json:"sensitive,omitempty"`

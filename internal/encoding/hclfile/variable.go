@@ -16,12 +16,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
-// variable is a variable block.
 type variable struct {
 	at          hcl.Range
 	description string
 	sensitive   bool
-	// kind is the declared type, or else that of the default. It's cty.DynamicPseudoType if any value will do.
+	// kind is the declared type, or else the default's type. It's cty.DynamicPseudoType if any value will do.
 	kind  cty.Type
 	value cty.Value // null without a value
 	// from says where the value comes from, in words.
@@ -97,7 +96,7 @@ func (s *Scope) assign(in Inputs) {
 	}
 }
 
-// setText takes a value from a flag or the environment. Lists and maps are in HCL. Text that isn't stays a string, which bind rejects.
+// setText takes a value from a flag or the environment. Lists and maps are parsed as HCL. Invalid HCL stays a string, which bind rejects.
 func (v *variable) setText(text, from string) {
 	isAny := v.kind == cty.DynamicPseudoType
 	plain := v.kind.IsPrimitiveType() || isAny && (v.value.IsNull() || v.value.Type().IsPrimitiveType())

@@ -1,5 +1,5 @@
-// Package jobtask is how mezzo-jobs tells mezzo which tasks a job has. mezzo reads their sandboxes, but doesn't contain the job scheduler's
-// client, so it runs `mezzo-jobs job tasks`. That prints each Task as a line of JSON.
+// Package jobtask is how mezzo-jobs tells mezzo which tasks a job has. mezzo reads their sandboxes, but doesn't contain
+// the job scheduler's client, so it runs `mezzo-jobs job tasks`. That command prints each Task as a line of JSON.
 //
 // It imports nothing.
 package jobtask
@@ -7,14 +7,14 @@ package jobtask
 // Command is the name of the hidden command below `mezzo job`.
 const Command = "tasks"
 
-// Task is a task of a job. With --follow, a task that hasn't ended is printed again when it has.
+// Task is a task of a job. With --follow, a running task is printed again when it ends.
 type Task struct {
 	ID        string `json:"id"`
 	Framework string `json:"framework"`
 	Agent     string `json:"agent"`
 	// Executor is set if the task's instance has several tasks.
 	Executor string `json:"executor,omitempty"`
-	// Label is what comes before its lines, as in web.0. It's empty if the command line means one task at a time.
+	// Label is the prefix of the task's output lines, such as web.0. It's empty if the command line selects one task at a time.
 	Label string `json:"label,omitempty"`
 	// Width is the length of the longest Label so far.
 	Width int  `json:"width,omitempty"`
