@@ -23,9 +23,9 @@ type CopyJob struct {
 	Memory memory.Limit
 }
 
-// Mount makes a container's own view of an image, which it sees at destination, and returns the mount that it needs. Nothing is mounted
-// yet. A container can mount several images, at different destinations. If overlayfs can't be used, Mount calls copyLayers, which must run
-// the job in a separate process.
+// Mount prepares a container's own view of an image, and returns the mount that puts the view at destination. Nothing
+// is mounted yet. A container can mount several images, at different destinations. If overlayfs can't be used, Mount
+// calls copyLayers, which must run the job in a separate process.
 func (s *Store) Mount(container, destination string, i *Image, copyLayers func(CopyJob) error) (isolator.Mount, error) {
 	return s.mount(container, destination, i, copyLayers, s.usesOverlay)
 }
@@ -157,7 +157,7 @@ func (s *Store) overlayOptions(layers []string, own string) []string {
 	return append(options, "upperdir="+filepath.Join(own, "upper"), "lowerdir="+strings.Join(down, ":"), "workdir="+filepath.Join(own, "work"))
 }
 
-// Remove removes what a container has written to its images. They may be removed from then on.
+// Remove deletes what a container has written to its images. From then on, the images may be evicted.
 func (s *Store) Remove(container string) error {
 	root := filepath.Join(s.config.Folder, containersFolder)
 	own := filepath.Join(root, container)

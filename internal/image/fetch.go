@@ -61,7 +61,7 @@ type fetcher struct {
 	env            []string // the agent's
 }
 
-// pull pulls an image. mezzo-fetch keeps the image's layers until it ends, which is after deliver.
+// pull pulls an image. mezzo-fetch holds the image's layers until it exits, which happens after deliver returns.
 func (f *fetcher) pull(ctx context.Context, job Job, progress func(string), deliver func(*Image) error) error {
 	job.Environment = map[string]string{}
 	for _, name := range []string{"HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR"} {

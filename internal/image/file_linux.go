@@ -39,7 +39,7 @@ type stack struct {
 	found  map[string][]string // the results of sources
 }
 
-// maxLookups limits the paths that an image's links can make a stack look up in all layers.
+// maxLookups limits how many paths a stack looks up in all layers while it follows an image's links.
 const maxLookups = 100
 
 // find returns the machine's path for a path in the image.

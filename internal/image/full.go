@@ -16,14 +16,14 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// diskFullError is an error of mezzo-fetch for which IsDiskFull was true there.
+// diskFullError is an error for which IsDiskFull was true inside mezzo-fetch.
 type diskFullError struct{ error }
 
 // Unwrap keeps IsDiskFull true.
 func (diskFullError) Unwrap() error { return syscall.ENOSPC }
 
-// withRoom calls write. While that finds the disk full, withRoom removes unused images and calls it again. Nobody knows an image's size before
-// it's unpacked, so each round removes twice as many as the one before: that spares most images, and takes few rounds.
+// withRoom calls write. As long as write finds the disk full, withRoom removes unused images and retries. Nobody knows an image's size
+// before it's unpacked, so each round removes twice as many as the one before: that spares most images, and takes few rounds.
 //
 // If write fails, it must remove what it has written. So an image that is too large doesn't leave the disk full.
 func (s *Store) withRoom(ctx context.Context, write func() error) error {
@@ -45,7 +45,7 @@ func (s *Store) withRoom(ctx context.Context, write func() error) error {
 	}
 }
 
-// evict removes up to that many unused images, those that were used least recently first, and all layers that nobody needs.
+// evict removes up to count unused images, least recently used first, and all layers that nobody needs.
 func (s *Store) evict(count int) error {
 	s.evicting.Lock()
 	defer s.evicting.Unlock()

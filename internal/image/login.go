@@ -139,7 +139,7 @@ func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
 		h := &helper{program: "docker-credential-" + name, timeout: job.Sources.StallTimeout, env: s.config.Env}
 		login, err := h.get(ctx, registry)
 		if err != nil && ctx.Err() == nil {
-			// Its output can contain secrets, so tasks don't see it.
+			// The helper's output can contain secrets, so tasks don't see it.
 			login.Error = fmt.Sprintf("the credential helper %s in the agent's docker_config %v", h.program, err)
 			s.helperLog.Do(func() {
 				s.config.Log.Warn("credential helper failed", "helper", h.program, "registry", registry, "error", err, "output", h.complaint())
@@ -160,7 +160,7 @@ type helper struct {
 	failure        error // of the process
 }
 
-// get asks for a registry's credentials. They are empty if the helper has none. Errors continue a sentence about the helper.
+// get asks for a registry's credentials. They are empty if the helper has none. An error's text follows the helper's name.
 func (h *helper) get(ctx context.Context, registry string) (Login, error) {
 	if registry == endpoint.DockerHub {
 		registry = "https://index.docker.io/v1/" // the name under which docker login stores them

@@ -22,14 +22,14 @@ const (
 	unsupported
 )
 
-// missing reports whether the kernel is known to lack them.
+// missing reports whether the kernel is known to lack such overlays.
 func (m *mappedOverlays) missing() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.support == unsupported
 }
 
-// usesMappedOverlay is usesOverlay for containers with user namespaces. It goes by an attempt, because distributions backport features.
+// usesMappedOverlay is usesOverlay for containers with user namespaces. Distributions backport features, so it tries a mount.
 func (s *Store) usesMappedOverlay(folder string) (bool, error) {
 	overlay, err := s.usesOverlay(folder)
 	if !overlay || s.config.Backend == "overlay" {

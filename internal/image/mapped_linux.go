@@ -31,7 +31,7 @@ func TryMappedOverlay(folder string) error {
 	})
 }
 
-// newUserNamespace returns a user namespace that maps only root. Only a new process can create one, so it starts this program, and kills it.
+// newUserNamespace returns a user namespace that maps only root. Only a new process can create one, so this starts and kills a child.
 func newUserNamespace() (*os.File, error) {
 	root := []syscall.SysProcIDMap{{Size: 1}}
 	holder := &exec.Cmd{

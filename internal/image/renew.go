@@ -20,7 +20,7 @@ func (s *Store) Renewal(r Request, cached *Image) (Request, bool) {
 	return r, time.Now().After(s.postponed[key])
 }
 
-// Postpone notes that a renewal has failed, so that not every launch waits for a registry that is down.
+// Postpone records that a renewal has failed, so that later launches don't all wait for a registry that is down.
 func (s *Store) Postpone(r Request) {
 	key := r.key()
 	s.mu.Lock()

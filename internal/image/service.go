@@ -21,7 +21,7 @@ type Service struct {
 	boot string
 	run  Runner
 	log  *slog.Logger
-	// containers keeps the calls for a container apart, because one that the agent has canceled may still be running.
+	// containers serializes the calls for each container, because a call that the agent has canceled may still be running.
 	containers turn.Lines
 
 	mu      sync.Mutex
@@ -48,7 +48,7 @@ var errNotOpen = sdk.Errorf(sdk.Unavailable, "the store of images isn't open")
 
 // OpenImages implements isolator.ImageStore.
 func (s *Service) OpenImages(ctx context.Context, r isolator.OpenImagesRequest, opened func(), pulled func(time.Duration)) error {
-	// A plugin that is being replaced, or that of a killed agent, could still remove layers.
+	// A plugin that is being replaced, or the plugin of a killed agent, could still remove layers.
 	lock := filepath.Join(r.Settings.Folder, containersFolder)
 	if err := os.MkdirAll(lock, 0o700); err != nil {
 		return s.fail(fmt.Errorf("make the folder for images: %w", err))
@@ -177,7 +177,7 @@ func (s *Service) PrepareImage(ctx context.Context, r isolator.PrepareImageReque
 	return p, err
 }
 
-// ReleaseImages implements isolator.ImageStore. If the store can't be opened, it leaves the views to the attempt that succeeds.
+// ReleaseImages implements isolator.ImageStore. If the store can't be opened, the views are removed once it can.
 func (s *Service) ReleaseImages(ctx context.Context, r isolator.ReleaseImagesRequest) error {
 	err := s.call(ctx, r.Container, func(_ context.Context, open *session) error { return open.Remove(r.Container) })
 	if errors.As(err, &brokenError{}) {

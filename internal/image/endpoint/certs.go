@@ -24,7 +24,7 @@ func (s Settings) CertsFolder(registry string) string {
 	return filepath.Join(s.CertsDir, name)
 }
 
-// Load returns settings that have read the certificates of some registries, for a process that is about to give up its privileges.
+// Load reads the certificates of some registries in advance, for a process that is about to give up its privileges.
 func (s Settings) Load(registries ...string) (_ Settings, err error) {
 	loaded := map[string]*tls.Config{}
 	for _, registry := range registries {

@@ -24,7 +24,7 @@ type Settings struct {
 	CertsDir string
 	// Redirects has, by registry, the private addresses that it may name in redirects and as its token server.
 	Redirects map[string][]string
-	// Isolated keeps pulls away from teams' forwarded ports. Shared has hosts for which that doesn't apply; see isShared.
+	// Isolated keeps pulls away from teams' forwarded ports. Shared lists the hosts that are exempt; see isShared.
 	Isolated bool
 	Shared   []string
 
@@ -84,7 +84,7 @@ func (s Settings) IsInsecure(ctx context.Context, host string) bool {
 	return err == nil && len(addresses) > 0 && !slices.ContainsFunc(addresses, func(a netip.Addr) bool { return !inRanges(s.Insecure, a) })
 }
 
-// names reports whether a host is insecure whatever name servers say.
+// names reports whether a host is insecure regardless of what its name resolves to.
 func (s Settings) names(host string) bool {
 	a, err := netip.ParseAddr(hostname(host))
 	return slices.Contains(s.Insecure, host) || err == nil && inRanges(s.Insecure, a)
@@ -133,8 +133,8 @@ func (s Settings) Allows(registry string, to *url.URL) bool {
 	return false
 }
 
-// IsPrivate reports whether a URL's host is written as a private, loopback or link-local address. So is any number that isn't a regular
-// address, such as 0x7f.1, because proxies and resolvers may read it as one.
+// IsPrivate reports whether a URL's host is written as a private, loopback or link-local address. An irregular number
+// such as 0x7f.1 counts too, because proxies and resolvers may read it as such an address.
 func IsPrivate(u *url.URL) bool {
 	host := Host(u)
 	if a, err := netip.ParseAddr(host); err == nil {

@@ -10,8 +10,8 @@ import (
 	"syscall"
 )
 
-// All teams share what an agent has pulled, so an isolated pull gets what a task of no team would: the network cluster refuses it at a
-// forwarded port, unless that is exposed to all teams.
+// All teams share the images that an agent has pulled. So an isolated pull has the access of a task without a team: the
+// network cluster refuses it at a forwarded port, unless the port is exposed to all teams.
 
 // isShared reports whether the operator has named a host with its port, and so offers it to all teams. A range of addresses doesn't count,
 // because it may contain the agents.
@@ -26,7 +26,7 @@ func (s Settings) isShared(registry, host string) bool {
 	return err == nil || slices.Contains(named, host)
 }
 
-// dialAsTask makes a connection that agents take for a task's.
+// dialAsTask makes a connection that agents treat as coming from a task.
 func dialAsTask(ctx context.Context, dialer net.Dialer, network, address string) (net.Conn, error) {
 	check := dialer.Control
 	dialer.Control = func(family, address string, socket syscall.RawConn) error {

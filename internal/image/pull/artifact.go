@@ -32,7 +32,7 @@ const title = "org.opencontainers.image.title"
 type Artifact struct {
 	*puller
 	keys keychain
-	// tags are the one at the mirror, if there is a mirror, and the artifact's own.
+	// tags has the tag at the mirror, if there is a mirror, and the artifact's own tag.
 	tags []name.Tag
 }
 
@@ -178,7 +178,7 @@ func (m rawManifest) RawManifest() ([]byte, error) { return m, nil }
 // MediaType tells the library what to send as the Content-Type.
 func (rawManifest) MediaType() (types.MediaType, error) { return types.OCIManifestSchema1, nil }
 
-// try calls f with a registry's credentials until it succeeds or fails for good, and explains its error.
+// try calls f with a registry's credentials until f succeeds or fails for good. It adds advice to the error.
 func (a *Artifact) try(ctx context.Context, tag name.Tag, f func(authn.Authenticator) error) error {
 	auth, err := a.keys.Resolve(tag.Context())
 	if err == nil {

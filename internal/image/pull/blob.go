@@ -12,8 +12,8 @@ import (
 // headway is how many new bytes make an attempt count as a success, even if it's cut off. Some proxies end every long download.
 const headway = 1 << 20
 
-// blob is the content of a layer or a configuration. If the connection breaks, it goes on where it was, so the reader notices nothing. The
-// library checks the digest of the whole.
+// blob is the content of a layer or a configuration. If the connection breaks, blob resumes the download, so the reader
+// notices nothing. The library checks the digest of the whole.
 type blob struct {
 	session *session
 	request *http.Request
@@ -70,7 +70,7 @@ func (b *blob) reopen() error {
 	return nil
 }
 
-// seek skips the part of a response that the reader already has. That's all up to the offset if the server ignores Range.
+// seek skips the part of a response that the reader already has. If the server ignores Range, that's everything up to the offset.
 func (b *blob) seek(r *http.Response) error {
 	if err := transport.CheckError(r, http.StatusOK, http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable); err != nil {
 		return err

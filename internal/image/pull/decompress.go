@@ -36,7 +36,7 @@ func newDecompressed(compressed io.ReadCloser, limit memory.Limit, room *unpack.
 	return &decompressed{Reader: room.Limit(content), compressed: r, Closer: compressed, limit: limit}, nil
 }
 
-// decompressed also reads what follows the compressed data: its digest is checked at the end.
+// decompressed also reads what follows the compressed data, because the layer's digest is checked only at the end.
 type decompressed struct {
 	io.Reader
 	io.Closer

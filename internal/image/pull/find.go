@@ -19,7 +19,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-// find finds an image by its name.
 func (p *puller) find(ctx context.Context) (*source, error) {
 	registry := p.job.Sources.Registry
 	if filepath.IsAbs(registry) && !image.NamesHost(p.job.Name) {
@@ -46,8 +45,8 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 	return p.findAt(ctx, ref, p.job.Digest != "") // a launch can do without a renewed description
 }
 
-// parseName parses an image's name. Each part of it must begin as Docker demands: with .. in it, the name could lead to other images than those
-// that policies allow, or out of the folder with images.
+// parseName parses an image's name. Each part must begin as Docker requires. Otherwise, ".." could lead to images that
+// policies don't allow, or out of the folder with images.
 func parseName(image string, options ...name.Option) (name.Reference, error) {
 	ref, err := name.ParseReference(image, options...)
 	if err != nil {

@@ -21,7 +21,7 @@ func (p *puller) machine() platforms.Platform {
 	return machine
 }
 
-// inIndex returns the image for a machine from an index. If tag isn't empty, it's one of the images with that tag.
+// inIndex returns the image for a machine from an index. If tag isn't empty, only images with that tag count.
 func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Image, error) {
 	const tagAnnotation, deepest = "org.opencontainers.image.ref.name", 4
 	for range deepest {
@@ -50,8 +50,8 @@ func inIndex(index v1.ImageIndex, tag string, machine platforms.Platform) (v1.Im
 	return nil, errors.New("its indexes are nested too deeply")
 }
 
-// choose returns the best entry of an index for a machine, or nil. Those that containerd would run come first. But any entry for the
-// machine's system and architecture is worth a try: the CPU may have more than its variant says, and Hyper-V runs other builds of Windows.
+// choose returns the best entry of an index for a machine, or nil. It prefers entries that containerd would run. But any entry for the
+// machine's system and architecture is worth a try: the CPU may exceed its variant, and Hyper-V runs other builds of Windows.
 func choose(machine platforms.Platform, entries []v1.Descriptor) *v1.Descriptor {
 	runs := platforms.Only(machine)
 	var best, unlabeled *v1.Descriptor

@@ -37,7 +37,7 @@ type puller struct {
 	held []*os.File // locks on layers in the store
 }
 
-// explain says in an error what can be done about it.
+// explain adds advice to an error.
 func (p *puller) explain(registry string, err error) error {
 	advice := ""
 	folder := cmp.Or(p.job.Sources.Endpoints().CertsFolder(registry), "its folder") + " (images.certs_dir)"

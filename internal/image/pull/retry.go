@@ -17,11 +17,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image"
 )
 
-// longestPause limits a pause between attempts. Docker Hub can ask for hours, and the task's owner should hear of that at once.
+// longestPause limits a pause between attempts. Docker Hub can ask for hours, and then the task's owner should get the error at once.
 const longestPause = 2 * time.Minute
 
-// transientError is a failure that another attempt may not have. It doesn't wrap its cause, because readers would take an io.EOF in it for
-// the regular end.
+// transientError is a failure that is worth retrying. It doesn't wrap its cause, because readers would mistake a
+// wrapped io.EOF for the regular end.
 type transientError struct {
 	text  string
 	after time.Duration // from Retry-After
@@ -60,8 +60,8 @@ func retryAfter(value string) time.Duration {
 	return 0
 }
 
-// broken reports whether a request has failed because the network has, and not because of an address or a certificate. A server that
-// refuses connections counts only if it's known to exist: it may be restarting.
+// broken reports whether a request failed because of the network, and not because of an address or a certificate. A
+// refused connection counts only if the server is known to exist, because then it may be restarting.
 func broken(err error, known bool) bool {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		return true

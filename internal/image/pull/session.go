@@ -53,8 +53,8 @@ func (p *puller) signIn(ctx context.Context, repository name.Repository, auth au
 	return transport.FromToken(repository.Registry, authn.Anonymous, s, &transport.Challenge{}, nil)
 }
 
-// usePrivateRealm signs in if the registry's token server is at an address in allowed_redirects. The library refuses a private address
-// unless it's the registry's own. So it gets a realm that it never needs to ask, and tokens that come from the real one.
+// usePrivateRealm signs in if the registry's token server is at an address in allowed_redirects. The library refuses a private
+// address unless it's the registry's own. So the library gets a dummy realm, which it never asks, and tokens from the real one.
 func (s *session) usePrivateRealm(ctx context.Context, registry name.Registry, t *tokens) (err error) {
 	if len(s.job.Sources.Redirects) == 0 {
 		return nil

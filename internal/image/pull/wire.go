@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// wire sends the requests of a pull from one registry. It gives up on servers that stall, and counts what comes.
-// Failures that are worth another attempt are a *transientError.
+// wire sends the requests of a pull from one registry. It gives up on servers that stall, and counts the bytes
+// received. Failures that are worth another attempt are a *transientError.
 type wire struct {
 	*puller
 	registry   string   // whose TLS settings apply
@@ -70,7 +70,7 @@ func reason(ctx context.Context, err error) error {
 	return err
 }
 
-// body is the body of a response. Everything that comes restarts the stall timeout.
+// body is the body of a response. Any data that arrives restarts the stall timeout.
 type body struct {
 	io.ReadCloser
 	wire   *wire
