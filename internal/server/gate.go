@@ -26,7 +26,7 @@ func Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Hand
 	return RefusalOr(ticket.Context(), next(gated, r))
 }
 
-// Address returns the name of a stranger at the gate, given its address and port. A machine with IPv6 has a whole /64 network.
+// Address turns a stranger's address and port into its name at the gate. With IPv6, one machine has a whole /64 network.
 func Address(remote string) string {
 	if port := strings.LastIndexByte(remote, ':'); port > 0 && remote[0] != '[' {
 		return remote[:port]
@@ -43,7 +43,7 @@ func Address(remote string) string {
 	return ip.String()
 }
 
-// strangerBody gives up a stranger's seat when it's read. Otherwise, a few bodies that never arrive would keep everybody from signing in.
+// strangerBody frees a stranger's seat when the body is read. Otherwise, a few bodies that never arrive would block all sign-ins.
 type strangerBody struct {
 	io.ReadCloser
 	ticket *admit.Ticket
@@ -65,7 +65,7 @@ func RefusalOr(ctx context.Context, err error) error {
 	return err
 }
 
-// HalfCloseGrace is how long a POST can go on after its start if its client has shut down its side of the connection.
+// HalfCloseGrace is how long a POST can run, from its start, if its client has shut down its side of the connection.
 const HalfCloseGrace = time.Second
 
 // AllowHalfClose lets a request go on when its client has shut down its side of the connection, as nc does. net/http takes that for

@@ -1,4 +1,4 @@
-// Package server is the way that every HTTP request takes into a master, an agent or a job scheduler: the limits on its size, its time at
+// Package server has the steps that every HTTP request to a master, an agent or a job scheduler goes through: size limits, admission at
 // the gate, writing to a slow client, and recovery from panics. Routes and the wording of errors belong to each daemon's API.
 //
 // It imports only the standard library and internal/server/admit.

@@ -10,8 +10,8 @@ import (
 // Buffered is how many bytes of a response net/http takes without waiting for the client.
 const Buffered = 2 << 10
 
-// Writer is the response to an admitted request. The request has no seats while it waits for its client. A read then waits for a
-// seat to create its next piece; other requests have done their work. Writes fail once the request's context has ended.
+// Writer is the response to an admitted request. The request has no seats while it waits for its client. Afterward, a read
+// waits for a seat to create its next piece; other requests need none. Writes fail once the request's context has ended.
 type Writer struct {
 	http.ResponseWriter
 	ticket  *admit.Ticket

@@ -2,7 +2,7 @@ package ledger
 
 import "time"
 
-// Besides the current day, hourlyDays are kept by the hour. Besides the current month, dailyMonths are kept by the day.
+// Usage is kept by the hour for today and hourlyDays more days, and by the day for this month and dailyMonths more months.
 const hourlyDays, dailyMonths = 2, 3
 
 const day = 24 * time.Hour

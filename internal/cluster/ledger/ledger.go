@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// maxRows limits the keys of a period. Tenants choose the names in keys, and must not be able to fill the memory with them.
+// maxRows limits the keys of a period. Tenants choose the names in keys, and must not be able to exhaust memory that way.
 const maxRows = 1000
 
 // Key says who has used something.
 type Key[K any] interface {
 	Compare(other K) int
-	// Overflow returns the key that counts in its place once a period is full. Tenants must not be able to make up many of those.
+	// Overflow returns the key that replaces this one once a period is full. Tenants must not be able to create many overflow keys.
 	Overflow() K
 }
 
@@ -43,8 +43,8 @@ type Use[K Key[K]] struct {
 	Amounts  map[string]float64
 }
 
-// Add returns a ledger that also has some uses, and whose periods are as coarse as their age requires now. A use that doesn't end after
-// its start is ignored. Each call copies the rows of the periods that it changes, so pass many uses at once.
+// Add returns a new ledger with the uses added, and with old periods merged according to their age. A use that doesn't
+// end after its start is ignored. Each call copies the rows of the periods that it changes, so pass many uses at once.
 func (l Ledger[K]) Add(now time.Time, uses ...Use[K]) Ledger[K] {
 	grains := grainsAt(now)
 	d := l.compact(grains)
@@ -102,7 +102,7 @@ func (d *draft[K]) periodAt(t time.Time, g grains) *Period[K] {
 	return p
 }
 
-// add adds amounts times a factor to the row of a key, or to that of its overflow if the period is full.
+// add adds amounts times factor to a key's row, or to the row of its overflow key if the period is full.
 func (p *Period[K]) add(key K, amounts map[string]float64, factor float64) {
 	at, found := p.find(key)
 	if !found && len(p.Rows) >= maxRows {

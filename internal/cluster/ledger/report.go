@@ -43,7 +43,7 @@ func (l Ledger[K]) Sum(q Query) Report[K] {
 	return r
 }
 
-// include adds a period that comes after those that the report has.
+// include appends a period, which must be later than the report's other periods.
 func (r *Report[K]) include(p Period[K], step time.Duration) {
 	start, end := r.Since, r.Until
 	if step > 0 {

@@ -1,5 +1,5 @@
-// Package policyset is a folder of policies as a value, in the form that the masters share. `mezzo policy push` writes such a set to a
-// document, and authorizer-opa reads it. Both get their revisions from here, so a folder has the same one everywhere.
+// Package policyset is a folder of policies as a value, in the form that the masters share. `mezzo policy push` writes such a set
+// to a document, and authorizer-opa reads it. Both get their revisions from here, so a folder has the same revision everywhere.
 //
 // It imports only the standard library.
 package policyset

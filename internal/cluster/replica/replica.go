@@ -41,14 +41,14 @@ type Replica struct {
 	mu sync.RWMutex
 	// documents has pointers, because growing a map of large values costs more than all else in an update.
 	documents map[document.Key]*document.Document
-	// recent has the keys of the latest changes. The last of them is the change that mark stands for.
+	// recent has the keys of the latest changes. mark identifies the last of them.
 	recent  []document.Key
 	mark    Mark
 	changed chan struct{}
 	writer  document.Writer
 }
 
-// Mark stands for a state of a Replica. The zero Mark is that of a reader that has nothing.
+// Mark identifies a state of a Replica. A reader that has nothing yet passes the zero Mark.
 type Mark uint64
 
 // Open reads the copy in a folder, which is created with the first document. If dir is empty, the copy is only in memory.
@@ -141,7 +141,7 @@ func (r *Replica) Apply(u document.Update) error {
 	return err
 }
 
-// difference returns the part of an update that changes something. That part is never complete.
+// difference returns the part of an update that changes something. Complete is never set in the result.
 func (r *Replica) difference(u document.Update) (changes document.Update) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -190,7 +190,7 @@ func (r *Replica) publish(u document.Update) {
 	r.changed = make(chan struct{})
 }
 
-// WriteTo names the way to the leading master. Until it's called, Write returns ErrNoLeader.
+// WriteTo sets the writer that reaches the leading master. Until it's called, Write returns ErrNoLeader.
 func (r *Replica) WriteTo(w document.Writer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

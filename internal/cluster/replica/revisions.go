@@ -1,6 +1,6 @@
 package replica
 
-// Unknown is the revision of the policies while a daemon's authorizer doesn't tell it.
+// Unknown stands in for the revision of the policies while a daemon's authorizer reports none.
 const Unknown = "unknown"
 
 // Revisions says which policies, teams and logins a master or an agent uses, whether they come from documents or from files. Each field is

@@ -29,7 +29,7 @@ type Document struct {
 
 // Team says who belongs to a team, and what its tasks may do. configs/schemas/data.json describes the rights.
 type Team struct {
-	// ID tells the team from an earlier one of the same name, whose jobs and secrets it must not get.
+	// ID distinguishes the team from an earlier team of the same name, whose jobs and secrets it must not get.
 	ID string `json:"id,omitempty"`
 	// Members may use the team's jobs. They are principals, or groups as "group:NAME".
 	Members []string `json:"members,omitempty"`
@@ -50,7 +50,7 @@ type Team struct {
 	// DefaultNetwork is the network of the jobs that name none, with or without an image. It replaces the scheduler's default_network.
 	DefaultNetwork string `json:"default_network,omitempty"`
 
-	// In the rights, a nil list is a missing key, which doesn't always mean the same as an empty list.
+	// In the rights, a nil list stands for a missing key, which doesn't always mean the same as an empty list.
 
 	Roles            []string `json:"roles,omitzero"`
 	Users            []string `json:"users,omitzero"`
@@ -95,7 +95,7 @@ func MatchesJob(pattern, job string) bool {
 // Default is the name of a new cluster's first team.
 const Default = "default"
 
-// Nobody is the machine's user that a team has by default.
+// Nobody is a team's default user on the machines.
 const Nobody = "nobody"
 
 // First returns the teams of a new cluster: one administrator, who is also the only member of the team Default.
@@ -114,7 +114,7 @@ func New(name string, members ...string) Team {
 
 var nameFormat = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 
-// ValidateName returns an error if no team can have the name.
+// ValidateName returns an error if name isn't a valid name for a team.
 func ValidateName(name string) error {
 	switch {
 	case !nameFormat.MatchString(name):

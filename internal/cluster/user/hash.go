@@ -21,7 +21,7 @@ type Hash struct {
 	Sum        []byte `json:"sum"`
 }
 
-// SlowHash returns the hash of a secret that somebody has chosen, and that could be guessed from a quick hash.
+// SlowHash hashes a secret that a person has chosen. Such a secret could be guessed from a quick hash.
 func SlowHash(secret string) Hash { return newHash(secret, slowIterations) }
 
 // QuickHash returns a hash that takes no time to check. Store it only if the secret is random.
@@ -50,7 +50,7 @@ func (h Hash) Validate() error {
 // Slow reports whether Matches takes noticeable time.
 func (h Hash) Slow() bool { return h.Iterations > 1 }
 
-// Matches reports whether the hash is that of a secret.
+// Matches reports whether a secret matches the hash.
 func (h Hash) Matches(secret string) bool {
 	return h.Validate() == nil && subtle.ConstantTimeCompare(h.sum(secret), h.Sum) == 1
 }

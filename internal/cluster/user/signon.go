@@ -12,7 +12,7 @@ const (
 
 // SignOnRequest is a step of a single sign-on.
 type SignOnRequest struct {
-	// Provider counts the master's oidc blocks, from 0.
+	// Provider is the index of one of the master's oidc blocks, from 0.
 	Provider int `json:"provider"`
 	// Verifier is a random text of 43 to 128 characters that is the same in both steps. A code is useless without it.
 	Verifier     string `json:"verifier,omitempty"`

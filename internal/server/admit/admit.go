@@ -29,7 +29,7 @@ const (
 	Reads
 	// Streams stay open. They need seats only until they have started.
 	Streams
-	// Strangers haven't signed in. Their principal is their address. Anybody can have many, so they get no more seats than the class has.
+	// Strangers haven't signed in, so an address is their principal. Addresses are cheap, so strangers never exceed the class's seats.
 	Strangers
 
 	classes = iota

@@ -63,9 +63,9 @@ func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64)
 	return g.admit(ctx, c, principal, cost, true)
 }
 
-// Await is like Admit, for a message on a connection that is already open. Such a message can't be refused without closing the connection, so
-// it waits as long as it takes. It doesn't count as an open request. Its principal's share is only available while fewer than twice the class's
-// seats are taken.
+// Await is like Admit, for a message on a connection that is already open. Such a message can't be refused without
+// closing the connection, so it waits as long as it takes. It doesn't count as an open request. Its principal gets its
+// share only while the class has fewer than twice its seats taken.
 func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, false)
 }
@@ -239,8 +239,8 @@ func (c *class) setActive(f *flow, active bool) {
 	f.active = active
 }
 
-// next returns the request that starts next: the oldest. While a large one runs, which may be a slow upload, small ones go ahead of
-// other large ones.
+// next returns the request that starts next, usually the oldest. While a large request runs, which may be a slow
+// upload, small requests go ahead of other large ones.
 //
 //nolint:forcetypeassert // the queue has nothing else
 func (f *flow) next() *Ticket {

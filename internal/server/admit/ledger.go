@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// ledger has the sums of all accounts. What a ticket holds stops counting when it's shed, because it's about to be freed.
+// ledger has the sums of all accounts. A shed ticket's bytes no longer count, because they're about to be freed.
 type ledger struct {
 	bytes int64
 	open  int
-	// size is the ledger's size at the time measured.
+	// size is the ledger's capacity when it was last measured.
 	size     int64
 	measured time.Time
 }
@@ -50,8 +50,8 @@ func (g *Gate) hold(t *Ticket, bytes int64) {
 	}
 }
 
-// makeRoom reports whether a ticket's cost fits. It sheds another account for that only if that has more than least bytes, and
-// more than the ticket's would have.
+// makeRoom reports whether a ticket's cost fits. To make room, it sheds from another account only if that account holds
+// more than least bytes, and more than the ticket's account would.
 func (g *Gate) makeRoom(t *Ticket, least int64) bool {
 	for t.cost > 0 && !g.fits(t.cost) {
 		most := g.largest(t.account, bytesOf)
@@ -94,7 +94,7 @@ func requestsOf(t *Ticket) int64 {
 
 func bytesOf(a *account) int64 { return a.bytes }
 
-// largest returns the account with the most of something. own wins a tie.
+// largest returns the account with the greatest amount. own wins a tie.
 func (g *Gate) largest(own *account, amount func(*account) int64) *account {
 	for _, a := range g.accounts {
 		if amount(a) > amount(own) {
@@ -104,7 +104,7 @@ func (g *Gate) largest(own *account, amount func(*account) int64) *account {
 	return own
 }
 
-// newest returns the newest of an account's tickets that have the most of something.
+// newest returns the account's ticket with the greatest amount. The newest wins a tie.
 func (a *account) newest(amount func(*Ticket) int64) (most *Ticket) {
 	for e := a.tickets.Back(); e != nil; e = e.Prev() {
 		if t := e.Value.(*Ticket); most == nil || amount(t) > amount(most) { //nolint:forcetypeassert // it has nothing else

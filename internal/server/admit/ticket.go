@@ -35,8 +35,8 @@ func From(ctx context.Context) *Ticket {
 // Context returns the request's context. It ends with a *Refusal as its cause if the request is shed, and when the ticket is done.
 func (t *Ticket) Context() context.Context { return t.ctx }
 
-// Hold adds bytes to the ledger that the request has allocated, such as a decoded call or unread events. A negative number gives them back.
-// Hold never waits. If the ledger is full, requests of the largest principal are shed. If this is one of them, Hold returns the refusal.
+// Hold books bytes that the request has allocated, such as a decoded call or unread events. A negative number gives them back. Hold never
+// waits. If the ledger is full, requests of the largest principal are shed. If this is one of them, Hold returns the refusal.
 func (t *Ticket) Hold(bytes int64) error {
 	if t == nil || t.gate == nil {
 		return nil
@@ -62,7 +62,7 @@ func (t *Ticket) Seated() (Class, bool) {
 	return t.class, t.seated
 }
 
-// Spare reports whether the ledger would be at most half full with more bytes. Check it before holding something that can be dropped instead.
+// Spare reports whether the ledger would stay at most half full with these bytes added. Check it before holding something optional.
 func (t *Ticket) Spare(bytes int64) bool {
 	if t == nil || t.gate == nil {
 		return true

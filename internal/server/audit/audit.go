@@ -82,7 +82,7 @@ func (a *Auditor) Keep(from Daemon, e Entry) {
 
 func short(text string) string { return display.Excerpt(text, maxText) }
 
-// ID returns an ID for a record. Tenants choose theirs, so one that could be read as several words is in quotes.
+// ID formats an ID for a record. Tenants choose their IDs, so an ID that could be read as several words is quoted.
 func ID(id string) string { return word(id, maxText) }
 
 // Words returns a program and its arguments for Entry.Command.

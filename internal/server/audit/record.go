@@ -20,7 +20,7 @@ const (
 	Denied  = "denied"
 )
 
-// Daemon is the one that has decided.
+// Daemon identifies the daemon that made the decision.
 type Daemon struct {
 	// Kind is Master, Agent or Scheduler.
 	Kind string `json:"daemon"`

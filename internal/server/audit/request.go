@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server"
 )
 
-// Request follows a request, so that a refusal gets a record even if its handler writes none, and no second one if it does.
+// Request tracks a request, so that a refusal gets exactly one record, whether or not the handler writes one.
 type Request struct {
 	settled atomic.Bool
 	// Only the handler's goroutine uses these.
@@ -23,7 +23,7 @@ func Follow(ctx context.Context) context.Context {
 	return context.WithValue(ctx, requestKey{}, &Request{})
 }
 
-// followed returns the Request of a context. Without Follow, it's one that nobody looks at.
+// followed returns the Request of a context. Without Follow, it returns a throwaway Request.
 func followed(ctx context.Context) *Request {
 	if r, ok := ctx.Value(requestKey{}).(*Request); ok {
 		return r
@@ -43,7 +43,7 @@ func Refuse(ctx context.Context, reason string) { followed(ctx).refusal = reason
 // Dismiss says that a request needs no further record, whatever its response.
 func Dismiss(ctx context.Context) { followed(ctx).settled.Store(true) }
 
-// Conclude records a request if it was refused and has no record yet. forbidden is the text of its response if that is a 403.
+// Conclude records a request if it was refused and has no record yet. forbidden is the response's text if the status is 403.
 func (a *Auditor) Conclude(ctx context.Context, r *http.Request, who server.Principal, forbidden string) {
 	known := followed(ctx)
 	if reason := cmp.Or(forbidden, known.refusal); reason != "" && !known.settled.Load() {

@@ -73,7 +73,7 @@ func Latest(records []Record, limit int) (latest []Record, more bool) {
 	return records[max(0, len(records)-limit):], len(records) > limit
 }
 
-// open opens the files, the oldest first. That's the order of their names. The caller must close them, even after an error.
+// open opens the files in the order of their names, which is oldest first. The caller must close them, even after an error.
 func (s *series) open() (files []*os.File, _ error) {
 	folder, name := filepath.Split(s.out.Filename)
 	entries, err := os.ReadDir(folder)
@@ -122,14 +122,13 @@ func linesOf(f *os.File) *bufio.Scanner {
 	return lines
 }
 
-// search is a search in progress.
 type search struct {
 	Query
 
 	lost int
 }
 
-// latest returns the latest matches in a series: one more than the limit, if there are as many.
+// latest returns the latest matches in a series, up to one more than the limit.
 func (s *search) latest(ctx context.Context, files []*os.File) (found []Record, _ error) {
 	for _, f := range slices.Backward(files) {
 		info, err := f.Stat()

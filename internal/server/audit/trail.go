@@ -29,14 +29,14 @@ const (
 	extension = ".jsonl"
 )
 
-// trail is a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular series, and
-// what exceeds that goes to the overflow. So a flood loses no record at once, and then pushes out only the records of other floods.
+// trail is a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular series,
+// and what exceeds that goes to the overflow. So a flood's records are still written, and they push out only the records of floods.
 //
 // A record is one write without fsync. It survives the daemon's death, but the last seconds may not survive the machine's.
 type trail struct {
 	daemon Daemon
 	log    *slog.Logger
-	// share is the size of a bucket, and what it gains in a day.
+	// share is a bucket's capacity, and also its daily refill.
 	share int
 
 	mu                sync.Mutex

@@ -8,7 +8,7 @@ import (
 const (
 	// fewFiles is the recommended minimum for the limit on open files.
 	fewFiles = 4096
-	// Beyond so many connections, a listener serves strangers rather than clients, however many files there are.
+	// These are upper limits, however many files there are: connections beyond them come from strangers, not from clients.
 	mostAgents = 100_000
 	mostHTTP   = 10_000
 	mostRaft   = 4096
@@ -42,5 +42,5 @@ func AgentConnections(configuredHTTP int, raft bool) int {
 	return min(left, mostAgents)
 }
 
-// ExecutorConnections returns the limit of an agent's sockets for executors. It serves them in addition to its port, so they get less.
+// ExecutorConnections returns the connection limit of an agent's executor sockets. It's lower, because the agent also serves its port.
 func ExecutorConnections() int { return HTTPConnections() / 2 }

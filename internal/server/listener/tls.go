@@ -39,7 +39,7 @@ type TLS struct {
 	skipped int
 }
 
-// FollowTLS returns a TLS that takes Config and Chains from load, and calls that again when the files change.
+// FollowTLS returns a TLS that takes Config and Chains from load, and calls load again when the files change.
 func FollowTLS(log *slog.Logger, load func() (*TLS, error), files ...string) (*TLS, error) {
 	current, err := reread.New(log, load, files...)
 	if err != nil {
@@ -74,7 +74,7 @@ func (t *TLS) handshake(c *tls.Conn) error {
 	return err
 }
 
-// failed logs one failed handshake. name is what the client's certificate calls it, if it showed one.
+// failed logs one failed handshake. name is the name in the client's certificate, if there was one.
 func (t *TLS) failed(address, name, reason string) {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {

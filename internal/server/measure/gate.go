@@ -33,7 +33,7 @@ func Whole(g *admit.Gate) prometheus.Collector { return whole{g} }
 
 type whole struct{ gate *admit.Gate }
 
-// Describe sends nothing, like that of a Gate.
+// Describe sends nothing, like Gate.Describe.
 func (whole) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

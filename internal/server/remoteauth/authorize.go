@@ -28,7 +28,7 @@ const (
 	authorizeTime = 8 * time.Second
 )
 
-// ErrNotSupported means that the master is of version 0.1.0, which has no AuthorizePath.
+// ErrNotSupported means that the master runs 0.1.0, which has no AuthorizePath.
 var ErrNotSupported = errors.New("the master is too old to decide about jobs")
 
 // Question asks whether the caller may perform an action. Without Objects and Tasks, it asks for a filter.
@@ -41,7 +41,7 @@ type Question struct {
 	Tasks     []*mesos.TaskInfo
 	Framework *mesos.FrameworkInfo
 	Executor  *mesos.ExecutorInfo
-	// Subject is whom to ask about in place of the caller, who must then be a job scheduler with the cluster's key.
+	// Subject is the principal to ask about instead of the caller. Only a job scheduler with the cluster's key can set it.
 	Subject *server.Principal
 }
 
@@ -89,9 +89,9 @@ type Answer struct {
 	// Filter is true for the objects that are allowed. If the policies can't be expressed that way, it's nil, and the caller asks
 	// about the objects.
 	Filter *authorizer.Predicate `json:"filter,omitempty"`
-	// Revision is that of the policies. It's empty if the master has no authorizer.
+	// Revision is the revision of the policies. It's empty if the master has no authorizer.
 	Revision string `json:"revision,omitempty"`
-	// User is the question's Subject as the shared logins have it now, if they do.
+	// User is the current entry for the question's Subject in the shared logins, if there is one.
 	User *server.Principal `json:"user,omitempty"`
 	// CacheSeconds is how long the answer may be used again for the same credentials and question.
 	CacheSeconds float64 `json:"cache_seconds"`
@@ -103,8 +103,8 @@ type Decision struct {
 	Reason  string `json:"reason,omitempty"`
 }
 
-// Authorize asks the master what the policies allow whoever has some credentials, which are the value of an Authorization header.
-// It caches nothing. The error is ErrNotSupported, has the status of the master's refusal, or wraps Config.Unavailable.
+// Authorize asks the master what the policies allow for some credentials (the value of an Authorization header). It
+// caches nothing. An error is ErrNotSupported, or has the status of the master's refusal, or wraps Config.Unavailable.
 func (c *Checker) Authorize(ctx context.Context, credentials string, q Question) (Answer, error) {
 	body, err := json.Marshal(q)
 	if err != nil {

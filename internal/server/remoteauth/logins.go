@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// LoginsPath is the leading master's endpoint with the revision of the shared logins. While that is the one in the parameter
-	// `known`, the master waits for up to LoginsWait.
+	// LoginsPath is the leading master's endpoint with the revision of the shared logins. While the revision equals the
+	// parameter `known`, the master waits for up to LoginsWait.
 	LoginsPath = "/auth/logins"
 	// LoginsWait is how long the master waits for the logins to change.
 	LoginsWait = 20 * time.Second
-	// LeaderParameter asks for the leader's word at SessionPath, if the masters have shared logins. Another master may have missed a change.
+	// LeaderParameter asks SessionPath for the leader's answer if logins are shared, because a follower may have missed a change.
 	LeaderParameter = "leader"
 
 	leaderSessionPath = SessionPath + "?" + LeaderParameter
 )
 
-// loginsWatch follows the revision of the masters' shared logins. What a master has said under another revision doesn't count. Otherwise,
-// a user who was removed, and hasn't sent a request since, would still be remembered during the next outage.
+// loginsWatch follows the revision of the masters' shared logins. Answers that were cached under another revision don't count.
+// Otherwise, a user who was removed, and hasn't sent a request since, would still be remembered during the next outage.
 type loginsWatch struct {
 	masters *leader.Client
 
@@ -34,14 +34,14 @@ type loginsWatch struct {
 	until time.Time
 }
 
-// covers reports whether an identity is from the latest logins that are known.
+// covers reports whether an identity comes from the latest known revision of the logins.
 func (w *loginsWatch) covers(who Identity) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return who.Logins == "" || who.Logins == w.revision
 }
 
-// follow watches for as long as an identity can be used.
+// follow keeps the watch running until an identity expires.
 func (w *loginsWatch) follow(who Identity) {
 	if who.Logins == "" {
 		return

@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	// identityTime is how long the master's word about some credentials holds, and outageTime how long if no master answers.
+	// identityTime is how long the master's answer about credentials is cached. outageTime applies instead if no master answers.
 	identityTime = 10 * time.Second
 	outageTime   = time.Hour
 	// maxIdentities is how many accepted credentials are remembered.
@@ -107,8 +107,8 @@ func (i Identity) In(list []string) bool {
 	})
 }
 
-// Authenticate accepts the credentials that the master accepts. Anonymous clients must be on this machine: from there, they could
-// use the master directly, too.
+// Authenticate accepts the credentials that the master accepts. Anonymous clients must be on this machine: from here,
+// they could also use the master directly.
 func (c *Checker) Authenticate(r *http.Request) (Identity, error) {
 	who, err := c.Identify(r.Context(), r.RemoteAddr, r.Header.Get("Authorization"))
 	// The name matters because a web page can make its own name point to this machine.
@@ -124,7 +124,7 @@ func IsLoopback(address string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// Identify returns who has some credentials, which are the value of an Authorization header. remote is the address of their sender.
+// Identify returns the owner of some credentials (the value of an Authorization header). remote is the sender's address.
 func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Identity, error) {
 	if len(credentials) > MaxCredentials {
 		return Identity{}, server.NewError(http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("credentials can have %d KiB", MaxCredentials>>10))

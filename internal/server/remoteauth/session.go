@@ -29,7 +29,7 @@ const (
 
 var cookies = []string{origin.SessionCookie, origin.AttemptCookie, origin.ErrorCookie}
 
-// fromPage reports whether a script of the scheduler's pages has sent a request. Pages of other origins can't set the field.
+// fromPage reports whether a request comes from a script in the scheduler's pages. Pages of other origins can't set the header.
 func fromPage(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "mezzo" }
 
 // Challenge returns the WWW-Authenticate field for a response with status 401.
@@ -47,7 +47,7 @@ func cookieOf(r *http.Request, base string) string {
 	return ""
 }
 
-// mastersCookie returns the name of a master's session cookie if the browser sends that here, too, because both are on one host.
+// mastersCookie returns the name of a master's session cookie if the scheduler gets that cookie too, because both are on one host.
 func mastersCookie(r *http.Request, master *url.URL) string {
 	sameHost := IsLoopback(master.Host) || master.Hostname() == (&url.URL{Host: r.Host}).Hostname()
 	if !sameHost || origin.Secure(r) != (master.Scheme == "https") {
@@ -56,7 +56,7 @@ func mastersCookie(r *http.Request, master *url.URL) string {
 	return origin.CookieName(origin.SessionCookie, master.Host, origin.Secure(r))
 }
 
-// sessionOf returns the ID of a browser's session. Signing in here sets both cookies, so the master's is never the older one.
+// sessionOf returns the ID of a browser's session. Signing in here sets both cookies, so the master's cookie is never the older one.
 func sessionOf(r *http.Request, master *url.URL) string {
 	if c, err := r.Cookie(mastersCookie(r, master)); err == nil {
 		return c.Value
@@ -64,8 +64,8 @@ func sessionOf(r *http.Request, master *url.URL) string {
 	return cookieOf(r, origin.SessionCookie)
 }
 
-// UseSession makes a page's cookie its credentials, unless it has others, or the master gets the cookie itself. masters is nil
-// at a master.
+// UseSession turns a page's cookie into the request's credentials, unless the request has other credentials, or the
+// master gets the cookie directly. masters is nil at a master.
 func UseSession(r *http.Request, masters *leader.Client) {
 	if !fromPage(r) || r.Header.Get("Authorization") != "" || r.URL.Path == SessionPath {
 		return
@@ -79,7 +79,7 @@ func UseSession(r *http.Request, masters *leader.Client) {
 	}
 }
 
-// LeadingMaster returns the master that has the sessions. Others redirect their first page to it.
+// LeadingMaster returns the master that has the sessions. The other masters redirect their front page to it.
 func (c *Checker) LeadingMaster(ctx context.Context) (*url.URL, error) {
 	answer, err := c.Masters.Do(ctx, leader.Request{Method: http.MethodHead, Path: "/"})
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Checker) LeadingMaster(ctx context.Context) (*url.URL, error) {
 	return &url.URL{Scheme: answer.Request.URL.Scheme, Host: answer.Request.URL.Host}, answer.Body.Close()
 }
 
-// describeCaller asks a master who has some credentials.
+// describeCaller asks a master whose credentials these are.
 func (c *Checker) describeCaller(ctx context.Context, credentials string) (*http.Response, error) {
 	return c.sendAs(ctx, credentials, leader.Request{Method: http.MethodGet, Path: leaderSessionPath, Header: http.Header{}})
 }

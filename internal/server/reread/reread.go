@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// every is the shortest time between two looks at the files.
+// every is the shortest time between two checks of the files.
 const every = time.Second
 
 // Value is the result of loading some files. It is safe for concurrent use.
@@ -73,7 +73,7 @@ func (v *Value[T]) look() {
 	v.log.Info("changed files loaded", "files", v.files)
 }
 
-// checksum covers the files' contents. One that can't be read counts as empty. So does a pipe: reading it would leave nothing for load.
+// checksum covers the files' contents. Unreadable files count as empty. So do pipes, because reading would leave nothing for load.
 func checksum(files []string) [sha256.Size]byte {
 	var all []byte
 	for _, file := range files {

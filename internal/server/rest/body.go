@@ -48,8 +48,8 @@ func ReadBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return body, admit.From(r.Context()).Hold(decodedFactor * int64(len(body)))
 }
 
-// escapedSize returns how long a JSON body can get when the server re-encodes it or quotes it in an error. The first escapes
-// characters such as <, and the second those that aren't printable.
+// escapedSize returns how long a JSON body can get when the server re-encodes it or quotes it in an error. Re-encoding
+// escapes characters such as <, and quoting escapes unprintable ones.
 func escapedSize(body []byte) int {
 	size := len(body)
 	for _, r := range string(body) {
@@ -66,8 +66,8 @@ func escapedSize(body []byte) int {
 	return size
 }
 
-// OnOwnStack calls f in a new goroutine, and passes on its panic. Deeply nested JSON grows a stack to megabytes, and a connection's
-// goroutine would keep those after the request.
+// OnOwnStack calls f in a new goroutine, and passes on its panic. Deeply nested JSON grows a stack to megabytes, and a
+// connection's goroutine would keep that stack after the request.
 func OnOwnStack(f func()) {
 	ended := make(chan any)
 	go func() {

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 )
 
-// Caller is who has sent a request.
+// Caller identifies the sender of a request.
 type Caller struct {
 	Principal server.Principal
 	Address   string

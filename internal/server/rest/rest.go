@@ -21,7 +21,7 @@ type Error = server.Error
 // NewError returns an Error.
 func NewError(status int, text string) error { return server.NewError(status, text) }
 
-// Limit enforces the limits of every daemon, in this API's words. plain reports whether a GET is a plain read, as for server.AllowHalfClose.
+// Limit enforces the usual limits, with this API's error format. plain reports whether a GET is a plain read; see server.AllowHalfClose.
 func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {
 	limits := server.DefaultLimits()
 	limits.Body = math.MaxInt64 // ReadBody has a lower one
@@ -34,7 +34,7 @@ func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {
 	})
 }
 
-// While returns a context that ends when a regular check fails. The error is its cause.
+// While returns a context that ends when a periodic check fails. The check's error is the context's cause.
 func While(ctx context.Context, interval time.Duration, check func(context.Context) error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {

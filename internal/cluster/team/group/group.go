@@ -54,7 +54,7 @@ type Member struct {
 	About
 }
 
-// About is what a scheduler says about itself. It's empty for one that doesn't answer, or that runs release 0.1.0.
+// About is what a scheduler says about itself. It's empty if the scheduler doesn't answer, or runs release 0.1.0.
 type About struct {
 	// API is the URL of its API.
 	API     string `json:"api,omitempty"`
@@ -112,8 +112,8 @@ func apisOf(listed team.Schedulers) (apis []string) {
 	return apis
 }
 
-// Members returns the members as the first of some schedulers sees them that knows a leader, or else as any of them does. A scheduler that is
-// frozen doesn't hold it up.
+// Members asks some schedulers for the members. It returns the first answer that names a leader, or else any answer. A
+// frozen scheduler doesn't delay it.
 func (c Client) Members(ctx context.Context, apis ...string) (members []Member, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -152,7 +152,7 @@ func (c Client) viewOf(ctx context.Context, api string, delay time.Duration) (se
 	return seen
 }
 
-// Answered reports whether an error is a scheduler's own answer. Members prefers such an error to that of a scheduler that is down.
+// Answered reports whether an error is a scheduler's own answer. Members prefers such an error to a failure to connect.
 func Answered(err error) bool {
 	_, answered := errors.AsType[*leader.StatusError](err)
 	return answered
@@ -202,7 +202,7 @@ func (c Client) AwaitJoined(ctx context.Context, all team.Schedulers, raft strin
 	})
 }
 
-// AwaitLeft waits until the remaining schedulers have dropped the one with a Raft address, and have a leader. That one can then be stopped.
+// AwaitLeft waits until the remaining schedulers have dropped the member with a Raft address, and have a leader. It can then be stopped.
 func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft string) error {
 	return c.await(ctx, remaining, raft, func(m *Member) error {
 		if m != nil {
@@ -212,7 +212,7 @@ func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft s
 	})
 }
 
-// await asks until the group has a leader, and check accepts the member with a Raft address. That member is nil if there is none.
+// await polls until the group has a leader, and check accepts the member with a Raft address. check gets nil if there is no such member.
 func (c Client) await(ctx context.Context, ask team.Schedulers, raft string, check func(*Member) error) error {
 	for last := error(nil); ; {
 		members, err := c.Members(ctx, apisOf(ask)...)
