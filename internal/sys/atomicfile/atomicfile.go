@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Write replaces a file, and returns when its content and its name are on disk. The file gets the mode whatever the umask is.
-// The next call overwrites what a crash has left of the temporary file, PATH.new, so use it only in a folder that others can't write to.
+// Write replaces a file, and returns when its content and its name are on disk. The file gets the mode whatever the umask is. The
+// temporary file is always PATH.new, which replaces any leftover from a crash, so use a folder that others can't write to.
 func Write(path string, data []byte, mode fs.FileMode) error {
 	if err := replace(path, path+".new", mode, data); err != nil {
 		return err
@@ -43,8 +43,8 @@ func replace(path, temp string, mode fs.FileMode, data []byte) error {
 // SaveBackup is like Stream for a private file whose content is in memory.
 func SaveBackup(path string, data []byte) error { return Stream(path, 0o600, writerOf(data)) }
 
-// Stream replaces a file with what write writes, unless that fails. Its temporary file gets a new name, so others may use the folder too.
-// The new name is on disk only after SyncDir.
+// Stream replaces a file with the output of write, unless write fails. The temporary file has a unique name, so others
+// may use the folder too. The rename is on disk only after SyncDir.
 func Stream(path string, mode fs.FileMode, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".partial-")
 	if err != nil {
@@ -53,7 +53,7 @@ func Stream(path string, mode fs.FileMode, write func(io.Writer) error) error {
 	return finish(f, path, mode, write)
 }
 
-// StreamThrough is like Stream for a private file, with a temporary file that the caller has created in the same folder. It closes that file.
+// StreamThrough is like Stream for a private file. The caller creates the temporary file in the same folder, and StreamThrough closes it.
 func StreamThrough(temp *os.File, path string, write func(io.Writer) error) error {
 	return finish(temp, path, 0o600, write)
 }
@@ -84,7 +84,7 @@ func finish(f *os.File, path string, mode fs.FileMode, write func(io.Writer) err
 	return err
 }
 
-// SyncDir puts the names in a folder on disk. It does nothing on Windows, and on other file systems that can't sync a folder.
+// SyncDir flushes a folder's entries to disk. It does nothing on Windows, or on file systems that can't sync a folder.
 func SyncDir(path string) error {
 	if runtime.GOOS == "windows" {
 		return nil

@@ -1,5 +1,5 @@
-// Package diskguard stops a download before it fills a disk. No task is running yet that could be ended for it. The package imports
-// nothing of ours.
+// Package diskguard stops a download before it fills a disk. During a download, there is no running task yet that could
+// be killed instead. The package imports nothing of ours.
 package diskguard
 
 import (
@@ -8,11 +8,11 @@ import (
 	"sync"
 )
 
-// How much is written between two looks at the disk.
+// How much is written between two checks of the disk.
 const bytesPerLook, filesPerLook = 1 << 20, 64
 
-// enough is how much a large disk needs to have free. A small one needs 9%, and any needs 7% of its inodes. That's a little more than
-// isolator-disk keeps free, so that no other task is ended for a download.
+// enough is the free space that a large disk needs. A small disk needs 9%, and every disk needs 7% of its inodes.
+// That's a little more than isolator-disk keeps free, so that a download gets no other task killed.
 const enough = 5 << 30
 
 var errFull = errors.New("the machine's disk is nearly full, and this download has already taken more than is still free")

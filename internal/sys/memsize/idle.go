@@ -25,11 +25,11 @@ func ReturnWhenIdle() (stop func()) {
 	return func() { close(stopped) }
 }
 
-// watcher remembers how many bytes the program had allocated in all.
+// watcher remembers the total of allocated bytes at the last check, and when memory was last returned.
 type watcher struct{ atLook, atReturn uint64 }
 
-// look returns the garbage if the program has allocated little since the last look. Collecting takes time in proportion to the live
-// heap, so it waits until the program has allocated half as much since the last return.
+// look returns garbage to the system if the program has allocated little since the last check. A collection takes time in
+// proportion to the live heap, so look also waits until half the live heap's size has been allocated since the last return.
 func (w *watcher) look() {
 	const little, worthwhile = 128 << 10, 1 << 20
 	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}

@@ -12,11 +12,11 @@ import (
 type Pacing int
 
 const (
-	// Thrifty never does.
+	// Thrifty never takes extra memory.
 	Thrifty Pacing = iota
-	// Bursty does while the heap is small. It's for programs that share a machine with tasks, and use ReturnWhenIdle.
+	// Bursty takes extra memory while the heap is small. It's for programs that share a machine with tasks, and use ReturnWhenIdle.
 	Bursty
-	// Generous does while memory is plentiful, except for a small heap, so that an idle daemon stays small.
+	// Generous takes extra memory while there is plenty, unless the heap is small, so that an idle daemon stays small.
 	Generous
 )
 

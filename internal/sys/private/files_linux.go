@@ -21,7 +21,7 @@ var ownFolders = [...]string{
 // OwnFolders returns the folders of the machine that Files hides.
 func OwnFolders() []string { return slices.Clone(ownFolders[:]) }
 
-// Files keeps what a container writes from other containers that see the machine's files. All paths but Folder are the container's.
+// Files hides what a container writes from other containers that see the machine's files. All paths but Folder are in the container.
 type Files struct {
 	// Folder is an empty folder on the machine that only root can reach. It gets the container's /tmp and the like.
 	Folder string
@@ -64,7 +64,7 @@ type view struct {
 // bind is a mount to make. source is a path for this process, and target is one in the container.
 type bind struct{ source, target string }
 
-// open returns a path that leads to a file of the container even after it's covered. It's valid until close is called.
+// open returns a path that leads to a file of the container even after a mount covers it. The path is valid until close is called.
 func (v *view) open(path string) (string, error) { return v.hold(v.opener(path)) }
 
 func (v *view) hold(fd int, err error) (string, error) {
@@ -81,7 +81,7 @@ func (v *view) close() {
 	}
 }
 
-// resolve returns the path without links at which the container sees what open has returned.
+// resolve takes a path from open, and returns where the container sees that file, with links resolved.
 func (v *view) resolve(opened string) string {
 	path, _ := os.Readlink(opened) // it's open
 	return strings.TrimPrefix(path, v.top)

@@ -30,7 +30,7 @@ func SocketPair() (ours, theirs *os.File, err error) {
 	return os.NewFile(uintptr(pair[0]), "start socket"), os.NewFile(uintptr(pair[1]), "start socket"), nil
 }
 
-// OpenUnpolled is os.OpenFile for files that never make a reader wait. It saves the five system calls that find this out.
+// OpenUnpolled is os.OpenFile for files that never block a reader. It saves the five system calls with which Go checks for that.
 func OpenUnpolled(path string, flags int, mode uint32) (*os.File, error) {
 	for {
 		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, mode)

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/spawn"
 )
 
-// Process is a process. A signal sent through its pidfd reaches that process or none.
+// Process is a handle for a process. A signal sent through its pidfd can't reach any other process.
 type Process struct {
 	PID   int
 	Start uint64 // in ticks since boot; a later process with the same ID has another
@@ -63,7 +63,7 @@ func Find(pid int, start uint64, _ string) (*Process, error) {
 	return p, err
 }
 
-// Open returns the process that has an ID now, or os.ErrProcessDone.
+// Open returns the process that currently has this ID, or os.ErrProcessDone.
 func Open(pid int) (*Process, error) {
 	p, err := holdProcess(pid)
 	if err != nil {
@@ -177,7 +177,7 @@ func pidfdReadable(fd uintptr) bool {
 
 // StartTime returns when a process started, in ticks since boot.
 func StartTime(pid int) (uint64, error) {
-	// Every launch needs it several times, and procfs takes five times as long.
+	// Every launch reads this several times, and the library procfs takes five times as long.
 	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return 0, err
@@ -207,7 +207,7 @@ func FindNamed(args ...string) ([]*Process, error) {
 		if !runsAsSelf(p.PID) { // a task can make us wait for its start time and its arguments, or pose as a mezzo-init
 			continue
 		}
-		// The start time comes first: if the number goes to another process meanwhile, Find notices.
+		// Read the start time first: if another process gets the ID meanwhile, Find notices.
 		stat, err := p.Stat()
 		if err != nil {
 			continue

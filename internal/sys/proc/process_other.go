@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is a process. There are no pidfds on this system, so only one that locks a file for as long as it runs can be found again.
+// Process is a handle for a process. This system has no pidfds, so a process can be found again only if it locks a file while it runs.
 type Process struct {
 	PID   int
 	Start uint64 // not used here
@@ -25,7 +25,7 @@ func (p *Process) Close() {}
 // FindNamed finds nothing, because there is no portable way.
 func FindNamed(...string) ([]*Process, error) { return nil, nil }
 
-// BootID returns an empty id: processes from before a restart of the machine are told apart without one.
+// BootID returns an empty id: this system doesn't need one to recognize processes from before a reboot.
 func BootID() (string, error) { return "", nil }
 
 // CloseInheritedOnExec does nothing here.

@@ -17,17 +17,17 @@ var (
 	describeObject = user32.NewProc("GetUserObjectInformationW")
 )
 
-// desktopHeap is the size in KB that Windows gives the heap of a user's desktop. That of a service's has 768, and each console takes about 7.
-// When the heap is full, new processes exit with 0xC0000142.
+// desktopHeap is the size in KB that Windows gives the heap of a user's desktop. A service's desktop gets only 768 KB,
+// and each console takes about 7 KB. When the heap is full, new processes exit with 0xC0000142.
 const desktopHeap = 20480
 
-// Desktop is a desktop to start processes on. It exists for as long as some process has its handle. The zero value is the caller's own.
+// Desktop is a desktop to start processes on. It exists while any process has its handle. The zero value is the caller's desktop.
 type Desktop struct {
 	Name   string // with that of its window station
 	Handle windows.Handle
 }
 
-// OpenDesktop opens a desktop with a large heap, and makes it if necessary. It returns the caller's own if that is large enough.
+// OpenDesktop opens a desktop with a large heap, and creates it if necessary. It returns the caller's desktop if that is large enough.
 func OpenDesktop(name string) (Desktop, error) {
 	if err := cmp.Or(createDesktop.Find(), closeDesktop.Find(), ownDesktop.Find(), ownStation.Find(), describeObject.Find()); err != nil {
 		return Desktop{}, err
