@@ -6,7 +6,7 @@
 // the command sends DRAIN_AGENT. The web UI takes the same steps, and gets the reports from the master's /drain/status.
 //
 // Release 0.1.0 has no notices. If the master or a framework is that old, the command puts the agent's machine into the maintenance
-// schedule with a Window, and deactivates the agent. It takes both, because a machine can have several agents.
+// schedule with a Window, and deactivates the agent. Both steps are needed, because a machine can have several agents.
 package evacuate
 
 import (
@@ -25,7 +25,7 @@ const NoticeLabel = "mezzo.drain_notice"
 
 // Report is a framework's progress in moving its tasks off an agent.
 type Report struct {
-	// Start is that of the inverse offer's unavailability, which tells one drain from the next.
+	// Start is the start of the inverse offer's unavailability. It tells one drain from the next.
 	Start time.Time `json:"start"`
 	// Left is how many tasks the drain should still wait for.
 	Left int `json:"left"`
@@ -65,8 +65,8 @@ func Reports(info *mesos.FrameworkInfo) (reports map[string]Report, takesPart bo
 	return nil, false
 }
 
-// Progress returns a framework's report about an agent, if that report is about the drain with a start in Unix nanoseconds. A drain waits
-// until the framework has such a report with nothing left.
+// Progress returns a framework's report about an agent, if the report is about the drain that began at start, in Unix
+// nanoseconds. A drain waits until the framework has such a report with nothing left.
 func Progress(info *mesos.FrameworkInfo, agent string, start int64) (_ Report, found bool) {
 	reports, _ := Reports(info)
 	if r, reported := reports[agent]; reported && r.Start.UnixNano() == start {

@@ -73,7 +73,7 @@ func (l Login) checkAddress(u *url.URL) error {
 		"pass --principal and --secret-file", u, l.Name)
 }
 
-// parse returns those of some addresses that are valid.
+// parse returns the valid addresses as URLs.
 func (l Login) parse(addresses []string) (all []*url.URL) {
 	for _, text := range addresses {
 		if u, err := address.Parse(text, l.scheme()); err == nil {
@@ -83,7 +83,7 @@ func (l Login) parse(addresses []string) (all []*url.URL) {
 	return all
 }
 
-// HasMasters reports whether all of some addresses are those of the login's masters.
+// HasMasters reports whether every given address belongs to one of the login's masters.
 func (l Login) HasMasters(addresses ...string) bool {
 	given, known := l.parse(addresses), l.parse(l.Masters)
 	isForeign := func(u *url.URL) bool {
@@ -92,8 +92,8 @@ func (l Login) HasMasters(addresses ...string) bool {
 	return len(given) == len(addresses) && !slices.ContainsFunc(given, isForeign)
 }
 
-// SetMasters replaces the login's masters with those that one of them has named. The one that has answered comes first, so that the
-// next command doesn't wait for a dead one.
+// SetMasters replaces the login's masters with the list that a master has announced. The master that answered comes
+// first, so that the next command doesn't wait for a dead one.
 func (l *Login) SetMasters(all []*url.URL) {
 	l.Masters = nil
 	for _, u := range all {
@@ -119,7 +119,7 @@ func (l Login) learner() func([]*url.URL) {
 	}
 }
 
-// reload returns what is saved under the login's name now, if that is still for the same cluster and user.
+// reload returns the login that is saved under this name now, if it's still for the same cluster and user.
 func (l Login) reload() (Login, bool) {
 	saved, err := Load(l.Name)
 	return saved, err == nil && saved.CA == l.CA && saved.Address == l.Address && saved.Principal == l.Principal

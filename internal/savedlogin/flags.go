@@ -22,7 +22,7 @@ type Flags struct {
 	ignoreSaved    bool
 }
 
-// UsageError means that the flags and variables don't go together.
+// UsageError means that the flags and variables conflict.
 type UsageError struct{ error }
 
 // AddFlags adds the flags of a leader.Login, and --login.
@@ -33,7 +33,7 @@ func AddFlags(set *pflag.FlagSet, given *leader.Login) *Flags {
 	return f
 }
 
-// IgnoreSaved leaves only the flags and variables.
+// IgnoreSaved makes the command ignore saved logins, and use only flags and variables.
 func (f *Flags) IgnoreSaved() { f.ignoreSaved = true }
 
 // MastersGiven reports whether a flag or a variable names the masters.
@@ -72,7 +72,7 @@ func (f *Flags) Saved() (_ Login, found bool, _ error) {
 	return l, err == nil && f.fit(l), err
 }
 
-// fit reports whether the masters and the CA that were given, if any, are those of a login.
+// fit reports whether the given masters and CA, if any, match a login.
 func (f *Flags) fit(l Login) bool {
 	if f.MastersGiven() && !l.HasMasters(f.given.Masters...) {
 		return false
@@ -130,7 +130,7 @@ func (f *Flags) Client() (*leader.Client, error) {
 	return leader.New(c)
 }
 
-// FreeName turns a wish, such as a cluster's name or address, into a valid name that no login to a cluster with another CA has.
+// FreeName turns wish, such as a cluster's name or address, into a valid name that isn't taken by a login with another CA.
 func FreeName(wish, ca string) string {
 	base := strings.Trim(strings.Map(func(r rune) rune {
 		if !strings.ContainsRune(nameCharacters, r) {

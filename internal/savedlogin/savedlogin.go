@@ -29,7 +29,7 @@ const (
 	nameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 )
 
-// ErrNotSaved means that no saved login has a name.
+// ErrNotSaved means that no login is saved under the given name.
 var ErrNotSaved = errors.New("no saved login")
 
 // Login is what a command needs to reach one cluster.
@@ -51,7 +51,7 @@ type Login struct {
 	SignOn *user.SignOn `json:"sign_on,omitempty"`
 }
 
-// CheckName returns an error if no login can have a name.
+// CheckName returns an error if name isn't a valid name for a login.
 func CheckName(name string) error {
 	if name == "" || len(name) > maxName || name[0] == '.' || name[0] == '-' || strings.Trim(name, nameCharacters) != "" {
 		return fmt.Errorf("invalid name for a login, %q: use letters, digits, dots, dashes and underscores", name)

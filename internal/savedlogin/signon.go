@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// renewBefore is how long before its end a token is replaced.
+	// renewBefore is how long before its expiry a token is renewed.
 	renewBefore = time.Minute
-	// renewTime is how long that may take, and renewPause how long a command waits before it tries again.
+	// renewTime is how long a renewal may take, and renewPause is how long a command waits before it tries again.
 	renewTime, renewPause = 20 * time.Second, 10 * time.Second
 )
 
