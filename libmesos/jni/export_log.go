@@ -28,7 +28,7 @@ var (
 	writers = &peers[election]{class: logClass + "$Writer", field: "__writer"}
 )
 
-// election is what the constructor of a writer came to. As in Mesos, only the writer's methods report that it has failed.
+// election is the outcome of a writer's constructor. As in Mesos, only the writer's methods report a failure.
 type election struct {
 	writer *state.Writer
 	err    error
@@ -57,7 +57,7 @@ func within[T any](timeout time.Duration, do func(context.Context) (T, error)) (
 	return result, true, fmt.Errorf("ZooKeeper hasn't answered within %v", timeout)
 }
 
-// await throws TimeoutException, or the class failure for other errors.
+// await throws TimeoutException after a timeout. For other errors, it throws the class that failure names.
 func await[T any](e env, timeout time.Duration, failure string, do func(context.Context) (T, error)) T {
 	result, timedOut, err := within(timeout, do)
 	if timedOut {

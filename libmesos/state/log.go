@@ -106,7 +106,7 @@ func (l *Log) refuseMesos(ctx context.Context) error {
 	})
 }
 
-// Read returns the entries from one position to another, inclusive. Positions that a truncation took have no entry.
+// Read returns the entries from one position to another, inclusive. A truncation uses up a position, which has no entry.
 func (l *Log) Read(ctx context.Context, from, to uint64) (entries []Entry, err error) {
 	if err := l.checkRange(ctx, from, to); err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (l *Log) read(ctx context.Context, position uint64) (data []byte, ok bool, 
 	return data, chunks > 0, nil
 }
 
-// sweep deletes the nodes before a position. What it leaves behind does no harm, and goes after the next truncation.
+// sweep deletes the nodes before a position. Nodes that it misses are harmless, and are deleted after the next truncation.
 func (l *Log) sweep(begin uint64) {
 	l.sweeping.Lock()
 	defer l.sweeping.Unlock()

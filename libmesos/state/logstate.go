@@ -20,8 +20,8 @@ const (
 // changes is an entry of the log, in JSON: records by name, and null for those that were removed.
 type changes map[string][]byte
 
-// logStorage keeps all records in memory, and their changes in a log. As in Mesos, its first operation makes it the log's writer.
-// It learns that it was fenced when a change fails, and the operation after that makes it the writer again.
+// logStorage keeps all records in memory, and their changes in a log. As in Mesos, its first operation makes it the
+// log's writer. A failed change shows that it was fenced, and the next operation makes it the writer again.
 type logStorage struct {
 	log *Log
 

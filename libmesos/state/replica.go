@@ -27,7 +27,7 @@ var levelDBFile = regexp.MustCompile(`^(CURRENT|\d+\.(ldb|sst|log))$`)
 // finds an empty log kills its tasks.
 type replica string
 
-// open fails unless the folder is certain to have no entries of Mesos's.
+// open fails unless it's certain that the folder has no entries that Mesos wrote.
 func (r replica) open() error {
 	if err := os.MkdirAll(string(r), 0o750); err != nil {
 		return err
@@ -51,7 +51,7 @@ func (r replica) open() error {
 	return keys.Error()
 }
 
-// mark is a file that says that this machine has written to the log.
+// mark returns the path of a file that records that this machine has written to the log.
 func (r replica) mark() string { return filepath.Join(string(r), logFolder) }
 
 func (r replica) marked() bool {

@@ -84,7 +84,7 @@ func (w *Writer) Append(ctx context.Context, data []byte) (uint64, error) {
 	return position, w.commit(ctx, Bounds{w.bounds.Begin, position}, entryNode(position), encodeNode(term, chunks, first))
 }
 
-// Truncate drops the entries before a position. As in Mesos, it takes a position itself, which it returns.
+// Truncate drops the entries before a position. As in Mesos, the truncation uses up a position, which Truncate returns.
 func (w *Writer) Truncate(ctx context.Context, to uint64) (uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
