@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// candidate is what one source of policies has to offer.
+// candidate is the state of one source of policies.
 type candidate struct {
 	// policy is the last version that compiled, or nil.
 	policy *policy
@@ -16,7 +16,7 @@ type candidate struct {
 	problem error
 }
 
-// offer takes the outcome of loading the newest version.
+// offer records the outcome of loading the newest version.
 func (c *candidate) offer(p *policy, err error) {
 	if c.problem = err; err == nil {
 		c.policy = p
@@ -62,7 +62,7 @@ func (a *Authorizer) activate(ctx context.Context) {
 	}
 }
 
-// complete lays the shared teams over a policy. It returns the active policy if that is the same, or if the teams are invalid.
+// complete merges the shared teams into a policy. It returns the active policy if nothing has changed, or if the teams are invalid.
 func (a *Authorizer) complete(ctx context.Context, p *policy) (*policy, error) {
 	if p == nil {
 		return nil, nil

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// worthPredicate is about how many evaluations take as long as making a predicate.
+// worthPredicate is roughly the cost of building a predicate, counted in evaluations.
 const worthPredicate = 16
 
 // comparer compares a policy with the decisions of another. It is safe for concurrent use.
@@ -66,7 +66,7 @@ func (c *comparer) compare(ctx context.Context, e *decisionlog.Entry) authorizer
 	return difference(e, change, reason)
 }
 
-// doubt says why an entry can't be decided as it would have been then, or returns "".
+// doubt returns the reason why an entry can't be replayed faithfully, or "".
 func doubt(e *decisionlog.Entry, n needs) string {
 	unknown := e.Unknown()
 	if e.Result.Allowed != nil {
@@ -101,7 +101,7 @@ func (c *comparer) compareDecision(ctx context.Context, e *decisionlog.Entry, n 
 	return authorizer.NewlyAllowed, cmp.Or(d.Reason, "was denied: "+cmp.Or(e.Result.Reason, "no reason given"))
 }
 
-// decideAgain evaluates the policy only if it must. A decision that equals the entry's may lack its reason.
+// decideAgain evaluates the policy only if it must. If the decision equals the entry's, its reason may be missing.
 func (c *comparer) decideAgain(ctx context.Context, e *decisionlog.Entry, n needs) (authorizer.Decision, error) {
 	in, object := &e.Input, authorizer.Object{Kind: e.Input.Kind, Fields: e.Input.Object}
 	if n.clock {
@@ -159,7 +159,7 @@ func (c *comparer) agrees(ctx context.Context, who [sha256.Size]byte, a *asker, 
 	return d.Allowed == *e.Result.Allowed
 }
 
-// compareFilter has no objects to go by, so it can only tell which way a list changes if a filter passes all or none.
+// compareFilter has no objects to test, so it can tell whether a list grows or shrinks only if a filter passes all objects or none.
 func (c *comparer) compareFilter(ctx context.Context, e *decisionlog.Entry, n needs) (change, reason string) {
 	switch {
 	case n.clock:

@@ -54,9 +54,9 @@ func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action a
 	return authorizer.Decision{Allowed: true, Reason: "the policies don't have " + markerRule + ", so membership stands in for allow"}
 }
 
-// excused returns the reasons of deny rules that were meant for something else, such as "teams may only launch tasks". Those match any
-// action that their author didn't know, but let the subject launch, or see, a task of its own. If they counted, an upgrade would lock
-// teams out of their jobs.
+// excused returns the reasons of deny rules that weren't meant for jobs, such as "teams may only launch tasks". Such a
+// rule matches any action that its author didn't know, but lets the subject launch or see its own task. If these rules
+// counted, an upgrade would lock teams out of their jobs.
 func (p *policy) excused(ctx context.Context, subject *ast.Term, action authorizer.Action) []string {
 	unknown, onTask := authorizer.Action("change_unknown"), authorizer.RunTask
 	if action.Access("") == authorizer.Read {

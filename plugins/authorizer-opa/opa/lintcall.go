@@ -17,7 +17,7 @@ const (
 	unknownValue = "unknown_value"
 )
 
-// typeNames has the types as messages call them.
+// typeNames has the names of the types in messages.
 var typeNames = map[string]string{
 	policyschema.String: "a string", policyschema.Number: "a number", policyschema.Boolean: "a boolean",
 	policyschema.Array: "a list", policyschema.Object: "an object", setType: "a set", "null": "null",

@@ -14,7 +14,7 @@ const setType = "set"
 // value is what the linter knows about a term: it fits the schema, or it's one of the constants. The zero value is unknown.
 type value struct {
 	schema *policyschema.Schema
-	// name is what messages call it, and hint suggests a field that may have been meant.
+	// name is the value's name in messages, and hint suggests a field that the author may have meant.
 	name, hint string
 	constants  []*ast.Term
 	// items describes the elements of a collection that a rule computes.
@@ -206,7 +206,7 @@ func (s *scope) lookUp(v, key value) value {
 	return s.elements(v)
 }
 
-// related has fields that are easy to mistake for others, which have another type.
+// related has fields that are easy to mistake for another field of a different type.
 var related = map[string]string{
 	"image": "images", "images": "image", "resources": "amounts", "amounts": "resources", "limits": "limit_amounts", "limit_amounts": "limits",
 }

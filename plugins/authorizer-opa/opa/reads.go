@@ -14,7 +14,7 @@ import (
 type needs struct {
 	// input has paths with dots, such as object.user. The empty path is the whole input.
 	input []string
-	// clock is set if they read the time. outside names another function whose result can change, if they call one.
+	// clock is set if the rules read the time. outside names any other function that they call whose result can change.
 	clock   bool
 	outside string
 	// conflicts is set if an object might give a rule two values. That fails a decision, but a predicate doesn't show it.
@@ -64,7 +64,7 @@ func entryRules(c *ast.Compiler, entry string) (all []*ast.Rule) {
 	return all
 }
 
-// reachable returns compiled rules with all those that they refer to.
+// reachable returns the given compiled rules, and all rules that they refer to.
 func reachable(c *ast.Compiler, from []*ast.Rule, skip func(*ast.Rule) bool) (all []*ast.Rule) {
 	seen := map[*ast.Rule]bool{}
 	for ; len(from) > 0; from = from[1:] {
@@ -120,13 +120,13 @@ func keysGot(r *ast.Rule) map[*ast.Term]ast.Ref {
 	return keys
 }
 
-// within reports whether a path with dots is another one, or below it.
+// within reports whether a dotted path equals outer, or is below it.
 func within(path, outer string) bool {
 	rest, ok := strings.CutPrefix(path, outer)
 	return ok && (outer == "" || rest == "" || rest[0] == '.')
 }
 
-// overlaps reports whether reading the paths reads a part of another path.
+// overlaps reports whether reading any of the paths also reads a part of other.
 func overlaps(paths []string, other string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool { return within(path, other) || within(other, path) })
 }

@@ -66,7 +66,7 @@ func addedLater(e *decisionlog.Entry) []string {
 	return nil
 }
 
-// addScope completes an entry from a daemon that was too old to send user_scope. It only asked about users of the machine.
+// addScope completes an entry from a daemon that was too old to send user_scope. Such a daemon only asked about the machine's users.
 func addScope(e *decisionlog.Entry) {
 	hasScope := e.Input.Action == authorizer.RunTask || e.Input.Kind == authorizer.ContainerKind
 	if o := e.Input.Object; hasScope && o["user"] != nil && o["user_scope"] == nil {

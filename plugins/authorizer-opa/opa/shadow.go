@@ -24,7 +24,7 @@ import (
 var _ authorizer.Shadower = (*Authorizer)(nil)
 
 const (
-	// maxShadowed and maxShadowedBytes limit the requests that wait for the shadow policies. Others are skipped.
+	// maxShadowed and maxShadowedBytes limit the requests that wait for the shadow policies. Further requests are skipped.
 	maxShadowed      = 4096
 	maxShadowedBytes = 32 << 20
 	// maxDifferences is how many kinds of differences are remembered.
@@ -101,7 +101,7 @@ func (s *shadow) close() {
 	}
 }
 
-// load starts the process if there is none, and has it read the files. The watcher polls, so one that has ended is soon replaced.
+// load has the process read the files, and starts it if necessary. The watcher polls, so a dead process is soon replaced.
 func (s *shadow) load(ctx context.Context) {
 	if s.process == nil {
 		var err error
@@ -244,7 +244,7 @@ func (s *shadow) compare(ctx context.Context, x shadowed) {
 	s.skipped.Add(int64(max(1, len(x.decisions)) - len(r.Differences)))
 }
 
-// record counts a comparison, and logs a difference. One in a list is logged only once, because lists are long and asked for often.
+// record counts a comparison, and logs a difference. Lists are long and frequent, so a difference in a list is logged only once.
 func (s *shadow) record(x shadowed, d authorizer.Difference) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

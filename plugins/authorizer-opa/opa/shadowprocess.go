@@ -49,7 +49,7 @@ type shadowJob struct {
 
 // shadowResult answers a shadowJob.
 type shadowResult struct {
-	// Revision is that of the last policies that compiled.
+	// Revision is the revision of the last policies that compiled.
 	Revision, Problem string
 	Warnings          []string
 	// Differences lacks the last objects if time ran out.
@@ -98,7 +98,7 @@ func (p *shadowProcess) do(job []byte) (r shadowResult, err error) {
 	return r, nil
 }
 
-// end kills the process, and returns its last words or its exit status.
+// end kills the process, and returns the first line of its stderr, or else its exit status.
 func (p *shadowProcess) end() string {
 	_ = p.cmd.Process.Kill()
 	_ = p.cmd.Wait()

@@ -59,7 +59,7 @@ func (a *Authorizer) unpack(data []byte) error {
 	return errors.Join(os.RemoveAll(folder), set.Write(folder))
 }
 
-// withSharedData returns a policy with the teams and the usage that the host has passed last.
+// withSharedData returns a policy with the latest teams and usage from the host.
 func (a *Authorizer) withSharedData(ctx context.Context, p *policy) (*policy, error) {
 	a.switching.Lock()
 	t, err := a.sharedData(p)

@@ -26,7 +26,7 @@ func (t teams) decode() (data map[string]any, _ error) {
 	return data, nil
 }
 
-// over returns a policy's own data with the teams laid over it. Lists, such as admins, are united. A team replaces one of the same name.
+// over merges the teams into a policy's own data. Lists, such as admins, are combined. A shared team replaces a team of the same name.
 func (t teams) over(own map[string]any) (map[string]any, error) {
 	shared, err := t.decode()
 	if err != nil {

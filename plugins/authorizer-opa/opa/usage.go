@@ -24,8 +24,8 @@ func readsUsage(c *ast.Compiler) (found bool) {
 	return found
 }
 
-// sharedData returns what is laid over a policy's own data: the shared teams, and the month's usage. The usage changes every minute, which
-// empties the host's caches, so only policies that read it get it. The caller holds switching.
+// sharedData returns the data to merge into a policy's own: the shared teams, and the month's usage. The usage changes every
+// minute, and each change empties the host's caches, so only policies that read the usage get it. The caller holds switching.
 func (a *Authorizer) sharedData(p *policy) (teams, error) {
 	var t teams
 	if a.config.Shared {
