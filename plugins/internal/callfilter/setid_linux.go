@@ -27,7 +27,7 @@ func ForbidSetID() error {
 	program := []unix.SockFilter{
 		load(architecture), {Code: equal, K: arch, Jt: 1}, fail(unix.ENOSYS),
 		load(number), {Code: anyBit, K: x32, Jf: 1}, fail(unix.ENOSYS),
-		// A filter can't read the modes of these.
+		// A filter can't read the modes that these calls take.
 		{Code: equal, K: unix.SYS_OPENAT2, Jt: 1}, {Code: equal, K: unix.SYS_IO_URING_SETUP, Jf: 1}, fail(unix.ENOSYS),
 	}
 	check := func(mode uint32) []unix.SockFilter {

@@ -28,7 +28,7 @@ type User struct {
 // draft is the folder in a volume that gets the copy first. A launch that is killed halfway leaves a volume that still counts as empty.
 const draft = ".mezzo-draft"
 
-// copied marks a complete draft. If a launch is killed while it moves that into place, the next one moves the rest.
+// copied marks a complete draft. If a launch is killed while it moves the draft into place, the next launch moves the rest.
 const copied = draft + "/" + draft
 
 // filler copies files from an image to a volume. Other containers may be changing the volume, but os.Root keeps their links inside it.
@@ -76,7 +76,7 @@ func open(folder int) (*os.Root, error) {
 	return os.OpenRoot("/proc/thread-self/fd/" + strconv.Itoa(folder) + "/.")
 }
 
-// unlessRefused drops the errors of a volume that root can't change, as on NFS with root_squash. The task gets it as it is.
+// unlessRefused ignores the errors from a volume that root can't change, as on NFS with root_squash. The task gets the volume unchanged.
 func unlessRefused(err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) || errors.Is(err, errors.ErrUnsupported) {
 		return nil

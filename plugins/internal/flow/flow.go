@@ -34,12 +34,12 @@ const (
 
 // Flow is an entry of the kernel's table.
 type Flow struct {
-	// Client has started the flow, and Server answers it, whichever address the client has used.
+	// Client started the flow. Server is the address that answers, which can differ from the address that the client used.
 	Client, Server netip.Addr
 	// Destination is the address that the client has used. It's set only for IPv4.
 	Destination netip.Addr
 	Protocol    uint8
-	// Port is the one that the client has used, or 0 if the protocol has none.
+	// Port is the port that the client connected to, or 0 if the protocol has no ports.
 	Port       uint16
 	Redirected bool
 }

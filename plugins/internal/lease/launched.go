@@ -5,8 +5,8 @@ import "slices"
 // LaunchedName returns the name of the document with an agent's Launched.
 func LaunchedName(agentID string) string { return "launched/" + agentID }
 
-// Launched has the principals whose tasks a master has launched on an agent and on the network, unless those tasks have ended. The leading
-// master itself writes it, together with each Request, and after each of its regular checks.
+// Launched lists the principals that have unfinished tasks on an agent and on the network. The leading master itself
+// writes it, together with each Request, and after each of its regular checks.
 type Launched struct {
 	Containers []string `json:"containers"`
 	FrontDoors []string `json:"front_doors"`
@@ -27,10 +27,10 @@ const (
 	Open
 )
 
-// closingMisses leaves time on both sides: for short tasks to follow each other, and for the leader to notice the last one that started.
+// closingMisses leaves time before a block closes, for short tasks to follow each other, and after, for the leader to see the last start.
 const closingMisses = 2
 
-// StandingOf returns the standing of a group's blocks. It returns false if the document doesn't tell.
+// StandingOf returns the standing of a group's blocks. It returns false if the document doesn't say.
 func (l Launched) StandingOf(g Group) (Standing, bool) {
 	switch misses, known := l.Misses[string(g.Kind)+"/"+g.Principal]; {
 	case l.Has(g), known && misses < closingMisses:

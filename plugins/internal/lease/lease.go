@@ -52,20 +52,20 @@ type Lease struct {
 	// PublicKey is the agent's key for WireGuard, in base64, and Endpoint is where it listens.
 	PublicKey string         `json:"public_key"`
 	Endpoint  netip.AddrPort `json:"endpoint"`
-	// Addresses are those of the Request. Other agents only mark their tasks' packets to them, so a false one gains nothing.
+	// Addresses is copied from the Request. Other agents only use it to mark their tasks' packets, so a false address gains nothing.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Blocks    []Block      `json:"blocks,omitempty"`
-	// ReadsTags is that of the Request. An agent without it would take a tagged packet for one from outside the cluster.
+	// ReadsTags is copied from the Request. An agent without it would treat a tagged packet as coming from outside the cluster.
 	ReadsTags bool `json:"reads_tags,omitempty"`
-	// Closing has the groups whose blocks are about to be withdrawn. The agent asks before it starts another container in those.
+	// Closing has the groups whose blocks are about to be withdrawn. The agent asks before it starts another container in these groups.
 	Closing []Group `json:"closing,omitempty"`
 	// Withdrawn are the blocks of groups that have no task on the agent. No machine accepts their addresses. They are kept for the group's next task.
 	Withdrawn []Block `json:"withdrawn,omitempty"`
-	// Refusal says why the agent hasn't got all that it has asked for.
+	// Refusal says why the agent didn't get everything that it asked for.
 	Refusal string `json:"refusal,omitempty"`
-	// Refused has the groups that have got fewer addresses than the agent has asked for.
+	// Refused has the groups that got fewer addresses than the agent asked for.
 	Refused []Group `json:"refused,omitempty"`
-	// Unproven has the groups that have got no block, because the leader knew of no task of theirs on the agent.
+	// Unproven has the groups that got no block, because the leader knew of no task of theirs on the agent.
 	Unproven []Group `json:"unproven,omitempty"`
 }
 

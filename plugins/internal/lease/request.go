@@ -15,13 +15,13 @@ type Request struct {
 	Endpoint  netip.AddrPort `json:"endpoint"`
 	// Addresses are up to MaxAddresses of the machine's IPv4 addresses. Its forwarded ports work at all of them.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// ReadsTags is set if the agent tells the teams of other agents' containers by the tags on their packets.
+	// ReadsTags is set if the agent can identify the team of a remote container by the tag on its packets.
 	ReadsTags bool `json:"reads_tags,omitempty"`
-	// MTU is that of the agent's containers.
+	// MTU is the MTU of the agent's containers.
 	MTU int `json:"mtu,omitempty"`
 	// Wants need not repeat what the agent has got, because a group keeps its blocks while it has a task.
 	Wants []Want `json:"wants,omitempty"`
-	// Attempt changes when the agent asks again for the same, because the leader looks at its tasks at once when the entry is written.
+	// Attempt changes when the agent repeats a request, because each write of the entry makes the leader check the agent's tasks at once.
 	Attempt int `json:"attempt,omitempty"`
 	// Problems and Warnings are for the operator. The masters collect those of all agents.
 	Problems []string `json:"problems,omitempty"`
@@ -77,7 +77,7 @@ func (g Group) Validate() error {
 	return nil
 }
 
-// Usable reports whether an address can be that of an endpoint.
+// Usable reports whether an address is valid for an endpoint.
 func Usable(a netip.Addr) bool {
 	return (a.IsGlobalUnicast() || a.IsLoopback()) && a.Zone() == "" && !a.Is4In6()
 }

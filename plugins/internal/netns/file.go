@@ -42,7 +42,7 @@ var containerFiles = []string{"/etc/hosts", "/etc/hostname", "/etc/resolv.conf"}
 // Files describes the files that a container gets in /etc.
 type Files struct {
 	Hostname string
-	// Addresses are those that the host name stands for.
+	// Addresses are the addresses that the host name resolves to.
 	Addresses []string
 	DNS       DNS
 }
@@ -93,8 +93,8 @@ func (f Files) Write(folder string) error {
 	return nil
 }
 
-// FileMounts returns the mounts of the files in a folder. They are read-only because nothing limits how much a task could write
-// to them. Containers without their own root filesystem can only see files instead of existing ones.
+// FileMounts returns the mounts of the files in a folder. They are read-only because nothing limits how much a task
+// could write to them. In a container without its own root filesystem, they can only cover files that exist.
 func FileMounts(folder string, s isolator.Spec) []isolator.Mount {
 	var out []isolator.Mount
 	for _, name := range containerFiles {

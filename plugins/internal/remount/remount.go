@@ -29,7 +29,7 @@ type Sandbox struct {
 	Inside  string   // in the container; empty if that's the same
 }
 
-// Changes are those that were made in one container. The zero value is ready to use. It's safe for concurrent use.
+// Changes tracks the changes to one container's mounts. The zero value is ready to use. It's safe for concurrent use.
 type Changes struct {
 	mu    sync.Mutex
 	paths map[string]bool // where the container should have a mount
@@ -82,8 +82,8 @@ func (c *Changes) mount(s Sandbox, tree int, path string) error {
 	})
 }
 
-// unmount fails while the container has files open in the volume. It stays out of other mounts: the container could have moved one into the
-// path, to get rid of what hides the agent's folders in it.
+// unmount fails while the container has files open in the volume. It never enters another mount: the container could
+// have moved one into the path, so that unmount would uncover the agent's folders in it.
 func (c *Changes) unmount(s Sandbox, path string) error {
 	return s.enter(filepath.Dir(path), unix.RESOLVE_NO_XDEV, func(parent int) error {
 		if err := unix.Fchdir(parent); err != nil {

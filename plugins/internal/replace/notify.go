@@ -23,14 +23,14 @@ type notifier struct {
 	mounts uint64
 }
 
-// Notify sends signals, such as SIGHUP, below the container's first process. It stops at one that no process handles, and returns that.
+// Notify sends signals, such as SIGHUP, below the container's first process. It stops at the first unhandled signal, and returns it.
 func (c Container) Notify(signals []string) (unhandled string, err error) {
 	for _, name := range signals {
 		n := notifier{proc: c.Proc, signal: unix.SignalNum(name), mounts: inodeIn(c.Proc, "thread-self/ns/mnt")}
 		if n.signal == 0 {
 			return "", errors.New("there is no signal " + name)
 		}
-		// The command comes first. Then come servers that have left it, and checks.
+		// Try the command first, then servers that have detached from it, and checks.
 		if !slices.ContainsFunc(n.childrenOf(c.First), func(child string) bool { return n.send(child, c.First) }) {
 			return name, nil
 		}
@@ -38,7 +38,7 @@ func (c Container) Notify(signals []string) (unhandled string, err error) {
 	return "", nil
 }
 
-// send signals a process if it handles the signal, or else its descendants. It reports whether any has got the signal.
+// send signals a process if it handles the signal, or else its descendants. It reports whether it has signaled any process.
 func (n notifier) send(pid, parent string) (sent bool) {
 	process, err := unix.Openat(n.proc, pid, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	// moveBeneath is MOVE_MOUNT_BENEATH, which came with Linux 6.5.
 	moveBeneath   = 0x200
 	byDescriptors = unix.MOVE_MOUNT_F_EMPTY_PATH | unix.MOVE_MOUNT_T_EMPTY_PATH
-	// maxSecretMounts limits the files in a container. Before Linux 6.5, those that were replaced stay below the new ones; see overwriteHidden.
+	// maxSecretMounts limits a container's files. Before Linux 6.5, replaced files stay below the new ones; see overwriteHidden.
 	maxSecretMounts = 500
 	// secretMount is in the lines of mountinfo that are about files which a runtime has made.
 	secretMount = " - ramfs secrets "
@@ -47,7 +47,7 @@ func (c Container) File(path, content string) error {
 	return nil
 }
 
-// replaceFile mounts a new file in place of the old one. Whoever has that open keeps reading it.
+// replaceFile mounts a new file in place of the old one. A process that has the old file open keeps reading the old content.
 func (c Container) replaceFile(path, content string) error {
 	old, info, err := openSecret(path, c.Owner)
 	if err != nil {
@@ -112,8 +112,8 @@ func (c Container) apart(f func() error) (err error) {
 	return f()
 }
 
-// openSecret opens a file that a runtime has made for a user. All others get the same error, because we can look into folders that the
-// user can't.
+// openSecret opens a file that a runtime has made for a user. We can look into folders that the user can't, so all
+// other paths get the same error.
 func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	top, err := unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

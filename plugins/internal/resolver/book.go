@@ -23,22 +23,22 @@ import (
 )
 
 const (
-	// A book has up to maxGiven addresses of up to maxServices jobs. It forgets those first that no answer has had for the longest time.
+	// A book has up to maxGiven addresses of up to maxServices jobs. It evicts the addresses that were answered least recently.
 	maxGiven, maxServices = 1024, 128
-	// bookPause is the least time between two updates of a book in the background, and retryPause that after a failure.
+	// bookPause is the minimum time between two background updates of a book. retryPause applies after a failure.
 	bookPause, retryPause = 50 * time.Millisecond, time.Second
 
 	bookName = "addresses.json"
 )
 
-// savedBook is a book in the folder of each of its containers. Other releases read it, so it can only grow.
+// savedBook is a book as it's stored in each of its containers' folders. Other releases read it, so only add fields.
 type savedBook struct {
 	Table string   `json:"table"`
 	Given []*given `json:"given"`
 }
 
-// addressBook has the addresses that DNS has given out in one network namespace, and keeps them leading to their services.
-// The containers of a pod share a book. It also serves Docker's address for them.
+// addressBook has the addresses that DNS has given out in one network namespace, and makes sure that they keep reaching
+// their services. The containers of a pod share a book. It also serves Docker's address for them.
 type addressBook struct {
 	// table is the name of its nftables table. Two forwarders can serve the containers of one pod, each with a book of its own.
 	table   string
@@ -52,7 +52,7 @@ type addressBook struct {
 	containers []*container
 	given      map[netip.Addr]*given
 	watched    map[taskdns.Service]*watch
-	// installed has the routes that the kernel has, without those that are zero.
+	// installed has the nonzero routes that are in the kernel.
 	installed map[netip.Addr]route
 	// mayHaveTable is false while the kernel is known not to have the table.
 	mayHaveTable bool
@@ -63,8 +63,8 @@ type addressBook struct {
 	reported time.Time // when it last reported a problem
 }
 
-// openBook adds a container with a network of its own to a book, which may be one that an earlier forwarder has saved.
-// The caller holds the lock.
+// openBook adds a container with its own network to a book, which an earlier forwarder may have saved. The caller holds
+// the lock.
 func (f *forwarder) openBook(c *container) {
 	network, err := c.network.Stat()
 	if err != nil {
@@ -123,7 +123,7 @@ func (b *addressBook) remove(c *container) {
 	b.wake()
 }
 
-// note records the addresses in a scheduler's reply. When it returns, none of them is still redirected for an earlier instance's sake.
+// note records the addresses in a scheduler's reply. When it returns, any redirects for their earlier instances are gone.
 func (b *addressBook) note(m *dns.Msg, server netip.AddrPort) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -162,7 +162,7 @@ func (b *addressBook) mayBeRedirected(address netip.Addr) bool {
 	return b.installed == nil || b.installed[address] != route{}
 }
 
-// give records one address, and reports whether that has changed its meaning. If an instance has several names, the narrower scope wins.
+// give records one address, and reports whether its meaning has changed. If an instance has several names, the narrower scope wins.
 func (b *addressBook) give(member taskdns.Member, origin taskdns.Roster) bool {
 	old, lasts := b.given[member.Address], origin.Scope < taskdns.Nobody
 	switch {

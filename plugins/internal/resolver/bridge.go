@@ -52,8 +52,8 @@ func (c *container) isLocal(address net.IP) bool {
 	return slices.ContainsFunc(c.local.subnets, func(subnet *net.IPNet) bool { return subnet.Contains(address) })
 }
 
-// readLocalSubnets returns the subnets of the machine's closed bridges. A bridge without a gateway has no address, so those of the
-// container's own links to such bridges count, too.
+// readLocalSubnets returns the subnets of the machine's closed bridges. A bridge without a gateway has no address, so
+// the subnets of the container's own links to such bridges count, too.
 func (c *container) readLocalSubnets() ([]*net.IPNet, error) {
 	links, err := netlink.LinkList()
 	if err != nil {

@@ -70,7 +70,7 @@ type forwarder struct {
 
 var errTaken = errors.New("another forwarder serves the container")
 
-// adopt takes over the containers of earlier forwarders, as soon as those die.
+// adopt takes over the containers of an earlier forwarder as soon as that forwarder dies.
 func (f *forwarder) adopt(ctx context.Context) {
 	all, _ := os.ReadDir(f.folder)
 	for len(all) > 0 {
@@ -170,7 +170,7 @@ func (c *container) open() (err error) {
 	return c.writeResolvConf()
 }
 
-// choose listens at a new address. It's random, because all containers on the machine's network need their own, also those of other agents.
+// choose listens at a new address. It's random, because each container on the machine's network needs its own, across all agents.
 func (c *container) choose() (err error) {
 	for range 3 {
 		n := rand.Uint32() //nolint:gosec // it's no secret

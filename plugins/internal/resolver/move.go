@@ -20,11 +20,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// move leads running containers to the schedulers of a cluster that has been restored elsewhere.
+// move points running containers to the schedulers of a cluster that has been restored elsewhere.
 type move struct {
-	// formerPort tells the containers of the cluster's schedulers from those of any other.
+	// formerPort is the old schedulers' port. It tells this cluster's containers from those of other schedulers.
 	formerPort string
-	// schedulers has the host:port of each new one, which is on a master's machine. servers has their addresses.
+	// schedulers has the host:port of each new scheduler, which is on a master's machine. servers has their addresses.
 	schedulers []string
 	servers    []netip.AddrPort
 }
@@ -69,8 +69,8 @@ func (m *move) lookUp() error {
 	return nil
 }
 
-// changeFolder rewrites the records in a Service.Folder, and ends its forwarders. The plugin then starts another, which reads them.
-// A forwarder that watched its records wouldn't do, because those of earlier releases outlive an upgrade.
+// changeFolder rewrites the records in a Service.Folder, and ends its forwarders. The plugin then starts another, which
+// reads them. Watching the records wouldn't be enough, because forwarders of earlier releases outlive an upgrade.
 func (m *move) changeFolder(ctx context.Context, folder string) error {
 	containers, _ := os.ReadDir(folder) // most plugins aren't runtimes
 	for _, c := range containers {

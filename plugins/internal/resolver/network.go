@@ -28,7 +28,7 @@ func openNetwork(path string) (*os.File, error) {
 	return proc.OpenUnpolled(path, os.O_RDONLY, 0)
 }
 
-// inNetwork calls f on a thread that is in a network namespace, and ends afterward. nil is the machine's.
+// inNetwork calls f on a throwaway thread in a network namespace. nil stands for the machine's namespace.
 func inNetwork(namespace *os.File, f func() error) error {
 	return kernel.OnOwnThread(func() (err error) {
 		if namespace == nil {
@@ -42,7 +42,7 @@ func inNetwork(namespace *os.File, f func() error) error {
 	})
 }
 
-// dial connects from a network namespace, as the task's user. It replaces the new socket by one from there, so that no thread has to wait.
+// dial connects from a network namespace, as the task's user. It swaps the new socket for one from that namespace, so no thread blocks.
 func (c *container) dial(ctx context.Context, from *os.File, protocol string, to netip.AddrPort) (net.Conn, error) {
 	family, kind := unix.AF_INET6, unix.SOCK_STREAM
 	if to.Addr().Unmap().Is4() {

@@ -16,14 +16,14 @@ import (
 // reportPause is the least time between two reports of a book.
 const reportPause = 10 * time.Minute
 
-// problem is a line in the problemPipe. Other releases read it, so it can only grow.
+// problem is a line in the problemPipe. Other releases read it, so only add fields.
 type problem struct {
 	Container string `json:"container"`
 	Error     string `json:"error"`
 }
 
-// problemPipe returns the path of the named pipe through which the forwarders of a folder reach the plugin's log. A forwarder outlives
-// the plugin's process, and so any descriptor that it could inherit.
+// problemPipe returns the path of the named pipe through which the forwarders of a folder reach the plugin's log. An
+// inherited descriptor wouldn't work, because a forwarder outlives the plugin's process.
 func problemPipe(folder string) string { return folder + ".problems" }
 
 // report sends an error, which can be nil, to the plugin's log. It never waits. The caller holds the lock.

@@ -81,7 +81,7 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 // usualConfig returns the settings that the container would have had.
 func (c *container) usualConfig() *dns.ClientConfig { return readConfig(c.Usual) }
 
-// usualServers returns the servers for other names than those of jobs, and the network from which to ask them.
+// usualServers returns the servers for names that aren't jobs, and the network from which to ask them.
 //
 // The machine's servers may be on its loopback interface, or have only IPv6, so they're asked from the machine's network. Their addresses
 // then come from the machine's own file, never from one that a tenant could have written. A closed network stays closed to DNS, too.
@@ -275,7 +275,7 @@ func whole(m *dns.Msg) bool   { return !m.Truncated }
 func exists(m *dns.Msg) bool  { return m.Rcode == dns.RcodeSuccess }
 func certain(m *dns.Msg) bool { return exists(m) || m.Rcode == dns.RcodeNameError }
 
-// first returns the first good reply, or else the first of any kind, or nil. Each attempt starts when an earlier one has failed, or takes too long.
+// first returns the first good reply, or else the first of any kind, or nil. Each attempt starts when an earlier one fails or is slow.
 func first(ctx context.Context, patience time.Duration, good func(*dns.Msg) bool, attempts []attempt) (bad *dns.Msg) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// install gives the kernel the book's routes, and deletes the flows that they have outdated. The routes are in the client's own network:
-// the machine's filter then sees an ordinary flow to the successor, while it would admit any flow that the machine had translated.
+// install gives the kernel the book's routes, and deletes the flows that they have outdated. The machine's filter admits any flow that
+// the machine has translated. So the routes go into the client's network, and the filter sees an ordinary flow to the successor.
 func (b *addressBook) install() error {
 	routes := map[netip.Addr]route{}
 	for address, g := range b.given {
@@ -42,8 +42,8 @@ func (b *addressBook) install() error {
 	})
 }
 
-// isMisled reports whether a flow must be routed again. The kernel consults the table only for a flow's first packet.
-// A TCP connection stays with its server for as long as that exists.
+// isMisled reports whether a flow must be routed again. The kernel consults the table only for a flow's first packet. A
+// TCP connection stays with its server for as long as the server exists.
 func (b *addressBook) isMisled(f flow.Flow) bool {
 	g := b.given[f.Destination]
 	switch {

@@ -13,7 +13,7 @@ import (
 // maxName is how long a name can be, without its last dot.
 const maxName = 253
 
-// mayBeJob reports whether a name outside the schedulers' domain could be a job's without that domain, as db and db.shop are.
+// mayBeJob reports whether a name could be a job's name without the schedulers' domain, such as db or db.shop.
 func (c *container) mayBeJob(name string) bool {
 	searched := func(domain string) bool { return domain != "." && dns.IsSubDomain(dns.Fqdn(domain), name) }
 	return name != "." && len(name+c.Zone.Domain) <= maxName && !dns.IsSubDomain("arpa.", name) &&
@@ -68,7 +68,7 @@ func (c *container) resolveJobFirst(ctx context.Context, protocol string, query 
 	return usual
 }
 
-// resolveJobLast lets a job take no name from another host, not even from one in a search domain. That's why the team's domain isn't a
+// resolveJobLast prefers other hosts to a job, even hosts in a search domain. That's why the team's domain isn't a
 // search domain.
 func (c *container) resolveJobLast(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	name := query.Question[0].Name

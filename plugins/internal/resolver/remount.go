@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// keepMounts runs forever. A container without an image has its files mounted on the machine's own. Programs such as NetworkManager
-// replace those by renaming, and the kernel then drops the mounts. Only such a change causes new ones, so a task can't pile them up.
+// keepMounts runs forever. A container without an image has its files mounted on the machine's own. When a program such as NetworkManager
+// replaces a file by renaming, the kernel drops the mount. Only that triggers a remount, so a task can't pile up mounts.
 func (f *forwarder) keepMounts() {
 	for range time.Tick(time.Second) {
 		for n, path := range []string{resolvConf, nsswitchConf} {

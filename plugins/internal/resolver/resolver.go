@@ -45,7 +45,7 @@ const (
 	recordName               = "record.json"
 )
 
-// Record is what a forwarder needs to know about a container. Other releases read it, so it can only grow.
+// Record is what a forwarder needs to know about a container. Other releases read it, so only add fields.
 type Record struct {
 	// Pid and Start identify the container's first process, and Network is the path of its network namespace.
 	Pid     int    `json:"pid"`
@@ -57,7 +57,7 @@ type Record struct {
 	Zone      Zone   `json:"ticket"`
 	// Task is the task's ID. The records of 0.1.0 have none.
 	Task string `json:"task,omitempty"`
-	// JobsFirst lets the name of a job hide that of another host. It's set on the network cluster.
+	// JobsFirst lets a job's name hide another host's name. It's set on the network cluster.
 	JobsFirst bool `json:"jobs_first,omitempty"`
 	// Trusted has the zone's servers that are asked from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`
@@ -165,8 +165,8 @@ func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) 
 	return os.Chmod(file, 0o644) //nolint:gosec // every user reads it
 }
 
-// Trust notes which of a container's servers the agent asks from the machine's network, because the container's own may have no route
-// to them. A tenant can name any server, so these are only the scheduler's default port on this machine and on the masters.
+// Trust notes which of a container's servers the agent asks from the machine's network, because the container's own may have no route to
+// them. A tenant can name any server, so Trust accepts only the scheduler's default port on this machine and on the masters.
 func (r *Record) Trust(ctx context.Context) {
 	for _, server := range r.Zone.Servers {
 		if server.Port() == taskdns.Port && (server.Addr().IsLoopback() || isMaster(ctx, r.request.Masters, server.Addr())) {
@@ -269,7 +269,7 @@ func (s *Service) start() error {
 	return nil
 }
 
-// Resume starts a forwarder if there are containers, whose own may have died.
+// Resume starts a forwarder if there are containers, because their forwarder may have died.
 func (s *Service) Resume() {
 	if all, _ := os.ReadDir(s.Folder); len(all) == 0 {
 		return
@@ -282,10 +282,10 @@ func (s *Service) Resume() {
 	}
 }
 
-// Remove deletes a container's files. Its forwarder notices by itself that it has ended.
+// Remove deletes a container's files. The forwarder notices by itself that the container has ended.
 func (s *Service) Remove(id string) error { return os.RemoveAll(filepath.Join(s.Folder, id)) }
 
-// onCluster reports whether a container is on Mezzo's network cluster. The name doesn't tell, because a CNI network can have it, too.
+// onCluster reports whether a container is on Mezzo's network cluster. The name isn't enough: a CNI network can have it too.
 func onCluster(r *isolator.LaunchRequest) bool {
 	return slices.ContainsFunc(r.Plan.Namespaces, func(n isolator.Namespace) bool { return n.Path == netns.ClusterPath(r.Spec.Container) })
 }

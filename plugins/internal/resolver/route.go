@@ -14,18 +14,18 @@ import (
 // rosterLag is how long a roster may lack an instance that an answer has named. The answer can be the newer of the two.
 const rosterLag = 2 * time.Second
 
-// refusalTime is how long an ended address without a successor is refused. After that, a client more likely means its next owner.
+// refusalTime is how long an ended address without a successor is refused. After that, clients probably mean the address's next owner.
 const refusalTime = 10 * time.Minute
 
 // route says where an address leads. The zero value is the address's own instance.
 type route struct {
 	// To is the address of the successor, if there is one.
 	To netip.Addr `json:"to,omitzero"`
-	// Ended is set once the address's own instance is gone. Without a successor, it's then refused: any job can get it next.
+	// Ended is set once the address's own instance is gone. Any job can get the address next, so it's refused unless it has a successor.
 	Ended bool `json:"ended,omitempty"`
 }
 
-// given is an address that a container has got from DNS. Other releases read it, so it can only grow.
+// given is an address that DNS has given to a container. Other releases read it, so only add fields.
 type given struct {
 	taskdns.Member
 	taskdns.Service
@@ -124,8 +124,8 @@ func (g *given) readySuccessor(r *roster) netip.Addr {
 	return cmp.Or(heir, sameIndex, current, r.ready[int(g.Index)%len(r.ready)].Address)
 }
 
-// lastResort returns where an ended address leads while no successor is ready. The last one keeps it, as the first instance did. An index's
-// next instance gets it at once, because members often need each other to become ready.
+// lastResort returns where an ended address leads while no successor is ready. The last successor keeps the address, as the original
+// instance did. A new instance with the same index gets it at once, because members often need each other to become ready.
 func (g *given) lastResort(r *roster) netip.Addr {
 	if g.Scope == taskdns.AnyIndex {
 		return firstAddress(r.byAddress[g.Route.To], func(taskdns.Member) bool { return true })

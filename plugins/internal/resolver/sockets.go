@@ -53,7 +53,7 @@ func (s *sockets) close() {
 	}
 }
 
-// serveDocker answers at dockerAddress, as the book's first container does at its own. It's idempotent. The caller holds the lock.
+// serveDocker answers at dockerAddress on behalf of the book's first container. It's idempotent. The caller holds the lock.
 func (b *addressBook) serveDocker() error {
 	if b.docker.streams != nil {
 		return nil

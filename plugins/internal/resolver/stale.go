@@ -19,7 +19,7 @@ type staleReplies struct {
 	packed map[lookup][]byte
 }
 
-// note keeps a scheduler's reply if that is lasting, and otherwise forgets the earlier one.
+// note keeps a scheduler's reply if it's marked as lasting. Otherwise, note forgets the earlier reply.
 func (s *staleReplies) note(l lookup, m *dns.Msg) {
 	if !certain(m) {
 		return

@@ -21,7 +21,7 @@ const (
 	maxWatches = 512
 	// maxWatchedMembers is how many members those rosters have in all. Each takes about 300 bytes, and a tenant's own server can invent them.
 	maxWatchedMembers = 16 * taskdns.MaxMembers
-	// A watch sends at most one query in changePause, and in idlePause if the last one has brought no news.
+	// A watch sends at most one query per changePause, or per idlePause if the last reply had no change.
 	changePause, idlePause = 100 * time.Millisecond, 500 * time.Millisecond
 )
 
@@ -32,7 +32,7 @@ type watches struct {
 	byPrincipal map[string]map[watchKey]*watch
 }
 
-// watchKey has the whole zone, because a tenant can name any server, whose word must count only for the containers that name it.
+// watchKey has the whole zone, because a tenant can name any server, and its answers must apply only to the containers that name it.
 type watchKey struct {
 	zone    string
 	service taskdns.Service
@@ -82,7 +82,7 @@ func (ws *watches) join(b *addressBook, c *container, service taskdns.Service) *
 	return own[key]
 }
 
-// leave ends a watch with its last book.
+// leave removes a book from a watch. The watch ends with its last book.
 func (ws *watches) leave(b *addressBook, w *watch) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -111,14 +111,14 @@ func (ws *watches) reserve(w *watch, members int) bool {
 	return true
 }
 
-// prefer makes a scheduler the next to ask. Rosters then come from the same one as answers, and can't lag far behind those.
+// prefer makes a scheduler the next to ask. Rosters and answers then come from the same scheduler, so rosters can't lag far behind.
 func (w *watch) prefer(server netip.AddrPort) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.server = server
 }
 
-// next returns the scheduler to ask, and any container to ask for. That is nil if the last one has just ended.
+// next returns the scheduler to ask, and a container on whose behalf to ask. The container is nil if the last one has just ended.
 func (w *watch) next() (netip.AddrPort, *container) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -145,7 +145,7 @@ func (w *watch) run(ctx context.Context, servers []netip.AddrPort) {
 	}
 }
 
-// accept takes the roster from a reply, which has none if it's unchanged, and wakes the books.
+// accept takes the roster from a reply, and wakes the books. A reply has no roster if nothing has changed.
 func (w *watch) accept(m *dns.Msg) {
 	if len(m.Answer) > 0 {
 		if r, ok := taskdns.RosterIn(m.Answer[0]); ok {

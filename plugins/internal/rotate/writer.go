@@ -11,7 +11,7 @@ type Writer struct {
 	Before        func() // called before each new file, unless it's nil
 }
 
-// Write keeps lines together where it can. There must be a limit.
+// Write keeps lines together where it can. The Rotation must have a size limit.
 func (w *Writer) Write(b []byte) (written int, err error) {
 	for written < len(b) {
 		var s unix.Stat_t // others write to the file, too

@@ -27,9 +27,9 @@ type Stop struct {
 // New returns a stop that has signaled nobody yet.
 func New(signal syscall.Signal) *Stop { return &Stop{signal: signal, reached: map[int]bool{}} }
 
-// Signal sends the signal to the command, and to the others that can't expect it from their parents. orphans are the container's processes
-// that have lost theirs. With an image, a command that handles the signal is in charge of the rest, as under Docker. Otherwise, its whole
-// process group gets the signal, as under Mesos.
+// Signal sends the signal to the command, and to processes whose parents won't pass it on. orphans are the container's
+// processes that have lost their parents. With an image, a command that handles the signal is in charge of the rest, as
+// under Docker. Otherwise, its whole process group gets the signal, as under Mesos.
 func (s *Stop) Signal(command int, image bool, orphans []int) {
 	switch {
 	case image && hasSignal(command, handled, s.signal):
@@ -67,7 +67,7 @@ func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struc
 	}
 }
 
-// pass signals processes, and perhaps the group. It first finds all who are due, so that it spares what a shell's trap starts.
+// pass signals processes, and perhaps the group. It lists all targets first, so that it spares processes that a shell's trap starts.
 func (s *Stop) pass(processes []int, withGroup bool) {
 	due := s.collect(nil, processes)
 	if withGroup && s.group != 0 {
@@ -115,7 +115,7 @@ func Children(pid int) (children []int) {
 
 func isShell(pid int) bool { return IsShell(read("/proc/" + strconv.Itoa(pid) + "/cmdline")) }
 
-// IsShell reports whether /proc/PID/cmdline is that of a shell. That of a script has its interpreter as the first argument.
+// IsShell reports whether a /proc/PID/cmdline belongs to a shell. For a script, the first argument is the interpreter.
 func IsShell(cmdline string) bool {
 	program, _, _ := strings.Cut(cmdline, "\x00")
 	switch strings.TrimPrefix(program[strings.LastIndexByte(program, '/')+1:], "-") {
@@ -125,7 +125,7 @@ func IsShell(cmdline string) bool {
 	return false
 }
 
-// inBackground reports whether a shell has started a process with &, which makes it ignore SIGINT. It misses one that has set a handler since.
+// inBackground reports whether a shell started a process with &, so that it ignores SIGINT. It misses a process that later set a handler.
 func inBackground(pid int) bool { return hasSignal(pid, ignored, syscall.SIGINT) }
 
 // The sets of signals in /proc/PID/status.
