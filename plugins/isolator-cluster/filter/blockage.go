@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Needs says what the machine's other firewalls must let through. They belong to its operator, so Mezzo only says how to open them.
+// Needs says what the machine's other firewalls must let through. They belong to the operator, so Mezzo only says how to open them.
 type Needs struct {
 	// Address is the machine's. Other machines connect to its ports TCP and UDP.
 	Address netip.Addr `json:"address"`
@@ -71,7 +71,7 @@ func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	return found, err
 }
 
-// trace sends the needed packets through a chain. blame returns the opening of the firewall that has dropped the last one.
+// trace sends the needed packets through a chain. blame returns the opening for the firewall that dropped the last packet.
 func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	const someVeth, someTunnel, natDone = VethPrefix + "0", TunnelPrefix + "0", 1 << 7
 	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {
@@ -121,8 +121,8 @@ func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	}
 }
 
-// outside returns the device with the machine's address, and some machines that connect to it. Unless it knows the peers, it takes the
-// neighbors, and the machine's own address for the rest of its subnet.
+// outside returns the device with the machine's address, and some machines that connect to it. If no peers are known,
+// it uses the neighbors, and lets the machine's own address stand for the rest of the subnet.
 func (n Needs) outside() (device string, clients []netip.Addr) {
 	const enough = 16
 	if !n.Address.Is4() || n.Address.IsLoopback() {

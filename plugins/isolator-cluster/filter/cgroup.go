@@ -73,7 +73,7 @@ func (c Config) TaskCgroups() []string {
 	return nil
 }
 
-// TaskCgroups is like that of Config, and also makes sure that the rules name the cgroup.
+// TaskCgroups is like Config.TaskCgroups, and also makes sure that the rules name the cgroup.
 func (f *Filter) TaskCgroups() ([]string, error) {
 	tasks, _ := findCgroup(f.config.TaskCgroup) // newLayout has warned
 	return f.config.TaskCgroups(), f.followCgroup(tasks)

@@ -74,7 +74,7 @@ type element struct {
 	key string
 }
 
-// contents has elements with their values. Those of sets have none.
+// contents maps elements to their values. Elements of sets have no value.
 type contents map[element]string
 
 // without returns the elements that other lacks, or has with another value.
@@ -144,7 +144,7 @@ func (l *leases) next(view lease.View) *leases {
 	return next
 }
 
-// addAgents adds the other agents' addresses. One that several agents have gets tags only if all of them read tags.
+// addAgents adds the other agents' addresses. An address that several agents share gets tags only if all of them read tags.
 func (l *leases) addAgents() {
 	untagged := map[netip.Addr]bool{}
 	for _, peer := range l.view.Peers {
@@ -234,7 +234,7 @@ func (c contents) addExposures(l *leases, container Container) {
 	}
 }
 
-// addForwards comes after addExposures.
+// addForwards must be called after addExposures.
 func (c contents) addForwards(container Container) {
 	address := addressKey(container.Address)
 	for _, f := range container.Forwards {

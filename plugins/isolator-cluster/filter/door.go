@@ -24,7 +24,7 @@ type member struct {
 	starting bool
 }
 
-// comparePrecedence sorts the container last that gets a port for which several ask.
+// comparePrecedence sorts the containers that ask for the same port. The last one gets the port.
 func comparePrecedence(a, b *member) int {
 	switch {
 	case a.starting && !b.starting:
@@ -36,8 +36,8 @@ func comparePrecedence(a, b *member) int {
 	}
 }
 
-// admit adds a container, unless it's a task that asks for a port of a front door. A front door is always added, and takes its ports from
-// any task, or else one team could keep the door from all others.
+// admit adds a container, unless it's a task that asks for a front door's port. A front door is always added, and takes
+// its ports from any task. Otherwise, one team could block the door for all others.
 func (f *Filter) admit(m *member) error {
 	var conflict error
 	err := f.change(func() {
@@ -84,8 +84,8 @@ func (f *Filter) awaitDoor(door *member) {
 	})
 }
 
-// listens reports whether a door is ready for all of its clients. Its first two ports are for HTTP and HTTPS, of which it may leave one
-// unused. The others are for TCP routes, and another process opens them, in order.
+// listens reports whether a door is ready for all of its clients. Its first two ports are for HTTP and HTTPS, and one
+// of them may be unused. The other ports are for TCP routes, and another process opens them in order.
 func listens(door Container) bool {
 	accepts := func(f clusternet.Forward) bool {
 		conn, err := net.DialTimeout("tcp4", netip.AddrPortFrom(door.Address, f.ContainerPort).String(), time.Second) //nolint:noctx // it's short

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Masquerading keeps a source port below 1024 privileged, and may choose an offered port. It could be given a range of ports, but the
-// library omits the flag without which the kernel ignores that. So these rules choose the address the way that masquerading does.
+// Masquerading keeps a source port below 1024 privileged, and may choose an offered port. It could be limited to a range of ports, but
+// the library omits the flag that makes the kernel obey the range. So these rules use SNAT, and choose the address as masquerading would.
 
-// exit is an address of the machine that containers' flows to the outside can get.
+// exit is an address of the machine that can become the source of containers' outgoing flows.
 type exit struct {
 	device  string
 	address netip.Prefix
@@ -44,13 +44,13 @@ func isOurDevice(name string) bool {
 	return strings.HasPrefix(name, VethPrefix) || strings.HasPrefix(name, TunnelPrefix)
 }
 
-// exitsChanged reports whether the machine's addresses are no longer those of the layout.
+// exitsChanged reports whether the machine's addresses differ from the layout's.
 func (l layout) exitsChanged() bool {
 	addresses, err := netlink.AddrList(nil, netlink.FAMILY_V4)
 	return err == nil && !slices.Equal(l.exits, exitsAmong(addresses))
 }
 
-// translateLeaving gives a flow an ordinary port, and the address of its interface that is in the next hop's subnet, or else the first one.
+// translateLeaving gives a flow an ordinary port, and its interface's address in the next hop's subnet, or else its first address.
 func (l layout) translateLeaving(leaving clause) []clause {
 	var exact, first, other []clause
 	for _, hasPorts := range []clause{isTCP, isUDP} {
@@ -62,7 +62,7 @@ func (l layout) translateLeaving(leaving clause) []clause {
 				first = append(first, rule(matches, translate))
 			}
 		}
-		// These are for an interface that has no address, or only since the last check.
+		// These rules are for an interface that has no address, or that got one after the last check.
 		other = append(other, rule(leaving, hasPorts, sourcePort.among(privilegedPorts), drop))
 	}
 	return slices.Concat(exact, first, other, []clause{rule(leaving, masqueradeRandomly)})

@@ -198,7 +198,7 @@ func (f field) between(first, last []byte) clause {
 	return append(f.load(1), &expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: first, ToData: last})
 }
 
-// translateSource gives a flow the address and one of the ports. It keeps the flow's own port if that is among them and free.
+// translateSource gives a flow the address and one of the ports. The flow keeps its own port if that port is in the range and free.
 func translateSource(address netip.Addr, ports portRange) clause {
 	return rule(constant(1, address.AsSlice()), constant(2, portBytes(ports.first)), constant(3, portBytes(ports.last)),
 		clause{&expr.NAT{Type: expr.NATTypeSourceNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1, RegProtoMin: 2, RegProtoMax: 3}})

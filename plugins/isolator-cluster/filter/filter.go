@@ -16,13 +16,13 @@ import (
 
 // Config configures a Filter.
 type Config struct {
-	// Instance is the agent's.
+	// Instance is the agent's instance name.
 	Instance string
 	// TaskCgroup is the cgroup below which all tasks run: the root of isolator-cgroups, such as "mezzo".
 	TaskCgroup string
 	// Blocked are the ranges of IPv4 addresses that containers can't reach.
 	Blocked []netip.Prefix
-	// Services are the ports of the machine's daemons. If another firewall keeps containers from them, that is a problem.
+	// Services are the ports of the machine's daemons. The Filter reports a problem if another firewall blocks containers from them.
 	Services []uint16
 	Log      *slog.Logger
 
@@ -46,13 +46,13 @@ type Filter struct {
 	version    int // counts the changes of leases and containers
 	problems   []string
 
-	// writing is held during a transaction. Whoever gets it next writes the changes of all who have waited.
+	// writing is held during a transaction. The next holder writes the changes of all callers that have waited.
 	writing sync.Mutex
 	table   *table
 	written *snapshot // nil if the table must be replaced
 }
 
-// snapshot is what the kernel has.
+// snapshot is the state of the table in the kernel.
 type snapshot struct {
 	version    int
 	layout     layout
@@ -60,8 +60,8 @@ type snapshot struct {
 	containers contents
 }
 
-// Open replaces the agent's table with one for the view and the containers, and keeps it in repair until Close.
-// While the view has no range, Open leaves the table of the plugin's last run alone.
+// Open replaces the agent's table with one for the view and the containers, and repairs it as needed until Close. While
+// the view has no range, Open leaves the table of the plugin's last run alone.
 func Open(config Config, view lease.View, recovered []Container) (*Filter, error) {
 	if config.Log == nil {
 		config.Log = slog.Default()
@@ -123,7 +123,7 @@ func (f *Filter) SetView(view lease.View) error {
 	return err
 }
 
-// Add lets a container use the network. Its veth must exist, and SetView must have been told of its block.
+// Add lets a container use the network. Its veth must exist, and its block must be in the view from SetView.
 func (f *Filter) Add(c Container) error {
 	f.mu.Lock()
 	known := c.Address.Is4() && f.leases.groupOf(c.Address) != ""

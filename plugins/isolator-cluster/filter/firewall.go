@@ -21,7 +21,7 @@ type firewall struct {
 	command func(opening) string
 }
 
-// identify returns the firewall that has dropped a packet in a chain, after it has entered the chains of path.
+// identify returns the firewall that dropped a packet in a chain. path has the chains that the packet entered.
 func identify(c *nftables.Chain, path []string) *firewall {
 	switch {
 	case c.Table.Name == "firewalld":

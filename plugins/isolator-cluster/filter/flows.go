@@ -16,8 +16,8 @@ import (
 // selector selects flows. nil selects none.
 type selector func(flow.Flow) bool
 
-// flowsTo selects the flows that only a container's own ports and labels have let in. Other flows are its group's, like its address.
-// The member is nil if the container ended while the plugin was down.
+// flowsTo selects the flows that were admitted only because of a container's own ports and labels. Other flows belong
+// to its group, as its address does. The member is nil if the container ended while the plugin was down.
 func flowsTo(address netip.Addr, m *member) selector {
 	if m != nil && len(m.Forwards)+len(m.Labels.Exposures)+len(m.Labels.Routed)+len(m.Labels.FrontDoor) == 0 {
 		return nil

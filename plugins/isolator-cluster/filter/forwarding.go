@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The setting ip_forward would make the machine a router for its neighbors, and a Docker that finds it turned on leaves out its own
-// protection. So the Filter turns on forwarding for each device, and drops what then arrives there for anything but a container.
+// The setting ip_forward would make the machine a router for its neighbors, and a Docker that finds it turned on leaves out its
+// own protection. So the Filter turns on forwarding per device, and drops the forwarded packets that aren't for a container.
 
 const (
 	forwardingOff = "0"
@@ -77,7 +77,7 @@ func switchForwarding(device, from, to string) error {
 	return nil
 }
 
-// startForwarding comes after the layout's table is written, which guards the uplinks.
+// startForwarding must be called after the layout's table is written, because the table guards the uplinks.
 func (l layout) startForwarding(ours []string) (err error) {
 	for _, u := range l.uplinks {
 		err = errors.Join(err, StartForwarding(u.name))
@@ -104,8 +104,8 @@ func stopForwarding(instance string) error {
 	return err
 }
 
-// guardUplinks drops the new flows that the machine wouldn't forward without us. A flow that another program redirects is that
-// program's business, as are the frames that a bridge shows to the firewall.
+// guardUplinks drops the new flows that the machine wouldn't forward without us. It leaves alone flows that another
+// program redirects, and frames that a bridge passes to the firewall.
 func (l layout) guardUplinks() (rules []clause) {
 	for _, u := range l.uplinks {
 		stray := rule(inDevice.startsWith(deviceKey(u.name)), outDevice.doesNotStartWith(VethPrefix), isNotRedirected)

@@ -45,7 +45,7 @@ func allowLoopbackClients(veth string) error {
 	return nil
 }
 
-// machineAddresses returns those of the machine's addresses that can be listed.
+// machineAddresses returns as many of the machine's addresses as it can list.
 func machineAddresses() map[netip.Addr]bool {
 	found := map[netip.Addr]bool{standIn: true}
 	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_V4)

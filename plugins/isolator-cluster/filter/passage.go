@@ -12,9 +12,9 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// A packet must pass every table, so ours can't overrule another firewall. Docker, ufw and some clouds make iptables drop all that is
-// forwarded. There, the Filter adds a passage: two rules that accept what comes from or goes to its veths. The passage comes as late as it
-// can, so the operator's own rules about containers still apply.
+// A packet must pass every table, so ours can't overrule another firewall. Docker, ufw and some clouds make iptables
+// drop all forwarded packets. On such machines, the Filter adds a passage: two rules that accept what comes from or
+// goes to its veths. The passage comes as late as it can, so the operator's own rules about containers still apply.
 
 // withChains calls a function with the chains that other programs have attached to hooks of IPv4.
 func withChains(use func(*tracer, []*nftables.Chain) error) error {

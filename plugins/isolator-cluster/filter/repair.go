@@ -33,7 +33,7 @@ func subscribe() (*netlink.Conn, error) {
 	return events, nil
 }
 
-// repairs is how the goroutine that reads the announcements tells the one that checks.
+// repairs connects the goroutine that reads the kernel's announcements to the goroutine that checks the rules.
 type repairs struct {
 	wake    chan struct{}
 	damaged atomic.Bool
@@ -156,7 +156,7 @@ func (f *Filter) repair(damaged bool) (bool, error) {
 	return f.written != nil, err
 }
 
-// isMissing can be called after a transaction has succeeded.
+// isMissing may only be called after a transaction has succeeded.
 func (t *table) isMissing() bool {
 	tables, err := t.conn.ListTablesOfFamily(nftables.TableFamilyIPv4)
 	return err == nil && !slices.ContainsFunc(tables, func(other *nftables.Table) bool { return other.Name == t.ipv4.Name })

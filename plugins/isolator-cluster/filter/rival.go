@@ -45,7 +45,7 @@ func (f *Filter) members() []*member {
 	return slices.Collect(maps.Values(f.containers))
 }
 
-// Rivalry returns an error if a program or a front door has come to a port that was already forwarded to a container.
+// Rivalry returns an error if a program or a front door has started to use a port that is already forwarded to a container.
 func (f *Filter) Rivalry() error {
 	var programs, doors []uint16
 	for _, m := range f.members() {

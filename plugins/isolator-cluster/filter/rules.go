@@ -20,13 +20,13 @@ var (
 	privilegedPorts = portRange{0, 1023}
 
 	loopback = netip.MustParsePrefix("127.0.0.0/8")
-	// standIn is the source that a container sees when the real one would mean the container itself.
+	// standIn is the source address that a container sees when the real address would mean the container itself.
 	standIn = netip.MustParseAddr("169.254.1.1")
 )
 
 const (
-	// taskTTL is the time to live of tasks' packets to other agents. They arrive with more than usualTTL. Other packets start with that
-	// or less, or with 255, and no path is long enough to bring 255 down to taggedTTL.
+	// taskTTL is the time to live of tasks' packets to other agents. They arrive with more than usualTTL. Other packets
+	// start with at most usualTTL, or with 255, and no path is long enough to bring 255 down to taggedTTL.
 	taskTTL, usualTTL = clusternet.TaskTTL, 128
 	// bridgePrefix starts the names of the bridges whose containers count as tasks, too.
 	bridgePrefix = "mezzo"
@@ -78,7 +78,7 @@ func (l layout) chainsIPv6() []chain {
 	return []chain{{"arrive", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, beforeTracking, rules}}
 }
 
-// arrive makes sure that a source in the range is true. WireGuard has checked those that come through the tunnel.
+// arrive drops packets with a forged source in the range. WireGuard has already checked the packets from the tunnel.
 func (l layout) arrive() []clause {
 	return []clause{
 		rule(inDevice.startsWith(l.veths), destination.within(loopback), drop), // route_localnet would let them in

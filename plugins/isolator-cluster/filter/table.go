@@ -21,7 +21,7 @@ const (
 	elementsPerMessage = 512
 )
 
-// TableName returns the name of an agent's tables, of which there is one for IPv4 and one for IPv6.
+// TableName returns the name of an agent's two tables, one for IPv4 and one for IPv6.
 func TableName(instance string) string { return "mezzo-" + instance }
 
 func isOurTable(t *nftables.Table) bool { return strings.HasPrefix(t.Name, TableName("")) }
@@ -82,7 +82,7 @@ func (t *table) close() {
 	}
 }
 
-// replace writes the tables anew. No packet meets anything but the old ones or the new ones.
+// replace rewrites the tables atomically: each packet sees either the old tables or the new ones.
 func (t *table) replace(ipv4, ipv6 []chain, all ...contents) error {
 	return t.transact(func() error {
 		var err error

@@ -16,14 +16,14 @@ import (
 // writes a part of its address, the tag, into the identification field of the flow's first packet, and says so with the time to live.
 // Tasks can forge neither, because their agent overwrites the time to live. Clients outside the cluster can, but they need no tag.
 //
-// The port's own agent decides, so no other has to know who has which port, and none can be out of date about that.
+// The port's own agent decides, so other agents needn't know who has which port, and can't be out of date.
 
 const (
 	// taggedTTL is the time to live of packets with a tag. They arrive with more than taskTTL.
 	taggedTTL = 192
 	// maxTagged is the length of the largest packet that gets a tag. A larger one might be fragmented, and then needs its identification.
 	maxTagged = 1280
-	// tagShift is how many of an address's last bits its tag leaves out. The next 16 tell all blocks of a /12 apart.
+	// tagShift is how many of an address's last bits its tag leaves out. The next 16 bits tell all blocks of a /12 apart.
 	tagShift = 4
 
 	lengthOffset, identificationOffset = 2, 4 // in the header of IPv4
@@ -50,7 +50,7 @@ func tagsOf(block netip.Prefix) (tags []string) {
 	return tags
 }
 
-// addTags says which group each tag stands for. A tag that several groups have stands for none.
+// addTags maps each tag to its group. A tag that several groups share maps to no group.
 func (l *leases) addTags(blocks []lease.Block) {
 	owners, ambiguous := map[string]string{}, map[string]bool{}
 	for _, block := range blocks {

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// taskMatch is a way in which rules know the packets of tasks on the machine's own network. Kernels can be built without each of them.
+// taskMatch is a way for rules to recognize the packets of tasks on the machine's own network. A kernel can lack any of them.
 type taskMatch int
 
 const (
@@ -24,7 +24,7 @@ const (
 	byExtension
 	// byClass needs the controller net_cls, of cgroups of version 1.
 	byClass
-	// byOrigin takes all of the machine's processes for tasks. That refuses too much, but it keeps teams apart on any kernel.
+	// byOrigin treats all of the machine's processes as tasks. That refuses too much, but it keeps teams apart on any kernel.
 	byOrigin
 )
 
@@ -80,8 +80,8 @@ func (f *Filter) Limitation() error {
 		"or a kernel with cgroups of version 2 and the module nft_socket or xt_cgroup")
 }
 
-// CheckKernel returns an error if the kernel lacks something that the rules can't do without. It writes them in a network namespace of
-// its own. If it can't make one, it finds nothing.
+// CheckKernel returns an error if the kernel lacks something that the rules can't do without. It tries the rules in a
+// new network namespace. If it can't create one, it returns nil.
 func CheckKernel() error {
 	return kernel.OnOwnThread(func() error {
 		if unix.Unshare(unix.CLONE_NEWNET) != nil {

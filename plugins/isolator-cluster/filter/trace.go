@@ -21,8 +21,8 @@ const (
 	dropped
 )
 
-// tracer follows packets through the rules of other firewalls, without sending any. Where it doesn't understand a condition, it assumes
-// what is better for the packet. So it can miss a rule that drops, but doesn't report one that isn't there.
+// tracer follows packets through the rules of other firewalls, without sending any. Where it doesn't understand a
+// condition, it assumes what is better for the packet. So it can miss a rule that drops, but raises no false alarms.
 type tracer struct {
 	conn  *nftables.Conn
 	rules map[chainKey][]*nftables.Rule

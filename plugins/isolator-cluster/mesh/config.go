@@ -25,7 +25,7 @@ const minMTU, maxMTU = 576, 65000
 type Config struct {
 	// Endpoint is where other machines reach this one: HOST:PORT, HOST or :PORT.
 	Endpoint string
-	// MTU is that of the tunnel and the containers.
+	// MTU applies to the tunnel and the containers.
 	MTU int
 	// WireGuardGo is the path of the program for a kernel without WireGuard.
 	WireGuardGo string

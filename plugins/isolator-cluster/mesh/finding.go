@@ -18,7 +18,7 @@ type finding struct {
 // Report sets the problem of a topic, or clears it if err is nil. All agents get each change, so the text must not have counters or times.
 func (m *Mesh) Report(topic string, err error) { m.note(topic, err, false) }
 
-// Warn is like Report, for something with which the network still works.
+// Warn is like Report, for a problem that doesn't stop the network from working.
 func (m *Mesh) Warn(topic string, err error) { m.note(topic, err, true) }
 
 func (m *Mesh) note(topic string, err error, warning bool) {

@@ -32,9 +32,9 @@ type handshakes struct {
 type contact struct {
 	added          time.Time
 	sent, received int64
-	// asked is when the device was first seen to send data after the last packet from the peer. It's zero if it hasn't.
+	// asked is when the device was first seen sending data after the peer's last packet. It's zero if the device has sent none.
 	asked time.Time
-	// unanswered is when the device was first seen to send without a session. It's zero while there is one.
+	// unanswered is when the device was first seen sending without a session. It's zero while there is a session.
 	unanswered time.Time
 }
 

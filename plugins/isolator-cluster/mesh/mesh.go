@@ -32,7 +32,7 @@ type Mesh struct {
 	settings settings
 	onView   func(lease.View) error
 
-	// checkInterval is how often the machine is compared with the leases when these don't change.
+	// checkInterval is how often the machine is compared with the leases while the leases don't change.
 	checkInterval time.Duration
 	// enter is called first by the goroutine that changes the machine. Tests use it to enter a network namespace.
 	enter func()
@@ -82,8 +82,8 @@ func New(h sdk.Host, c Config, onView func(lease.View) error) (*Mesh, error) {
 	}, nil
 }
 
-// Start sets up the machine from the documents that have arrived, and keeps it up to date until Close. It needs no master. What doesn't
-// work is among the Problems, so that the agent starts anyway. Further calls do nothing.
+// Start sets up the machine from the documents that have arrived, and keeps it up to date until Close. It needs no
+// master. Failures go into Problems, so that the agent starts anyway. Further calls do nothing.
 func (m *Mesh) Start(instance string) error {
 	if instance == "" {
 		return sdk.Errorf(sdk.InvalidArgument, "the agent has no instance name")

@@ -40,8 +40,8 @@ func remotePeers(v lease.View, under underlay) (peers []peer) {
 	return peers
 }
 
-// peerChanges returns what turns a device's peers into the wanted ones. The removals come first, so that a key loses its blocks before
-// another gets them. endpoints has those that were set last, and probed the peers that should get keepalives.
+// peerChanges returns the changes that turn a device's peers into the wanted ones. Removals come first, so that a key loses its blocks
+// before another gets them. endpoints has the endpoints that were set last, and probed has the peers that should get keepalives.
 func peerChanges(present []wgtypes.Peer, wanted []peer, endpoints map[wgtypes.Key]netip.AddrPort, probed map[wgtypes.Key]bool) []wgtypes.PeerConfig {
 	unwanted := map[wgtypes.Key]wgtypes.Peer{}
 	for _, p := range present {

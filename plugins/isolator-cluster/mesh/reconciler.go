@@ -23,10 +23,10 @@ type reconciler struct {
 	finder   addressFinder
 	identity identity
 
-	// view is the one that onView has accepted last. generation is that of its documents.
+	// view is the last view that onView accepted. generation is the generation of its documents.
 	view       lease.View
 	generation int
-	// peers are those that the tunnel has got last.
+	// peers are the peers that were last given to the tunnel.
 	peers []peer
 }
 

@@ -106,7 +106,7 @@ func (m *Mesh) ask(g lease.Group, addresses int) (done func()) {
 	}
 	w := m.wants[g]
 	if w == nil {
-		// Old wants go only now, because removing them sooner would cost a write of its own.
+		// Old wants are removed only now, because removing them sooner would cost an extra write.
 		maps.DeleteFunc(m.wants, func(_ lease.Group, old *want) bool { return old.waiting == 0 })
 		w = &want{}
 		m.wants[g] = w
@@ -189,7 +189,7 @@ func (m *Mesh) encodeRequest() []byte {
 	})
 	data, _ := json.Marshal(r) // only plain values
 	if len(data) > maxRequest {
-		// Many teams start at once. Those that have their addresses make room, and the others follow in later requests.
+		// Many teams start at once. Drop the wants that are already met, and leave any that still don't fit to later requests.
 		r.Wants = slices.DeleteFunc(r.Wants, func(w lease.Want) bool {
 			_, has := m.leases[m.agentID].BlocksOf(w.Group)
 			return has >= w.Addresses

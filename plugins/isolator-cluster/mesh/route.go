@@ -48,7 +48,7 @@ func (r routes) claimed(all []netlink.Route, addresses netip.Prefix) bool {
 	return slices.ContainsFunc(all, func(route netlink.Route) bool { return r.owns(route) && prefixOf(route.Dst) == addresses })
 }
 
-// claim adds the route, and then deletes that of an earlier range.
+// claim adds the route, and then deletes the route of an earlier range.
 func (r routes) claim(all []netlink.Route, addresses netip.Prefix) error {
 	if r.claimed(all, addresses) {
 		return nil

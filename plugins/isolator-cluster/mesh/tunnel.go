@@ -34,7 +34,7 @@ type tunnel struct {
 	settings settings
 	client   *wgctrl.Client // nil until it's needed
 	link     netlink.Link   // nil while there is no device
-	// endpoints has those that were set last. The device can have others, because WireGuard follows a peer behind NAT.
+	// endpoints has the endpoints that were set last. The device's can differ, because WireGuard follows a peer behind NAT.
 	endpoints  map[wgtypes.Key]netip.AddrPort
 	handshakes *handshakes
 }
@@ -82,8 +82,8 @@ func (t *tunnel) create(ctx context.Context) error {
 	return nil
 }
 
-// startUserspace runs wireguard-go, which creates the device and then goes on in the background. Its session is its own, so the signals
-// for the plugin's process group don't reach it.
+// startUserspace runs wireguard-go, which creates the device and then goes on in the background. It has its own
+// session, so the signals for the plugin's process group don't reach it.
 func (t *tunnel) startUserspace(ctx context.Context) error {
 	path, err := FindUserspace(t.settings.userspace)
 	if err != nil {

@@ -64,12 +64,12 @@ type underlay struct {
 	// links has the index of the interface for each of the machine's addresses.
 	links  map[netip.Addr]int
 	routes []netlink.Route // IPv4, in the main table
-	// device and mtu are those of the interface that the tunnel's packets use. device is empty if there is none.
+	// device and mtu describe the interface that the tunnel's packets use. device is empty if there is none.
 	device string
 	mtu    int
 }
 
-// readUnderlay reads the machine's network. If address is zero, it takes that of the interface with the default route.
+// readUnderlay reads the machine's network. If address is zero, it uses the address of the interface with the default route.
 func readUnderlay(address netip.Addr) (u underlay, err error) {
 	if u.routes, err = listRoutes(); err != nil {
 		return u, err
@@ -96,7 +96,7 @@ func readUnderlay(address netip.Addr) (u underlay, err error) {
 	return u, nil
 }
 
-// otherAddresses returns the machine's IPv4 addresses besides that of the endpoint, as many as a lease can have.
+// otherAddresses returns the machine's IPv4 addresses other than the endpoint's, as many as fit into a lease.
 func (u underlay) otherAddresses() []netip.Addr {
 	all := slices.SortedFunc(maps.Keys(u.links), netip.Addr.Compare)
 	all = slices.DeleteFunc(all, func(a netip.Addr) bool { return a == u.address || !a.Is4() || !a.IsGlobalUnicast() })
@@ -133,8 +133,8 @@ func (u underlay) endpoint(port uint16) netip.AddrPort { return netip.AddrPortFr
 // has reports whether an address is this machine's.
 func (u underlay) has(a netip.Addr) bool { return a.IsLoopback() || u.links[a] != 0 }
 
-// overlaps compares the range with the machine's network. A conflict is a network inside the range. hidden is about a route to more than
-// the range, which is fine if the operator has set the range aside.
+// overlaps compares the range with the machine's network. conflict reports a network inside the range. hidden reports a
+// route that covers more than the range, which is fine if the operator has set the range aside.
 func (u underlay) overlaps(addresses netip.Prefix) (conflict, hidden error) {
 	const advice = "set another range in the masters' plugin cluster"
 	if addresses.Contains(u.address) {

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// The filter knows a task on the agent's own network by its cgroup of version 2. Where isolator-cgroups uses version 1, this plugin
-// gives each such container an otherwise unused cgroup, below the one that the filter looks for.
+// The filter recognizes a task on the agent's own network by its v2 cgroup. Where isolator-cgroups uses version 1, this
+// plugin gives each such container an otherwise unused cgroup, below the one that the filter looks for.
 
 // cgroupParents returns the folders in which the containers get cgroups. There are none if isolator-cgroups makes them.
 func (i *Isolator) cgroupParents() []string {
@@ -41,7 +41,7 @@ func (i *Isolator) makeCgroups(c isolator.Container) (made []string, err error) 
 	return made, err
 }
 
-// containersWithCgroups returns the containers for which makeCgroups has made one.
+// containersWithCgroups returns the containers that have a cgroup from makeCgroups.
 func (i *Isolator) containersWithCgroups(instance string) (all []isolator.Container) {
 	for _, parent := range i.cgroupParents() {
 		names, _ := namesIn(parent) // an empty cgroup that stays does no harm

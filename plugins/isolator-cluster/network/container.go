@@ -144,10 +144,10 @@ func (i *Isolator) Cleanup(_ context.Context, r isolator.CleanupRequest) error {
 	return nil
 }
 
-// disconnect removes what the kernel has of a container.
+// disconnect removes a container's state from the kernel.
 func (i *Isolator) disconnect(c isolator.Container, address netip.Addr) error {
-	// The veth goes first, so that nothing starts a flow after the filter has ended them. It would go with the namespace, too, but a
-	// socket that the task has passed on can keep that alive.
+	// Remove the veth first, so that no new flow starts after the filter has ended the old ones. The veth would also go
+	// with the namespace, but a socket that the task has passed on can keep the namespace alive.
 	if err := vethOf(c, address).remove(); err != nil {
 		return err
 	}

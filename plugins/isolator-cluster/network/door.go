@@ -21,7 +21,7 @@ func checkDoorPorts(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkForwards returns an error if a task's port belongs to a program on the machine, or to a front door. The agent's resources know neither.
+// checkForwards returns an error if a task's port belongs to a program on the machine or a front door. Offers account for neither.
 func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	open := f.opened()
 	for _, p := range ports {
@@ -35,7 +35,7 @@ func (f *firewall) checkForwards(ports []clusternet.Forward) error {
 	return nil
 }
 
-// checkReserved returns an error if a container would get a reserved port. That a port is free means nothing: its daemon may be restarting.
+// checkReserved returns an error if a container would get a reserved port, even a free one, because its daemon may be restarting.
 func checkReserved(ports []clusternet.Forward, reserved []int) error {
 	for _, p := range ports {
 		if slices.Contains(reserved, int(p.MachinePort)) {

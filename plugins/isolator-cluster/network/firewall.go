@@ -33,11 +33,11 @@ type reporter interface {
 // recovered has the containers that earlier processes have connected.
 type recovered struct {
 	all []filter.Container
-	// ended lose their rules at once, because their ports can go to other tasks before their Cleanup.
+	// ended containers lose their rules at once, because other tasks can get their ports before Cleanup.
 	ended []netip.Addr
 }
 
-// expect says how to open the filter. report gets the problems that the filter finds on the machine.
+// expect sets what the filter will be opened with. report gets the problems that the filter finds on the machine.
 func (f *firewall) expect(config filter.Config, earlier recovered, report reporter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -89,7 +89,7 @@ func (f *firewall) remove(address netip.Addr) error {
 	return open.Remove(address)
 }
 
-// taskCgroups returns the cgroups below which the filter knows a task on the agent's own network.
+// taskCgroups returns the cgroups by which the filter recognizes a task on the agent's own network.
 func (f *firewall) taskCgroups() ([]string, error) {
 	if open := f.opened(); open != nil {
 		return open.TaskCgroups()
@@ -102,7 +102,7 @@ func (f *firewall) taskCgroups() ([]string, error) {
 // rivalryInterval is how often the machine is checked for programs on forwarded ports.
 const rivalryInterval = 30 * time.Second
 
-// watchProblems runs as long as the process. Each problem has its own topic, because it can end with a command.
+// watchProblems runs as long as the process. Each problem has its own topic, because its text can end with a command to paste.
 func watchProblems(f *filter.Filter, r reporter) {
 	const topics = 3
 	for waited := time.Duration(0); ; waited += time.Second {

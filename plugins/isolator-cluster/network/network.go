@@ -128,7 +128,7 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	return slices.DeleteFunc(append(recorded, i.containersWithCgroups(r.Instance)...), isKnown), nil
 }
 
-// recoverAddress reserves a container's address, and returns its record. It returns nil if there is none that can be read.
+// recoverAddress reserves a container's address, and returns its record. It returns nil if there is no readable record.
 func (i *Isolator) recoverAddress(c isolator.Container) *record {
 	r, err := i.store.load(c)
 	if err != nil {

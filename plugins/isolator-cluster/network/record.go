@@ -18,7 +18,7 @@ type record struct {
 	Address netip.Addr  `json:"address"`
 	Group   lease.Group `json:"group"`
 	Created time.Time   `json:"created"`
-	// Labels are the network's, as the task has written them.
+	// Labels are the network's labels, as the task wrote them.
 	Labels   map[string]string `json:"labels,omitempty"`
 	Forwards []forward         `json:"forwards,omitempty"`
 

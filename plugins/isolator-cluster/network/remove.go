@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Remove removes everything that the plugin with a data folder has made on the machine. The plugin must not be running. Containers
+// Remove undoes all changes to the machine by the plugin that uses dataDir. The plugin must not be running. Containers
 // that are still running lose their network.
 func Remove(dataDir string) error {
 	s := store{dataDir}

@@ -30,7 +30,7 @@ const (
 	recordName       = "record.json"
 )
 
-// open makes the folders. That of the instance also tells Remove whose network is on the machine.
+// open makes the folders. The instance's folder also tells Remove whose network is on the machine.
 func (s store) open(instance string) error {
 	return errors.Join(
 		os.MkdirAll(filepath.Join(s.dir, containersFolder, instance), 0o700),
@@ -119,7 +119,7 @@ func (s store) released() map[netip.Addr]time.Time {
 	return times
 }
 
-// namesIn lists a folder. One that doesn't exist is empty.
+// namesIn lists a folder. A missing folder counts as empty.
 func namesIn(folder string) ([]string, error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -61,7 +61,7 @@ func (v veth) create(path string, mtu int) error {
 // remove deletes the pair. It succeeds if the pair doesn't exist.
 //
 // For each request to delete interfaces, the kernel waits several times for all CPUs, while it holds the lock that every launch needs. So
-// remove moves the veth into an interface group, and deletes the group. One request then does the work of all that wait for the lock.
+// remove moves the veth into an interface group, and deletes the group. One request then deletes the veths of all waiting callers.
 func (v veth) remove() error {
 	number := 1<<30 | crc32.ChecksumIEEE([]byte(v.instance))>>2 // far above the numbers that people give to their groups
 	group := nl.NewRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(number))
@@ -149,7 +149,7 @@ func (e end) start() error {
 	return nil
 }
 
-// only returns the network that has one address.
+// only returns the network that contains just this address.
 func only(a netip.Addr) *net.IPNet {
 	return &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())}
 }
