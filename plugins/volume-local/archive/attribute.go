@@ -28,7 +28,7 @@ var (
 	unescapeKey = strings.NewReplacer("%25", "%", "%3D", "=")
 )
 
-// isKept reports whether an extended attribute belongs to a volume's data. The others, such as trusted.* and SELinux's, are the machine's.
+// isKept reports whether an extended attribute is part of a volume's data. Others, like trusted.* and SELinux's, belong to the machine.
 func isKept(name string) bool {
 	return strings.HasPrefix(name, "user.") || name == accessACL || name == defaultACL || name == "security.capability"
 }

@@ -58,7 +58,7 @@ func explainEnd(err error) error {
 	return err
 }
 
-// checkRest returns an error unless only padding follows an archive. The image of a file system begins like an empty archive.
+// checkRest returns an error unless only padding follows an archive. Otherwise, a disk image would pass for an empty archive.
 func checkRest(ctx context.Context, rest io.Reader) error {
 	buffer := make([]byte, 32<<10)
 	for ctx.Err() == nil {

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxPath limits the paths in an archive, as Linux limits those that tar can unpack. That also limits the depth of folders.
+// maxPath limits the paths in an archive to the length that tar can unpack on Linux. That also limits the depth of folders.
 const maxPath = 4096
 
 // openBelow opens a path below a folder. It refuses symbolic links and mount points on the way.

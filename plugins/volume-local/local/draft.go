@@ -67,7 +67,7 @@ func (v *Volumes) makeEmpty(ctx context.Context, draft string, size int64, r vol
 	return nil
 }
 
-// checkFree returns an error unless a new volume can have a name.
+// checkFree returns an error unless the name is available for a new volume.
 func (v *Volumes) checkFree(name string) error {
 	if strings.HasPrefix(name, unfinished) || name == "lost+found" {
 		return sdk.Errorf(sdk.InvalidArgument, "a volume can't have the name %q", name)
@@ -79,7 +79,7 @@ func (v *Volumes) checkFree(name string) error {
 	return cmp.Or(err, errTaken)
 }
 
-// seal gives a finished draft its ID, and puts both on the disk.
+// seal gives a finished draft its ID, and syncs both to disk.
 func seal(draft string) (id string, _ error) {
 	file, err := os.Open(draft)
 	if err != nil {
@@ -93,7 +93,7 @@ func seal(draft string) (id string, _ error) {
 	return idOf(draft, info), file.Sync()
 }
 
-// publish seals a draft, and gives it its name unless somebody has taken that meanwhile.
+// publish seals a draft, and gives it its name, unless somebody has taken the name meanwhile.
 func (v *Volumes) publish(ctx context.Context, draft, name string) (id string, _ error) {
 	id, err := seal(draft)
 	if err != nil {
@@ -110,7 +110,7 @@ func (v *Volumes) publish(ctx context.Context, draft, name string) (id string, _
 	return id, v.move(draft, name)
 }
 
-// move gives a volume or a draft a name, and puts that on the disk.
+// move renames a volume or a draft, and syncs the new name to disk.
 func (v *Volumes) move(from, name string) error {
 	if err := os.Rename(from, filepath.Join(v.folder, name)); err != nil {
 		return err
@@ -121,7 +121,7 @@ func (v *Volumes) move(from, name string) error {
 // headroom returns how much of a disk copies leave free, so that the volumes on it keep working.
 func headroom(disk int64) int64 { return min(disk/20, 1<<30) }
 
-// checkDisk returns an error unless the disk has room for so many bytes, besides its headroom.
+// checkDisk returns an error unless the disk has room for the given bytes, besides its headroom.
 func (v *Volumes) checkDisk(bytes int64) error {
 	disk, free, err := space(v.folder)
 	if err == nil && free-bytes < headroom(disk) {
@@ -131,8 +131,8 @@ func (v *Volumes) checkDisk(bytes int64) error {
 	return err
 }
 
-// watchDisk returns a function that stops a copy before it fills the disk. If the copy goes into an image, pass a file in that: its
-// writes take space only when they're synced.
+// watchDisk returns a function that stops a copy before it fills the disk. If the copy goes into an image, pass a file
+// inside the image, because writes there take disk space only when they're synced.
 func (v *Volumes) watchDisk(inImage *os.File) archive.Room {
 	var allowed int64 // until the next check
 	return func(bytes int64) error {
@@ -150,7 +150,7 @@ func (v *Volumes) watchDisk(inImage *os.File) archive.Room {
 	}
 }
 
-// syncAll puts the whole file system that has a file on its disk.
+// syncAll syncs the whole file system that a file is on.
 func syncAll(file *os.File) error {
 	if err := unix.Syncfs(int(file.Fd())); err != nil { //nolint:gosec // a descriptor
 		return fmt.Errorf("write to the disk: %w", err)

@@ -20,8 +20,8 @@ import (
 // These are the ioctls FIFREEZE and FITHAW.
 const freezeRequest, thawRequest = 0xc0045877, 0xc0045878
 
-// whileFrozen calls do while nothing can write to the image whose top folder is open, and returns how long that was. Never pass a
-// volume that is a folder: that would freeze the machine's disk.
+// whileFrozen freezes the image whose top folder is open, calls do, and returns how long the image was frozen. Never
+// pass a volume that is a folder: that would freeze the machine's disk.
 func whileFrozen(ctx context.Context, top *os.File, do func() error) (paused time.Duration, _ error) {
 	dismiss, err := startGuard(ctx, top)
 	if err != nil {
@@ -65,8 +65,8 @@ func startGuard(ctx context.Context, top *os.File) (dismiss func(), _ error) {
 	}, nil
 }
 
-// moveToAgentsCgroups takes a process out of the plugin's own cgroups, if there are any. The agent kills everything in those when the plugin
-// ends. If a move fails, the next Recover thaws the volume.
+// moveToAgentsCgroups takes a process out of the plugin's own cgroups, if there are any. The agent kills everything in
+// the plugin's cgroups when the plugin ends. If a move fails, the next Recover thaws the volume.
 func moveToAgentsCgroups(pid int) {
 	own, _ := os.ReadFile("/proc/self/cgroup")
 	agents, _ := os.ReadFile("/proc/" + strconv.Itoa(os.Getppid()) + "/cgroup")
@@ -86,7 +86,7 @@ func moveToAgentsCgroups(pid int) {
 	}
 }
 
-// copyOf is the extended attribute of a draft that names the volume that may be frozen for it.
+// copyOf is an extended attribute of a draft. It names the volume that is being copied, which may be frozen.
 const copyOf = "trusted.mezzo.copy_of"
 
 // thawOriginal thaws the volume that an earlier process was copying to a draft, in case the guard was killed, too.

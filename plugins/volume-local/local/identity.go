@@ -58,7 +58,7 @@ func renewID(ctx context.Context, image string) error {
 	return run(ctx, "tune2fs", "-U", "random", image)
 }
 
-// find describes a volume. It returns an error if the volume is missing, or has another ID than a wanted one that isn't empty.
+// find describes a volume. It returns an error if the volume is missing, or if wanted is set and differs from the volume's ID.
 func find(path, wanted string) (os.FileInfo, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {

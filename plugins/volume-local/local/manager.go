@@ -110,7 +110,7 @@ func (v *Volumes) DeleteVolume(ctx context.Context, r volume.DeleteVolumeRequest
 	return refusal(v.remove(ctx, r))
 }
 
-// remove moves a folder away first. If the process is killed halfway, no task gets a part of the files, and Recover deletes the rest.
+// remove renames a folder before deleting it. If the process dies halfway, no task gets a partial volume, and Recover deletes the rest.
 func (v *Volumes) remove(ctx context.Context, r volume.DeleteVolumeRequest) error {
 	path := filepath.Join(v.folder, r.Volume)
 	info, err := find(path, r.ID)

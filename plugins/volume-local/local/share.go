@@ -36,13 +36,13 @@ type account struct {
 	mounts    []*claim
 }
 
-// claim is a wish for room, and how much of it is granted.
+// claim is a request for room, and how much of it is granted.
 type claim struct {
 	at            string // the mount point
 	wanted, given int64
 }
 
-// accounts returns the accounts by payer, and how much data all have.
+// accounts returns the accounts by payer, and the total of their data.
 func (v *Volumes) accounts() (all map[string]*account, data int64, _ error) {
 	entries, err := os.ReadDir(v.folder)
 	points, all := v.mountPoints(), map[string]*account{}
@@ -80,16 +80,16 @@ func (v *Volumes) mountPoints() map[string]string {
 	return points
 }
 
-// shareOf returns how much a payer's volumes can take, if those of others have taken so much.
+// shareOf returns how much a payer's volumes can take, given how much the other payers' volumes have taken.
 func (c Config) shareOf(disk, others int64) int64 {
 	return int64(c.TeamShare * float64(max(disk-others, 0)))
 }
 
-// leftFree returns how much of a disk the volumes leave to others, such as a master. It's less than copies leave, and less than
-// isolator-disk keeps free: those give way before a volume does.
+// leftFree returns how much of a disk the volumes leave to others, such as a master. It's less than the headroom of
+// copies, and less than isolator-disk keeps free, so copies and sandboxes run out of space before a volume does.
 func leftFree(disk int64) int64 { return headroom(disk) / 2 }
 
-// checkShare returns an error if a payer's volumes may not take so many more bytes.
+// checkShare returns an error if more bytes would put a payer's volumes over its share.
 func (v *Volumes) checkShare(payer string, more int64) error {
 	if v.config.TeamShare == 0 {
 		return nil
@@ -158,7 +158,7 @@ func (v *Volumes) ration() error {
 	return err
 }
 
-// divide gives all claims equal parts of the room. What small ones don't want goes to the others.
+// divide gives all claims equal parts of the room. What small claims don't need goes to the others.
 func divide(room int64, claims []*claim) {
 	slices.SortFunc(claims, func(a, b *claim) int { return cmp.Compare(a.wanted, b.wanted) })
 	for n, c := range claims {

@@ -114,7 +114,7 @@ func (v *Volumes) checkRoom(user string, from, to int64) error {
 	return nil
 }
 
-// sizes adds up all images, and those that a user's tasks have made.
+// sizes returns the total size of all images, and of the images that a user's tasks have made.
 func (v *Volumes) sizes(user string) (all, own int64, err error) {
 	entries, err := os.ReadDir(v.folder)
 	for _, e := range entries {

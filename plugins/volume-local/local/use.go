@@ -83,8 +83,8 @@ func (e *exports) of(name string) exportState {
 	return state
 }
 
-// open returns the top folder of a volume or a draft. An image stays mounted, without a path, until that is closed or the process ends.
-// If tasks have mounted the image, too, both mounts share one file system.
+// open returns the top folder of a volume or a draft. An image stays mounted, without a path, until the folder is
+// closed or the process ends. If tasks have mounted the image, too, both mounts share one file system.
 func (v *Volumes) open(ctx context.Context, path string) (*os.File, error) {
 	info, err := os.Stat(path)
 	if err != nil {
