@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// Config is the plugin's configuration. All masters should have the same, because that of the leader applies.
+// Config is the plugin's configuration. The leader's configuration applies, so all masters should have the same one.
 type Config struct {
 	Range string `config:"range" default:"10.64.0.0/12" doc:"The IPv4 addresses of all containers. No machine may use them for anything else. A new range must contain the blocks that agents have."`
 

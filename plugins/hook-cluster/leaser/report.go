@@ -20,7 +20,7 @@ const (
 	maxNames = 3
 )
 
-// findings has the names of the machines that each text is about.
+// findings maps each text to the names of the machines that it's about.
 type findings map[string][]string
 
 func (f findings) add(machine string, texts ...string) {
@@ -32,7 +32,7 @@ func (f findings) add(machine string, texts ...string) {
 	}
 }
 
-// lines returns a line for each text. Those about the most machines come first, so that one agent can't push them out.
+// lines returns a line for each text. Texts about the most machines come first, so that one agent can't push them out.
 func (f findings) lines() (lines []string) {
 	texts := slices.SortedFunc(maps.Keys(f), func(a, b string) int {
 		return cmp.Or(len(f[b])-len(f[a]), strings.Compare(a, b))

@@ -80,7 +80,7 @@ func (r *round) readEntries() {
 			r.entries = append(r.entries, e)
 		}
 	}
-	// An agent can only copy a key that it has seen, so the older entry is that of the key's owner.
+	// An agent can only copy a key that it has seen, so the older entry belongs to the key's owner.
 	slices.SortFunc(r.entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(a.version, b.version), strings.Compare(a.agentID, b.agentID))
 	})
@@ -173,7 +173,7 @@ func (r *round) answer(e entry) {
 	r.put(lease.Name(e.agentID), document.Cluster, l)
 }
 
-// followTasks withdraws the blocks of groups that have no more tasks on the agent, and returns those of groups that have one again.
+// followTasks withdraws the blocks of groups that have no more tasks on the agent, and restores them when a group has a task again.
 func followTasks(l *lease.Lease, launched lease.Launched) {
 	all, inUse := slices.Concat(l.Blocks, l.Withdrawn), len(l.Blocks)
 	l.Blocks, l.Closing, l.Withdrawn = nil, nil, nil
@@ -190,7 +190,7 @@ func followTasks(l *lease.Lease, launched lease.Launched) {
 	}
 }
 
-// launched returns whose tasks an agent has. Without such a task, its first block would let a compromised agent into any team.
+// launched returns whose tasks an agent has. Without this check, a compromised agent could get a block of any team, and so join it.
 func (r *round) launched(agentID string) (l lease.Launched) {
 	_ = json.Unmarshal(r.get(lease.LaunchedName(agentID)).Data, &l) // without the document, it has none
 	return l

@@ -193,8 +193,8 @@ func (s *session) announce(c call) error {
 	return nil
 }
 
-// outlasts reports whether the master was still the leader well after a record with a higher epoch was read. A deposed one can't
-// be, so the record is from a cluster that was set up earlier.
+// outlasts reports whether the master was still the leader long after it read a record with a higher epoch. A deposed
+// leader wouldn't be, so the record must come from an earlier cluster.
 func (s *session) outlasts(r record, c call) bool {
 	if r != s.later {
 		s.later, s.seen = r, time.Now()

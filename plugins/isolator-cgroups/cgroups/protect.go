@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// protect gives the agent's cgroup, and the root of all agents, the memory.low of their children together. The kernel protects no
-// cgroup more than its ancestors. "max" won't do: with the mount option memory_recursiveprot, which systemd sets, the children would
-// share what nobody has requested. Cgroups above the root are the operator's.
+// protect gives the agent's cgroup, and the root of all agents, the memory.low of their children together. A cgroup is
+// protected only as far as its ancestors are. "max" won't do: with the mount option memory_recursiveprot, which systemd
+// sets, the children would share what nobody has requested. Cgroups above the root are the operator's.
 func (i *Isolator) protect(g group) {
 	h, v2 := i.hierarchy.(*unified)
 	if !v2 {

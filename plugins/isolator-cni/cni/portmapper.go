@@ -21,7 +21,7 @@ const (
 	chainingVersion = "0.3.1"
 )
 
-// replacePortMapper replaces mesosPortMapper by its delegate and portmap, unless the folders have only the former.
+// replacePortMapper replaces mesosPortMapper by its delegate and portmap, unless the folders have mesosPortMapper but lack portmap.
 func (n *network) replacePortMapper(pluginDirs []string) error {
 	at := slices.IndexFunc(n.list.Plugins, func(p *libcni.PluginConfig) bool { return p.Network.Type == mesosPortMapper })
 	if at < 0 {

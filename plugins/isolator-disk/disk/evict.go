@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// glance is how often the evictor looks how much is free. That takes one system call.
+	// glance is how often the evictor checks the free space. A check takes one system call.
 	glance = 100 * time.Millisecond
 	// freeingTime is how long the agent may take to delete a sandbox when the disk is nearly full.
 	freeingTime = 2 * time.Minute
 	// settleTime is how long the evictor waits after a container has ended, so that the space of its image can come back.
 	settleTime = time.Second
-	// worthwhile is the least that a task must have beyond its request to be ended. It's less on a small disk.
+	// worthwhile is how far a task must exceed its request to be evicted. The threshold is lower on a small disk.
 	worthwhile = 16 << 20
 )
 
@@ -45,7 +45,7 @@ func (s supply) short() bool { return s.free < s.kept }
 // critical reports whether there is no time left to wait for slow measurements, or to spare tasks that are within their requests.
 func (s supply) critical() bool { return s.free < s.kept/2 }
 
-// exhausted reports whether the daemons on the disk are about to suffer. Volumes stop growing before that.
+// exhausted reports whether the daemons on the disk are about to run out of space. Volumes stop growing before that.
 func (s supply) exhausted() bool { return s.free < s.kept/16 }
 
 // least returns the smallest amount that matters.
@@ -88,7 +88,7 @@ func (e *evictor) run(ctx context.Context) {
 // step ends one container if that's necessary, and waits until it's gone.
 func (e *evictor) step(ctx context.Context) {
 	folder := e.refresh()
-	// A disk may always be short of one supply, without any task to blame. That must not hide the other.
+	// A disk may always be short of one supply, without any task to blame. That must not hide a shortage of the other supply.
 	for _, s := range e.supplies(folder) {
 		if !s.short() || time.Now().Before(e.retryAt[s.kind]) && s.free+s.least()/2 > e.spared[s.kind] {
 			continue
@@ -111,7 +111,7 @@ func (e *evictor) step(ctx context.Context) {
 	}
 }
 
-// refresh forgets the sandboxes that the agent should have deleted by now. It returns one in use, which stands for the disk, or "".
+// refresh forgets the sandboxes that the agent should have deleted by now. It returns a sandbox in use, to identify the disk, or "".
 func (e *evictor) refresh() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -135,8 +135,8 @@ func (e *evictor) supplies(folder string) [2]supply {
 	}
 }
 
-// choose returns who is furthest above their request. As a last resort, it returns who has the most: the agent may have promised more than
-// the system, images and volumes leave.
+// choose returns the user that is furthest above its request. As a last resort, it returns the largest user, because
+// the agent may have promised more space than the system, images and volumes leave.
 func choose(s supply, users []*user) *user {
 	if worst := largest(s, users, (*user).excess); worst != nil || !s.critical() {
 		return worst
@@ -149,8 +149,8 @@ func choose(s supply, users []*user) *user {
 	return nil
 }
 
-// largest returns who has the largest amount. It returns nil if that's too little to matter, or if the disk is full of something
-// else: all users together must have half as much to give as is still free. So a task that keeps writing is always chosen in time.
+// largest returns the user with the largest amount. It returns nil if the amount is too small to matter, or if something else fills the
+// disk: the users' amounts must add up to half of the free space. So a task that keeps writing is always chosen in time.
 func largest(s supply, users []*user, amount func(*user) uint64) *user {
 	var together uint64
 	for _, u := range users {

@@ -19,13 +19,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// How long a survey may take, and how long if the disk is almost gone. After that, it goes by what it has counted.
+// How long a survey may take, normally and when the disk is almost full. After that, it uses what it has counted so far.
 const surveyTime, hastyTime = 30 * time.Second, time.Second
 
-// unmeasurable is how much a container counts whose folders can't be measured.
+// unmeasurable is the size that is assumed for a container whose folders can't be measured.
 const unmeasurable = 1 << 45
 
-// user is something that takes space on the disk: a container with those that share its limit, or the sandbox of one that has just ended.
+// user takes space on the disk. It's a container plus the containers that share its limit, or the sandbox of a recently ended one.
 type user struct {
 	*container // nil if it has ended
 	id         string
@@ -42,7 +42,7 @@ func (u *user) excess() uint64 {
 	return used - min(used, u.limit.Load())
 }
 
-// survey measures how much of a supply everybody has now.
+// survey measures how much of a supply each user has now.
 func (e *evictor) survey(ctx context.Context, kind supplyKind, folder string) []*user {
 	ctx, stop := context.WithTimeout(ctx, surveyTime)
 	defer stop()
@@ -131,8 +131,8 @@ func (e *evictor) keptRemains(c *container) (folders []string) {
 	return folders
 }
 
-// addDeleted adds the deleted files that containers keep open, which no walk finds. It knows a container's processes by their cgroups,
-// which have its ID in their names.
+// addDeleted adds the deleted files that containers keep open, which no walk finds. It finds a container's processes by
+// their cgroups, whose names contain the container's ID.
 func (e *evictor) addDeleted(ctx context.Context, kind supplyKind, folder string, byID map[string]*user) {
 	var disk unix.Statfs_t
 	if unix.Statfs(folder, &disk) != nil {
@@ -159,7 +159,7 @@ func (e *evictor) addDeleted(ctx context.Context, kind supplyKind, folder string
 	}
 }
 
-// userOf returns the user of the innermost container that has a process, or nil.
+// userOf returns the user of the innermost container that a process is in, or nil.
 func userOf(process string, byID map[string]*user) (found *user) {
 	cgroups, _ := os.ReadFile(process + "/cgroup") // it may have ended
 	for name := range strings.FieldsFuncSeq(string(cgroups), func(r rune) bool { return r == '/' || r == '\n' }) {

@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// Topology says how close each GPU is to each other one, by their UUIDs. More is closer, and the figures of several pairs can be
-// added. It's nil if the driver can't tell.
+// Topology says how close each pair of GPUs is, by their UUIDs. Higher is closer, and the scores of several pairs can
+// be added. It's nil if the driver can't tell.
 type Topology map[string]map[string]int
 
-// mostCompared is how many GPUs closest tries all combinations of.
+// mostCompared is the largest number of GPUs for which closest tries all combinations.
 const mostCompared = 16
 
 // closest chooses the n free GPUs that are closest to each other. Among equally good sets, it takes the one with the weakest ties to
@@ -27,7 +27,7 @@ func (t Topology) closest(free []string, n int) []string {
 	ties := t.ties(free)
 	var best []string
 	bestInside, bestTotal := -1, 0
-	// inside is the closeness of the pairs in set. total is that of its GPUs to all free ones.
+	// inside is the closeness of the pairs in set. total is the closeness of the set's GPUs to all free GPUs.
 	var extend func(set []string, next, inside, total int)
 	extend = func(set []string, next, inside, total int) {
 		if len(set) == n {
@@ -44,7 +44,7 @@ func (t Topology) closest(free []string, n int) []string {
 	return best
 }
 
-// narrow drops the GPU with the weakest ties to the others, the last of equals, until at most n are left.
+// narrow drops the GPU with the weakest ties to the others until at most n are left. Among equals, it drops the last.
 func (t Topology) narrow(gpus []string, n int) []string {
 	gpus = slices.Clone(gpus)
 	for len(gpus) > n {

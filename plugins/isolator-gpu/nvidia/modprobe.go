@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// modprobeTimeout is how long nvidia-modprobe may take. It's less than a check of a GPU may take, so that the check can name the cause.
+// modprobeTimeout is how long nvidia-modprobe may take. It's shorter than a GPU check's timeout, so that the check can name the cause.
 const modprobeTimeout = 10 * time.Second
 
 // programFolders are where a driver can have nvidia-modprobe.

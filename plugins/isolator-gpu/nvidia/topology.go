@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-gpu/gpu"
 )
 
-// topologyFunctions are those that old versions of NVML lack. Calling a missing one would end the process.
+// topologyFunctions are the functions that old versions of NVML lack. Calling a missing one would crash the process.
 var topologyFunctions = []string{"nvmlDeviceGetTopologyCommonAncestor", "nvmlDeviceGetNvLinkState", "nvmlDeviceGetNvLinkRemotePciInfo_v2"}
 
 // nvlinkWeight makes one more NVLink count for more than the PCIe paths of all pairs among 16 GPUs.
@@ -59,7 +59,7 @@ func (d *Driver) Topology(uuids []string) (gpu.Topology, error) {
 	return t, nil
 }
 
-// only shows go-gpuallocator just the agent's GPUs. It would fail if another one of the machine is broken.
+// only hides all but the agent's GPUs from go-gpuallocator, which would fail if any other GPU on the machine is broken.
 type only struct {
 	device.Interface
 

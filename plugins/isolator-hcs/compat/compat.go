@@ -7,8 +7,8 @@ import (
 	"github.com/containerd/platforms"
 )
 
-// Runs reports whether a machine can run an image with process isolation, by the rule that the agent chooses images with. Both versions look
-// like 10.0.20348. If the image's doesn't, Windows finds out when the container starts.
+// Runs reports whether a machine can run an image with process isolation, by the rule that the agent chooses images
+// with. Both versions look like 10.0.20348. If the image's version has another form, the check is left to Windows.
 func Runs(machine, image string) bool {
 	if _, err := fmt.Sscanf(image, "%d.%d.%d", new(uint8), new(uint8), new(uint16)); err != nil {
 		return true

@@ -25,8 +25,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A guest is a nested container without a mezzo-init of its own; see initproto.Host. Only a child of the root container's mezzo-init can be
-// in that one's pid namespace and still leave an exit status. It also saves the start of a Go program for each task of a group.
+// A guest is a nested container without a mezzo-init of its own; see initproto.Host. Only a child of the root container's mezzo-init can
+// be in the root's pid namespace and still leave an exit status. Guests also save the start of a Go program for each task of a group.
 
 // guest is the command of a guest.
 type guest struct {
@@ -73,7 +73,7 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	return &guest{system: s, c: l.Container, command: p}, ours, nil
 }
 
-// maxForked is the size of the largest plan that a host reads. It takes the memory of the root container, which may have little.
+// maxForked is the size of the largest plan that a host reads. The plan uses the root container's memory, which may be small.
 const maxForked = 64 << 10
 
 // closesRanges reports whether the kernel has close_range, which came with Linux 5.9.
@@ -86,8 +86,8 @@ func isSimple(l *initclient.Launch) bool {
 	return l.Heritage.Hosts && p.Root == nil && len(p.Volumes) == 0 && len(p.Prestart) == 0 && !hasNamespace(l, isolator.CgroupNamespace)
 }
 
-// staysUndumpable reports whether the kernel keeps users from tracing a process that has just switched to them. Otherwise, a task could write to the
-// memory that a guest shares with its host, which runs as root.
+// staysUndumpable reports whether the kernel keeps a user from tracing a process that has just switched to that user.
+// Otherwise, a task could write to the memory that a guest shares with its host, which runs as root.
 func staysUndumpable() bool {
 	setting, err := os.ReadFile("/proc/sys/fs/suid_dumpable")
 	return err == nil && string(setting) != "1\n"
@@ -174,7 +174,7 @@ func (g *guest) Signal(_ context.Context, s syscall.Signal) error {
 	return nil
 }
 
-// Stop has the host start the grace period. An older one can't.
+// Stop has the host start the grace period. Older hosts don't support that.
 func (g *guest) Stop(ctx context.Context, s initproto.Stopping) error {
 	if s.Guest = g.c.ID; g.c.Root().Ask(ctx, initproto.StopRequest(s)) == nil || s.Told {
 		return nil
@@ -199,7 +199,7 @@ func (g *guest) Wait(ctx context.Context) error {
 	}
 	pause := backoff.Backoff{First: 200 * time.Microsecond, Last: time.Second / 4}
 	for begun, killed := time.Now(), false; g.unrecorded() && time.Since(begun) < initclient.KillPatience; {
-		// While the processes that the command has left use their grace period, only a kill ends that.
+		// The command's remaining processes are in their grace period. Only a kill ends the wait early.
 		if s, _ := initclient.ReadStatus(g.c.Status); s.Reaped && !killed {
 			select {
 			case <-g.c.Killed:

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package linux is the container runtime of Linux. Every container has its own pid, mount, ipc and uts namespaces and its own /proc, and all
-// its processes end with its mezzo-init. Package initclient talks to mezzo-init; this one adds what needs namespaces and mounts. The agent
-// decides what a container may do, and this package enforces it.
+// Package linux is the container runtime of Linux. Every container has its own pid, mount, ipc and uts namespaces and
+// its own /proc, and all its processes end with its mezzo-init. Package initclient talks to mezzo-init; this package
+// adds what needs namespaces and mounts. The agent decides what a container may do, and this package enforces it.
 package linux
 
 import (
@@ -30,7 +30,7 @@ type Config struct {
 	Masters    string `config:"masters" doc:"The agent's masters, separated by commas. Tasks can ask job schedulers on their machines for names, even from a network without a route there."`
 }
 
-// Abilities are those of an Isolator.
+// Abilities lists what an Isolator can do.
 var Abilities = append([]isolator.Ability{
 	isolator.CanMount, isolator.CanOpenNetworks, isolator.CanMapUsers, isolator.CanMountVolumes, isolator.CanDenyRoot,
 	isolator.CanBePrivileged, isolator.CanProtectRoot, isolator.CanShareMachinePID, isolator.CanStoreImages, isolator.CanDiscover,
@@ -107,8 +107,8 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 	return i.names.Remove(r.Container.ID)
 }
 
-// Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise that if a container
-// can use more than its request. Without it, the kernel would kill the processes of others first.
+// Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise the score if
+// a container can exceed its request. Without the score, the kernel would kill other containers' processes first.
 func (*system) Charge(c *initclient.Container) error {
 	if c.Guest && c.Parent == c.Root() { // it already has that of its host
 		return nil

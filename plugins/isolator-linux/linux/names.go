@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Recover also has the resolvers of running containers watched; see isolator.Cleaner.
+// Recover also resumes serving the resolvers of running containers; see isolator.Cleaner.
 func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	i.names.Resume()
 	return i.Runtime.Recover(ctx, r)

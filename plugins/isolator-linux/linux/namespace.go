@@ -187,8 +187,8 @@ func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType)
 	return nil, err
 }
 
-// keepUsers returns a path to the user namespace of a session's parent, which its mezzo-init holds. That of an older release doesn't, and
-// the path is empty then. Call joinParent afterward, which checks that the process was still the container's.
+// keepUsers returns a path to the user namespace of a session's parent, which its mezzo-init holds. An older mezzo-init
+// doesn't hold it, so the path is empty. Call joinParent afterward, which checks that the process was still the container's.
 func keepUsers(session *initclient.Container) string {
 	folder := fmt.Sprintf("/proc/%d/fd/", session.Parent.Pid)
 	all, _ := os.ReadDir(folder)

@@ -59,7 +59,7 @@ func remakeSocket(fd int) error {
 	return errors.Join(unix.Dup3(made, fd, unix.O_CLOEXEC), unix.Close(made))
 }
 
-// inNetwork calls f on a thread that is in a network namespace meanwhile.
+// inNetwork calls f on a thread that is temporarily in a network namespace.
 func inNetwork(namespace *os.File, f func() error) error {
 	home, err := os.Open(ownNetwork)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// ReplaceFiles has a new mezzo-init do that in the container's namespaces and cgroups; see isolator.FileReplacer. The container's own
-// mezzo-init takes no part, so it can be of any release.
+// ReplaceFiles has a new mezzo-init replace the files in the container's namespaces and cgroups; see
+// isolator.FileReplacer. The container's own mezzo-init takes no part, so it can be of any release.
 func (i *Isolator) ReplaceFiles(ctx context.Context, r isolator.ReplaceFilesRequest) (unhandled string, err error) {
 	command := isolator.Command{Path: initproto.ReplaceFiles, Args: jobproto.ReplaceArguments(r.Signals)}
 	for _, f := range r.Files {

@@ -15,11 +15,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// A container's other processes are killed only after its first one has closed its files. They can block that forever, and keep running:
+// The kernel kills a container's other processes only after the first process has closed its files. They can block that forever:
 // splice keeps a pipe locked while it waits. So if the first process survives SIGKILL, the runtime goes after the others.
 
-// scanning lets one goroutine at a time read the machine's process table. When many containers are slow to end, most are gone by
-// their turn.
+// scanning lets one goroutine at a time read the machine's process table. When many containers are slow to end, most
+// are gone before their turn comes.
 var scanning sync.Mutex
 
 // longestSweepPause is long because another executor can keep hundreds of containers from ending. Sweeps don't help then, and each one takes
@@ -63,7 +63,7 @@ func (s *system) killStrays(c *initclient.Container, first *proc.Process) {
 	}
 }
 
-// emptyNamespace kills all other processes in the pid namespace of first. It does nothing unless that's process 1 there.
+// emptyNamespace kills all other processes in the pid namespace of first. It does nothing unless first is process 1 there.
 func (s *system) emptyNamespace(first *proc.Process) error {
 	folder := fmt.Sprint("/proc/", first.PID)
 	status, err := os.ReadFile(folder + "/status")

@@ -89,7 +89,7 @@ func canMapIDs(path string, mapping *os.File) bool {
 	return unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(mapping.Fd())}) == nil
 }
 
-// Inspect returns the users that a running container has by now; see isolator.Enterer.
+// Inspect returns the current users of a running container; see isolator.Enterer.
 func (i *Isolator) Inspect(ctx context.Context, r isolator.InspectRequest) (isolator.Inspection, error) {
 	found, ownRoot, err := i.Describe(ctx, r.Container.ID)
 	if err != nil || !ownRoot {
@@ -125,7 +125,7 @@ func (i *Isolator) readUsers(id string, into *isolator.Inspection) error {
 	return nil
 }
 
-// maxUserList is the most that isolator.Inspection has of a file.
+// maxUserList is how many bytes of each file an isolator.Inspection can have.
 const maxUserList = 1 << 20
 
 // readInRoot reads a list that a container controls. Opening a pipe or a device can hang or have effects. So the file is examined first,

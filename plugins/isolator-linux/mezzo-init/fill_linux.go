@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
 )
 
-// prepareFolders does what Docker does with the folders of an image that become volumes. Nothing but the image may be mounted in r yet.
+// prepareFolders does what Docker does with the folders of an image that become volumes. So far, only the image may be mounted in r.
 func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	for i, v := range plan.Volumes {
 		if !v.Fill {

@@ -26,8 +26,8 @@ func obeyQuotas() {
 
 // divertOwn diverts the output of mezzo-init's own container.
 //
-// Images write to /proc/1/fd/1 to reach the log from anywhere, but a container mustn't see mezzo-init's descriptors. So that folder is covered
-// with one that has only two named pipes.
+// Images write to /proc/1/fd/1 to reach the log from anywhere, but a container mustn't see mezzo-init's descriptors. So
+// /proc/1/fd is covered with a folder that has only two named pipes.
 func (s *streams) divertOwn(plan *initproto.Plan, sandbox int) error {
 	folder, err := coverDescriptors(plan)
 	if err != nil { // the command can do without

@@ -43,7 +43,7 @@ func (g *grace) cut() {
 	g.late, g.killed = true, nil
 }
 
-// commandEnded returns a function that waits for the other processes, or nil if they have no time left. See stopping.Stop.Await for look.
+// commandEnded returns a function that waits for the other processes, or nil if no time is left. For look, see stopping.Stop.Await.
 func (g *grace) commandEnded(look func() ([]int, bool)) (wait func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -73,7 +73,7 @@ func (s *server) stop(body []byte) error {
 // reporter is told how a child has ended.
 type reporter func(pid int, status syscall.WaitStatus)
 
-// await waits for the command, and during a grace period also for the other processes. It passes the ends of those to other.
+// await waits for the command, and during a grace period also for the other processes, whose exits it reports to other.
 func (s *server) await(status *os.File, other reporter) syscall.WaitStatus {
 	ended := reapAll(s.command.pid, other, s.plan.Visit)
 	wait := s.command.grace.commandEnded(func() ([]int, bool) {

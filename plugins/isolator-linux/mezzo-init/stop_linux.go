@@ -41,7 +41,7 @@ func (all *guests) cut(id string) {
 	}
 }
 
-// among returns those of the processes that are in the guest's mount namespace.
+// among returns the given processes that are in the guest's mount namespace.
 func (g *guest) among(processes []int) []int {
 	var own unix.Stat_t
 	if unix.Fstat(g.mounts, &own) != nil {
@@ -50,8 +50,8 @@ func (g *guest) among(processes []int) []int {
 	return slices.DeleteFunc(processes, func(pid int) bool { return mountsInode(strconv.Itoa(pid)) != own.Ino })
 }
 
-// remaining returns the function that looks for the processes that a guest's command has left. If there are any, it records that, so that
-// the agent waits for them.
+// remaining returns a function that looks for the processes that a guest's command has left behind. If there are any,
+// the function records that, so that the agent waits for them.
 func (all *guests) remaining(g *guest) func() ([]int, bool) {
 	tell := sync.OnceFunc(func() { record(g.status, initproto.Reaped, 0) })
 	return func() (orphans []int, left bool) {

@@ -129,7 +129,7 @@ func (all *children) serve(holder *Conn) <-chan Message {
 
 var errNoFiles = errors.New("the container's first process got no streams: raise RLIMIT_NOFILE, or use a runtime that passes open files")
 
-// visit runs a command until it has ended and its output is written, unless failed says why it can't.
+// visit runs a command until it has ended and its output is written. If failed isn't nil, visit reports that error instead.
 func (all *children) visit(v Visit, files []Socket, failed error) {
 	defer Close(files...)
 	if len(files) == 0 {

@@ -113,7 +113,7 @@ func control(f syscall.Conn, do func(fd int) error) error {
 	return errors.Join(closed, err)
 }
 
-// Close closes files in which nothing can be lost.
+// Close closes files whose errors don't matter, because no data can be lost.
 func Close(files ...Socket) {
 	for _, f := range files {
 		_ = f.Close()

@@ -32,13 +32,13 @@ type Command struct {
 
 	// Idle says that there is no command. The process ends with any signal.
 	Idle bool
-	// GuessGrace is for agents that don't say which signal starts a grace period. SIGTERM is taken to, and so is any other that kills the command.
+	// GuessGrace is for agents that don't say which signal starts a grace period. SIGTERM then does, as does any that kills the command.
 	GuessGrace bool
 	// Visit is set if the runtime has started this process in a running container, only for that visit.
 	Visit *Visit
 }
 
-// Message is any later message, for the container's command or for that of a visit.
+// Message is any message after the first, for the container's command or for a visit's command.
 type Message struct {
 	Visit       *Visit
 	Size        *isolator.Terminal
@@ -56,7 +56,7 @@ type Visit struct {
 	Quiet   bool // or nowhere
 }
 
-// Answer says how far a visit has come.
+// Answer reports a visit's progress.
 type Answer struct {
 	Error  string             `json:",omitempty"` // nothing was run
 	Status syscall.WaitStatus `json:",omitempty"`

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// output leads the command's output through pipes. If it had the sandbox's files themselves, opening /dev/stdout would erase one.
+// output passes the command's output through pipes. If the command had the sandbox's files, opening /dev/stdout would truncate one.
 type output struct {
 	readers []*os.File
 	copying sync.WaitGroup

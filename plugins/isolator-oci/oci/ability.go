@@ -67,7 +67,7 @@ func (i *Isolator) Resize(ctx context.Context, r isolator.ResizeRequest) error {
 	return nil
 }
 
-// Signal sends a signal to the container's command or to that of a session, or starts a grace period.
+// Signal sends a signal to the container's command or to a session's command, or starts a grace period.
 func (i *Isolator) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	m := first.Message{Signal: syscall.Signal(r.Signal), Grace: r.Grace, Told: r.Told}
 	if r.Exec != "" {

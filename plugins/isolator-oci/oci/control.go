@@ -23,7 +23,7 @@ import (
 // controlFile is the socket in a bundle on which the holder answers requests, one for each connection.
 const controlFile = "control"
 
-// request asks a holder for one thing. A newer plugin talks to older holders, so requests and replies only grow.
+// request asks a holder for one thing. A newer plugin talks to older holders, so only add fields to requests and replies.
 type request struct {
 	Input   *isolator.InputRequest        `json:",omitempty"`
 	Tell    *first.Message                `json:",omitempty"` // passed on to the first process
@@ -63,13 +63,13 @@ func dial(path string) (*net.UnixConn, error) {
 // errNoControl is for a container whose holder has no socket.
 var errNoControl = sdk.Errorf(sdk.FailedPrecondition, "an older isolator-oci has started the container, and can't do that; restart the task")
 
-// call is a request that a holder has got. The end of its context closes it.
+// call is a request that has been sent to a holder. It's closed when its context ends.
 type call struct {
 	*first.Conn
 	stop func() bool
 }
 
-// send sends a request to the holder of the container that has a folder.
+// send sends a request to the holder of the container in folder.
 func send(ctx context.Context, folder string, r request, files ...first.Socket) (*call, error) {
 	socket, err := dial(filepath.Join(folder, controlFile))
 	switch {

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Recover also has the resolvers of running containers watched; see isolator.Cleaner.
+// Recover also resumes serving the resolvers of running containers; see isolator.Cleaner.
 func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	i.names.Resume()
 	return i.Keeper.Recover(ctx, r)
@@ -34,7 +34,7 @@ const (
 	joinedNetwork                       // an isolator's
 )
 
-// joinedFile is in the bundle of a container with a joinedNetwork, for those that are nested in it.
+// joinedFile is in the bundle of a container with a joinedNetwork, so that its nested containers can tell.
 const joinedFile = "joined-network"
 
 // noteNetwork returns the kind of the container's network.
@@ -54,7 +54,7 @@ func (c *Container) noteNetwork(p isolator.Plan) (networkKind, error) {
 	return joinedNetwork, os.WriteFile(filepath.Join(c.Folder, joinedFile), nil, 0o600)
 }
 
-// serveNames gives a created container its resolver. One with its own kernel keeps its usual servers, because it has its own loopback.
+// serveNames gives a created container its resolver. A container with its own kernel has its own loopback, so it keeps its usual servers.
 func (i *Isolator) serveNames(ctx context.Context, id string, pid int, network networkKind, record *resolver.Record) {
 	if network == emptyNetwork || !sharesKernel(pid) {
 		return

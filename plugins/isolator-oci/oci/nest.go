@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A nested container is a container of its own in the runtime, with its own holder. That gets the parent's namespaces from the parent's
-// holder, and keeps the connection open to learn when the parent ends.
+// A nested container is a container of its own in the runtime, with its own holder. This holder gets the parent's
+// namespaces from the parent's holder, and keeps the connection open to learn when the parent ends.
 
 // heritage is what a nested container needs to know about its parent.
 type heritage struct {
@@ -39,7 +39,7 @@ var namespaceFiles = []struct {
 	name string
 }{{specs.MountNamespace, "mnt"}, {specs.NetworkNamespace, "net"}, {specs.UTSNamespace, "uts"}, {specs.IPCNamespace, "ipc"}, {specs.PIDNamespace, "pid"}}
 
-// parentOf returns the runtime of a nested container's parent, or "" if this plugin hasn't started that.
+// parentOf returns the runtime of a nested container's parent, or "" if this plugin didn't start the parent.
 func (i *Isolator) parentOf(c isolator.Container) (r runtime, folder string, err error) {
 	if c.Parent == "" {
 		return r, "", nil
@@ -51,7 +51,7 @@ func (i *Isolator) parentOf(c isolator.Container) (r runtime, folder string, err
 	return r, folder, err
 }
 
-// nestedRuntime returns the runtime of a nested container, for which the configuration has chosen one by name, or none.
+// nestedRuntime returns the runtime of a nested container. name is the runtime that the configuration has chosen, or "".
 func (i *Isolator) nestedRuntime(c isolator.Container, name string) (runtime, error) {
 	r, folder, err := i.parentOf(c)
 	if parent := filepath.Base(r.Root); err == nil && name != "" && (folder == "" || name != parent) {
@@ -93,7 +93,7 @@ func (c *Container) openNamespaces() error {
 	return nil
 }
 
-// bequeath answers the holder of a nested container, and returns when that has ended.
+// bequeath answers the holder of a nested container, and returns when that holder has ended.
 func (c *Container) bequeath(nested *first.Conn) {
 	if nested.Send(reply{Heritage: &c.Heritage}, c.namespaces...) == nil {
 		_, _ = io.Copy(io.Discard, nested)

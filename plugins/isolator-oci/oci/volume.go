@@ -58,7 +58,7 @@ func (r *root) noteSeed(earlier []isolator.Mount, destination string) {
 	r.Seeds[destination] = earlier[last]
 }
 
-// prepareVolumes does what comes before the mounts. Nothing but the image may be mounted at the root yet.
+// prepareVolumes does the work that must precede the mounts. So far, only the image may be mounted at the root.
 func (r *root) prepareVolumes(at string) error {
 	for _, s := range r.Secrets {
 		if err := r.makeSecret(s); err != nil {

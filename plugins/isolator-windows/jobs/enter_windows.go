@@ -156,8 +156,8 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 	return err
 }
 
-// borrowInput returns another handle for the command's input. With last, mezzo-init loses its own. The status file says so first, because
-// mezzo-init may use the number for something else then.
+// borrowInput returns another handle for the command's input. With last, it also closes mezzo-init's handle. It records
+// that in the status file first, because mezzo-init may then reuse the handle's number.
 func (c *container) borrowInput(last bool) (*os.File, error) {
 	c.input.Lock()
 	defer c.input.Unlock()

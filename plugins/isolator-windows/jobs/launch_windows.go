@@ -85,7 +85,7 @@ type start struct {
 	request *isolator.LaunchRequest
 	keep    initproto.Keep
 	desktop winjob.Desktop
-	// mezzo-init inherits kept, and the command given. The runtime closes its copies.
+	// mezzo-init inherits the files in kept, and the command inherits those in given. The runtime closes its copies.
 	kept, given []*os.File
 	err         error // of the first pipe that couldn't be made
 }
@@ -162,8 +162,8 @@ func (r *Runtime) openDesktop(c *container) winjob.Desktop {
 	return d
 }
 
-// startCommand starts a suspended command in the container's job, and puts that inside the jobs whose limits it shares. The command
-// gets its own console, so that Ctrl-C reaches nothing else.
+// startCommand starts a suspended command in the container's job, and puts that job inside the jobs whose limits it
+// shares. The command gets its own console, so that Ctrl-C reaches nothing else.
 func (c *container) startCommand(on winjob.Desktop, command isolator.Command, dir string, streams []windows.Handle) (*winjob.Process, error) {
 	jobs := []winjob.Job{c.job}
 	for inner := c; inner.Job.Nested && inner.parent != nil; inner = inner.parent {

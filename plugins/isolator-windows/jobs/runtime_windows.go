@@ -34,7 +34,7 @@ type Config struct {
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files. By default, that's the plugin's data folder."`
 }
 
-// Abilities are those of a Runtime.
+// Abilities lists what a Runtime can do.
 var Abilities = []isolator.Ability{
 	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanNest,
 	isolator.CanKeepSecrets, isolator.CanMountVolumes, isolator.CanRotate, isolator.CanLimit, isolator.CanStoreImages,
@@ -53,8 +53,8 @@ type Runtime struct {
 	containers map[string]*container // with sessions
 }
 
-// record is the data of a container's handle. Its members have the names that they had in the checkpoints of agents that started containers
-// themselves, so that such a checkpoint is a valid handle.
+// record is the data in a container's handle. Agents used to start containers themselves. record keeps the field names
+// of their checkpoints, so that such a checkpoint is a valid handle.
 type record struct {
 	Pid   int    `json:"pid,omitempty"` // of mezzo-init
 	Start uint64 `json:"start,omitempty"`
@@ -85,7 +85,7 @@ type container struct {
 	job          winjob.Job
 	init         *winjob.Process // nil if the container ended before this runtime was started
 	killed       atomic.Bool
-	// interrupting is set while Ctrl-C is on its way. Each takes a process, and clients can ask for any number.
+	// interrupting is set while a Ctrl-C is being sent. Each Ctrl-C takes a process, and clients can ask for any number of them.
 	interrupting atomic.Bool
 	input        sync.Mutex // guards the end of the input
 }
@@ -208,8 +208,8 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	return isolator.Handle{HandleVersion: 1, Data: data}
 }
 
-// State returns how far containers have come; see isolator.Stater. It also resumes their commands, in case the last runtime ended right
-// after it recorded the release.
+// State reports each container's launch progress; see isolator.Stater. It also resumes their commands, in case the last
+// runtime ended right after it recorded the release.
 func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]isolator.State, error) {
 	states := make([]isolator.State, len(request.Containers))
 	for i, known := range request.Containers {
@@ -231,7 +231,7 @@ func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]iso
 	return states, nil
 }
 
-// Start releases a container's command. It records that first, so that no runtime takes a command that has run for one that never did.
+// Start releases a container's command. It records the release first, so that no later runtime thinks that the command never ran.
 func (r *Runtime) Start(_ context.Context, request isolator.StartRequest) error {
 	c, err := r.find(request.Container.ID)
 	if err != nil {
@@ -252,7 +252,7 @@ func (r *Runtime) Start(_ context.Context, request isolator.StartRequest) error 
 	return final(c.resume())
 }
 
-// resume lets the command run. It does nothing to one that is running.
+// resume lets the command run. It does nothing if the command is already running.
 func (c *container) resume() error {
 	if c.Heritage.Idle {
 		return nil
@@ -317,7 +317,7 @@ func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) erro
 	case c.interrupting.Swap(true):
 		return nil
 	}
-	// Another process does the work, because that has to join the command's console.
+	// Another process sends the Ctrl-C, because the sender has to join the command's console.
 	sender, err := r.ownProgram(initproto.InterruptArg, strconv.Itoa(c.Job.Command)).Start()
 	if err != nil {
 		c.interrupting.Store(false)

@@ -53,7 +53,7 @@ func (r *Runtime) ownProgram(args ...string) winjob.Command {
 // outlive takes a new process out of the plugin's own job object, which the host ends along with the plugin.
 const outlive = windows.CREATE_BREAKAWAY_FROM_JOB
 
-// final gives an error the code that makes the agent report it, unless it has one.
+// final gives an error without a code the code that makes the agent report it.
 func final(err error) error {
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {
 		return &sdk.Error{Code: sdk.FailedPrecondition, Err: err}
@@ -89,7 +89,7 @@ func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uint
 	return errors.Join(move(windows.CurrentProcess(), view, &data[0], uintptr(len(data)), nil), windows.UnmapViewOfFile(view))
 }
 
-// openOutput opens stdout or stderr in a sandbox. A task may have replaced the file by a link to somebody else's.
+// openOutput opens stdout or stderr in a sandbox. A task may have replaced the file by a link to somebody else's file.
 func openOutput(sandbox, name string) (*os.File, error) {
 	folder, err := os.OpenRoot(sandbox)
 	if err != nil {

@@ -30,7 +30,7 @@ type Config struct {
 // requestTimeout is the default of OpenTelemetry's exporters.
 const requestTimeout = 10 * time.Second
 
-// newExporter returns an exporter that doesn't repeat requests: the agent does that.
+// newExporter returns an exporter that doesn't retry, because the agent does.
 func (c Config) newExporter(ctx context.Context) (*otlploghttp.Exporter, error) {
 	endpoint, err := c.endpoint()
 	if err != nil {

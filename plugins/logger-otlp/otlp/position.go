@@ -25,16 +25,16 @@ const maxTimeAge = 30 * time.Minute
 
 // position says how far a stream has been handled. Like the output itself, it survives the plugin, but perhaps not the machine.
 type position struct {
-	// Offset is that of the next byte that the plugin expects.
+	// Offset is the offset of the next byte that the plugin expects.
 	Offset int64 `json:"offset"`
 	// Unsent is the beginning of a line, and ends at Offset.
 	Unsent []byte `json:"unsent,omitempty"`
-	// Tried is the time of the next lines, if a request with them has failed.
+	// Tried is the timestamp of the next lines, if a request with them has failed.
 	Tried time.Time `json:"tried,omitzero"`
 }
 
-// nextTime returns the time for the next lines. The receiver may have kept some lines of a failed request, and it can only recognize
-// them by their times.
+// nextTime returns the timestamp for the next lines. The receiver may have kept some lines of a failed request, and it
+// can only recognize duplicates by their timestamps.
 func (p *position) nextTime() time.Time {
 	if time.Since(p.Tried).Abs() < maxTimeAge {
 		return p.Tried
@@ -62,7 +62,7 @@ func loadPosition(file string) (position, error) {
 	return p, nil
 }
 
-// saveAfter saves the position if send succeeds. It writes the file first, or a full disk would have the same lines sent again and again.
+// saveAfter saves the position if send succeeds. It writes the file first, so that a full disk can't make it resend lines forever.
 func (p *position) saveAfter(file string, send func() error) error {
 	data, err := json.Marshal(p)
 	next := file + ".new"

@@ -77,7 +77,7 @@ func isPlainPath(path string) bool {
 		!strings.ContainsAny(path, `\%?#;`) && !strings.ContainsFunc(path, unicode.IsControl)
 }
 
-// newClient returns a client without a token, which doesn't repeat requests: the agent does that.
+// newClient returns a client without a token. The client doesn't retry, because the agent does.
 func (c Config) newClient() (*api.Client, error) {
 	trust, err := remote.TLS(c.CAFile)
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package vault reads secrets from the KV engine of Vault or OpenBao. It has no credentials of its own, and keeps nothing between
-// requests: for each secret, it signs in with the task's identity token, reads the secret, and revokes what it got for signing in.
+// requests: for each secret, it signs in with the task's identity token, reads the secret, and revokes the Vault token that it got.
 //
 // Of this repository, it imports only the SDK.
 package vault
@@ -119,7 +119,7 @@ func (s *session) read(ctx context.Context, name string) (map[string]any, error)
 	return fields, nil
 }
 
-// valueOf returns a field of a secret. One that isn't a string is returned as JSON.
+// valueOf returns a field of a secret. A field that isn't a string is returned as JSON.
 func valueOf(fields map[string]any, key string) ([]byte, error) {
 	keys := slices.Sorted(maps.Keys(fields))
 	if key == "" && len(keys) == 1 {
