@@ -314,9 +314,7 @@ func (c *crew) machine() map[string]int {
 	}
 	all := map[string]int{}
 	for thing := range s {
-		if !strings.Contains(thing, "mezzo-init spare") { // a runtime has one, or none
-			all[changing.ReplaceAllString(thing, "#")]++
-		}
+		all[changing.ReplaceAllString(thing, "#")]++
 	}
 	for i := range c.watchers {
 		for _, user := range c.driver.Users(fmt.Sprint("data", i)) {

@@ -140,46 +140,23 @@ func (c *Container) spawn(files []*os.File, flags uintptr, cgroup string) error 
 	if err != nil {
 		return err
 	}
-	i := Init{Name: c.name, Flags: flags, Cgroup: cgroup}
-	for n, f := range append(files, control) {
-		i.Files[n] = cmp.Or(f, null).Fd()
-	}
-	start := r.Fork
-	if r.System != nil {
-		start = r.System.StartInit
-	}
-	p, socket, err := start(i)
+	ours, theirs, err := proc.SocketPair()
 	if err != nil {
 		return err
 	}
-	c.Pid, c.Start, c.Control, c.socket, c.First = p.PID, p.Start, true, socket, &initProcess{Process: p, c: c}
-	return nil
-}
-
-// Init is a mezzo-init to be started.
-type Init struct {
-	Name  string
-	Files [initproto.ControlFD + 1]uintptr // the start socket replaces the one at SocketFD
-	// Flags and Cgroup are as in Launch.
-	Flags  uintptr
-	Cgroup string
-}
-
-// Fork starts a mezzo-init. It returns the process, and our end of its start socket.
-func (r *Runtime) Fork(i Init) (p *proc.Process, socket *os.File, err error) {
-	socket, theirs, err := proc.SocketPair()
-	if err != nil {
-		return nil, nil, err
-	}
 	defer closeFiles(theirs)
-	i.Files[initproto.SocketFD] = theirs.Fd()
-	calmInit(func() {
-		p, err = proc.Fork(r.InitPath, []string{InitName, i.Name}, InitEnv, i.Files[:], i.Flags, i.Cgroup)
-	})
-	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("start mezzo-init: %w", err), socket.Close())
+	files[initproto.SocketFD] = theirs
+	var fds []uintptr
+	for _, f := range append(files, control) {
+		fds = append(fds, cmp.Or(f, null).Fd())
 	}
-	return p, socket, nil
+	var p *proc.Process
+	calmInit(func() { p, err = proc.Fork(r.InitPath, []string{InitName, c.name}, InitEnv, fds, flags, cgroup) })
+	if err != nil {
+		return errors.Join(fmt.Errorf("start mezzo-init: %w", err), ours.Close())
+	}
+	c.Pid, c.Start, c.Control, c.socket, c.First = p.PID, p.Start, true, ours, &initProcess{Process: p, c: c}
+	return nil
 }
 
 // OpenNull opens the null device again, so that commands don't share file locks and flags.

@@ -45,8 +45,6 @@ type System interface {
 	Null() (int, error)
 	// Complete adds namespaces and mounts to a launch's plan, and decides whether the container is a guest.
 	Complete(l *Launch) error
-	// StartInit is like Runtime.Fork, but may use a process that it has started earlier.
-	StartInit(i Init) (*proc.Process, *os.File, error)
 	// StartGuest starts a guest. It returns the process, and our end of its start socket.
 	StartGuest(ctx context.Context, l *Launch) (Process, *os.File, error)
 	// FindGuest returns the process of a guest that an earlier runtime has started, or nil if it has ended.

@@ -55,13 +55,6 @@ const (
 	HeaderLen = 12
 )
 
-// SpareArg begins the argument of a mezzo-init that is started before its container is known. Spaces fill it up to SpareArgLen. A spare
-// first sends ReplyReady. Before the plan, the agent then sends the real argument, filled up with zeros, and the descriptors up to ControlFD.
-const (
-	SpareArg    = "spare"
-	SpareArgLen = 128
-)
-
 // SecretFile is the Type of a volume that is a file in memory, owned by the command's user. Data is its content.
 const SecretFile = "secret"
 

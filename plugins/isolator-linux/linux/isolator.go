@@ -50,7 +50,6 @@ type Isolator struct {
 // system implements initclient.System.
 type system struct {
 	runtime *initclient.Runtime
-	spares  spares
 
 	mu       sync.Mutex
 	programs map[string]string           // see compile
@@ -72,7 +71,6 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	s.runtime, err = initclient.New(initclient.Config{
 		Folder: cmp.Or(c.RuntimeDir, host.DataDir), InitPath: cmp.Or(c.InitPath, filepath.Join(filepath.Dir(self), initclient.InitName)), System: s, Log: host.Logger,
 	})
-	s.spares.runtime = s.runtime
 	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Log: host.Logger}
 	return &Isolator{Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names, masters: strings.Split(c.Masters, ",")}, initclient.Final(err)
 }
@@ -88,12 +86,6 @@ func (i *Isolator) Launch(ctx context.Context, r isolator.LaunchRequest) (int, e
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "a container without its own root filesystem can only work in its sandbox, not in %s", cwd)
 	}
 	return i.launchWithNames(ctx, r)
-}
-
-// Start releases a container's command, and gets ready for the next container; see isolator.Launcher.
-func (i *Isolator) Start(ctx context.Context, r isolator.StartRequest) error {
-	defer i.system.spares.order()
-	return i.Runtime.Start(ctx, r)
 }
 
 // Cleanup kills what is left of a container, and forgets it.

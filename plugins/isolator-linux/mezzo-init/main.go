@@ -40,9 +40,6 @@ func main() {
 	if len(os.Args) == 2 && os.Args[1] == initproto.SweepArg {
 		sweepNamespace()
 	}
-	if awaitContainer() != nil {
-		os.Exit(failedStatus)
-	}
 	socket := os.NewFile(initproto.SocketFD, "start socket")
 	status := os.NewFile(initproto.StatusFD, "status file")
 	syscall.CloseOnExec(initproto.SocketFD)

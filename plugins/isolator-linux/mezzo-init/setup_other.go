@@ -15,8 +15,6 @@ import (
 
 func hide() error { return nil }
 
-func awaitContainer() error { return nil }
-
 func dropRights(*initproto.Plan, bool) error { return nil }
 
 func signConnections(*initproto.Plan) (bool, error) { return false, nil }

@@ -51,10 +51,9 @@ func TestNothingLeaks(t *testing.T) { //nolint:paralleltest // it looks at all d
 	// Only what is new counts, because what earlier tests left behind can go away at any time.
 	var added []string
 	defer func() { t.Logf("new: %q", added) }()
-	until(t, "only a spare has new descriptors or processes", func() bool {
+	until(t, "there are no new descriptors, mounts or processes", func() bool {
 		added = slices.DeleteFunc(holdings(t, r), func(h string) bool { return slices.Contains(before, h) })
-		const perSpare = 4 // a process and three descriptors
-		return len(added) <= perSpare*len(spares(t))
+		return len(added) == 0
 	})
 	until(t, "no file or cgroup is left", func() bool {
 		left, err := os.ReadDir(filepath.Join(r.config.RuntimeDir, r.config.Instance))
