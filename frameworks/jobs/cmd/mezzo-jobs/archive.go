@@ -134,15 +134,7 @@ func replaceFile(file string, write func(io.Writer) error) error {
 	if err != nil {
 		return fmt.Errorf("create %s: %w", file, errors.Unwrap(err))
 	}
-	defer os.Remove(temp.Name())
-	defer temp.Close()
-	if err := write(temp); err != nil {
-		return err
-	}
-	if err := errors.Join(temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(temp.Name(), file); err != nil {
+	if err := atomicfile.StreamThrough(temp, file, write); err != nil {
 		return err
 	}
 	return atomicfile.SyncDir(filepath.Dir(file))
