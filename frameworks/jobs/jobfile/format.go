@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // Format returns a job file with some valid jobs, as FormatJob writes them.
@@ -122,7 +123,7 @@ func appendBlocks(parent *hclwrite.Body, name string, v reflect.Value) {
 		block := newBlock(parent, name)
 		block.SetLabels([]string{m.Name})
 		if m.Lifecycle != "" {
-			block.Body().SetAttributeRaw("lifecycle", quoted(string(m.Lifecycle)))
+			block.Body().SetAttributeRaw("lifecycle", hclfile.QuoteTokens(string(m.Lifecycle)))
 		}
 		fillBlock(block, reflect.ValueOf(m.Task))
 	}
@@ -165,7 +166,7 @@ func tokensOf(v reflect.Value) hclwrite.Tokens {
 // tokensOfItem writes no heredoc, because a comma can't follow one.
 func tokensOfItem(v reflect.Value) hclwrite.Tokens {
 	if v.Kind() == reflect.String {
-		return quoted(v.String())
+		return hclfile.QuoteTokens(v.String())
 	}
 	return tokensOf(v)
 }
@@ -175,7 +176,7 @@ func tokensOfMap(v reflect.Value) hclwrite.Tokens {
 	slices.SortFunc(keys, func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
 	entries := make([]hclwrite.ObjectAttrTokens, len(keys))
 	for n, key := range keys {
-		entries[n] = hclwrite.ObjectAttrTokens{Name: quoted(key.String()), Value: tokensOf(v.MapIndex(key))}
+		entries[n] = hclwrite.ObjectAttrTokens{Name: hclfile.QuoteTokens(key.String()), Value: tokensOf(v.MapIndex(key))}
 		if name := key.String(); hclsyntax.ValidIdentifier(name) && name != "for" { // that word would begin a loop
 			entries[n].Name = hclwrite.TokensForIdentifier(name)
 		}

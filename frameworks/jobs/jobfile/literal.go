@@ -2,17 +2,15 @@ package jobfile
 
 import (
 	"reflect"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/hclwrite"
 	"github.com/zclconf/go-cty/cty"
-)
 
-// doubledSign matches text that already looks like an escaped ${ or %{. Escaping it again wouldn't round-trip.
-var doubledSign = regexp.MustCompile(`\$\$+\{|%%+\{`)
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+)
 
 func tokensOfScalar(v reflect.Value) hclwrite.Tokens {
 	switch {
@@ -29,8 +27,9 @@ func tokensOfScalar(v reflect.Value) hclwrite.Tokens {
 // tokensOfText writes a text of several lines as a heredoc, if that keeps it as it is.
 func tokensOfText(text string) hclwrite.Tokens {
 	invisible := func(r rune) bool { return r != '\n' && r != '\t' && !unicode.IsPrint(r) }
-	if strings.Count(text, "\n") < 2 || !strings.HasSuffix(text, "\n") || strings.ContainsFunc(text, invisible) || doubledSign.MatchString(text) {
-		return quoted(text)
+	hasLines := strings.Count(text, "\n") >= 2 && strings.HasSuffix(text, "\n")
+	if !hasLines || strings.ContainsFunc(text, invisible) || hclfile.LooksEscaped(text) {
+		return hclfile.QuoteTokens(text)
 	}
 	marker := "EOT"
 	for strings.Contains(text, marker) {
@@ -41,15 +40,4 @@ func tokensOfText(text string) hclwrite.Tokens {
 		{Type: hclsyntax.TokenStringLit, Bytes: []byte(strings.NewReplacer("${", "$${", "%{", "%%{").Replace(text))},
 		{Type: hclsyntax.TokenCHeredoc, Bytes: []byte(marker)},
 	}
-}
-
-func quoted(text string) hclwrite.Tokens {
-	tokens := hclwrite.TokensForValue(cty.StringVal(text))
-	if !doubledSign.MatchString(text) {
-		return tokens
-	}
-	// hclwrite has doubled the last sign before each brace. As Unicode escapes, the signs mean nothing to HCL.
-	byNumber := strings.NewReplacer("$${", `\u0024{`, "%%{", `\u0025{`, "$", `\u0024`, "%", `\u0025`)
-	tokens[1].Bytes = []byte(byNumber.Replace(string(tokens[1].Bytes)))
-	return tokens
 }

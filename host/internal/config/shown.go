@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
@@ -48,7 +49,7 @@ func shownText(t *pluginv1.Type, v string) string {
 	case err == nil && kind == pluginv1.Kind_KIND_INT:
 		return v
 	default:
-		return strings.ReplaceAll(strings.ReplaceAll(strconv.Quote(v), "${", "$${"), "%{", "%%{")
+		return hclfile.Quote(v)
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package hclfile has what Mezzo's configurations and job files share: variables, locals, and hints for common mistakes. It
+// Package hclfile has what Mezzo's configurations and job files share: variables, locals, quoting, and hints for common mistakes. It
 // imports the HCL libraries and internal/encoding/display.
 package hclfile
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // Format returns a file that declares a cluster's teams, so that applying it changes nothing. It leaves out IDs and defaults.
@@ -21,7 +22,7 @@ func Format(c Cluster) []byte {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Teams.Teams)) {
 		t := c.Teams.Teams[name]
-		fmt.Fprintf(&b, "\nteam %s {\n", quote(name))
+		fmt.Fprintf(&b, "\nteam %s {\n", hclfile.Quote(name))
 		writeKeys(&b, name, t)
 		c.writeNetworks(&b, name, t)
 		if q := c.Quotas[t.Role]; !q.IsZero() {

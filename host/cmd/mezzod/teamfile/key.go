@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // keys yields the fields of a team by their keys, which are the same in the file and in the document. The values can be set.
@@ -38,7 +39,7 @@ func literal(value any) string {
 	switch v := value.(type) {
 	case string:
 		if v != "" {
-			return quote(v)
+			return hclfile.Quote(v)
 		}
 	case bool:
 		return strconv.FormatBool(v)
@@ -63,7 +64,7 @@ func literal(value any) string {
 func list(items []string) string {
 	quoted := make([]string, len(items))
 	for n, item := range items {
-		quoted[n] = quote(item)
+		quoted[n] = hclfile.Quote(item)
 	}
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
@@ -71,12 +72,7 @@ func list(items []string) string {
 func lists(byKey map[string][]string) string {
 	var entries []string
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
-		entries = append(entries, quote(key)+" = "+list(byKey[key]))
+		entries = append(entries, hclfile.Quote(key)+" = "+list(byKey[key]))
 	}
 	return "{ " + strings.Join(entries, ", ") + " }"
-}
-
-// quote returns a string in HCL, where ${ and %{ would begin a template.
-func quote(text string) string {
-	return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(strconv.Quote(text))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 const (
@@ -93,7 +94,7 @@ func (c Cluster) writeNetworks(b *bytes.Buffer, name string, t team.Team) {
 		writeAttribute(b, "low_ports", strconv.FormatBool(may))
 	}
 	if t.DefaultNetwork != c.defaultNetworkOf(t, c.newTeam(name)) {
-		writeAttribute(b, "default_network", quote(t.DefaultNetwork))
+		writeAttribute(b, "default_network", hclfile.Quote(t.DefaultNetwork))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2/gohcl"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -36,7 +37,7 @@ func (a Amounts) String() string {
 	for _, name := range slices.Sorted(maps.Keys(a)) {
 		amount := strconv.FormatFloat(a[name], 'f', -1, 64)
 		if !hclsyntax.ValidIdentifier(name) {
-			name = quote(name)
+			name = hclfile.Quote(name)
 		}
 		parts = append(parts, name+" = "+amount)
 	}
