@@ -8,7 +8,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// doubledSign matches what already looks like an escaped ${ or %{. Doubling its sign once more wouldn't give it back.
+// doubledSign matches text that already looks like an escaped ${ or %{. Escaping it again wouldn't round-trip.
 var doubledSign = regexp.MustCompile(`\$\$+\{|%%+\{`)
 
 // LooksEscaped reports whether a text has $${ or %%{. A heredoc can't hold such a text, but Quote can.
@@ -23,7 +23,7 @@ func QuoteTokens(text string) hclwrite.Tokens {
 	if !LooksEscaped(text) {
 		return tokens
 	}
-	// hclwrite has doubled the last sign before each brace. Written by their numbers, the signs mean nothing to HCL.
+	// hclwrite has doubled the last sign before each brace. As Unicode escapes, the signs mean nothing to HCL.
 	byNumber := strings.NewReplacer("$${", `\u0024{`, "%%{", `\u0025{`, "$", `\u0024`, "%", `\u0025`)
 	tokens[1].Bytes = []byte(byNumber.Replace(string(tokens[1].Bytes)))
 	return tokens
