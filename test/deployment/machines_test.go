@@ -23,24 +23,40 @@ var (
 	opening   = regexp.MustCompile(`On this machine, (\S+) blocks .*\n\n  (.+)`)
 )
 
-// Two machines that already have other programs form a cluster by the README's commands, and are as before once they have left it.
+// Two machines that already have other programs form a cluster by the README's commands. A project outlasts reloads and a reboot.
 func TestMachines(t *testing.T) {
-	raiseCPUWeight(t)
 	s := newSite(t)
+	defer s.logIfFailed()
+	s.installMachines()
+	s.formCluster()
+	project := s.runProject()
+	s.checkModules()
+	s.checkDoctor()
+	s.checkDocker()
+	s.checkNoRouting()
+	s.disturb(project)
+}
+
+// The same machines are as before once they have left their cluster. The master's machine then restores it from a backup.
+func TestLeaving(t *testing.T) {
+	s := newSite(t)
+	defer s.logIfFailed()
+	s.installMachines()
+	before := [...]state{master1: s.state(master1), agent1: s.state(agent1)}
+	s.formCluster()
+	project := s.runProject()
+	s.leave(before)
+	s.restore(project)
+}
+
+func (s *site) installMachines() {
+	raiseCPUWeight(s.t)
 	s.serveOutside()
 	s.step("boot and install")
-	defer s.logIfFailed()
 	s.bootVirtual("master1", "agent1")
 	s.on(master1, "ufw allow ssh; ufw --force enable")
 	s.onBoth("dpkg --install *.deb; sysctl --load /usr/lib/sysctl.d/60-mezzo.conf") // a reboot would load the package's limits
 	s.checkDocker()
-	before := [...]state{master1: s.state(master1), agent1: s.state(agent1)}
-
-	s.formCluster()
-	project := s.runProject()
-	s.disturb(project)
-	s.leave(before)
-	s.restore(project)
 }
 
 func (s *site) formCluster() {
@@ -57,12 +73,14 @@ func (s *site) runProject() project {
 	s.expect(s.on(master1, "cd shop; mezzo job run compose.yaml"), `port 8080 is at \S+:8080`, 2)
 	p := s.findProject()
 	s.awaitProject(p)
+	return p
+}
+
+// checkModules checks that only master1 uses the expression socket of nftables.
+func (s *site) checkModules() {
+	s.t.Helper()
 	s.expect(s.on(master1, "cat /proc/modules"), `(?m)^nft_socket `, 1)
 	s.expect(s.on(agent1, "cat /proc/modules"), `(?m)^nft_socket `, 0)
-	s.checkDoctor()
-	s.checkDocker()
-	s.checkNoRouting()
-	return p
 }
 
 // disturb does what operators do to their machines. The project must work again after each step, without any help.
