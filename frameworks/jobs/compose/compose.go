@@ -1,5 +1,5 @@
 // Package compose translates a Compose project into jobs. It reads the project's files as Docker does, and talks to no cluster.
-// Of the scheduler, it imports only package job.
+// Of the scheduler, it imports only the packages job and jobfile.
 //
 // No key is dropped silently, because the translation takes each value that it uses out of compose-go's model. Whatever is left in the
 // model afterwards gets a warning.
@@ -70,6 +70,9 @@ type Note struct {
 	File string
 	Line int // 0 if it's unknown
 	Text string
+
+	// topic is the same for all notes about one kind of difference. subject is the name of the service, volume or variable.
+	topic, subject string
 }
 
 // String returns the note in the form "compose.yaml:12: warning: text".

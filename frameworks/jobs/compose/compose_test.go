@@ -252,7 +252,6 @@ func TestWarnings(t *testing.T) {
 	for text, want := range map[string]string{
 		web("build: ."):                                            `:4: warning: service "web": build has no effect`,
 		web("mem_swappiness: 0"):                                   `:4: warning: service "web": mem_swappiness has no effect`,
-		web("environment: [A]"):                                    `:4: warning: service "web": A has no value`,
 		web("ports:\n- 8080:8080\n- 127.0.0.1:81:80"):              `:6: warning: service "web": port 80 isn't published`,
 		web("ports:\n- 127.0.0.1:81:80"):                           `/web 81:80`,
 		web("volumes:\n- ./a:/a\n- ./b:/b:z"):                      `:6: warning: service "web": volumes./b.bind.selinux has no effect`,

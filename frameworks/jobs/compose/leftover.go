@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -106,9 +105,11 @@ func isUnset(v reflect.Value) bool {
 }
 
 func (r *report) noEffect(k key) {
-	text := fmt.Sprintf("%s has no effect", k[min(2, len(k)-1):])
-	if reason := reasons[k[len(k)-1]]; reason != "" {
-		text += ": " + reason
+	// Notes with the same format are of one kind, so the format has the key's last part.
+	last := k[len(k)-1]
+	format := "%s" + strings.ReplaceAll(last, "%", "%%") + " has no effect"
+	if reason := reasons[last]; reason != "" {
+		format += ": " + reason
 	}
-	r.warn(k, "%s", text)
+	r.warn(k, format, strings.TrimSuffix(k[min(2, len(k)-1):].String(), last))
 }

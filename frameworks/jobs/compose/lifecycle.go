@@ -67,7 +67,13 @@ func (s *service) replicas() {
 	s.spec.Count = cmp.Or(take(&s.config.Scale), take(&d.Replicas))
 }
 
-func (s *service) count() int { return *cmp.Or(s.spec.Count, new(1)) }
+// count returns the most replicas that the service can have.
+func (s *service) count() int {
+	if a := s.spec.Autoscale; a != nil {
+		return a.Max
+	}
+	return *cmp.Or(s.spec.Count, new(1))
+}
 
 // maxRetries is the most that a job can have.
 const maxRetries = 100

@@ -139,7 +139,8 @@ func (warningHook) Levels() []logrus.Level { return []logrus.Level{logrus.WarnLe
 func (h warningHook) Fire(e *logrus.Entry) error {
 	switch found := unsetVariable.FindStringSubmatch(e.Message); {
 	case found != nil:
-		h.add(Warning, h.findVariable(found[1]), "the variable "+found[1]+" isn't set, so it's empty; set it in the environment or in .env")
+		const format = "the variable %s isn't set, so it's empty; set it in the environment or in .env"
+		h.addAt(h.findVariable(found[1]), Note{Kind: Warning, Text: fmt.Sprintf(format, found[1]), topic: format, subject: found[1]})
 	case strings.Contains(e.Message, "`version` is obsolete"): // see checkTopLevel
 	default:
 		h.add(Warning, h.find(slices.DeleteFunc(strings.Split(keyInError.FindString(e.Message), "."), isEmpty)), e.Message)

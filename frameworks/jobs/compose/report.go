@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // report collects the notes about a project.
@@ -14,18 +16,23 @@ type report struct {
 }
 
 func (r *report) add(kind Kind, at position, text string) {
-	if n := (Note{Kind: kind, File: at.file, Line: at.line, Text: text}); !slices.Contains(r.notes, n) {
+	r.addAt(at, Note{Kind: kind, Text: text, topic: text})
+}
+
+func (r *report) addAt(at position, n Note) {
+	n.File, n.Line = at.file, at.line
+	if !slices.Contains(r.notes, n) {
 		r.notes = append(r.notes, n)
 	}
 }
 
 // about adds a note that starts with what the key belongs to, such as `service "web"`.
 func (r *report) about(kind Kind, k key, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
+	n := Note{Kind: kind, Text: fmt.Sprintf(format, args...), topic: format}
 	if len(k) > 1 {
-		text = fmt.Sprintf("%s %q: %s", k[0][:len(k[0])-1], k[1], text)
+		n.Text, n.subject = fmt.Sprintf("%s %q: %s", k[0][:len(k[0])-1], k[1], n.Text), k[1]
 	}
-	r.add(kind, r.find(k), text)
+	r.addAt(r.find(k), n)
 }
 
 func (r *report) inform(k key, format string, args ...any) { r.about(Info, k, format, args...) }
@@ -46,6 +53,26 @@ func (r *report) finish() ([]Note, error) {
 		}
 	}
 	return r.notes, errors.Join(refusals...)
+}
+
+// Condense returns one note for each kind of difference. It's the first of its kind, and names the subjects of the others.
+func Condense(all []Note) (short []Note) {
+	others := map[string][]string{}
+	for _, n := range all {
+		subjects, seen := others[n.topic]
+		switch {
+		case !seen:
+			short, others[n.topic] = append(short, n), nil
+		case n.subject != "" && !slices.Contains(subjects, n.subject):
+			others[n.topic] = append(subjects, n.subject)
+		}
+	}
+	for i, n := range short {
+		if subjects := others[n.topic]; len(subjects) > 0 {
+			short[i].Text += " (likewise: " + display.List(subjects) + ")"
+		}
+	}
+	return short
 }
 
 func (p position) wrap(err error) error {

@@ -32,6 +32,7 @@ func (s *service) translate() {
 	c.Deploy = cmp.Or(c.Deploy, &types.DeployConfig{})
 	c.Profiles, c.Extends, c.EnvFiles, c.LabelFiles = nil, nil, nil, nil // compose-go has applied them
 	s.refuseImpossible()
+	s.extendType()
 	s.image()
 	s.process()
 	s.environment()
@@ -47,6 +48,7 @@ func (s *service) translate() {
 	s.resources()
 	s.placement()
 	s.update()
+	s.extend()
 }
 
 // finish checks the job, after other services have had their effect on it.
@@ -60,7 +62,7 @@ func (s *service) finish() {
 	}
 	trial := s.spec
 	if err := trial.Normalize(); err != nil {
-		s.refuse(s.key(), "%v", err)
+		s.refuse(s.blame(err), "%v", err)
 	}
 }
 
@@ -121,12 +123,10 @@ func (s *service) process() {
 }
 
 func (s *service) environment() {
-	variables, env := take(&s.config.Environment), map[string]string{}
-	for _, name := range sortedKeys(variables) {
-		if value := variables[name]; value != nil {
+	env := map[string]string{}
+	for name, value := range take(&s.config.Environment) {
+		if value != nil { // a variable without a value is optional
 			env[name] = *value
-		} else {
-			s.warn(s.key("environment", name), "%s has no value, so the service doesn't get it; set it in the environment or in .env", name)
 		}
 	}
 	// Docker sets neither HOST nor PORT, and many applications listen on what those say.

@@ -27,8 +27,9 @@ Compose file. Several Compose files are merged, as by docker compose -f.`
 
 // source has the flags that say how to read jobs from the user's files.
 type source struct {
-	values  settings
-	compose compose.Options
+	values   settings
+	compose  compose.Options
+	allNotes bool
 	// deniesLimits asks the cluster whether a project needs Options.FixedMemory. It's nil for commands that need no cluster.
 	deniesLimits func(context.Context, *loaded) bool
 }
@@ -49,6 +50,7 @@ func (s *source) addFlags(c *cobra.Command) *cobra.Command {
 	f.StringArrayVar(&s.compose.Profiles, "profile", nil, "enable the Compose profile `NAME`; can be repeated (env COMPOSE_PROFILES)")
 	f.StringArrayVar(&s.compose.EnvFiles, "env-file", nil, "read a Compose file's variables from `FILE`, instead of .env; can be repeated")
 	f.BoolVar(&s.compose.FixedMemory, "fixed-memory", false, "give each Compose service all the memory that it may use, for teams whose policies allow no higher limits")
+	f.BoolVar(&s.allNotes, "all-notes", false, "print every note about a Compose file, instead of one for each kind of difference")
 	return s.values.addFileFlags(c)
 }
 
@@ -114,7 +116,11 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 	if err != nil {
 		return nil, err
 	}
-	for _, note := range l.Project.Notes {
+	notes := l.Project.Notes
+	if !s.allNotes {
+		notes = compose.Condense(notes)
+	}
+	for _, note := range notes {
 		warn("%s", note)
 	}
 	return l, nil

@@ -1,0 +1,97 @@
+package compose
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+)
+
+// extensionKey is the key of a service that has what Compose can't say. Docker ignores keys that start with x-.
+const extensionKey = "x-mezzo"
+
+// extension has the blocks of a job file that a service can have below extensionKey.
+type extension struct {
+	Routes    []job.Route    `hcl:"route,block"`
+	Update    *job.Update    `hcl:"update,block"`
+	Autoscale *job.Autoscale `hcl:"autoscale,block"`
+	Cron      *job.Cron      `hcl:"cron,block"`
+	// Backup is for each local volume that the service writes to, unless that is anonymous.
+	Backup *job.Backup `hcl:"backup,block"`
+}
+
+// decodeExtension returns the service's extension on top of some defaults.
+func (s *service) decodeExtension(x extension) extension {
+	settings := s.config.Extensions[extensionKey]
+	if settings == nil {
+		return x
+	}
+	for _, problem := range jobfile.Decode(settings, &x) {
+		k := s.key(extensionKey).with(problem.Key...)
+		s.refuse(k, "%s: %s", k[2:], problem.Text)
+	}
+	return x
+}
+
+// extendType applies the blocks that decide what kind of job the service is. Call it before the service's other keys are translated.
+func (s *service) extendType() {
+	x := s.decodeExtension(extension{})
+	s.spec.Autoscale, s.spec.Cron = x.Autoscale, x.Cron
+	if x.Cron != nil {
+		s.spec.Type = job.Batch
+	}
+}
+
+// extend applies the other blocks. They go on top of what the service's other keys have become.
+func (s *service) extend() {
+	x := s.decodeExtension(extension{Update: s.spec.Update})
+	s.spec.Update = x.Update
+	s.route(x.Routes)
+	if x.Backup != nil {
+		s.backUp(x.Backup)
+	}
+}
+
+func (s *service) route(routes []job.Route) {
+	t, k := s.task, s.key(extensionKey, "route")
+	s.spec.Routes = routes
+	if len(routes) == 0 {
+		return
+	}
+	if slices.ContainsFunc(routes, func(r job.Route) bool { return r.PortIn(t) == "" }) && len(t.Ports) == 0 {
+		s.refuse(k, "a route needs the port that the service listens on, as in `port: 8080`")
+	}
+	// Without a check, a new instance would get requests before it listens. jobfile.Complete adds one for a port that isn't published.
+	if n := t.PortIndex(routes[0].Port); n >= 0 {
+		t.Ready = cmp.Or(t.Ready, &job.Check{Port: t.Ports[n].Name})
+	}
+	if t.KeepsPorts() {
+		s.inform(k, "requests fail during updates, because the old instance must give up its published port first; a route needs no ports")
+	}
+}
+
+func (s *service) backUp(b *job.Backup) {
+	found := false
+	for n, v := range s.task.Volumes {
+		if v.Local() && v.Written() && !v.Anonymous {
+			s.task.Volumes[n].Backup, found = b, true
+		}
+	}
+	if !found {
+		s.refuse(s.key(extensionKey, "backup"), "backup needs a named volume or a folder that the service writes to")
+	}
+}
+
+// blame returns the key that an error about the job is most likely about.
+func (s *service) blame(err error) key {
+	_, text, _ := strings.Cut(err.Error(), ": ") // the job's name comes first
+	settings, _ := s.config.Extensions[extensionKey].(map[string]any)
+	for _, name := range sortedKeys(settings) {
+		if strings.Contains(text, name) {
+			return s.key(extensionKey, name)
+		}
+	}
+	return s.key()
+}
