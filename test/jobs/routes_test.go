@@ -55,6 +55,7 @@ var samples = []sample{
 	{"GET /v1/refusals/private/job", ""},
 	{"GET /v1/secrets", ""},
 	{"GET /v1/uploads", ""},
+	{"GET /v1/images", ""},
 	{"GET /v1/endpoints/private/app?wait=1ms", ""},
 	{"POST /v1/jobs", named(privateJob, "new")},
 	{"POST /v1/plan", `{"stop": ["private/job"]}`},
@@ -75,6 +76,9 @@ var samples = []sample{
 	{"POST /v1/idle/private/job", `{"idle": []}`},
 	{"POST /v1/uploads/" + sampleDigest, sampleOffer},
 	{"PUT /v1/uploads/" + sampleDigest, sampleOffer + "\n" + sampleArchive},
+	{"POST /v1/uploads/" + sampleDigest, `{"size": 2, "image": "private/new"}`},
+	{"POST /v1/images/tag", `{"name": "private/new", "digest": "` + sampleDigest + `"}`},
+	{"POST /v1/images/remove", `{"name": "private/new"}`},
 
 	{"GET /ping", ""},
 	{"HEAD /ping", ""},

@@ -127,8 +127,14 @@ var jobRoutes = []route{
 	},
 	{
 		pattern: "PUT /v1/uploads/{digest}", id: "sendUpload", summary: "Store an upload on a majority of the schedulers", response: "job.UploadReceipt",
-		stream: "The request of offerUpload in one line, followed by a tar archive that is compressed with gzip.",
+		stream: "The request of offerUpload in one line, followed by a tar archive that is compressed with gzip, or by a part of an image.",
 	},
+	{pattern: "GET /v1/images", id: "listImages", summary: "List the team's tags, and get the room for its images", response: "job.Images"},
+	{
+		pattern: "POST /v1/images/tag", id: "tagImage", summary: "Set a tag for an image whose manifest, config and layers have been uploaded",
+		request: "job.ImageTag", response: "job.ImageTag",
+	},
+	{pattern: "POST /v1/images/remove", id: "removeImage", summary: "Remove a tag", request: "job.ImageTag", response: "job.ImageTag"},
 	{pattern: "GET /v1/volumes", id: "listVolumes", summary: "List the team's local volumes, with their latest operations", response: "[]job.VolumeStatus"},
 	{pattern: "POST /v1/volumes/backup", id: "backUpVolume", summary: "Start a backup of a volume", request: "job.VolumeRequest", response: "job.Operation"},
 	{pattern: "POST /v1/volumes/restore", id: "restoreVolume", summary: "Start to restore a volume from a backup", request: "job.VolumeRequest", response: "job.Operation"},

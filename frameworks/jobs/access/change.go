@@ -191,6 +191,7 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 	if err := scheduler.Normalize(ctx, &ch.Submission); err != nil {
 		return err
 	}
+	scheduler.PinImages(t.state(), ch.Jobs)
 	if err := t.team.NameVolumes(ctx, &ch.Submission); err != nil {
 		return err
 	}

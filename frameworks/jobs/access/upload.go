@@ -2,12 +2,14 @@ package access
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
@@ -33,37 +35,65 @@ func (t *Team) Upload(ctx context.Context, digest string, offer job.UploadOffer,
 	if t.state().UploadKey() == "" { // the leader is about to make one
 		return r, store.ErrNotLeader
 	}
-	uploads := t.team.Uploads
-	if !uploads.Has(t.Name(), digest) {
-		if err := uploads.Check(t.Name(), digest, offer.Size); err != nil || content == nil {
+	uploads, name := t.team.Uploads, t.Name()
+	if offer.Image != "" {
+		name = upload.ImagesOf(name)
+	}
+	if !uploads.Has(name, digest) {
+		if err := uploads.Check(name, digest, offer.Size); err != nil || content == nil {
 			return r, err
 		}
-		if err := uploads.Put(t.Name(), digest, offer.Size, content); err != nil {
+		if err := uploads.Put(name, digest, offer.Size, content); err != nil {
 			return r, err
 		}
 	}
-	err := uploads.Spread(ctx, t.Name(), digest)
+	if offer.Image != "" {
+		var cancel context.CancelFunc
+		ctx, cancel = upload.Briefly(ctx)
+		defer cancel()
+	}
+	err := uploads.Spread(ctx, name, digest)
+	if errors.Is(err, upload.ErrCopying) {
+		return job.UploadReceipt{Copying: true}, nil
+	}
 	return job.UploadReceipt{Stored: err == nil}, err
 }
 
 // allowUpload checks an offer, and asks the policies. An offer that is allowed gets no audit record until it's sent.
 func (t *Team) allowUpload(ctx context.Context, digest string, offer job.UploadOffer, sent bool) error {
-	ch := Change{Submission: job.Submission{Jobs: []job.Spec{offer.Job}}}
-	if err := t.prepare(ctx, &ch); err != nil {
-		return err
-	}
-	hasIt := slices.ContainsFunc(ch.Jobs[0].Task.AllUploads(), func(u *job.Upload) bool { return u.Digest == digest })
-	if !hasIt || !job.ValidDigest(digest) || offer.Size <= 0 {
-		return fmt.Errorf("%w: an upload needs its size, and a job that has its digest", job.ErrInvalid)
+	if !job.ValidDigest(digest) || offer.Size <= 0 {
+		return errBadOffer
 	}
 	state := t.state()
-	v := &job.Version{Spec: ch.Jobs[0], ImageDefaults: job.ImageDefaults(state.Job(ch.Jobs[0].Name))}
-	v.Spec.DropDefaults(v.ImageDefaults)
-	s := t.onVersion(state, opUpload, v)
+	s, err := onOffer(ctx, t, state, digest, offer)
+	if err != nil {
+		return err
+	}
 	s.detail = ", upload " + digest
 	verdicts, err := t.allow(ctx, state, []step{s})
 	if err == nil && sent {
 		rest.Record(ctx, audit.Entry{Action: s.record, Object: s.target + s.detail, Revision: verdicts[0].revision})
 	}
 	return err
+}
+
+var errBadOffer = fmt.Errorf("%w: an upload needs its size, and a job that has its digest or its image", job.ErrInvalid)
+
+// onOffer returns the step that sends an upload.
+func onOffer(ctx context.Context, t *Team, state *job.State, digest string, offer job.UploadOffer) (step, error) {
+	if offer.Image != "" && offer.Job.Name == "" {
+		image, err := parseTag(t, offer.Image)
+		return onImage(t, opUpload, image), err
+	}
+	ch := Change{Submission: job.Submission{Jobs: []job.Spec{offer.Job}}}
+	if err := t.prepare(ctx, &ch); err != nil {
+		return step{}, err
+	}
+	v := &job.Version{Spec: ch.Jobs[0], ImageDefaults: job.ImageDefaults(state.Job(ch.Jobs[0].Name))}
+	hasUpload := slices.ContainsFunc(v.Spec.Task.AllUploads(), func(u *job.Upload) bool { return u.Digest == digest })
+	if !hasUpload && (offer.Image == "" || len(v.Spec.Task.ClusterImages()) == 0) {
+		return step{}, errBadOffer
+	}
+	v.Spec.DropDefaults(v.ImageDefaults)
+	return t.onVersion(state, opUpload, v), nil
 }

@@ -90,6 +90,10 @@ func (s *Server) Handler() http.Handler {
 		if strings.HasPrefix(r.URL.Path, "/v2/") {
 			r.URL.Path = strings.ReplaceAll(r.URL.Path, "//", "/")
 		}
+		if upload.IsPull(r) {
+			handler(s.servePull).ServeHTTP(w, r)
+			return
+		}
 		if isFromHead(r) {
 			handler(s.serveHead).ServeHTTP(w, r)
 			return

@@ -91,10 +91,15 @@ func (s *Server) serveUpload(w http.ResponseWriter, r *http.Request) error {
 	if err := s.Uploads.Authenticate(r); err != nil {
 		return err
 	}
-	ticket, err := s.Gate.Admit(r.Context(), admit.Streams, "(uploads) "+r.PathValue("team"), copyMemory)
+	return s.serveCopy(w, r, r.PathValue("team"), s.Uploads.Serve)
+}
+
+// serveCopy admits a request that has a token for one of a team's uploads or images.
+func (s *Server) serveCopy(w http.ResponseWriter, r *http.Request, team string, next handler) error {
+	ticket, err := s.Gate.Admit(r.Context(), admit.Streams, "(uploads) "+team, copyMemory)
 	if err != nil {
 		return err
 	}
 	ticket.Pause()
-	return server.Pieces{Stall: writeTime}.Run(w, r, ticket, s.Uploads.Serve)
+	return server.Pieces{Stall: writeTime}.Run(w, r, ticket, next)
 }

@@ -29,13 +29,35 @@ func (c *Client) UploadLimits(ctx context.Context) (limits job.UploadLimits, _ e
 // Upload sends an archive unless the scheduler has it, and reports whether it was sent. It returns once a majority of
 // the schedulers has the archive. progress is called on another goroutine, with the number of bytes sent.
 func (c *Client) Upload(ctx context.Context, digest string, offer job.UploadOffer, archive io.ReaderAt, progress func(int64)) (sent bool, _ error) {
-	for attempt := 1; ; attempt++ {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(archive, 0, offer.Size)), nil }
+	return c.upload(ctx, digest, offer, open, progress)
+}
+
+// offer reports whether a majority of the schedulers has an upload. It waits while they copy it.
+func (c *Client) offer(ctx context.Context, digest string, offer job.UploadOffer) (stored bool, _ error) {
+	for {
 		var receipt job.UploadReceipt
+		if err := c.Post(ctx, uploadsPath+digest, offer, &receipt); err != nil || !receipt.Copying {
+			return receipt.Stored, err
+		}
+	}
+}
+
+// opener returns a content from its start.
+type opener func() (io.ReadCloser, error)
+
+func (c *Client) upload(ctx context.Context, digest string, offer job.UploadOffer, open opener, progress func(int64)) (sent bool, _ error) {
+	for attempt := 1; ; attempt++ {
 		// The offer also finds a scheduler that works.
-		if err := c.Post(ctx, uploadsPath+digest, offer, &receipt); err != nil || receipt.Stored {
+		if stored, err := c.offer(ctx, digest, offer); err != nil || stored {
 			return attempt > 1, err
 		}
-		err := c.sendUpload(ctx, digest, offer, archive, progress)
+		content, err := open()
+		if err != nil {
+			return false, err
+		}
+		err = c.sendUpload(ctx, digest, offer, content, progress)
+		_ = content.Close() // only read from
 		if status, answered := errors.AsType[*leader.StatusError](err); answered && (status.Status != http.StatusServiceUnavailable || attempt == maxSends) {
 			return false, plainError{status}
 		}
@@ -45,7 +67,7 @@ func (c *Client) Upload(ctx context.Context, digest string, offer job.UploadOffe
 	}
 }
 
-func (c *Client) sendUpload(ctx context.Context, digest string, offer job.UploadOffer, archive io.ReaderAt, progress func(int64)) error {
+func (c *Client) sendUpload(ctx context.Context, digest string, offer job.UploadOffer, content io.Reader, progress func(int64)) error {
 	schedulers, err := c.schedulers(ctx)
 	if err != nil {
 		return err
@@ -55,7 +77,7 @@ func (c *Client) sendUpload(ctx context.Context, digest string, offer job.Upload
 	watch := time.AfterFunc(uploadStall, func() { cancel(fmt.Errorf("no progress for %v", uploadStall)) })
 	defer watch.Stop()
 	line, _ := json.Marshal(offer) // it has just been sent
-	body := io.MultiReader(bytes.NewReader(append(line, '\n')), &countingReader{from: io.NewSectionReader(archive, 0, offer.Size), report: func(n int64) {
+	body := io.MultiReader(bytes.NewReader(append(line, '\n')), &countingReader{from: content, report: func(n int64) {
 		watch.Reset(uploadStall)
 		progress(n)
 	}})

@@ -45,6 +45,8 @@ type Config struct {
 	MaxUploadMiB int64 `hcl:"max_upload_mib,optional"`
 	// TeamUploadsMiB is how many MiB the uploads of each team may take in data_dir. By default, it's 40 times max_upload_mib.
 	TeamUploadsMiB int64 `hcl:"team_uploads_mib,optional"`
+	// TeamImagesMiB is how many MiB the images of each team may take in data_dir. By default, it's 20480, which is 20 GiB.
+	TeamImagesMiB int64 `hcl:"team_images_mib,optional"`
 	// Masters are the addresses of the masters' HTTP APIs, or one zk:// URL.
 	Masters []string `hcl:"masters,optional"`
 	// CAFile is the CA certificate of the masters and of the other schedulers. It turns on TLS to the masters.

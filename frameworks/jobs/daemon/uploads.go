@@ -16,6 +16,7 @@ const (
 	defaultMaxUploadMiB = 100
 	// defaultUploadsPerTeam is more than a job has versions, so that no single job runs out of room.
 	defaultUploadsPerTeam = 40
+	defaultTeamImagesMiB  = 20 << 10
 )
 
 // uploadLimits returns the limits for one upload and for a team, in MiB.
@@ -28,6 +29,9 @@ func (c *Config) checkUploads() error {
 	if one, team := c.uploadLimits(); min(one, team) < 1 || max(one, team) > 1<<30 {
 		return errors.New("max_upload_mib and team_uploads_mib must be positive numbers of MiB")
 	}
+	if c.TeamImagesMiB < 0 || c.TeamImagesMiB > 1<<30 {
+		return errors.New("team_images_mib must be a positive number of MiB")
+	}
 	return nil
 }
 
@@ -36,10 +40,8 @@ func (c *Config) openUploads(s *store.Store, trust *tls.Config, log *slog.Logger
 	one, team := c.uploadLimits()
 	folder := &upload.Folder{
 		Dir: upload.Dir(c.DataDir), Keys: s.Keys(), MaxSize: one << 20, Quota: team << 20,
-		Used: func(team string) map[string]bool {
-			state, _ := s.State(team)
-			return state.UsedUploads()
-		},
+		ImageQuota: cmp.Or(c.TeamImagesMiB, defaultTeamImagesMiB) << 20,
+		Used:       upload.UsedIn(s),
 	}
 	if err := folder.Recover(); err != nil {
 		log.Warn("cannot check all uploads", "error", err)

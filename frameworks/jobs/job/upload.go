@@ -98,8 +98,10 @@ func (s *State) UsedUploads() map[string]bool {
 
 // UploadOffer announces an upload before it's sent.
 type UploadOffer struct {
-	// Job is a job that has the upload. The policies are asked about it.
-	Job Spec `json:"job"`
+	// Job is a job that has the upload or the image. The policies are asked about it. An image can come without one.
+	Job Spec `json:"job,omitzero"`
+	// Image is set if the upload is the manifest, the config or a layer of an image. It's the image's name, without the host and the team.
+	Image string `json:"image,omitempty"`
 	// Size is the size of the archive, in bytes.
 	Size int64 `json:"size"`
 }
@@ -108,6 +110,8 @@ type UploadOffer struct {
 type UploadReceipt struct {
 	// Stored is set if a majority of the schedulers has the upload. Otherwise, it must be sent.
 	Stored bool `json:"stored"`
+	// Copying is set in place of Stored while the schedulers copy a part of an image from each other. Offer it again to wait for that.
+	Copying bool `json:"copying,omitempty"`
 }
 
 // UploadLimits has the room for a team's uploads, in bytes.

@@ -63,7 +63,7 @@ type Team struct {
 	WebUI string
 	// Doors is the same for all teams. It can be nil if no job has routes, and none is a front door.
 	Doors *Doors
-	// Uploads is the same for all teams. It can be nil if no job has an upload.
+	// Uploads is the same for all teams. It can be nil if no job has an upload, or an image at job.ImageHost.
 	Uploads *upload.Group
 	// CA has the certificates with which heads verify the API, in PEM. It's empty without TLS.
 	CA []byte
@@ -174,10 +174,11 @@ func (t *Team) Submit(ctx context.Context, s job.Submission) (job.Receipt, error
 	if err := cmp.Or(t.NameVolumes(ctx, &s), t.ChooseNetworks(&s)); err != nil {
 		return job.Receipt{}, err
 	}
+	PinImages(t.State(), s.Jobs)
 	return t.SubmitNormalized(ctx, s)
 }
 
-// SubmitNormalized is like Submit, after Normalize, NameVolumes and ChooseNetworks.
+// SubmitNormalized is like Submit, after Normalize, NameVolumes, ChooseNetworks and PinImages.
 func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Receipt, error) {
 	if err := t.checkExposures(s.Jobs); err != nil {
 		return job.Receipt{}, err
@@ -186,6 +187,9 @@ func (t *Team) SubmitNormalized(ctx context.Context, s job.Submission) (job.Rece
 		return job.Receipt{}, err
 	}
 	if err := t.checkUploads(ctx, s.Jobs); err != nil {
+		return job.Receipt{}, err
+	}
+	if err := checkImages(ctx, t, s.Jobs); err != nil {
 		return job.Receipt{}, err
 	}
 	routes := &claim{t}
@@ -216,7 +220,8 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 	if err := t.CheckRoles(ctx, s.Jobs); err != nil {
 		return nil, err
 	}
-	if err := t.checkRoutes(s); err != nil {
+	PinImages(t.State(), s.Jobs)
+	if err := cmp.Or(checkImageNames(t.Name, s.Jobs), t.checkRoutes(s)); err != nil {
 		return nil, err
 	}
 	agents, err := t.listAgents(ctx, t.pools(s.Jobs)...)

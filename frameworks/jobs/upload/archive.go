@@ -2,6 +2,7 @@ package upload
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,26 +55,41 @@ func (g *Group) ServeArchive(w http.ResponseWriter, r *http.Request) error {
 func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[string]string, error) {
 	paths := map[string]string{}
 	for team, state := range states {
-		for digest := range state.UsedUploads() {
-			if !job.ValidDigest(digest) {
-				continue
-			}
-			name := backupfile.Uploads + team + "/" + digest
-			err := g.obtain(ctx, team, digest)
-			if errors.Is(err, uploaduri.ErrMissing) {
-				paths[name] = ""
-				continue
-			}
-			if err == nil {
-				err = g.reencrypt(team, digest) // that may have failed when the scheduler started
-			}
-			if err != nil {
-				return nil, fmt.Errorf("back up upload %s of team %s: %w", digest, team, err)
-			}
-			paths[name] = g.path(team, digest)
+		images := ImagesOf(team)
+		if err := g.gatherOf(ctx, images, state.UsedImages(), paths); err != nil { // the manifests say which layers are used
+			return nil, err
+		}
+		blobs, err := g.withBlobs(images, state.UsedImages())
+		if err := cmp.Or(err, g.gatherOf(ctx, images, blobs, paths), g.gatherOf(ctx, team, state.UsedUploads(), paths)); err != nil {
+			return nil, err
 		}
 	}
 	return paths, nil
+}
+
+func (g *Group) gatherOf(ctx context.Context, team string, digests map[string]bool, paths map[string]string) error {
+	for digest := range digests {
+		if !job.ValidDigest(digest) {
+			continue
+		}
+		if isImages(team) { // Has doesn't read large layers, and a damaged one would fail the whole restore
+			_ = g.verify(team, digest, anySize) // obtain replaces what this deletes
+		}
+		name := backupfile.Uploads + team + "/" + digest
+		err := g.obtain(ctx, team, digest)
+		if errors.Is(err, uploaduri.ErrMissing) {
+			paths[name] = ""
+			continue
+		}
+		if err == nil {
+			err = g.reencrypt(team, digest) // that may have failed when the scheduler started
+		}
+		if err != nil {
+			return fmt.Errorf("back up upload %s of team %s: %w", digest, team, err)
+		}
+		paths[name] = g.path(team, digest)
+	}
+	return nil
 }
 
 // addFile adds an upload as it's on the disk, which is encrypted.
@@ -95,8 +111,7 @@ func addFile(archive *backupfile.Writer, name, path string) error {
 
 // Restore copies the uploads in a backupfile into the data_dir of a stopped scheduler, and checks each against its digest.
 func Restore(o store.Options, path string) error {
-	const noQuota = 1 << 62
-	f := &Folder{Dir: Dir(o.Dir), Keys: o.Keys, Quota: noQuota, Used: func(string) map[string]bool { return nil }}
+	f := &Folder{Dir: Dir(o.Dir), Keys: o.Keys, Quota: anySize, ImageQuota: anySize, Used: func(string) map[string]bool { return nil }}
 	return backupfile.EachInFile(path, func(p backupfile.Part) error {
 		team, digest, isUpload := p.Upload()
 		if !isUpload || p.Size == 0 {

@@ -1,6 +1,7 @@
 // Package upload keeps the folders that users send with their jobs. Each is an archive that is named by its digest, in a folder of its team.
 // Uploads are too large for the Raft log, so the leader has a majority of the schedulers copy one before it accepts a job that uses it.
 // Each scheduler then copies from the others what stored jobs use and it lacks: in the background, or at once if somebody asks for it.
+// The parts of a team's images are uploads, too; see ImagesOf.
 //
 // Of the scheduler, the package imports only job and store.
 package upload
@@ -36,6 +37,8 @@ const (
 	// partial begins the names of files that aren't complete yet.
 	partial   = "partial-"
 	gzipMagic = "\x1f\x8b"
+	// anySize is no limit.
+	anySize = 1 << 62
 )
 
 // Folder has one scheduler's copies. Set its fields, and call Recover. It's then safe for concurrent use.
@@ -44,10 +47,14 @@ type Folder struct {
 	Keys store.Keys
 	// MaxSize limits one upload, and Quota those of a team together.
 	MaxSize, Quota int64
-	// Used returns the digests that a team's stored jobs have.
+	// ImageQuota limits a team's images together.
+	ImageQuota int64
+	// Used returns the digests that a team's stored jobs have. For its images, it returns those of the manifests.
 	Used func(team string) map[string]bool
 
 	accounts sync.Map // *account, by the team's name
+	// manifests has those that have been read since the last sweep, by their paths.
+	manifests sync.Map
 }
 
 // account is locked while a team's files are counted, deleted, or protected from deletion.
@@ -170,7 +177,7 @@ func (f *Folder) writeTemp(team, digest string, size int64, content io.Reader) (
 	if err != nil {
 		return "", err
 	}
-	if err = f.write(file, digest, size, content); err == nil {
+	if err = f.write(file, team, digest, size, content); err == nil {
 		err = file.Sync()
 	}
 	if err = cmp.Or(err, file.Close()); err != nil {
@@ -179,10 +186,10 @@ func (f *Folder) writeTemp(team, digest string, size int64, content io.Reader) (
 	return file.Name(), nil
 }
 
-func (f *Folder) write(w io.Writer, digest string, size int64, content io.Reader) error {
+func (f *Folder) write(w io.Writer, team, digest string, size int64, content io.Reader) error {
 	hash := sha256.New()
 	r := bufio.NewReader(io.TeeReader(io.LimitReader(content, size+1), hash))
-	if start, err := r.Peek(len(gzipMagic)); err == nil && string(start) != gzipMagic {
+	if start, err := r.Peek(len(gzipMagic)); err == nil && string(start) != gzipMagic && !isImages(team) {
 		return fmt.Errorf("%w: an upload must be a tar archive, compressed with gzip", job.ErrInvalid)
 	}
 	got, err := f.Keys.Encrypt(w, r)
@@ -206,7 +213,10 @@ func (f *Folder) install(temp, team, digest string) error {
 
 // Check returns an error if a team can't add an upload of some size.
 func (f *Folder) Check(team, digest string, size int64) error {
-	if size > f.MaxSize {
+	if isImages(team) && size > f.ImageQuota {
+		return noRoom(team, f.Limits(team).Used, f.ImageQuota, size)
+	}
+	if !isImages(team) && size > f.MaxSize {
 		return rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the upload has %s, and the limit is %s; leave files out with "+
 			".gitignore, or ask an operator to raise the scheduler's max_upload_mib", MiB(size), MiB(f.MaxSize)))
 	}
@@ -219,16 +229,15 @@ func (f *Folder) Check(team, digest string, size int64) error {
 
 // reserve reserves room for an upload. An upload that a stored job uses always gets room: it has passed the quota on other schedulers.
 func (f *Folder) reserve(team, digest string, size int64) (release func(), _ error) {
-	a, charge, used := f.lock(team), max(size, minCharge), f.Used(team)
+	a, charge, quota := f.lock(team), max(size, minCharge), f.quota(team)
 	defer a.Unlock()
+	used, err := f.withBlobs(team, f.Used(team))
 	taken := f.deleteUnused(team, used, time.Time{})
-	if taken+a.arriving+charge > f.Quota {
+	if taken+a.arriving+charge > quota && err == nil {
 		taken = f.deleteUnused(team, used, time.Now().Add(-shortGrace))
 	}
-	if taken+a.arriving+charge > f.Quota && (!used[digest] || a.arriving > f.Quota) {
-		return nil, rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the uploads of team %s take %s of %s, so %s more don't fit; "+
-			"remove old jobs with `mezzo job stop --purge` and wait a minute, or ask an operator to raise the scheduler's team_uploads_mib",
-			team, MiB(taken+a.arriving), MiB(f.Quota), MiB(size)))
+	if taken+a.arriving+charge > quota && (!used[digest] || a.arriving > quota) {
+		return nil, noRoom(team, taken+a.arriving, quota, size)
 	}
 	a.arriving += charge
 	return func() {
@@ -237,17 +246,38 @@ func (f *Folder) reserve(team, digest string, size int64) (release func(), _ err
 	}, nil
 }
 
+func (f *Folder) quota(team string) int64 {
+	if isImages(team) {
+		return f.ImageQuota
+	}
+	return f.Quota
+}
+
+func noRoom(name string, taken, quota, size int64) error {
+	team, isImages := cutImages(name)
+	kind, remove := "uploads", "old jobs with `mezzo job stop --purge`"
+	if isImages {
+		kind, remove = "images", remove+" or tags with `mezzo image remove`,"
+	}
+	return rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the %s of team %s take %s of %s, so %s more don't fit; "+
+		"remove %s and wait a minute, or ask an operator to raise the scheduler's team_%[1]s_mib",
+		kind, team, MiB(taken), MiB(quota), MiB(size), remove))
+}
+
 // Limits returns the room for a team's uploads.
 func (f *Folder) Limits(team string) job.UploadLimits {
 	defer f.lock(team).Unlock()
-	return job.UploadLimits{MaxSize: f.MaxSize, Quota: f.Quota, Used: f.deleteUnused(team, nil, time.Time{})}
+	return job.UploadLimits{MaxSize: f.MaxSize, Quota: f.quota(team), Used: f.deleteUnused(team, nil, time.Time{})}
 }
 
 // Sweep deletes the uploads that no stored version uses, once their grace period is over.
 func (f *Folder) Sweep(now time.Time) {
+	f.manifests.Clear()
 	for _, team := range f.teams() {
 		a := f.lock(team)
-		f.deleteUnused(team, f.Used(team), now.Add(-grace))
+		if used, err := f.withBlobs(team, f.Used(team)); err == nil {
+			f.deleteUnused(team, used, now.Add(-grace))
+		}
 		a.Unlock()
 	}
 }
@@ -267,13 +297,16 @@ func (f *Folder) deleteUnused(team string, used map[string]bool, before time.Tim
 	return taken
 }
 
-// verify deletes this scheduler's copy of an upload if it's damaged.
-func (f *Folder) verify(team, digest string) error {
-	content, _, err := f.Open(team, digest)
+// verify deletes this scheduler's copy of an upload if it's damaged. It only opens one that has more than maxSize bytes.
+func (f *Folder) verify(team, digest string, maxSize int64) error {
+	content, size, err := f.Open(team, digest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil { // such as a missing key, which says nothing about the content
 		return fmt.Errorf("open upload %s of team %s: %w", digest, team, err)
+	}
+	if size > maxSize {
+		return content.Close()
 	}
 	hash := sha256.New()
 	_, err = io.Copy(hash, content)

@@ -108,7 +108,7 @@ func TestRecoverEncryptsWithTheFirstKey(t *testing.T) {
 		f.Keys, err = store.ParseKeys(keys)
 		must(t, err)
 		must(t, f.Recover())
-		must(t, f.verify("ml", digest))
+		must(t, f.verify("ml", digest, anySize))
 		stored, err := os.ReadFile(f.path("ml", digest))
 		if must(t, err); bytes.Contains(stored, []byte("aaaaaaaa")) {
 			t.Fatal("the upload isn't encrypted")
@@ -119,10 +119,10 @@ func TestRecoverEncryptsWithTheFirstKey(t *testing.T) {
 	}
 	keys := f.Keys
 	f.Keys = nil
-	fails(t, f.verify("ml", digest), "encryption_key_file") // and the copy stays
+	fails(t, f.verify("ml", digest, anySize), "encryption_key_file") // and the copy stays
 	f.Keys = keys
 	must(t, os.Truncate(f.path("ml", digest), 1000))
-	if fails(t, f.verify("ml", digest), "damaged"); f.Keep("ml", digest) {
+	if fails(t, f.verify("ml", digest, anySize), "damaged"); f.Keep("ml", digest) {
 		t.Error("a damaged copy has stayed")
 	}
 }

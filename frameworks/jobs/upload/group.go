@@ -32,7 +32,7 @@ const (
 )
 
 const (
-	// copyTime is how long it may take to copy an upload from one scheduler to another.
+	// copyTime is how long a scheduler waits for another to copy an upload. The copying goes on as long as data flows.
 	copyTime = 10 * time.Minute
 	// surveyInterval is how often a scheduler asks the others for the URLs of their APIs, and sweepInterval how often it deletes uploads.
 	surveyInterval = 3 * time.Second
@@ -98,9 +98,10 @@ func (g *Group) Peers() []string { return slices.Compact(slices.Sorted(maps.Valu
 // link returns a link without schedulers. Its token is empty until the team has a key.
 func (g *Group) link(holder, team, digest string) uploaduri.Link {
 	l := uploaduri.Link{Team: team, Digest: digest, Holder: holder}
-	if state, _ := g.Store.State(team); state.UploadKey() != "" {
+	owner, _ := cutImages(team)
+	if state, _ := g.Store.State(owner); state.UploadKey() != "" {
 		mac := hmac.New(sha256.New, []byte(state.UploadKey()))
-		mac.Write([]byte(holder + " " + digest))
+		mac.Write([]byte(holder + " " + digest + strings.TrimPrefix(team, owner))) // an upload's token reads no image
 		l.Token = hex.EncodeToString(mac.Sum(nil))
 	}
 	return l
@@ -125,7 +126,12 @@ func (g *Group) Spread(ctx context.Context, team, digest string) error {
 	others, needed := g.Peers(), g.Store.Majority()
 	results := make(chan error, len(others))
 	for _, peer := range others {
-		go func() { results <- g.askToCopy(context.WithoutCancel(ctx), peer, team, digest) }()
+		go func() {
+			_, err, _ := g.copying.Do(peer+" "+g.path(team, digest), func() (any, error) { // clients ask again while a large layer is copied
+				return nil, g.askToCopy(context.WithoutCancel(ctx), peer, team, digest)
+			})
+			results <- err
+		}()
 	}
 	var failures []string
 	for copies := 1; copies < needed; {
@@ -166,9 +172,12 @@ func (g *Group) askToCopy(ctx context.Context, peer, team, digest string) error 
 
 // Has reports whether this scheduler has a whole copy of an upload. If so, its grace period starts again.
 func (g *Group) Has(team, digest string) bool {
-	path := g.path(team, digest)
+	path, maxSize := g.path(team, digest), int64(anySize)
+	if isImages(team) { // a large layer would take too long, so it's checked while it's sent
+		maxSize = maxConfig
+	}
 	if _, known := g.verified.Load(path); !known {
-		_, err, _ := g.copying.Do("verify "+path, func() (any, error) { return nil, g.verify(team, digest) })
+		_, err, _ := g.copying.Do("verify "+path, func() (any, error) { return nil, g.verify(team, digest, maxSize) })
 		if err != nil {
 			g.Log.Warn("cannot use an upload", "error", err)
 			return false
@@ -188,9 +197,7 @@ func (g *Group) obtain(ctx context.Context, team, digest string) error {
 		return nil
 	}
 	result := g.copying.DoChan(g.path(team, digest), func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), copyTime)
-		defer cancel()
-		return nil, g.copyFromOthers(ctx, team, digest)
+		return nil, g.copyFromOthers(context.WithoutCancel(ctx), team, digest)
 	})
 	select {
 	case r := <-result:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,7 @@ func (g *Group) Repair(ctx context.Context, p *Progress) error {
 	}
 	pause := backoff.Backoff{First: repairInterval, Last: maxRepairInterval}
 	for {
+		g.obtainAll(ctx, g.lackingManifests()) // they say which layers are used
 		lacking := g.lacking()
 		if len(lacking) == 0 {
 			pause.Reset()
@@ -73,10 +75,23 @@ type reference struct{ team, digest string }
 // lacking returns the uploads that stored jobs use, and of which this scheduler has no file. It doesn't read the files, which may take gigabytes.
 func (g *Group) lacking() (uploads []reference) {
 	for team := range g.Store.States() {
-		for digest := range g.Used(team) {
-			if _, err := os.Stat(g.path(team, digest)); err != nil {
-				uploads = append(uploads, reference{team, digest})
-			}
+		blobs, _ := g.withBlobs(ImagesOf(team), g.Used(ImagesOf(team))) // the others are still worth copying
+		uploads = slices.Concat(uploads, g.lackingOf(team, g.Used(team)), g.lackingOf(ImagesOf(team), blobs))
+	}
+	return uploads
+}
+
+func (g *Group) lackingManifests() (uploads []reference) {
+	for team := range g.Store.States() {
+		uploads = append(uploads, g.lackingOf(ImagesOf(team), g.Used(ImagesOf(team)))...)
+	}
+	return uploads
+}
+
+func (g *Group) lackingOf(team string, digests map[string]bool) (uploads []reference) {
+	for digest := range digests {
+		if _, err := os.Stat(g.path(team, digest)); err != nil {
+			uploads = append(uploads, reference{team, digest})
 		}
 	}
 	return uploads

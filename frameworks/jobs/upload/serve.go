@@ -3,9 +3,7 @@ package upload
 import (
 	"crypto/hmac"
 	"errors"
-	"io"
 	"net/http"
-	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
@@ -41,13 +39,5 @@ func (g *Group) Serve(w http.ResponseWriter, r *http.Request) error {
 	} else if err != nil || r.Method == http.MethodPost {
 		return err
 	}
-	content, size, err := g.Open(team, digest)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	w.Header().Set("Content-Type", "application/gzip")
-	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	_, _ = io.Copy(w, content) // the client notices if something is missing
-	return nil
+	return g.send(w, r, team, digest, "application/gzip")
 }

@@ -1,0 +1,89 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
+	"github.com/mezzo-cluster/mezzo/internal/server/audit"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
+)
+
+// The policies see an image that comes without a job as a job of the same name.
+var (
+	opTagImage    = operation{authorizer.RunJob, "upload", "TAG_IMAGE", "push"}
+	opRemoveImage = operation{authorizer.StopJob, "purge", "REMOVE_IMAGE", "remove"}
+)
+
+// ListImages returns the tags that the caller may view, and the room for the team's images.
+func ListImages(ctx context.Context, t *Team) (job.Images, error) {
+	if _, err := t.List(ctx); err != nil {
+		return job.Images{}, err
+	}
+	digests := t.state().ImageTags()
+	tags := slices.Sorted(maps.Keys(digests))
+	objects := make([]object, len(tags))
+	for n, tag := range tags {
+		name, _, _ := strings.Cut(tag, ":")
+		objects[n] = t.unstored("", name)
+	}
+	seen, err := t.sees(ctx, objects...)
+	if err != nil {
+		return job.Images{}, err
+	}
+	room := t.team.Uploads.Limits(upload.ImagesOf(t.Name()))
+	list := job.Images{Team: t.Name(), Tags: []job.ImageTag{}, Quota: room.Quota, Used: room.Used}
+	for n, tag := range tags {
+		if seen[n].allowed {
+			list.Tags = append(list.Tags, job.ImageTag{Name: tag, Digest: digests[tag], Size: t.team.Uploads.ImageSize(t.Name(), digests[tag])})
+		}
+	}
+	return list, nil
+}
+
+// TagImage sets a tag. The image's manifest, config and layers must have been uploaded.
+func TagImage(ctx context.Context, t *Team, tag job.ImageTag) (job.ImageTag, error) {
+	if !job.ValidDigest(tag.Digest) {
+		return tag, fmt.Errorf("%w: a tag needs the digest of a manifest", job.ErrInvalid)
+	}
+	return setTag(ctx, t, opTagImage, tag.Name, tag.Digest)
+}
+
+// RemoveImage removes a tag. The image stays while another tag or a stored version has it.
+func RemoveImage(ctx context.Context, t *Team, tag job.ImageTag) (job.ImageTag, error) {
+	return setTag(ctx, t, opRemoveImage, tag.Name, "")
+}
+
+func setTag(ctx context.Context, t *Team, op operation, name, digest string) (job.ImageTag, error) {
+	image, err := parseTag(t, name)
+	if err != nil {
+		return job.ImageTag{}, err
+	}
+	image.Digest = digest
+	s := onImage(t, op, image)
+	s.detail = ", tag " + image.Tag
+	if digest != "" {
+		s.detail += " for " + digest
+	}
+	return commit(ctx, t, func(*job.State) []step { return []step{s} }, func(ctx context.Context) (job.ImageTag, error) {
+		return job.ImageTag{Name: image.Name + ":" + image.Tag, Digest: digest}, scheduler.SetTag(ctx, t.team, image)
+	})
+}
+
+// parseTag reads NAME or NAME:TAG.
+func parseTag(t *Team, name string) (job.ClusterImage, error) {
+	image, err := job.ParseClusterImage(job.ClusterImage{Team: t.Name(), Name: name}.String())
+	if err != nil || image.Digest != "" {
+		return image, fmt.Errorf("%w: image %.200q isn't like NAME or NAME:TAG, with a NAME in lower case", job.ErrInvalid, name)
+	}
+	return image, nil
+}
+
+func onImage(t *Team, op operation, image job.ClusterImage) step {
+	return step{operation: op, object: t.unstored(op.name, image.Name), target: "image " + audit.ID(image.Name)}
+}

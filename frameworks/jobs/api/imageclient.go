@@ -1,0 +1,134 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/partial"
+	inmemory "github.com/google/go-containerregistry/pkg/v1/static"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+)
+
+// Images returns the team's tags, and the room for its images.
+func (c *Client) Images(ctx context.Context) (list job.Images, _ error) {
+	err := c.Get(ctx, imagesPath, &list)
+	if status, ok := errors.AsType[*leader.StatusError](err); ok && status.Status == http.StatusNotFound {
+		return list, errors.New("the scheduler doesn't keep images; upgrade it")
+	}
+	return list, err
+}
+
+// TagImage keeps an image that has been pushed until RemoveImage. name is NAME or NAME:TAG.
+func (c *Client) TagImage(ctx context.Context, name, digest string) error {
+	return c.Post(ctx, imagesPath+"/tag", job.ImageTag{Name: name, Digest: digest}, new(job.ImageTag))
+}
+
+// RemoveImage removes a tag.
+func (c *Client) RemoveImage(ctx context.Context, name string) error {
+	return c.Post(ctx, imagesPath+"/remove", job.ImageTag{Name: name}, new(job.ImageTag))
+}
+
+// Push is an image to send.
+type Push struct {
+	// Name is the image's name without the host and the team.
+	Name  string
+	Image v1.Image
+	// Job is a job that has the image, for the policies. If it's nil, they are asked about Name.
+	Job *job.Spec
+	// Progress, if set, gets how many bytes have been sent, and how many the team lacked. It's called on another goroutine.
+	Progress func(sent, total int64)
+}
+
+// blob is the manifest, the config or a layer of an image.
+type blob struct {
+	digest string
+	size   int64
+	open   opener
+}
+
+// PushImage sends the parts of an image that the team lacks, and returns their size once a majority of the schedulers has all parts.
+// The image is deleted after a while, unless a job or a tag has it by then.
+func (c *Client) PushImage(ctx context.Context, p Push) (sent int64, _ error) {
+	blobs, err := blobsOf(p.Image)
+	if err != nil {
+		return 0, fmt.Errorf("read image %s: %w", p.Name, err)
+	}
+	offer := job.UploadOffer{Image: p.Name}
+	if p.Job != nil {
+		offer.Job = *p.Job
+	}
+	for round := 0; ; round++ { // the next round waits for the copies, and finds what a new leader lacks
+		lacking, size, err := c.offerBlobs(ctx, offer, blobs)
+		if err != nil || len(lacking) == 0 {
+			return sent, err
+		}
+		if round == maxSends {
+			return sent, fmt.Errorf("the schedulers keep losing parts of image %s; see `mezzo job scheduler members`", p.Name)
+		}
+		total := sent + size
+		for _, b := range lacking {
+			before := sent
+			offer.Size = b.size
+			if _, err := c.upload(ctx, b.digest, offer, b.open, func(n int64) { p.report(before+n, total) }); err != nil {
+				return sent, err
+			}
+			sent += b.size
+		}
+	}
+}
+
+func (p Push) report(sent, total int64) {
+	if p.Progress != nil {
+		p.Progress(sent, total)
+	}
+}
+
+// offerBlobs returns the blobs that must be sent, and their size. Each offer asks for the room of those before it, too. So an image that
+// doesn't fit is refused before anything is sent, and its last layers don't push out its first.
+func (c *Client) offerBlobs(ctx context.Context, offer job.UploadOffer, blobs []blob) (lacking []blob, size int64, _ error) {
+	for _, b := range blobs {
+		offer.Size = size + b.size
+		stored, err := c.offer(ctx, b.digest, offer)
+		if err != nil {
+			return nil, 0, err
+		}
+		if !stored {
+			lacking, size = append(lacking, b), offer.Size
+		}
+	}
+	return lacking, size, nil
+}
+
+// blobsOf returns each part of an image once.
+func blobsOf(image v1.Image) (blobs []blob, _ error) {
+	layers, err := image.Layers()
+	if err != nil {
+		return nil, err
+	}
+	config, err := partial.ConfigLayer(image)
+	if err != nil {
+		return nil, err
+	}
+	manifest, err := image.RawManifest()
+	if err != nil {
+		return nil, err
+	}
+	seen := map[v1.Hash]bool{}
+	for _, l := range slices.Concat(layers, []v1.Layer{config, inmemory.NewLayer(manifest, "")}) {
+		d, err := partial.Descriptor(l)
+		if err != nil {
+			return nil, err
+		}
+		if !seen[d.Digest] {
+			blobs = append(blobs, blob{d.Digest.String(), d.Size, l.Compressed})
+		}
+		seen[d.Digest] = true
+	}
+	return blobs, nil
+}

@@ -1,0 +1,121 @@
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// ImageHost begins the names of the images that the schedulers keep. It's never looked up in DNS.
+const ImageHost = "images.mezzo"
+
+const (
+	// tagNote begins the name of the note that has a tag's digest. NAME:TAG follows. Earlier releases keep notes that they don't know.
+	tagNote = "image:"
+	// maxImageName limits the whole name of an image.
+	maxImageName = 512
+)
+
+var imageName = regexp.MustCompile(`^([a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*)(?::(\w[\w.-]{0,127}))?(?:@(sha256:[0-9a-f]{64}))?$`)
+
+// ClusterImage names an image that the schedulers keep. Digest is that of its manifest, and wins over Tag.
+type ClusterImage struct{ Team, Name, Tag, Digest string }
+
+// IsClusterImage reports whether the name of an image begins with ImageHost.
+func IsClusterImage(text string) bool { return strings.HasPrefix(text, ImageHost+"/") }
+
+// ParseClusterImage reads images.mezzo/TEAM/NAME[:TAG][@DIGEST]. Without either, the tag is latest.
+func ParseClusterImage(text string) (ClusterImage, error) {
+	team, name, _ := strings.Cut(strings.TrimPrefix(text, ImageHost+"/"), "/")
+	if !IsClusterImage(text) || len(text) > maxImageName || !imageName.MatchString(name) {
+		return ClusterImage{}, fmt.Errorf("%w: image %.200q isn't like %s/TEAM/NAME:TAG, with a NAME in lower case", ErrInvalid, text, ImageHost)
+	}
+	parts := imageName.FindStringSubmatch(name)
+	image := ClusterImage{Team: team, Name: parts[1], Tag: parts[2], Digest: parts[3]}
+	if image.Digest == "" {
+		image.Tag = cmp.Or(image.Tag, "latest")
+	}
+	return image, nil
+}
+
+// String returns the name that a task has.
+func (i ClusterImage) String() string {
+	text := ImageHost + "/" + i.Team + "/" + i.Name
+	if i.Tag != "" {
+		text += ":" + i.Tag
+	}
+	if i.Digest != "" {
+		text += "@" + i.Digest
+	}
+	return text
+}
+
+// TagNote returns the name of the note that has the digest of the image's tag.
+func (i ClusterImage) TagNote() string { return tagNote + i.Name + ":" + i.Tag }
+
+// ClusterImages returns the fields of the task, its containers and their backups that name an image at ImageHost.
+func (t *Task) ClusterImages() (all []*string) {
+	if IsClusterImage(t.Image) {
+		all = append(all, &t.Image)
+	}
+	for _, b := range t.Backups() {
+		if IsClusterImage(b.Image) {
+			all = append(all, &b.Image)
+		}
+	}
+	for n := range t.Containers {
+		all = append(all, t.Containers[n].Task.ClusterImages()...)
+	}
+	return all
+}
+
+// ImageTags returns the digests of the team's tags, by NAME:TAG.
+func (s *State) ImageTags() map[string]string {
+	tags := map[string]string{}
+	for note, digest := range s.Notes {
+		if name, isTag := strings.CutPrefix(note, tagNote); isTag {
+			tags[name] = digest
+		}
+	}
+	return tags
+}
+
+// UsedImages returns the digests of the manifests that the team's tags and the stored versions of its jobs have.
+func (s *State) UsedImages() map[string]bool {
+	used := map[string]bool{}
+	for _, digest := range s.ImageTags() {
+		used[digest] = true
+	}
+	for _, j := range s.Jobs() {
+		for _, v := range j.Versions {
+			for _, name := range v.Spec.Task.ClusterImages() {
+				if _, digest, _ := strings.Cut(*name, "@"); ValidDigest(digest) {
+					used[digest] = true
+				}
+			}
+		}
+	}
+	return used
+}
+
+// ImageTag is a name that keeps an image until it's removed.
+type ImageTag struct {
+	// Name is NAME:TAG, without the host and the team. In a request, the tag is latest by default.
+	Name string `json:"name"`
+	// Digest is that of the image's manifest.
+	Digest string `json:"digest,omitempty"`
+	// Size is that of the image's compressed layers, in bytes, including those that other images share. Only lists have it.
+	Size int64 `json:"size,omitempty"`
+}
+
+// Images describes the images that the schedulers keep for a team.
+type Images struct {
+	// Team is the team's name, which is a part of its images' names.
+	Team string `json:"team"`
+	// Tags is sorted by name. It doesn't have the images that only jobs use.
+	Tags []ImageTag `json:"tags"`
+	// Quota is how many bytes all of the team's images may take, and Used is how many they do.
+	Quota int64 `json:"quota"`
+	Used  int64 `json:"used"`
+}

@@ -1,0 +1,91 @@
+package scheduler
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+)
+
+// maxTags leaves room for the team's other notes.
+const maxTags = 1000
+
+// PinImages adds the digest to each image at job.ImageHost that has only a tag, so that a version always runs the same image. It runs
+// before the policies are asked, so it must not tell whether a tag exists. checkImageNames does that later.
+func PinImages(state *job.State, jobs []job.Spec) {
+	for n := range jobs {
+		for _, name := range jobs[n].Task.ClusterImages() {
+			if image, err := job.ParseClusterImage(*name); err == nil && image.Digest == "" {
+				image.Digest = state.Notes[image.TagNote()]
+				*name = image.String()
+			}
+		}
+	}
+}
+
+// checkImageNames refuses the images of other teams, and tags that PinImages hasn't found.
+func checkImageNames(team string, jobs []job.Spec) error {
+	for n := range jobs {
+		for _, name := range jobs[n].Task.ClusterImages() {
+			switch image, err := job.ParseClusterImage(*name); {
+			case err != nil:
+				return err
+			case image.Team != team:
+				image.Digest = "" // PinImages may have added it
+				return fmt.Errorf("%w %.130q: team %s can't use image %s; its own images begin with %s/%[3]s/",
+					job.ErrInvalid, jobs[n].Name, team, image, job.ImageHost)
+			case image.Digest == "":
+				return fmt.Errorf("%w %.130q: the schedulers don't have image %s; send it with `mezzo image push`", job.ErrInvalid, jobs[n].Name, image)
+			}
+		}
+	}
+	return nil
+}
+
+// checkImages makes sure that a majority of the schedulers has some jobs' images. Those that are in use were checked before.
+func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
+	if err := checkImageNames(t.Name, jobs); err != nil {
+		return err
+	}
+	var checked map[string]bool
+	for n := range jobs {
+		for _, name := range jobs[n].Task.ClusterImages() {
+			if checked == nil {
+				checked = t.State().UsedImages()
+			}
+			image, _ := job.ParseClusterImage(*name) // checkImageNames has accepted it
+			if checked[image.Digest] {
+				continue
+			}
+			admit.From(ctx).Pause() // other changes must not wait behind the copying
+			if err := t.Uploads.SpreadImage(ctx, image); err != nil {
+				return err
+			}
+			checked[image.Digest] = true
+		}
+	}
+	return nil
+}
+
+// SetTag makes the tag of one of the team's images stand for its digest, or removes the tag if there is no digest.
+func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
+	if image.Digest != "" {
+		admit.From(ctx).Pause() // other changes must not wait behind the copying
+		if err := t.Uploads.SpreadImage(ctx, image); err != nil {
+			return err
+		}
+	}
+	state := t.State()
+	switch exists := state.Notes[image.TagNote()] != ""; {
+	case !exists && image.Digest == "":
+		return fmt.Errorf("image %s: %w; see `mezzo image list`", image, job.ErrNotFound)
+	case !exists && len(state.ImageTags()) >= maxTags:
+		return fmt.Errorf("%w: a team can have %d tags; remove some with `mezzo image remove`", job.ErrConflict, maxTags)
+	}
+	_, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) {
+		return c.Submit(job.Submission{Notes: map[string]string{image.TagNote(): image.Digest}})
+	})
+	return err
+}

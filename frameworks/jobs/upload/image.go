@@ -1,0 +1,189 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
+)
+
+const (
+	// imagesSuffix can't be the end of a team's name, which has no dot.
+	imagesSuffix = ".images"
+	maxManifest  = 128 << 10
+	maxConfig    = 4 << 20
+	maxLayers    = 128
+)
+
+// ImagesOf returns the name under which a team's images are kept. Each manifest, config and layer is an upload. Methods that are about
+// uploads take this name in place of the team's, so images are stored in the same way, but have a folder and a quota of their own.
+func ImagesOf(team string) string { return team + imagesSuffix }
+
+// UsedIn returns Folder.Used for a store.
+func UsedIn(s *store.Store) func(string) map[string]bool {
+	return func(name string) map[string]bool {
+		team, isImages := cutImages(name)
+		state, _ := s.State(team)
+		if isImages {
+			return state.UsedImages()
+		}
+		return state.UsedUploads()
+	}
+}
+
+// cutImages undoes ImagesOf. It returns the name of a team unchanged.
+func cutImages(name string) (team string, isImages bool) {
+	return strings.CutSuffix(name, imagesSuffix)
+}
+
+func isImages(name string) bool { return strings.HasSuffix(name, imagesSuffix) }
+
+// manifest is what the schedulers need to know about an image.
+type manifest struct {
+	mediaType types.MediaType
+	// blobs has the sizes of the config and the layers, by their digests.
+	blobs map[string]int64
+}
+
+func parseManifest(text []byte) (manifest, error) {
+	var m v1.Manifest
+	if err := json.Unmarshal(text, &m); err != nil {
+		return manifest{}, fmt.Errorf("it isn't a manifest: %.200s", err.Error())
+	}
+	parsed := manifest{mediaType: cmp.Or(m.MediaType, types.OCIManifestSchema1), blobs: map[string]int64{}}
+	switch {
+	case m.SchemaVersion != 2 || !parsed.mediaType.IsImage() || !m.Config.MediaType.IsConfig():
+		return manifest{}, errors.New("it isn't the manifest of an OCI or Docker image for one architecture")
+	case len(m.Layers) > maxLayers:
+		return manifest{}, fmt.Errorf("it has more than %d layers", maxLayers)
+	case m.Config.Size > maxConfig:
+		return manifest{}, fmt.Errorf("its config has more than %s", MiB(maxConfig))
+	}
+	for _, blob := range append(m.Layers, m.Config) {
+		digest := blob.Digest.String()
+		if len(blob.URLs) > 0 { // agents would download from there
+			return manifest{}, errors.New("it has a layer that is kept at another address")
+		}
+		if size, repeated := parsed.blobs[digest]; !job.ValidDigest(digest) || blob.Size <= 0 || repeated && size != blob.Size {
+			return manifest{}, errors.New("each layer needs a SHA-256 digest and one size")
+		}
+		parsed.blobs[digest] = blob.Size
+	}
+	return parsed, nil
+}
+
+// manifest reads this scheduler's copy of a manifest. The error is fs.ErrNotExist if there is none, and job.ErrInvalid if it's something else.
+func (f *Folder) manifest(images, digest string) (manifest, error) {
+	if known, found := f.manifests.Load(f.path(images, digest)); found {
+		return known.(manifest), nil //nolint:forcetypeassert // the map has nothing else
+	}
+	if err := f.verify(images, digest, maxManifest); err != nil {
+		return manifest{}, err
+	}
+	content, size, err := f.Open(images, digest)
+	if err != nil {
+		return manifest{}, err
+	}
+	defer content.Close()
+	if size > maxManifest {
+		return manifest{}, fmt.Errorf("%w: a manifest can have %d KiB", job.ErrInvalid, maxManifest>>10)
+	}
+	text, err := io.ReadAll(content)
+	if err != nil {
+		return manifest{}, err
+	}
+	m, err := parseManifest(text)
+	if err != nil {
+		return manifest{}, fmt.Errorf("%w: %w", job.ErrInvalid, err)
+	}
+	f.manifests.Store(f.path(images, digest), m)
+	return m, nil
+}
+
+// withBlobs adds the configs and layers of images to the digests that a team uses. After an error, some may be missing, so nothing may
+// be deleted.
+func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool, errs error) {
+	if !isImages(team) {
+		return used, nil
+	}
+	all := maps.Clone(used)
+	for digest := range used {
+		m, err := f.manifest(team, digest)
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, job.ErrInvalid) {
+			errs = errors.Join(errs, err)
+		}
+		for blob := range m.blobs {
+			all[blob] = true
+		}
+	}
+	return all, errs
+}
+
+// ImageSize returns the size of an image's config and layers, or 0 if this scheduler can't read its manifest.
+func (f *Folder) ImageSize(team, digest string) (total int64) {
+	m, _ := f.manifest(ImagesOf(team), digest)
+	for _, size := range m.blobs {
+		total += size
+	}
+	return total
+}
+
+// SpreadImage checks an image, and returns once a majority of the schedulers has each of its parts.
+func (g *Group) SpreadImage(ctx context.Context, image job.ClusterImage) error {
+	err := g.spreadImage(ctx, ImagesOf(image.Team), image.Digest)
+	if errors.Is(err, uploaduri.ErrMissing) {
+		return fmt.Errorf("%w: the schedulers don't have image %s, or not all of it; build it again, or send it with `mezzo image push`",
+			job.ErrInvalid, image)
+	} else if err != nil {
+		return fmt.Errorf("check image %s: %w", image, err)
+	}
+	return nil
+}
+
+func (g *Group) spreadImage(ctx context.Context, images, digest string) error {
+	m, err := g.obtainManifest(ctx, images, digest)
+	if err != nil {
+		return err
+	}
+	for _, blob := range slices.Sorted(maps.Keys(m.blobs)) {
+		if err := g.Spread(ctx, images, blob); err != nil {
+			return err
+		}
+		if err := g.checkSize(images, blob, m.blobs[blob]); err != nil {
+			return err
+		}
+	}
+	return g.Spread(ctx, images, digest)
+}
+
+func (g *Group) obtainManifest(ctx context.Context, images, digest string) (manifest, error) {
+	if err := g.obtain(ctx, images, digest); err != nil {
+		return manifest{}, err
+	}
+	return g.manifest(images, digest)
+}
+
+func (g *Group) checkSize(images, digest string, want int64) error {
+	content, size, err := g.Open(images, digest)
+	if err != nil {
+		return err
+	}
+	_ = content.Close() // only opened
+	if size == want {
+		return nil
+	}
+	return cmp.Or(g.verify(images, digest, anySize), fmt.Errorf("%w: layer %s has %d bytes, not %d", job.ErrInvalid, digest, size, want))
+}
