@@ -79,6 +79,9 @@ func everyday() []func(*Options) *cobra.Command {
 			return jobCommand("install", "Run a packaged job from a catalog", "  mezzo install hello")
 		},
 		func(*Options) *cobra.Command {
+			return jobCommand("image", "Manage the team's container images", "  mezzo image push web:v2")
+		},
+		func(*Options) *cobra.Command {
 			return jobCommand("queue", "List who waits for resources, and why", "  mezzo queue")
 		},
 	}

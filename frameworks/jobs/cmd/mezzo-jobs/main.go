@@ -1,4 +1,5 @@
-// Command mezzo-jobs is the job scheduler and its command line. `mezzo job`, `mezzo install` and `mezzo queue` run it.
+// Command mezzo-jobs is the job scheduler and its command line. `mezzo job`, `mezzo install`, `mezzo image` and `mezzo queue`
+// run it.
 package main
 
 import (
@@ -95,7 +96,7 @@ func (a *app) newRoot() *cobra.Command {
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(), a.newScheduler(),
 		a.newTasks(), a.newUsageRecords())
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
-	root.AddCommand(jobs, a.newInstall(), a.newQueue())
+	root.AddCommand(jobs, a.newInstall(), newImage(a), a.newQueue())
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))
 	return root
 }
