@@ -78,6 +78,7 @@ func agentRows(agents []*master.Response_GetAgents_Agent, refusing ...client.Ref
 		others := maps.Clone(a.Attributes)
 		delete(others, "os")
 		delete(others, "os_version")
+		delete(others, "arch")
 		of := func(name string) string { return client.Amount(a.Allocated[name]) + "/" + client.Amount(a.Total[name]) }
 		r.Cells = append(r.Cells, []string{
 			short[a.ID], a.Hostname, a.Address, a.State, of("cpus"), of("mem"), of("gpus"), a.Attributes["os"], attributesText(others),

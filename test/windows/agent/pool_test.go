@@ -31,7 +31,7 @@ func TestOnePool(t *testing.T) {
 	v := windows.RtlGetVersion()
 	version := fmt.Sprintf("%d.%d.%d", v.MajorVersion, v.MinorVersion, v.BuildNumber)
 	l, _ := c.Listed()
-	expect(t, "attributes", fmt.Sprint(l.Attributes), "map[os:windows os_version:"+version+" rack:r7]")
+	expect(t, "attributes", fmt.Sprint(l.Attributes), "map[arch:amd64 os:windows os_version:"+version+" rack:r7]")
 	matches(t, c.Mezzo("agents"), 0, `linux .* linux\s`, c.Agent.Name+` .* windows +rack`)
 	contains(t, eventsUntil(t, "http://"+c.Address+"/ui/live?view=agents", c.Agent.Name), `"os":"windows"`, `"os":"linux"`)
 

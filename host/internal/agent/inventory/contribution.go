@@ -3,6 +3,7 @@ package inventory
 import (
 	"context"
 	"fmt"
+	"runtime"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
@@ -45,7 +46,8 @@ func (v *Inventory) Total() (resource.Resources, error) {
 	return pluginhook.Replace(total, v.changes.Resources)
 }
 
-// ContributedAttributes returns the attributes of the isolators, except those whose names the agent already has.
+// ContributedAttributes returns the attributes of the isolators and "arch", except those whose names the agent already has. They
+// aren't saved with the agent's ID, so a release without "arch" can still take over.
 func (v *Inventory) ContributedAttributes() []resource.Attribute {
 	all, _ := v.Attributes() // AskHooks has checked them
 	own := len(all)
@@ -53,6 +55,7 @@ func (v *Inventory) ContributedAttributes() []resource.Attribute {
 		more, _ := isolator.Contribution{Attributes: i.attributes}.ParseAttributes() // the answer was validated
 		all = withDefaults(all, more)
 	}
+	all = withDefaults(all, []resource.Attribute{{Name: "arch", Kind: resource.AttributeText, Text: runtime.GOARCH}})
 	return all[own:]
 }
 
