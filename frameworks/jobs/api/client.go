@@ -97,6 +97,9 @@ func (c *Client) lookUp(ctx context.Context, known []*url.URL) (listed []*url.UR
 	return listed
 }
 
+// Masters returns the client for the cluster's masters.
+func (c *Client) Masters() *leader.Client { return c.login }
+
 // Get reads a document. Like Post, it tries all schedulers, and waits for an election.
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return c.call(ctx, leader.Request{Method: http.MethodGet, Path: path}, 10*time.Second, into)

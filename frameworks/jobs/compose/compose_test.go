@@ -250,7 +250,6 @@ services:
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		web("build: ."):                                            `:4: warning: service "web": build has no effect`,
 		web("mem_swappiness: 0"):                                   `:4: warning: service "web": mem_swappiness has no effect`,
 		web("ports:\n- 8080:8080\n- 127.0.0.1:81:80"):              `:6: warning: service "web": port 80 isn't published`,
 		web("ports:\n- 127.0.0.1:81:80"):                           `/web 81:80`,
@@ -269,7 +268,6 @@ func TestRefusals(t *testing.T) {
 		"":                                   "is empty",
 		"web:\n  image: nginx\n":             `below the key "services"`,
 		"services:\n  web:\n\timage: nginx":  "compose.yaml:3: this line is indented with a tab",
-		"services:\n  web:\n    build: .\n":  `compose.yaml:3: service "web": Mezzo doesn't build images; add a line`,
 		"services: &a\n  web:\n    <<: *a\n": "compose.yaml",
 		web("imgae: x"):                      `compose.yaml:4: Compose has no key "imgae"`,
 		"services:\n  a:\n    image: a:$TAG": `:3: service "a": "a:" isn't the name of an image`,

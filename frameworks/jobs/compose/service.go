@@ -86,14 +86,7 @@ func (s *service) refuseImpossible() {
 func (s *service) image() {
 	c := &s.config
 	s.task.Image = take(&c.Image)
-	switch build := take(&c.Build); {
-	case build == nil:
-	case s.task.Image == "":
-		s.refuse(s.key("build"), "Mezzo doesn't build images; add a line such as `image: registry.example.com/%s`, "+
-			"and run `docker compose build --push`", label(s.name))
-	default:
-		s.warn(s.key("build"), "build has no effect: agents pull %s, so push it first with `docker compose build --push`", s.task.Image)
-	}
+	s.build()
 	if _, err := reference.ParseAnyReference(s.task.Image); err != nil && s.task.Image != "" {
 		s.refuse(s.key("image"), "%q isn't the name of an image; if the name has a variable, check that it's set", s.task.Image)
 	}

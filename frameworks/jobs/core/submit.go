@@ -108,6 +108,9 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 	}
 	for n, spec := range specs {
+		if len(spec.Task.WithBuild()) > 0 {
+			return nil, fmt.Errorf("%w: job %q has a build, and only `mezzo job run` builds images", job.ErrInvalid, spec.Name)
+		}
 		v := &job.Version{Spec: spec, Author: s.Author, Reason: "submitted", ImageDefaults: true, Sharing: &job.Sharing{}}
 		var stored *job.Job
 		if e := cmp.Or(c.cache.Jobs[spec.Name], c.cache.Jobs[spec.DispatchOf]); e != nil && !e.Purge {

@@ -149,6 +149,7 @@ func (s *Spec) normalize(p *problems) {
 }
 
 func (t *Task) normalize(p *problems) {
+	t.normalizeBuild(p)
 	p.require(t.Command != "" || len(t.Args) > 0 || t.Image != "" || len(t.Containers) > 0, "the task needs command, args or image")
 	p.require(t.Command == "" || len(t.Args) == 0, "the task can have command or args, not both")
 	p.require(t.Image != "" || !t.Privileged && len(t.DockerParameters) == 0, "privileged and docker_parameters need an image")

@@ -156,6 +156,9 @@ type Task struct {
 
 	// Image is the container image. See docs/images.md.
 	Image string `json:"image,omitempty" hcl:"image,optional"`
+	// Build makes `mezzo job run` build the image on your machine. If the task also has an `image`, it does so only with `--build`.
+	// See docs/images.md#build-an-image.
+	Build *Build `json:"build,omitempty" hcl:"build,block"`
 	// ForcePull asks the registry for a newer image, even if the agent has one.
 	ForcePull bool `json:"force_pull,omitempty" hcl:"force_pull,optional"`
 	// Privileged runs a privileged container, as in Docker. It needs an image.

@@ -33,6 +33,7 @@ type deployment struct {
 	source
 
 	removeOrphans bool
+	buildAll      bool
 }
 
 func (a *app) newDeployment() *deployment {
@@ -41,6 +42,7 @@ func (a *app) newDeployment() *deployment {
 
 func (d *deployment) addFlags(c *cobra.Command) *cobra.Command {
 	c.Flags().BoolVar(&d.removeOrphans, "remove-orphans", false, "stop the jobs in the file's group that the file doesn't have")
+	c.Flags().BoolVar(&d.buildAll, "build", false, "also build the images that could be pulled: those of services with both build and image")
 	return d.source.addFlags(c)
 }
 
@@ -51,6 +53,9 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 		return nil, job.Submission{}, err
 	}
 	s := l.submission()
+	if !d.buildAll {
+		skipPulledBuilds(s.Jobs)
+	}
 	a.keepFillings(ctx, s.Jobs)
 	switch {
 	case d.removeOrphans:
@@ -66,7 +71,7 @@ func (a *app) deniesLimits(ctx context.Context, l *loaded) bool {
 	s := l.submission()
 	s.Jobs = slices.Clone(s.Jobs)
 	for n := range s.Jobs {
-		s.Jobs[n].Task.Uploads = nil // they haven't been packed yet
+		s.Jobs[n].Task.Uploads, s.Jobs[n].Task.Build = nil, nil // they haven't been packed or built yet
 	}
 	var plans []job.Plan
 	if a.client.Post(ctx, "/v1/plan", s, &plans) != nil { // the real request reports the same

@@ -1,0 +1,42 @@
+package job
+
+import "cmp"
+
+// UnbuiltImage is the image of a task that has a Build, until the image is built. No registry can have its host.
+const UnbuiltImage = "not-built.invalid/image"
+
+// Build says how `mezzo job run` builds a task's image, with the Docker, Podman or Buildah of your machine.
+type Build struct {
+	// Context is the folder with the image's files, relative to the job file, or the URL of a Git repository. By default, it's ".".
+	Context string `json:"context,omitempty" hcl:"context,optional"`
+	// Dockerfile is the path of the Dockerfile, relative to `context`. By default, it's "Dockerfile".
+	Dockerfile string `json:"dockerfile,omitempty" hcl:"dockerfile,optional"`
+	// DockerfileInline is the text of a Dockerfile, in place of `dockerfile`.
+	DockerfileInline string `json:"dockerfile_inline,omitempty" hcl:"dockerfile_inline,optional"`
+	// Args has the values of the Dockerfile's ARG instructions.
+	Args map[string]string `json:"args,omitempty" hcl:"args,optional"`
+	// Target is the stage to build. By default, it's the last one.
+	Target string `json:"target,omitempty" hcl:"target,optional"`
+	// Platform is such as "linux/arm64". By default, it's that of the agents.
+	Platform string `json:"platform,omitempty" hcl:"platform,optional"`
+	// Options are further options of `docker build`, such as ["--pull", "--secret=id=npm,src=.npmrc"].
+	Options []string `json:"options,omitempty" hcl:"options,optional"`
+}
+
+func (t *Task) normalizeBuild(p *problems) {
+	if b := t.Build; b != nil {
+		t.Image, b.Context = cmp.Or(t.Image, UnbuiltImage), cmp.Or(b.Context, ".")
+		p.require(b.Dockerfile == "" || b.DockerfileInline == "", "a build can have dockerfile or dockerfile_inline, not both")
+	}
+}
+
+// WithBuild returns those of the task and its containers that have a Build.
+func (t *Task) WithBuild() (all []*Task) {
+	if t.Build != nil {
+		all = append(all, t)
+	}
+	for n := range t.Containers {
+		all = append(all, t.Containers[n].Task.WithBuild()...)
+	}
+	return all
+}
