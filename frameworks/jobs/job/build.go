@@ -23,8 +23,9 @@ type Build struct {
 	Options []string `json:"options,omitempty" hcl:"options,optional"`
 }
 
-func (t *Task) normalizeBuild(p *problems) {
-	if b := t.Build; b != nil {
+func (s *Spec) normalizeBuilds(p *problems) {
+	for _, t := range s.Task.WithBuild() {
+		b := t.Build
 		t.Image, b.Context = cmp.Or(t.Image, UnbuiltImage), cmp.Or(b.Context, ".")
 		p.require(b.Dockerfile == "" || b.DockerfileInline == "", "a build can have dockerfile or dockerfile_inline, not both")
 	}

@@ -105,6 +105,7 @@ func (s *Spec) normalize(p *problems) {
 		p.require(false, "there can be at most %d dependencies, files, networks and blocks of each kind, but %d ports", maxBlocks, MaxPorts)
 		return
 	}
+	s.normalizeBuilds(p)
 	s.checkAnonymous(p)
 	s.normalizeAliases(p)
 	s.normalizeQueue(p)
@@ -149,7 +150,6 @@ func (s *Spec) normalize(p *problems) {
 }
 
 func (t *Task) normalize(p *problems) {
-	t.normalizeBuild(p)
 	p.require(t.Command != "" || len(t.Args) > 0 || t.Image != "" || len(t.Containers) > 0, "the task needs command, args or image")
 	p.require(t.Command == "" || len(t.Args) == 0, "the task can have command or args, not both")
 	p.require(t.Image != "" || !t.Privileged && len(t.DockerParameters) == 0, "privileged and docker_parameters need an image")
