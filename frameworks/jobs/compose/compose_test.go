@@ -148,7 +148,8 @@ services:
   My_DB: {image: postgres, networks: {default: {aliases: [pg]}}}
   debug: {image: busybox, profiles: [debug]}
 `}, compose.Options{})
-	wantJob(t, p, "my-shop/app", `'after':['my-shop/migrate']`, `'after_start':['my-shop/my-db']`)
+	wantJob(t, p, "my-shop/app", `'after':['my-shop/migrate']`, `'after_start':['my-shop/my-db']`,
+		`'dependency':[{'job':'my-shop/my-db','restart':true}]`)
 	wantJob(t, p, "my-shop/migrate", `'type':'batch'`, `'after':['my-shop/my-db']`)
 	wantJob(t, p, "my-shop/my-db", `'aliases':['my_db','pg','database']`)
 	if p.Jobs[0].Name != "my-shop/my-db" || p.Jobs[2].Name != "my-shop/app" || !slices.Equal(p.Inactive, []string{"my-shop/debug"}) {

@@ -29,6 +29,7 @@ func (s *service) dependencies() {
 			continue
 		}
 		s.waitsFor = append(s.waitsFor, other)
+		s.dependencyOptions(other, &d)
 		switch take(&d.Condition) {
 		case types.ServiceConditionCompletedSuccessfully:
 			other.spec.Type = job.Batch
@@ -39,10 +40,28 @@ func (s *service) dependencies() {
 		default:
 			s.spec.AfterStart = append(s.spec.AfterStart, other.spec.Name)
 		}
-		// compose-go sets restart by itself for links.
-		d.Required, d.Restart = false, d.Restart && s.has(s.key("depends_on", name, "restart"))
 		s.warnOfLeftovers(s.key("depends_on", name), d)
 	}
+}
+
+// dependencyOptions translates restart and required. As under Docker, links imply restart.
+func (s *service) dependencyOptions(other *service, d *types.ServiceDependency) {
+	options := job.Dependency{Job: other.spec.Name, Restart: take(&d.Restart), Optional: !take(&d.Required)}
+	if options.Optional && d.Condition == types.ServiceConditionHealthy {
+		options.Timeout = timeToUnhealthy(cmp.Or(other.config.HealthCheck, &types.HealthCheckConfig{}))
+	}
+	if options.Restart || options.Optional {
+		s.spec.Dependencies = append(s.spec.Dependencies, options)
+	}
+}
+
+// timeToUnhealthy returns when Docker gives up on a container whose check never passes.
+func timeToUnhealthy(h *types.HealthCheckConfig) job.Duration {
+	const dockersInterval, dockersRetries = 30 * time.Second, 3
+	const longest = 24 * time.Hour
+	retries := cmp.Or(*cmp.Or(h.Retries, new(uint64(0))), dockersRetries)
+	seconds := duration(h.StartPeriod).Value().Seconds() + float64(retries)*cmp.Or(duration(h.Interval).Value(), dockersInterval).Seconds()
+	return job.Duration(time.Duration(min(seconds, longest.Seconds()) * float64(time.Second)).String())
 }
 
 // startAfter makes the service wait for another, unless the other already waits for it.

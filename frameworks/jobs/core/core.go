@@ -171,6 +171,11 @@ func (c *Core) review(e *cache.Entry) {
 
 func (c *Core) reviewStopped(e *cache.Entry) {
 	e.Wanted = 0
+	if e.Deployment.Phase.Active() {
+		if e.Waiting = c.cache.StopBlocker(e); e.Waiting != "" {
+			return
+		}
+	}
 	for _, i := range e.Instances {
 		c.cache.Dismiss(i, "the job was stopped")
 	}
@@ -178,6 +183,7 @@ func (c *Core) reviewStopped(e *cache.Entry) {
 		return
 	}
 	c.Rollouts.SetPhase(e, job.Succeeded, "stopped")
+	c.cache.NoteStopped(e)
 	if e.Purge {
 		c.cache.Remove(e)
 	}

@@ -45,7 +45,7 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	}
 	for n, v := range versions {
 		e := cmp.Or(c.cache.Jobs[v.Spec.Name], &cache.Entry{Job: job.Job{Name: v.Spec.Name}})
-		if s.Restart || !has(e, v) {
+		if s.Restart || !has(e, v) || c.cache.HeldByRollback(e) {
 			resumes := !s.Restart && n < len(s.Jobs) && (batch.Resumes(e, v) || batch.Reprioritizes(e, v))
 			var left string
 			if len(e.Versions) > 0 {
@@ -134,6 +134,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		}
 		versions = append(versions, v)
 	}
+	versions = c.restartDependents(s, versions)
 	return versions, cmp.Or(c.checkTargets(s), c.Scalers.CheckScale(s), c.checkVersions(versions, s), c.volumes.CheckHomes(versions),
 		c.checkAnonymous(versions), checkLooseSecrets(c.cache, s, secrets), checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
 }

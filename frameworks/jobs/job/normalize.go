@@ -107,6 +107,7 @@ func (s *Spec) normalize(p *problems) {
 	}
 	s.normalizeBuilds(p)
 	s.checkAnonymous(p)
+	s.checkDependencies(p)
 	s.normalizeAliases(p)
 	s.normalizeQueue(p)
 	s.normalizeParameters(p)

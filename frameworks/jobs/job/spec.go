@@ -43,6 +43,8 @@ type Spec struct {
 	After []string `json:"after,omitempty" hcl:"after,optional"`
 	// AfterStart is like `after`, but waits only until an instance of each job has started, whether it's healthy or not.
 	AfterStart []string `json:"after_start,omitempty" hcl:"after_start,optional"`
+	// Dependencies have more settings for the jobs in `after` and `after_start`.
+	Dependencies []Dependency `json:"dependency,omitempty" hcl:"dependency,block"`
 	// Aliases are more host names by which the jobs of its group find this one, on the network "cluster". They can have underscores and
 	// dots. Changing them restarts nothing. See docs/service-discovery.md#groups-and-aliases.
 	Aliases []string `json:"aliases,omitempty" hcl:"aliases,optional"`

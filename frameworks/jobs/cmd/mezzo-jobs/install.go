@@ -101,6 +101,9 @@ func rename(jobs []job.Spec, name string) {
 				others[n] = cmp.Or(names[other], other)
 			}
 		}
+		for n, d := range s.Dependencies {
+			s.Dependencies[n].Job = cmp.Or(names[d.Job], d.Job)
+		}
 	}
 }
 

@@ -119,7 +119,8 @@ func (c *Cache) SetRendering(e *Entry, r *job.Rendering) {
 
 // passOnReplaced saves a service instance's count of replacements for its successor, if the next phase means that the
 // instance has failed or is lost. It can't wait for the end, because the successor may start before that.
-func (e *Entry) passOnReplaced(i *job.Instance, next job.Phase) {
+func (c *Cache) passOnReplaced(i *job.Instance, next job.Phase) {
+	e := c.Jobs[i.Job]
 	goesOn := next == job.Starting || next == job.Running || next == job.Unreachable
 	if !job.Live(i) || goesOn || i.Dismissed || e.Spec().Type == job.Batch {
 		return
@@ -127,7 +128,10 @@ func (e *Entry) passOnReplaced(i *job.Instance, next job.Phase) {
 	if e.Replaced == nil {
 		e.Replaced = map[job.Slot]int{}
 	}
-	e.Replaced[i.Slot()] = i.Replaced + 1
+	e.Replaced[i.Slot()] = i.Replaced
+	if !c.isEarly(i) {
+		e.Replaced[i.Slot()]++
+	}
 }
 
 // TakeReplaced returns how many failed instances a new instance follows, for Instance.Replaced.

@@ -14,6 +14,9 @@ import (
 // Proven is how long an instance must run for earlier failures to be forgotten.
 const Proven = time.Minute
 
+// maxEarlyFailures keeps the pause short while a job fails only because others aren't there yet; see isEarly.
+const maxEarlyFailures = 3
+
 // instanceTransitions maps each phase to the phases that an instance can enter next. An instance begins in Starting.
 // Phases that aren't keys are final.
 var instanceTransitions = map[job.Phase][]job.Phase{
@@ -45,7 +48,7 @@ func (c *Cache) Enter(i *job.Instance, phase job.Phase) {
 		return
 	}
 	c.Edit(i)
-	c.Jobs[i.Job].passOnReplaced(i, phase)
+	c.passOnReplaced(i, phase)
 	i.Phase, i.Since = phase, c.Now
 	c.noteReady(i)
 }
@@ -138,6 +141,10 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 	kept.Ports = slices.Clone(i.Ports[:min(len(i.Ports), 1)])
 	e.Ended, e.Revived = append(e.Ended, kept), false
 	e.trimEnded()
+	early := phase == job.Failed && c.isEarly(i)
+	if early {
+		e.Failures = min(e.Failures, maxEarlyFailures)
+	}
 	if phase == job.Failed || phase == job.Lost {
 		e.LastFailure, e.Move = kept, Move{} // its replacement can go anywhere
 		refused := c.fleet.HasRefused(i.Agent)
@@ -145,7 +152,7 @@ func (c *Cache) End(i *job.Instance, phase job.Phase) {
 			c.backOff(e, i)
 		}
 	}
-	if phase == job.Failed && i.Revision == e.Current().Revision && e.Deployment.Phase.Active() {
+	if phase == job.Failed && !early && i.Revision == e.Current().Revision && e.Deployment.Phase.Active() {
 		e.Deployment.Failures++
 	}
 	c.OnEnd(e, i)

@@ -2,7 +2,9 @@ package cache
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
@@ -11,27 +13,56 @@ import (
 func (c *Cache) Blocker(e *Entry) string {
 	s := e.Spec()
 	for n, name := range s.Predecessors() {
-		before := c.Jobs[name]
-		if before == nil || before.Stopped {
-			return fmt.Sprintf("it comes after %s, which is stopped", name)
-		}
-		phase := before.Deployment.Phase
-		if before.Spec().Type == job.Batch {
-			phase = before.LastRun().Phase
-		}
-		if n >= len(s.After) && before.hasStarted() {
-			phase = job.Succeeded
-		}
+		before, d := c.Jobs[name], s.DependencyOn(name)
+		phase := before.phaseFor(n >= len(s.After))
+		var broken string
 		switch {
+		case phase == job.Stopped:
+			broken = "is stopped"
 		case phase == job.Failed:
-			return fmt.Sprintf("it comes after %s, which has failed", name)
-		case before.Deployment.Rollback && e.Deployment.Phase == job.Pending && before.Current().Time.After(e.Current().Time):
-			return fmt.Sprintf("it comes after %s, which was rolled back", name)
-		case phase != job.Succeeded:
+			broken = "has failed"
+		case e.lagsRollbackOf(before):
+			broken = "was rolled back"
+		case phase != job.Succeeded && !c.outwaited(e, before, d.Timeout.Value()):
 			return "it comes after " + name
+		}
+		if broken != "" && !d.Optional {
+			return fmt.Sprintf("it comes after %s, which %s", name, broken)
 		}
 	}
 	return e.Unrendered(e.Current())
+}
+
+// phaseFor returns how far a job, which can be nil, has come in the eyes of a job that waits for it.
+func (e *Entry) phaseFor(onlyStart bool) job.Phase {
+	switch {
+	case e == nil || e.Stopped:
+		return job.Stopped
+	case onlyStart && e.hasStarted():
+		return job.Succeeded
+	case e.Spec().Type != job.Batch:
+		return e.Deployment.Phase
+	case e.LastRun().Phase == job.Stopped: // the job itself isn't, so another run follows
+		return job.Pending
+	}
+	return e.LastRun().Phase
+}
+
+// lagsRollbackOf reports whether a job's update waits for an update of another job that has been undone.
+func (e *Entry) lagsRollbackOf(before *Entry) bool {
+	return before != nil && before.Deployment.Rollback && e.Deployment.Phase == job.Pending && before.Current().Time.After(e.Current().Time)
+}
+
+// HeldByRollback reports whether a job's update can't go on until it's submitted again.
+func (c *Cache) HeldByRollback(e *Entry) bool {
+	return slices.ContainsFunc(e.Spec().Predecessors(), func(name string) bool { return e.lagsRollbackOf(c.Jobs[name]) })
+}
+
+// outwaited reports whether an instance of the job that e waits for has run for the timeout without being ready. 0 means no timeout.
+func (c *Cache) outwaited(e, before *Entry, timeout time.Duration) bool {
+	return timeout > 0 && slices.ContainsFunc(before.Instances, func(i *job.Instance) bool {
+		return i.Revision == before.Current().Revision && i.Phase == job.Running && c.Due(e, i.Started.Add(timeout))
+	})
 }
 
 // hasStarted reports whether an instance of the current version runs, or has run since that version was submitted.
@@ -43,12 +74,30 @@ func (e *Entry) hasStarted() bool {
 	return slices.ContainsFunc(e.Instances, started) || slices.ContainsFunc(e.Ended, started)
 }
 
-// NoteStarted wakes the jobs that only wait for an instance of this instance's job to start.
+// NoteStarted wakes the jobs that only wait for an instance of this instance's job to start, or whose timeout begins then.
 func (c *Cache) NoteStarted(i *job.Instance) {
 	for _, o := range c.dependents[i.Job] {
-		if slices.Contains(o.Spec().AfterStart, i.Job) && (o.Deployment.Phase == job.Pending || o.LastRun().Phase == job.Pending) {
+		concerned := slices.Contains(o.Spec().AfterStart, i.Job) || o.Spec().DependencyOn(i.Job).Optional
+		if concerned && (o.Deployment.Phase == job.Pending || o.LastRun().Phase == job.Pending) {
 			c.Touch(o)
 		}
 	}
 	c.Look(len(c.dependents[i.Job]))
+}
+
+// isEarly reports whether a new instance of a service runs while another job of its group still waits for its image. Docker Compose pulls
+// all images before it starts anything, so such an instance may fail only because it can't find the other job. That isn't held against it.
+func (c *Cache) isEarly(i *job.Instance) bool {
+	e, group := c.Jobs[i.Job], path.Dir(i.Job)
+	if group == "." || i.Started.IsZero() || e.Deployment.Phase != job.Running {
+		return false
+	}
+	isStarting := func(o *job.Instance) bool { return o.Phase == job.Starting && o.Started.IsZero() }
+	c.Look(len(c.Jobs))
+	for _, other := range c.Jobs {
+		if other != e && path.Dir(other.Name) == group && slices.ContainsFunc(other.Instances, isStarting) && !other.hasStarted() {
+			return true
+		}
+	}
+	return false
 }

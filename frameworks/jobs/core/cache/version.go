@@ -83,6 +83,10 @@ func (c *Cache) HasRoomFor(v *job.Version) bool {
 // WithoutPurged returns a stored spec without its dependencies that no longer exist. They must not block a rollback or a new secret.
 func (c *Cache) WithoutPurged(s job.Spec) job.Spec {
 	s.After, s.AfterStart = c.existing(s.After), c.existing(s.AfterStart)
+	s.Dependencies = slices.DeleteFunc(slices.Clone(s.Dependencies), func(d job.Dependency) bool { return c.Jobs[d.Job] == nil })
+	if len(s.Dependencies) == 0 {
+		s.Dependencies = nil // as in the store
+	}
 	return s
 }
 
@@ -146,6 +150,11 @@ func overheadOf(v reflect.Value) (size int) {
 	default:
 	}
 	return size
+}
+
+// Dependents returns the jobs that come after this one, sorted by age.
+func (c *Cache) Dependents(e *Entry) []*Entry {
+	return slices.SortedFunc(slices.Values(c.dependents[e.Name]), byAge)
 }
 
 // HasDependents reports whether any job comes after this one.
