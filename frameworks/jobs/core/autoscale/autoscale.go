@@ -160,7 +160,8 @@ func needed(used []float64, instances, count int, target float64) (int, *int) {
 		sum += percent
 	}
 	average, now := sum/float64(len(used)), float64(count)
-	// Instances without data count as idle when scaling up, and as busy when scaling down. An update's surge instances don't count.
+	// Instances without data count as idle when scaling up, and as busy when scaling down.
+	// The average is multiplied by at most count, so an update's surge instances don't make the job grow.
 	least := average * float64(min(len(used), count)) / target
 	most := (sum + float64(instances-len(used))*max(100, target)) / target
 	switch {
