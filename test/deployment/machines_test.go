@@ -65,6 +65,7 @@ func (s *site) formCluster() {
 	s.openFirewalls(master1, printed, "ufw")
 	printed = s.on(agent1, joinLine.FindString(printed)+" --address agent1")
 	s.openFirewalls(agent1, printed, "firewalld", "iptables")
+	s.checkFirewallsAreOn()
 }
 
 func (s *site) runProject() project {

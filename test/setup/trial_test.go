@@ -92,7 +92,7 @@ func TestTrialNamesWhatIsBlocked(t *testing.T) {
 		`^The cluster is running, and you`,
 		`^error +scheduler +it can't reach the job scheduler.*\n.*allow TCP port 5055 from the containers' range 10\.64`,
 		`^  ufw allow 5050,5052,5055/tcp && ufw allow 5054,5055/udp$`,
-		`^  firewall-cmd --permanent --add-port=5050/tcp .* --add-port=5055/udp && `,
+		`^  firewall-cmd --add-port=5050/tcp .* --add-port=5055/udp && firewall-cmd --permanent --add-port=5050/tcp `,
 		`^error +tunnel +no WireGuard handshake with m1.*\n.*Allow UDP port 5054 on m1`, `^error +scheduler +tasks here can't resolve`,
 		`^error +tunnel +it can't reach a container on m2`, `^ok +tunnel +it reaches a container on m2$`)
 }

@@ -80,9 +80,11 @@ func ufw(path []string) *firewall {
 	}}
 }
 
-// firewalld opens ports in the zone that has dropped the first packet.
+// firewalld opens ports in the zone that has dropped the first packet. It changes both the running and the saved configuration,
+// because a reload would delete other programs' iptables rules.
 func firewalld(path []string) *firewall {
-	const permanent, zoneChain = "firewall-cmd --permanent", "filter_IN_"
+	const zoneChain = "filter_IN_"
+	nowAndSaved := func(flags string) string { return "firewall-cmd" + flags + " && firewall-cmd --permanent" + flags }
 	zone := ""
 	if n := slices.IndexFunc(path, func(chain string) bool { return strings.HasPrefix(chain, zoneChain) }); n >= 0 {
 		zone = " --zone=" + strings.TrimPrefix(path[n], zoneChain)
@@ -97,12 +99,12 @@ func firewalld(path []string) *firewall {
 			fmt.Fprintf(&ports, " --add-port=%d/udp", port)
 		}
 		if ports.Len() > 0 {
-			commands = append(commands, permanent+zone+ports.String())
+			commands = append(commands, nowAndSaved(zone+ports.String()))
 		}
 		if o.services || o.forwarding {
-			commands = append(commands, permanent+" --zone=trusted --add-interface="+VethPrefix+"+ --add-interface="+TunnelPrefix+"+")
+			commands = append(commands, nowAndSaved(" --zone=trusted --add-interface="+VethPrefix+"+ --add-interface="+TunnelPrefix+"+"))
 		}
-		return strings.Join(append(commands, "firewall-cmd --reload"), " && ")
+		return strings.Join(commands, " && ")
 	}}
 }
 

@@ -178,6 +178,6 @@ func withFirewallAdvice(err error, r *record) error {
 	rules := strings.ReplaceAll(numbers(tcp), ",", "/tcp --add-port=") + "/tcp --add-port=" +
 		strings.ReplaceAll(numbers(udp), ",", "/udp --add-port=") + "/udp"
 	return fmt.Errorf("%w\nIf a master's machine has ufw or firewalld, open the ports there with one of these lines:\n"+
-		"  ufw allow %s/tcp && ufw allow %s/udp\n  firewall-cmd --permanent --add-port=%s && firewall-cmd --reload",
+		"  ufw allow %s/tcp && ufw allow %s/udp\n  firewall-cmd --add-port=%[4]s && firewall-cmd --permanent --add-port=%[4]s",
 		err, numbers(tcp), numbers(udp), rules)
 }
