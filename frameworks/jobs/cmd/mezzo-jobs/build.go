@@ -1,10 +1,45 @@
 package main
 
 import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/builder"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
+
+// imageBuilds builds the images of some jobs, and sends them. Close it when they have been sent.
+type imageBuilds struct {
+	client *api.Client
+	// dir is what the builds' paths are relative to.
+	dir string
+
+	// These are set at the first build.
+	builder *builder.Builder
+	team    string
+	agents  architectures
+
+	// images has the result of each build, by the build in JSON.
+	images map[string]*builder.Image
+	pushes []api.Push
+}
+
+// sendFiles builds the images of some jobs, and sends them along with the jobs' uploads. After a failed build, it sends nothing.
+func sendFiles(ctx context.Context, a *app, dir string, jobs []job.Spec) error {
+	builds := &imageBuilds{client: a.client, dir: dir}
+	defer builds.close()
+	if err := builds.build(ctx, jobs); err != nil {
+		return err
+	}
+	if err := a.sendUploads(ctx, dir, jobs); err != nil {
+		return err
+	}
+	return builds.send(ctx)
+}
 
 // skipPulledBuilds removes the builds of the tasks that also name an image, which agents pull.
 func skipPulledBuilds(jobs []job.Spec) {
@@ -18,5 +53,77 @@ func skipPulledBuilds(jobs []job.Spec) {
 	}
 	if len(names) > 0 {
 		warn("note: agents pull the image of %s; to build it instead, pass --build", strings.Join(names, ", "))
+	}
+}
+
+// build replaces each build in some jobs by the name and digest of its image. It sends nothing.
+func (b *imageBuilds) build(ctx context.Context, jobs []job.Spec) error {
+	for n := range jobs {
+		for _, t := range jobs[n].Task.WithBuild() {
+			if err := b.buildTask(ctx, &jobs[n], t); err != nil {
+				return fmt.Errorf("build %s: %w", jobs[n].Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (b *imageBuilds) open(ctx context.Context) (err error) {
+	if b.builder, err = builder.Find(os.Stderr); err != nil {
+		return err
+	}
+	stored, err := b.client.Images(ctx)
+	if err != nil {
+		return err
+	}
+	b.team, b.images = stored.Team, map[string]*builder.Image{}
+	b.agents = architecturesOf(ctx, b.client)
+	return nil
+}
+
+func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task) error {
+	if b.builder == nil {
+		if err := b.open(ctx); err != nil {
+			return err
+		}
+	}
+	build := *t.Build
+	if build.Platform == "" {
+		build.Platform = b.agents.platformFor(spec)
+	} else if err := b.agents.check(build.Platform); err != nil {
+		return err
+	}
+	key, _ := json.Marshal(build) // it has only texts
+	image := b.images[string(key)]
+	if image == nil {
+		warn("building %s with %s", spec.Name, b.builder)
+		var err error
+		if image, err = b.builder.Build(ctx, b.dir, "localhost/mezzo/"+spec.Name, build); err != nil {
+			return err
+		}
+		b.images[string(key)] = image
+	}
+	if err := b.agents.check(image.Platform); err != nil { // a base image may exist only for another one
+		return err
+	}
+	b.agents.constrain(spec, image.Platform)
+	t.Build, t.Image = nil, job.ClusterImage{Team: b.team, Name: spec.Name, Digest: image.ID}.String()
+	b.pushes = append(b.pushes, api.Push{Name: spec.Name, Image: image, Job: spec})
+	return nil
+}
+
+// send sends the layers that the scheduler lacks.
+func (b *imageBuilds) send(ctx context.Context) error {
+	for _, push := range b.pushes {
+		if err := sendImage(ctx, b.client, push); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *imageBuilds) close() {
+	if b.builder != nil {
+		b.builder.Close()
 	}
 }

@@ -90,7 +90,7 @@ func (a *app) newRun() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := a.sendUploads(ctx, l.Dir, s.Jobs); err != nil {
+			if err := sendFiles(ctx, a, l.Dir, s.Jobs); err != nil {
 				return err
 			}
 			if err := a.submit(ctx, s); err != nil {
@@ -112,6 +112,11 @@ func (a *app) newPlan() *cobra.Command {
 		func(ctx context.Context, args []string) error {
 			l, s, err := a.prepare(ctx, d, args)
 			if err != nil {
+				return err
+			}
+			builds := &imageBuilds{client: a.client, dir: l.Dir}
+			defer builds.close()
+			if err := builds.build(ctx, s.Jobs); err != nil {
 				return err
 			}
 			if err := a.digestUploads(ctx, l.Dir, s.Jobs); err != nil {
