@@ -180,7 +180,7 @@ func (t *Task) normalize(p *problems) {
 			p.variable(s.Env)
 		}
 		p.require(countTrue(s.Env != "", s.File != "", s.Pull, s.Repository) == 1, "secret %.40q needs one of env, file and pull", s.Name)
-		p.require(!s.Pull || t.Image != "" && !t.Privileged && len(t.DockerParameters) == 0, "secret.pull needs an image, without privileged and docker_parameters")
+		p.require(!s.Pull || t.Image != "", "secret.pull needs an image")
 	}
 	t.normalizeChecks(p)
 	t.normalizeContainers(p)

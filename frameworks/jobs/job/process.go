@@ -19,7 +19,6 @@ func (t *Task) checkProcess(p *problems) {
 	if t.WorkingDir != "" {
 		p.require(t.Image != "", "working_dir needs an image; without one, the task runs in its sandbox")
 		p.require(strings.HasPrefix(t.WorkingDir, "/"), "working_dir must be an absolute path, not %.70q", t.WorkingDir)
-		p.require(!t.PullsWithSecret(), "working_dir doesn't go with secret.pull; begin the command with cd")
 	}
 	if len(t.Entrypoint) > 0 {
 		p.require(t.Image != "" && t.Command == "", "entrypoint needs an image, and goes with args, not with command")

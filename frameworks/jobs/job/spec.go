@@ -111,8 +111,7 @@ type Task struct {
 	Name string `json:"name,omitempty"`
 	// Command is a line of shell.
 	Command string `json:"command,omitempty" hcl:"command,optional"`
-	// Args are a program and its arguments, instead of `command`. With an image, they replace its CMD. If the image has a `pull` secret
-	// and no ENTRYPOINT, use `command`.
+	// Args are a program and its arguments, instead of `command`. With an image, they replace its CMD.
 	Args []string `json:"args,omitempty" hcl:"args,optional"`
 	// Entrypoint replaces the image's ENTRYPOINT, and drops its CMD. `args` follow it. With [""], the image has no ENTRYPOINT.
 	Entrypoint []string `json:"entrypoint,omitempty" hcl:"entrypoint,optional"`
@@ -332,7 +331,7 @@ type Secret struct {
 	Env string `json:"env,omitempty" hcl:"env,optional"`
 	// File is the path of a file that gets the value.
 	File string `json:"file,omitempty" hcl:"file,optional"`
-	// Pull uses the value, a config.json of Docker, to pull the image. It doesn't work with `privileged` or docker_parameters.
+	// Pull uses the value, a config.json of Docker, to pull the image. It replaces the team's login from `mezzo image login`.
 	Pull bool `json:"pull,omitempty" hcl:"pull,optional"`
 	// Mode is the permissions of `file`. By default, only the task's user can read it.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -21,24 +22,40 @@ func (t task) container() *mesos.ContainerInfo {
 	case t.likeDocker():
 		c.Type, c.Docker = mesos.ContainerInfo_DOCKER.Enum(), t.docker()
 	case t.Image != "":
-		image := &mesos.Image_Docker{Name: &t.Image}
-		for _, s := range t.Secrets {
-			if s.Pull {
-				image.Config = t.secret(s)
-			}
-		}
-		c.Mesos = &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: image, Cached: new(!t.ForcePull)}}
+		c.Mesos = t.image()
 	case len(c.Volumes)+len(c.NetworkInfos) == 0 && c.LinuxInfo == nil && c.RlimitInfo == nil && !t.TTY:
 		return nil
+	}
+	for _, s := range t.Secrets {
+		if s.Pull {
+			t.setCredentials(c, t.secret(s))
+		}
 	}
 	return c
 }
 
-// likeDocker reports whether the container has the type DOCKER. Only there do arguments replace all of CMD, but it can't have a secret for
-// its image.
+func (t task) image() *mesos.ContainerInfo_MesosInfo {
+	image := &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: &t.Image}, Cached: new(!t.ForcePull)}
+	return &mesos.ContainerInfo_MesosInfo{Image: image}
+}
+
+// setCredentials gives a container of either type the credentials for its image.
+func (t task) setCredentials(c *mesos.ContainerInfo, config *mesos.Secret) {
+	c.Mesos = t.image()
+	c.Mesos.Image.Docker.Config = config
+}
+
+// likeDocker reports whether the container has the type DOCKER, whose arguments replace all of CMD. With a pull secret, the task has
+// jobproto.DockerArgumentsLabel instead, if that is enough.
 func (t task) likeDocker() bool {
-	hasArguments := t.Image != "" && len(t.Args)+len(t.Entrypoint) > 0
-	return t.Privileged || len(t.DockerParameters) > 0 || t.WorkingDir != "" || hasArguments && !t.PullsWithSecret()
+	return t.Privileged || len(t.DockerParameters) > 0 || t.WorkingDir != "" || t.hasArguments() && !t.PullsWithSecret()
+}
+
+func (t task) hasArguments() bool { return t.Image != "" && len(t.Args)+len(t.Entrypoint) > 0 }
+
+// needsArgumentsLabel reports whether the task needs jobproto.DockerArgumentsLabel. Without any entrypoint, it runs the same either way.
+func (t task) needsArgumentsLabel() bool {
+	return t.hasArguments() && !t.likeDocker() && !slices.Equal(t.Entrypoint, []string{""})
 }
 
 func (t task) linux() *mesos.LinuxInfo {

@@ -72,6 +72,9 @@ func (t task) labels() map[string]string {
 	if t.Image != "" {
 		added[job.ImageUserLabel] = strconv.FormatBool(t.version.UsesImageUser())
 	}
+	if t.needsArgumentsLabel() {
+		added[jobproto.DockerArgumentsLabel] = "true"
+	}
 	switch s := &t.version.Spec; {
 	case s.KeepsImageVolumes():
 		added[jobproto.ImageVolumesLabel] = jobproto.RefuseImageVolumes

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/internal/container/docker"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -60,14 +61,16 @@ func image(c *mesos.ContainerInfo) *containerizer.Image {
 	if c == nil {
 		return nil
 	}
+	i := c.GetMesos().GetImage()
+	config := i.GetDocker().GetConfig() // DockerInfo has no field for credentials, so both types of containers have them here
 	if d := c.GetDocker(); c.GetType() == mesos.ContainerInfo_DOCKER {
 		o, _ := docker.OptionsOf(d) // checkDocker has checked them
 		return &containerizer.Image{
 			Name: d.GetImage(), Refresh: d.GetForcePullImage(), LikeDocker: true, Entrypoint: o.Entrypoint, WorkingDir: o.WorkingDir, ReadOnly: o.ReadOnly,
 			StopSignal: o.StopSignal, Groups: o.Groups, Hosts: hosts(o.Hosts), Runtime: o.Runtime,
+			DockerConfig: string(config.GetValue().GetData()), ConfigReference: reference(config),
 		}
 	}
-	i := c.GetMesos().GetImage()
 	if i == nil {
 		return nil
 	}
@@ -77,8 +80,20 @@ func image(c *mesos.ContainerInfo) *containerizer.Image {
 		}
 	}
 	return &containerizer.Image{
-		Name: i.GetDocker().GetName(), DockerConfig: string(i.GetDocker().GetConfig().GetValue().GetData()), Refresh: !i.GetCached(),
-		ConfigReference: reference(i.GetDocker().GetConfig()),
+		Name: i.GetDocker().GetName(), Refresh: !i.GetCached(),
+		DockerConfig: string(config.GetValue().GetData()), ConfigReference: reference(config),
+	}
+}
+
+// followDockerArguments applies jobproto.DockerArgumentsLabel.
+func followDockerArguments(s *containerizer.Spec) {
+	if s.Labels[jobproto.DockerArgumentsLabel] != "true" || s.Image == nil || s.Image.LikeDocker {
+		return
+	}
+	s.Image.LikeDocker = true
+	if c := &s.Command; !c.Shell && c.Value != "" {
+		s.Image.Entrypoint = new(c.Value)
+		c.Value, c.Arguments = "", c.Arguments[min(1, len(c.Arguments)):] // the first one is the program's name
 	}
 }
 

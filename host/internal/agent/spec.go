@@ -55,6 +55,7 @@ func askedFor(ti *mesos.TaskInfo) containerizer.Spec {
 	if c := ti.GetContainer(); c.GetType() == mesos.ContainerInfo_DOCKER {
 		addOptions(&s, c.GetDocker())
 	}
+	followDockerArguments(&s)
 	return s
 }
 
