@@ -916,6 +916,8 @@ type ImageSettings struct {
 	Env [][]byte
 	// The agent's fetcher_isolation: a pull must not reach the ports that a team forwards without exposing them to all teams.
 	Isolated bool
+	// The file with the cluster's CA, for images that the job schedulers keep. It's empty if the agent has none.
+	ClusterCAFile string
 }
 
 // ImageRedirects lists the private hosts to which a registry may redirect.

@@ -9,8 +9,8 @@ import (
 
 // initialisms are words that Go names spell in their own way.
 var initialisms = map[string]string{
-	"cpus": "CPUs", "gid": "GID", "gids": "GIDs", "gpus": "GPUs", "id": "ID", "ids": "IDs", "io": "IO", "ip": "IP", "ipc": "IPC", "pid": "PID", "rootfs": "RootFS",
-	"rss": "RSS", "tcp": "TCP", "uid": "UID", "url": "URL",
+	"ca": "CA", "cpus": "CPUs", "gid": "GID", "gids": "GIDs", "gpus": "GPUs", "id": "ID", "ids": "IDs", "io": "IO", "ip": "IP", "ipc": "IPC",
+	"pid": "PID", "rootfs": "RootFS", "rss": "RSS", "tcp": "TCP", "uid": "UID", "url": "URL",
 }
 
 // goName returns the Go name of a field.

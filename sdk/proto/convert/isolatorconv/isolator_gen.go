@@ -1555,6 +1555,7 @@ func ImageSettingsToProto(x isolator.ImageSettings) *v1.ImageSettings {
 		StallTimeout:       convert.DurationToProto(x.StallTimeout),
 		Env:                x.Env,
 		Isolated:           x.Isolated,
+		ClusterCaFile:      x.ClusterCAFile,
 	}
 }
 
@@ -1582,6 +1583,7 @@ func ImageSettingsFromProto(p *v1.ImageSettings) isolator.ImageSettings {
 		StallTimeout:       convert.DurationFromProto(p.GetStallTimeout()),
 		Env:                p.GetEnv(),
 		Isolated:           p.GetIsolated(),
+		ClusterCAFile:      p.GetClusterCaFile(),
 	}
 }
 

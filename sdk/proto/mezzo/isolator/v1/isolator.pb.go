@@ -6704,7 +6704,9 @@ type ImageSettings struct {
 	// The agent's environment as name=value, for proxies and credential helpers.
 	Env [][]byte `protobuf:"bytes,20,rep,name=env,proto3" json:"env,omitempty"`
 	// The agent's fetcher_isolation: a pull must not reach the ports that a team forwards without exposing them to all teams.
-	Isolated      bool `protobuf:"varint,21,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	Isolated bool `protobuf:"varint,21,opt,name=isolated,proto3" json:"isolated,omitempty"`
+	// The file with the cluster's CA, for images that the job schedulers keep. It's empty if the agent has none.
+	ClusterCaFile string `protobuf:"bytes,22,opt,name=cluster_ca_file,json=clusterCaFile,proto3" json:"cluster_ca_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6884,6 +6886,13 @@ func (x *ImageSettings) GetIsolated() bool {
 		return x.Isolated
 	}
 	return false
+}
+
+func (x *ImageSettings) GetClusterCaFile() string {
+	if x != nil {
+		return x.ClusterCaFile
+	}
+	return ""
 }
 
 // ImageRedirects lists the private hosts to which a registry may redirect.
@@ -8257,7 +8266,7 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\n" +
 	"containers\x18\x03 \x03(\tR\n" +
 	"containers\x120\n" +
-	"\x04held\x18\x04 \x03(\v2\x1c.mezzo.isolator.v1.HeldImageR\x04held\"\xe5\x06\n" +
+	"\x04held\x18\x04 \x03(\v2\x1c.mezzo.isolator.v1.HeldImageR\x04held\"\x8d\a\n" +
 	"\rImageSettings\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x18\n" +
 	"\abackend\x18\x02 \x01(\tR\abackend\x12\x14\n" +
@@ -8282,7 +8291,8 @@ const file_mezzo_isolator_v1_isolator_proto_rawDesc = "" +
 	"\atimeout\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12>\n" +
 	"\rstall_timeout\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\fstallTimeout\x12\x10\n" +
 	"\x03env\x18\x14 \x03(\fR\x03env\x12\x1a\n" +
-	"\bisolated\x18\x15 \x01(\bR\bisolated\x1a:\n" +
+	"\bisolated\x18\x15 \x01(\bR\bisolated\x12&\n" +
+	"\x0fcluster_ca_file\x18\x16 \x01(\tR\rclusterCaFile\x1a:\n" +
 	"\fMirrorsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"B\n" +
