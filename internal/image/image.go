@@ -125,6 +125,8 @@ type Sources struct {
 	Insecure  []string
 	CertsDir  string
 	Redirects map[string][]string
+	// ClusterCAFile has the CA of the job schedulers' certificates. It may be empty.
+	ClusterCAFile string
 	// Isolated keeps pulls away from teams' forwarded ports, and a registry from sending them to other ports of loopback.
 	Isolated bool
 	// Attempts is how often in a row a download may fail. 0 means DefaultAttempts.

@@ -109,6 +109,7 @@ func (s *Service) open(ctx context.Context, r isolator.OpenImagesRequest, pulled
 			OSVersion: set.WindowsVersion, Registry: set.Registry, AppcPrefix: set.AppcPrefix, Mirrors: set.Mirrors, Insecure: set.InsecureRegistries,
 			DockerConfig: string(set.DockerConfig), CertsDir: set.CertsDir, Redirects: redirects, Attempts: set.DownloadAttempts,
 			StallTimeout: set.StallTimeout, MaxBytes: set.MaxSize, MaxFiles: set.MaxFiles, Isolated: set.Isolated,
+			ClusterCAFile: set.ClusterCAFile,
 		},
 	})
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonhead"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
@@ -68,6 +69,11 @@ type Request struct {
 // key identifies the images that a request may use. An image that was pulled with a task's credentials is only for tasks that
 // have them. A request can be as large as a megabyte, so call key before you lock the store.
 func (r Request) key() string {
+	if clusterimage.Is(r.Name) { // the image stays usable when schedulers come and go
+		access := clusterimage.Parse(r.DockerConfig)
+		access.Schedulers = nil
+		r.DockerConfig = access.String()
+	}
 	escape := strings.NewReplacer("\x00", "\x010", "\x01", "\x011").Replace // or one part could pose as the next
 	text := escape(r.Name) + "\x00" + escape(r.DockerConfig)
 	if r.Appc != nil {

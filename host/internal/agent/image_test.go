@@ -70,7 +70,7 @@ func TestDockerArgumentsLabel(t *testing.T) {
 		command    *mesos.CommandInfo
 		parameters []*mesos.Parameter
 	}{
-		"arguments":  {&mesos.CommandInfo{Shell: new(false), Arguments: []string{"a"}}, nil},
+		"arguments": {&mesos.CommandInfo{Shell: new(false), Arguments: []string{"a"}}, nil},
 		"entrypoint": {
 			&mesos.CommandInfo{Shell: new(false), Value: new("run"), Arguments: []string{"run", "a"}},
 			[]*mesos.Parameter{{Key: new("entrypoint"), Value: new("run")}},

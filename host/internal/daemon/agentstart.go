@@ -174,6 +174,7 @@ func (a *agentDaemon) images() *isolator.ImageSettings {
 		WindowsVersion: inventory.OSVersion(), Registry: i.Registry, AppcPrefix: i.AppcPrefix, Mirrors: i.Mirrors, InsecureRegistries: i.InsecureRegistries,
 		DockerConfig: []byte(i.DockerConfig), CertsDir: i.CertsDir, DownloadAttempts: i.DownloadAttempts,
 		StallTimeout: a.conf.FetcherStallTimeout, MaxSize: i.MaxSize, MaxFiles: int64(i.MaxFiles),
+		ClusterCAFile: cmp.Or(a.conf.TLS, &config.TLS{}).CAFile,
 	}
 	for registry, hosts := range i.AllowedRedirects {
 		s.AllowedRedirects = append(s.AllowedRedirects, isolator.ImageRedirects{Registry: registry, Hosts: hosts})

@@ -81,6 +81,7 @@ type AgentDescription struct {
 	runsExecutors bool         // see linkv1.Executors
 	ordersGroups  bool         // see linkv1.OrderedGroups
 	imageUsers    bool         // see linkv1.ImageUsers
+	clusterImages bool         // see linkv1.ClusterImages
 }
 
 // Use is one framework's share of an agent.

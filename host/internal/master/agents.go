@@ -32,6 +32,7 @@ func (ev AgentConnected) handle(m *Master) {
 		runsExecutors: slices.Contains(ev.Hello.GetCapabilities(), linkv1.Executors),
 		ordersGroups:  slices.Contains(ev.Hello.GetCapabilities(), linkv1.OrderedGroups),
 		imageUsers:    slices.Contains(ev.Hello.GetCapabilities(), linkv1.ImageUsers),
+		clusterImages: slices.Contains(ev.Hello.GetCapabilities(), linkv1.ClusterImages),
 	}
 }
 

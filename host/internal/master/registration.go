@@ -22,8 +22,8 @@ type conn struct {
 	principal string
 	peer      string // the agents with which this one shares limits; see linkv1.Peer
 	instance  string
-	// These are set if the agent has the capabilities linkv1.Executors, linkv1.OrderedGroups and linkv1.ImageUsers.
-	runsExecutors, ordersGroups, imageUsers bool
+	// These are set if the agent has the capabilities linkv1.Executors, linkv1.OrderedGroups, linkv1.ImageUsers and linkv1.ClusterImages.
+	runsExecutors, ordersGroups, imageUsers, clusterImages bool
 	// agent is the id of the agent on the other end, or empty until it has registered.
 	agent string
 	// pending collects the chunks of an incomplete registration.

@@ -6,15 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"strings"
 
-	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
@@ -34,6 +35,9 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 	}
 	if p.job.Digest != "" {
 		ref = ref.Context().Digest(p.job.Digest)
+	}
+	if clusterimage.Is(p.job.Name) {
+		return p.findInCluster(ctx, ref)
 	}
 	if mirror := p.job.Sources.Mirror(ref.Context().RegistryStr()); mirror != "" {
 		found, err := p.findAtMirror(ctx, ref, mirror)
@@ -97,7 +101,10 @@ func (p *puller) findAt(ctx context.Context, ref name.Reference, optional bool) 
 		tries.most = min(tries.most, 3)
 	}
 	err = tries.do(ctx, func() error {
-		found, err = p.fetchManifest(ctx, ref, auth)
+		session, err := p.signIn(ctx, ref.Context(), auth)
+		if err == nil {
+			found, err = p.fetchManifest(ctx, ref, session)
+		}
 		return err
 	})
 	if err != nil {
@@ -106,11 +113,7 @@ func (p *puller) findAt(ctx context.Context, ref name.Reference, optional bool) 
 	return found, nil
 }
 
-func (p *puller) fetchManifest(ctx context.Context, ref name.Reference, auth authn.Authenticator) (*source, error) {
-	session, err := p.signIn(ctx, ref.Context(), auth)
-	if err != nil {
-		return nil, err
-	}
+func (p *puller) fetchManifest(ctx context.Context, ref name.Reference, session http.RoundTripper) (*source, error) {
 	found, err := remote.Get(ref, remote.WithContext(ctx), remote.WithTransport(session))
 	if err != nil {
 		return nil, err

@@ -49,8 +49,12 @@ func (p *puller) signIn(ctx context.Context, repository name.Repository, auth au
 	if err != nil {
 		return nil, err
 	}
-	// This only wraps s in the type that keeps the library from adding its own sign-in and retries.
-	return transport.FromToken(repository.Registry, authn.Anonymous, s, &transport.Challenge{}, nil)
+	return s.forLibrary(repository.Registry)
+}
+
+// forLibrary wraps the session in the type that keeps the library from adding its own sign-in and retries.
+func (s *session) forLibrary(registry name.Registry) (http.RoundTripper, error) {
+	return transport.FromToken(registry, authn.Anonymous, s, &transport.Challenge{}, nil)
 }
 
 // usePrivateRealm signs in if the registry's token server is at an address in allowed_redirects. The library refuses a private

@@ -9,6 +9,9 @@ const OrderedGroups = "ordered-groups"
 // ImageUsers is the capability in Hello of agents that follow RunTask.Trusts. Other agents run each task as its user on the machine.
 const ImageUsers = "image-users"
 
+// ClusterImages is the capability in Hello of agents that can pull images from the job schedulers.
+const ClusterImages = "cluster-images"
+
 // OmittedDescriptions is the capability in Hello of agents that accept a launch without FrameworkInfo. They reuse the description from
 // the previous launch on the same connection.
 const OmittedDescriptions = "omitted-descriptions"
