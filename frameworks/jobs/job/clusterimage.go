@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 )
 
 // ImageHost begins the names of the images that the schedulers keep. It's never looked up in DNS.
-const ImageHost = "images.mezzo"
+const ImageHost = clusterimage.Host
 
 const (
 	// tagNote begins the name of the note that has a tag's digest. NAME:TAG follows. Earlier releases keep notes that they don't know.
@@ -23,7 +25,7 @@ var imageName = regexp.MustCompile(`^([a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*)(?:
 type ClusterImage struct{ Team, Name, Tag, Digest string }
 
 // IsClusterImage reports whether the name of an image begins with ImageHost.
-func IsClusterImage(text string) bool { return strings.HasPrefix(text, ImageHost+"/") }
+func IsClusterImage(text string) bool { return clusterimage.Is(text) }
 
 // ParseClusterImage reads images.mezzo/TEAM/NAME[:TAG][@DIGEST]. Without either, the tag is latest.
 func ParseClusterImage(text string) (ClusterImage, error) {

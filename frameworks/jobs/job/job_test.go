@@ -95,6 +95,7 @@ func TestInvalidSpecs(t *testing.T) {
 		{`"task": {"docker_parameters": ["net=host"], "image": "i", "port": [{"name": "a", "to": 80}]}`, "needs networks"},
 		{`"task": {"volume": [{"path": "a"}]}`, "either host_path or name"},
 		{`"task": {"secret": [{"name": "a", "env": "A", "file": "a"}]}`, "one of env, file and pull"},
+		{`"task": {"secret": [{"name": "registry:ghcr.io", "env": "A"}]}`, "a task can't have the secret"},
 		{`"task": {` + port + `, "health": [{}, {"command": "true"}]}`, "only the first"},
 		{`"task": {` + port + `, "health": [{"port": "admin"}]}`, `port "admin" {}`},
 		{`"task": {` + port + `, "health": [{"path": "x"}]}`, "must begin with /"},

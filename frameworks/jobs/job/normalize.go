@@ -181,6 +181,7 @@ func (t *Task) normalize(p *problems) {
 		}
 		p.require(countTrue(s.Env != "", s.File != "", s.Pull, s.Repository) == 1, "secret %.40q needs one of env, file and pull", s.Name)
 		p.require(!s.Pull || t.Image != "", "secret.pull needs an image")
+		p.require(!s.isLogin(), "a task can't have the secret %.100q; agents pull with that login anyway", s.Name)
 	}
 	t.normalizeChecks(p)
 	t.normalizeContainers(p)

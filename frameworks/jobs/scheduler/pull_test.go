@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -33,6 +34,37 @@ func TestPullSecret(t *testing.T) {
 		}
 		if config := info.GetContainer().GetMesos().GetImage().GetDocker().GetConfig(); config.GetReference().GetName() != "key" {
 			t.Errorf("%s: the credentials are %v", fields, config)
+		}
+	}
+}
+
+func TestOnlyTheLoginForTheImagesRegistryIsSent(t *testing.T) {
+	t.Parallel()
+	secrets := map[string][]byte{
+		job.LoginSecret("docker.io"): []byte(`{"username": "a", "password": "b"}`),
+		job.LoginSecret("ghcr.io"):   []byte(`{"identitytoken": "c"}`),
+	}
+	for image, want := range map[string]string{
+		"redis:7":                     `{"auths":{"docker.io":{"username":"a","password":"b"}}}`,
+		"index.docker.io/acme/app":    `{"auths":{"docker.io":{"username":"a","password":"b"}}}`,
+		"ghcr.io/acme/app":            `{"auths":{"ghcr.io":{"identitytoken":"c"}}}`,
+		"ghcr.io:5000/acme/app":       "",
+		"ghcr.io.example.com/app":     "",
+		"example.com/ghcr.io/acme/ap": "",
+		"Not a name":                  "",
+	} {
+		if got := string(storedLogin(secrets, image)); got != want {
+			t.Errorf("%s: got %s, want %s", image, got, want)
+		}
+	}
+}
+
+func TestSecretThatIsNamedLikeALogin(t *testing.T) {
+	t.Parallel()
+	for value, valid := range map[string]bool{`{"username": "a", "password": "b"}`: true, "": true, `{"auths": {}}`: false, "a:b": false} {
+		s := job.Submission{Secrets: map[string][]byte{job.LoginSecret("ghcr.io"): []byte(value)}}
+		if err := Normalize(t.Context(), &s); (err == nil) != valid {
+			t.Errorf("%q: %v", value, err)
 		}
 	}
 }

@@ -247,7 +247,7 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 // describeTask returns the task of a launch, with all that the team adds to it.
 func (t *Team) describeTask(l placement.Launch, used resource.Resources) *mesos.TaskInfo {
 	l = withMember(l, t.Domain)
-	task := t.withExposures(l, withVolumeIDs(l, describe(l, used, t.User, t.DefaultUser())))
+	task := t.withExposures(l, withVolumeIDs(l, withPullCredentials(t, l, describe(l, used, t.User, t.DefaultUser()))))
 	return t.withNames(l, t.withClaims(l, t.withUploads(l, withHeadToken(t, l, task))))
 }
 

@@ -150,6 +150,9 @@ func Normalize(ctx context.Context, s *job.Submission) error {
 		if len(name) > maxSecretName && len(value) > 0 { // longer ones from earlier releases can still be deleted
 			return fmt.Errorf("%w: the name of secret %.40q has more than %d bytes", job.ErrInvalid, name, maxSecretName)
 		}
+		if err := job.CheckLogin(name, value); err != nil {
+			return err
+		}
 		s.Secrets[name] = bytes.Clone(value) // the JSON decoder also allocates room for line breaks in base64, which no limit counts
 	}
 	for n := range s.Jobs {

@@ -1,0 +1,34 @@
+package job
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// loginPrefix begins the names of the secrets that have a Login. No task can name such a secret, so nobody can read it back.
+const loginPrefix = "registry:"
+
+// Login is a team's credentials for one registry. It has the format of an entry in Docker's config.json.
+type Login struct {
+	Username      string `json:"username,omitempty"`
+	Password      string `json:"password,omitempty"`
+	IdentityToken string `json:"identitytoken,omitempty"`
+}
+
+// LoginSecret returns the name of the secret with the team's Login for a registry. Docker Hub is docker.io.
+func LoginSecret(registry string) string { return loginPrefix + registry }
+
+// CheckLogin returns an error if a secret is named like a Login, but isn't one. The empty value deletes a secret.
+func CheckLogin(name string, value []byte) error {
+	if !strings.HasPrefix(name, loginPrefix) || len(value) == 0 {
+		return nil
+	}
+	var l Login
+	if json.Unmarshal(value, &l) != nil || l.Password+l.IdentityToken == "" {
+		return fmt.Errorf("%w: the secret %.100q is for the login to a registry; set it with `mezzo image login`", ErrInvalid, name)
+	}
+	return nil
+}
+
+func (s Secret) isLogin() bool { return !s.Plugin && strings.HasPrefix(s.Name, loginPrefix) }

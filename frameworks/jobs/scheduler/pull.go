@@ -1,0 +1,59 @@
+package scheduler
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/google/go-containerregistry/pkg/name"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
+	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// withPullCredentials gives a task the token for an image that the schedulers keep, or else the team's login for the image's registry.
+// They belong to no version, so a new login restarts nothing.
+func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+	spec := task{Task: &l.Version.Spec.Task}
+	var config []byte
+	switch {
+	case spec.Image == "" || l.Instance.Agent == "": // a preview has no agent, and no secrets
+	case job.IsClusterImage(spec.Image):
+		config = clusterAccess(t, spec.Image, l.Instance.Address)
+	case !spec.PullsWithSecret():
+		config = storedLogin(t.State().Secrets, spec.Image)
+	}
+	if config != nil {
+		spec.setCredentials(info.Container, secretValue(config))
+	}
+	return info
+}
+
+// clusterAccess returns a clusterimage.Access for an agent. Its token is always the launching team's, whichever team the name has.
+func clusterAccess(t *Team, imageName, agent string) []byte {
+	image, err := job.ParseClusterImage(imageName)
+	if err != nil || t.Uploads == nil {
+		return nil
+	}
+	// Agents share layers only among images from the same list of schedulers, so its order must not depend on which one leads.
+	access := clusterimage.Access{Schedulers: slices.Sorted(slices.Values(slices.Concat(t.ownURLs(agent), t.Uploads.Peers())))}
+	access.User, access.Token = t.Uploads.PullLogin(t.Name, image.Digest)
+	return []byte(access.String())
+}
+
+// storedLogin returns a config.json with only the login for an image's registry, or nil if there is none.
+func storedLogin(secrets map[string][]byte, image string) []byte {
+	ref, err := name.ParseReference(image)
+	if err != nil {
+		return nil // the agent says what is wrong
+	}
+	registry := endpoint.Canonical(ref.Context().RegistryStr())
+	var login job.Login
+	if json.Unmarshal(secrets[job.LoginSecret(registry)], &login) != nil {
+		return nil
+	}
+	config, _ := json.Marshal(map[string]map[string]job.Login{"auths": {registry: login}}) // it has only strings
+	return config
+}
