@@ -189,6 +189,8 @@ func TestOpenAPI(t *testing.T) {
 	c.call("listQueue", "", "", "")
 	c.callVolumes(u)
 	c.call("offerUpload", sampleDigest, "", sampleOffer)
+	c.call("setTag", "", "", fmt.Sprintf(`{"name": "web:v1", "digest": %q}`, u.push("web", randomImage(t, 100))))
+	c.call("listImages", "", "", "")
 	c.called["sendUpload"] = true // its request isn't JSON, and it answers like offerUpload
 	for _, id := range []string{"getRecordedUsage", "getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth"} {
 		c.call(id, "", "", "")

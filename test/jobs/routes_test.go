@@ -77,8 +77,8 @@ var samples = []sample{
 	{"POST /v1/uploads/" + sampleDigest, sampleOffer},
 	{"PUT /v1/uploads/" + sampleDigest, sampleOffer + "\n" + sampleArchive},
 	{"POST /v1/uploads/" + sampleDigest, `{"size": 2, "image": "private/new"}`},
-	{"POST /v1/images/tag", `{"name": "private/new", "digest": "` + sampleDigest + `"}`},
-	{"POST /v1/images/remove", `{"name": "private/new"}`},
+	{"POST /v1/images", `{"name": "private/new", "digest": "` + sampleDigest + `"}`},
+	{"POST /v1/images", `{"name": "private/new"}`},
 
 	{"GET /ping", ""},
 	{"HEAD /ping", ""},

@@ -26,8 +26,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// pushImage serves an image with busybox and the user app (4321), and returns its name.
-func pushImage(t *testing.T, config v1.Config) string {
+// shellImage returns an image with busybox and the user app (4321).
+func shellImage(t *testing.T, config v1.Config) v1.Image {
 	t.Helper()
 	program, err := os.ReadFile("/bin/busybox")
 	must(t, err)
@@ -50,6 +50,13 @@ func pushImage(t *testing.T, config v1.Config) string {
 	must(t, err)
 	image, err = mutate.AppendLayers(image, layer)
 	must(t, err)
+	return image
+}
+
+// pushImage serves a shellImage, and returns its name.
+func pushImage(t *testing.T, config v1.Config) string {
+	t.Helper()
+	image := shellImage(t, config)
 	server := httptest.NewServer(registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, 0))))
 	t.Cleanup(server.Close)
 	ref, err := name.ParseReference(strings.TrimPrefix(server.URL, "http://") + "/app:1")

@@ -131,10 +131,9 @@ var jobRoutes = []route{
 	},
 	{pattern: "GET /v1/images", id: "listImages", summary: "List the team's tags, and get the room for its images", response: "job.Images"},
 	{
-		pattern: "POST /v1/images/tag", id: "tagImage", summary: "Set a tag for an image whose manifest, config and layers have been uploaded",
+		pattern: "POST /v1/images", id: "setTag", summary: "Set a tag for an image whose parts have been uploaded, or remove a tag",
 		request: "job.ImageTag", response: "job.ImageTag",
 	},
-	{pattern: "POST /v1/images/remove", id: "removeImage", summary: "Remove a tag", request: "job.ImageTag", response: "job.ImageTag"},
 	{pattern: "GET /v1/volumes", id: "listVolumes", summary: "List the team's local volumes, with their latest operations", response: "[]job.VolumeStatus"},
 	{pattern: "POST /v1/volumes/backup", id: "backUpVolume", summary: "Start a backup of a volume", request: "job.VolumeRequest", response: "job.Operation"},
 	{pattern: "POST /v1/volumes/restore", id: "restoreVolume", summary: "Start to restore a volume from a backup", request: "job.VolumeRequest", response: "job.Operation"},

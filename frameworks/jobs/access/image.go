@@ -46,32 +46,20 @@ func ListImages(ctx context.Context, t *Team) (job.Images, error) {
 	return list, nil
 }
 
-// TagImage sets a tag. The image's manifest, config and layers must have been uploaded.
-func TagImage(ctx context.Context, t *Team, tag job.ImageTag) (job.ImageTag, error) {
-	if !job.ValidDigest(tag.Digest) {
-		return tag, fmt.Errorf("%w: a tag needs the digest of a manifest", job.ErrInvalid)
+// SetTag sets a tag for an image that has been uploaded. Without a digest, it removes the tag.
+func SetTag(ctx context.Context, t *Team, tag job.ImageTag) (job.ImageTag, error) {
+	if tag.Digest != "" && !job.ValidDigest(tag.Digest) {
+		return tag, fmt.Errorf(`%w: a digest is "sha256:" and 64 hexadecimal digits`, job.ErrInvalid)
 	}
-	return setTag(ctx, t, opTagImage, tag.Name, tag.Digest)
-}
-
-// RemoveImage removes a tag. The image stays while another tag or a stored version has it.
-func RemoveImage(ctx context.Context, t *Team, tag job.ImageTag) (job.ImageTag, error) {
-	return setTag(ctx, t, opRemoveImage, tag.Name, "")
-}
-
-func setTag(ctx context.Context, t *Team, op operation, name, digest string) (job.ImageTag, error) {
-	image, err := parseTag(t, name)
+	image, err := parseTag(t, tag.Name)
 	if err != nil {
-		return job.ImageTag{}, err
+		return tag, err
 	}
-	image.Digest = digest
-	s := onImage(t, op, image)
-	s.detail = ", tag " + image.Tag
-	if digest != "" {
-		s.detail += " for " + digest
-	}
+	image.Digest, tag.Name = tag.Digest, image.Name+":"+image.Tag
+	s := onImage(t, choose(tag.Digest != "", opTagImage, opRemoveImage), image)
+	s.detail = strings.TrimSpace(", tag " + image.Tag + " " + image.Digest)
 	return commit(ctx, t, func(*job.State) []step { return []step{s} }, func(ctx context.Context) (job.ImageTag, error) {
-		return job.ImageTag{Name: image.Name + ":" + image.Tag, Digest: digest}, scheduler.SetTag(ctx, t.team, image)
+		return tag, scheduler.SetTag(ctx, t.team, image)
 	})
 }
 

@@ -26,12 +26,12 @@ func (c *Client) Images(ctx context.Context) (list job.Images, _ error) {
 
 // TagImage keeps an image that has been pushed until RemoveImage. name is NAME or NAME:TAG.
 func (c *Client) TagImage(ctx context.Context, name, digest string) error {
-	return c.Post(ctx, imagesPath+"/tag", job.ImageTag{Name: name, Digest: digest}, new(job.ImageTag))
+	return c.Post(ctx, imagesPath, job.ImageTag{Name: name, Digest: digest}, new(job.ImageTag))
 }
 
 // RemoveImage removes a tag.
 func (c *Client) RemoveImage(ctx context.Context, name string) error {
-	return c.Post(ctx, imagesPath+"/remove", job.ImageTag{Name: name}, new(job.ImageTag))
+	return c.TagImage(ctx, name, "")
 }
 
 // Push is an image to send.

@@ -20,6 +20,7 @@ import (
 
 const (
 	uploadsPath = "/v1/uploads/"
+	imagesPath  = "/v1/images"
 	// uploadStall is how long an upload may go without progress. Its total time is unlimited.
 	uploadStall = time.Minute
 	// maxOffer has room for the largest job.
@@ -84,6 +85,27 @@ func receiveUpload(w http.ResponseWriter, r *http.Request) error {
 	}
 	receipt, err := access.From(r.Context()).Upload(r.Context(), r.PathValue("digest"), offer, body)
 	return rest.Reply(w, receipt, err)
+}
+
+func listImages(t *access.Team, r *http.Request) (any, error) {
+	return access.ListImages(r.Context(), t)
+}
+
+func setTag(t *access.Team, r *http.Request) (any, error) {
+	var tag job.ImageTag
+	if err := strictDecoder(r.Body).Decode(&tag); err != nil {
+		return nil, fmt.Errorf("%w: %w", job.ErrInvalid, err)
+	}
+	return access.SetTag(r.Context(), t, tag)
+}
+
+// servePull answers agents as a registry does. They have a token for one image instead of a login.
+func (s *Server) servePull(w http.ResponseWriter, r *http.Request) error {
+	pull, err := s.Uploads.AuthenticatePull(r)
+	if err != nil {
+		return err
+	}
+	return s.serveCopy(w, r, pull.Team, func(w http.ResponseWriter, r *http.Request) error { return s.Uploads.ServePull(w, r, pull) })
 }
 
 // serveUpload answers agents and other schedulers. They have a token for one upload instead of a login.

@@ -105,7 +105,7 @@ func (s *State) UsedImages() map[string]bool {
 type ImageTag struct {
 	// Name is NAME:TAG, without the host and the team. In a request, the tag is latest by default.
 	Name string `json:"name"`
-	// Digest is that of the image's manifest.
+	// Digest is that of the image's manifest. A request without it removes the tag.
 	Digest string `json:"digest,omitempty"`
 	// Size is that of the image's compressed layers, in bytes, including those that other images share. Only lists have it.
 	Size int64 `json:"size,omitempty"`

@@ -15,30 +15,31 @@ const maxTags = 1000
 // PinImages adds the digest to each image at job.ImageHost that has only a tag, so that a version always runs the same image. It runs
 // before the policies are asked, so it must not tell whether a tag exists. checkImageNames does that later.
 func PinImages(state *job.State, jobs []job.Spec) {
-	for n := range jobs {
-		for _, name := range jobs[n].Task.ClusterImages() {
-			if image, err := job.ParseClusterImage(*name); err == nil && image.Digest == "" {
-				image.Digest = state.Notes[image.TagNote()]
-				*name = image.String()
-			}
+	for _, name := range clusterImages(jobs) {
+		if image, err := job.ParseClusterImage(*name); err == nil && image.Digest == "" {
+			image.Digest = state.Notes[image.TagNote()]
+			*name = image.String()
 		}
 	}
 }
 
+func clusterImages(jobs []job.Spec) (names []*string) {
+	for n := range jobs {
+		names = append(names, jobs[n].Task.ClusterImages()...)
+	}
+	return names
+}
+
 // checkImageNames refuses the images of other teams, and tags that PinImages hasn't found.
 func checkImageNames(team string, jobs []job.Spec) error {
-	for n := range jobs {
-		for _, name := range jobs[n].Task.ClusterImages() {
-			switch image, err := job.ParseClusterImage(*name); {
-			case err != nil:
-				return err
-			case image.Team != team:
-				image.Digest = "" // PinImages may have added it
-				return fmt.Errorf("%w %.130q: team %s can't use image %s; its own images begin with %s/%[3]s/",
-					job.ErrInvalid, jobs[n].Name, team, image, job.ImageHost)
-			case image.Digest == "":
-				return fmt.Errorf("%w %.130q: the schedulers don't have image %s; send it with `mezzo image push`", job.ErrInvalid, jobs[n].Name, image)
-			}
+	for _, name := range clusterImages(jobs) {
+		switch image, err := job.ParseClusterImage(*name); {
+		case err != nil:
+			return err
+		case image.Team != team:
+			return fmt.Errorf("%w: team %s can't use the image %s of team %s", job.ErrInvalid, team, image.Name, image.Team)
+		case image.Digest == "":
+			return fmt.Errorf("%w: the schedulers don't have image %s; send it with `mezzo image push`", job.ErrInvalid, image)
 		}
 	}
 	return nil
@@ -46,19 +47,13 @@ func checkImageNames(team string, jobs []job.Spec) error {
 
 // checkImages makes sure that a majority of the schedulers has some jobs' images. Those that are in use were checked before.
 func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
-	if err := checkImageNames(t.Name, jobs); err != nil {
+	names := clusterImages(jobs)
+	if err := checkImageNames(t.Name, jobs); err != nil || len(names) == 0 {
 		return err
 	}
-	var checked map[string]bool
-	for n := range jobs {
-		for _, name := range jobs[n].Task.ClusterImages() {
-			if checked == nil {
-				checked = t.State().UsedImages()
-			}
-			image, _ := job.ParseClusterImage(*name) // checkImageNames has accepted it
-			if checked[image.Digest] {
-				continue
-			}
+	checked := t.State().UsedImages()
+	for _, name := range names {
+		if image, _ := job.ParseClusterImage(*name); !checked[image.Digest] { // checkImageNames has accepted it
 			admit.From(ctx).Pause() // other changes must not wait behind the copying
 			if err := t.Uploads.SpreadImage(ctx, image); err != nil {
 				return err

@@ -2,7 +2,6 @@ package upload
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,42 +53,35 @@ func (g *Group) ServeArchive(w http.ResponseWriter, r *http.Request) error {
 // of one that all schedulers have lost is empty.
 func (g *Group) gather(ctx context.Context, states map[string]*job.State) (map[string]string, error) {
 	paths := map[string]string{}
-	for team, state := range states {
-		images := ImagesOf(team)
-		if err := g.gatherOf(ctx, images, state.UsedImages(), paths); err != nil { // the manifests say which layers are used
-			return nil, err
+	for owner, state := range states {
+		uploads, err := g.references(ctx, owner, state)
+		if err != nil {
+			return nil, fmt.Errorf("back up the images of team %s: %w", owner, err)
 		}
-		blobs, err := g.withBlobs(images, state.UsedImages())
-		if err := cmp.Or(err, g.gatherOf(ctx, images, blobs, paths), g.gatherOf(ctx, team, state.UsedUploads(), paths)); err != nil {
-			return nil, err
+		for _, u := range uploads {
+			team, digest := u.team, u.digest
+			if !job.ValidDigest(digest) {
+				continue
+			}
+			if isImages(team) { // Has doesn't read large layers, and a damaged one would fail the whole restore
+				_ = g.verify(team, digest, anySize) // obtain replaces what this deletes
+			}
+			name := backupfile.Uploads + team + "/" + digest
+			err := g.obtain(ctx, team, digest)
+			if errors.Is(err, uploaduri.ErrMissing) {
+				paths[name] = ""
+				continue
+			}
+			if err == nil {
+				err = g.reencrypt(team, digest) // that may have failed when the scheduler started
+			}
+			if err != nil {
+				return nil, fmt.Errorf("back up upload %s of team %s: %w", digest, team, err)
+			}
+			paths[name] = g.path(team, digest)
 		}
 	}
 	return paths, nil
-}
-
-func (g *Group) gatherOf(ctx context.Context, team string, digests map[string]bool, paths map[string]string) error {
-	for digest := range digests {
-		if !job.ValidDigest(digest) {
-			continue
-		}
-		if isImages(team) { // Has doesn't read large layers, and a damaged one would fail the whole restore
-			_ = g.verify(team, digest, anySize) // obtain replaces what this deletes
-		}
-		name := backupfile.Uploads + team + "/" + digest
-		err := g.obtain(ctx, team, digest)
-		if errors.Is(err, uploaduri.ErrMissing) {
-			paths[name] = ""
-			continue
-		}
-		if err == nil {
-			err = g.reencrypt(team, digest) // that may have failed when the scheduler started
-		}
-		if err != nil {
-			return fmt.Errorf("back up upload %s of team %s: %w", digest, team, err)
-		}
-		paths[name] = g.path(team, digest)
-	}
-	return nil
 }
 
 // addFile adds an upload as it's on the disk, which is encrypted.

@@ -254,7 +254,7 @@ func (f *Folder) quota(team string) int64 {
 }
 
 func noRoom(name string, taken, quota, size int64) error {
-	team, isImages := cutImages(name)
+	team, isImages := strings.CutSuffix(name, imagesSuffix)
 	kind, remove := "uploads", "old jobs with `mezzo job stop --purge`"
 	if isImages {
 		kind, remove = "images", remove+" or tags with `mezzo image remove`,"

@@ -98,7 +98,7 @@ func (g *Group) Peers() []string { return slices.Compact(slices.Sorted(maps.Valu
 // link returns a link without schedulers. Its token is empty until the team has a key.
 func (g *Group) link(holder, team, digest string) uploaduri.Link {
 	l := uploaduri.Link{Team: team, Digest: digest, Holder: holder}
-	owner, _ := cutImages(team)
+	owner := strings.TrimSuffix(team, imagesSuffix)
 	if state, _ := g.Store.State(owner); state.UploadKey() != "" {
 		mac := hmac.New(sha256.New, []byte(state.UploadKey()))
 		mac.Write([]byte(holder + " " + digest + strings.TrimPrefix(team, owner))) // an upload's token reads no image

@@ -35,7 +35,7 @@ func ImagesOf(team string) string { return team + imagesSuffix }
 // UsedIn returns Folder.Used for a store.
 func UsedIn(s *store.Store) func(string) map[string]bool {
 	return func(name string) map[string]bool {
-		team, isImages := cutImages(name)
+		team, isImages := strings.CutSuffix(name, imagesSuffix)
 		state, _ := s.State(team)
 		if isImages {
 			return state.UsedImages()
@@ -44,18 +44,14 @@ func UsedIn(s *store.Store) func(string) map[string]bool {
 	}
 }
 
-// cutImages undoes ImagesOf. It returns the name of a team unchanged.
-func cutImages(name string) (team string, isImages bool) {
-	return strings.CutSuffix(name, imagesSuffix)
-}
-
 func isImages(name string) bool { return strings.HasSuffix(name, imagesSuffix) }
 
 // manifest is what the schedulers need to know about an image.
 type manifest struct {
 	mediaType types.MediaType
-	// blobs has the sizes of the config and the layers, by their digests.
-	blobs map[string]int64
+	// blobs has the digests of the config and the layers, and size is theirs together.
+	blobs []string
+	size  int64
 }
 
 func parseManifest(text []byte) (manifest, error) {
@@ -63,7 +59,7 @@ func parseManifest(text []byte) (manifest, error) {
 	if err := json.Unmarshal(text, &m); err != nil {
 		return manifest{}, fmt.Errorf("it isn't a manifest: %.200s", err.Error())
 	}
-	parsed := manifest{mediaType: cmp.Or(m.MediaType, types.OCIManifestSchema1), blobs: map[string]int64{}}
+	parsed := manifest{mediaType: cmp.Or(m.MediaType, types.OCIManifestSchema1)}
 	switch {
 	case m.SchemaVersion != 2 || !parsed.mediaType.IsImage() || !m.Config.MediaType.IsConfig():
 		return manifest{}, errors.New("it isn't the manifest of an OCI or Docker image for one architecture")
@@ -77,10 +73,10 @@ func parseManifest(text []byte) (manifest, error) {
 		if len(blob.URLs) > 0 { // agents would download from there
 			return manifest{}, errors.New("it has a layer that is kept at another address")
 		}
-		if size, repeated := parsed.blobs[digest]; !job.ValidDigest(digest) || blob.Size <= 0 || repeated && size != blob.Size {
-			return manifest{}, errors.New("each layer needs a SHA-256 digest and one size")
+		if !job.ValidDigest(digest) || blob.Size <= 0 {
+			return manifest{}, errors.New("each layer needs a SHA-256 digest and a size")
 		}
-		parsed.blobs[digest] = blob.Size
+		parsed.blobs, parsed.size = append(parsed.blobs, digest), parsed.size+blob.Size
 	}
 	return parsed, nil
 }
@@ -125,7 +121,7 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, job.ErrInvalid) {
 			errs = errors.Join(errs, err)
 		}
-		for blob := range m.blobs {
+		for _, blob := range m.blobs {
 			all[blob] = true
 		}
 	}
@@ -133,17 +129,20 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 }
 
 // ImageSize returns the size of an image's config and layers, or 0 if this scheduler can't read its manifest.
-func (f *Folder) ImageSize(team, digest string) (total int64) {
+func (f *Folder) ImageSize(team, digest string) int64 {
 	m, _ := f.manifest(ImagesOf(team), digest)
-	for _, size := range m.blobs {
-		total += size
-	}
-	return total
+	return m.size
 }
 
 // SpreadImage checks an image, and returns once a majority of the schedulers has each of its parts.
 func (g *Group) SpreadImage(ctx context.Context, image job.ClusterImage) error {
-	err := g.spreadImage(ctx, ImagesOf(image.Team), image.Digest)
+	images := ImagesOf(image.Team)
+	m, err := g.obtainManifest(ctx, images, image.Digest)
+	for _, digest := range slices.Concat(m.blobs, []string{image.Digest}) {
+		if err == nil {
+			err = g.Spread(ctx, images, digest)
+		}
+	}
 	if errors.Is(err, uploaduri.ErrMissing) {
 		return fmt.Errorf("%w: the schedulers don't have image %s, or not all of it; build it again, or send it with `mezzo image push`",
 			job.ErrInvalid, image)
@@ -153,37 +152,9 @@ func (g *Group) SpreadImage(ctx context.Context, image job.ClusterImage) error {
 	return nil
 }
 
-func (g *Group) spreadImage(ctx context.Context, images, digest string) error {
-	m, err := g.obtainManifest(ctx, images, digest)
-	if err != nil {
-		return err
-	}
-	for _, blob := range slices.Sorted(maps.Keys(m.blobs)) {
-		if err := g.Spread(ctx, images, blob); err != nil {
-			return err
-		}
-		if err := g.checkSize(images, blob, m.blobs[blob]); err != nil {
-			return err
-		}
-	}
-	return g.Spread(ctx, images, digest)
-}
-
 func (g *Group) obtainManifest(ctx context.Context, images, digest string) (manifest, error) {
 	if err := g.obtain(ctx, images, digest); err != nil {
 		return manifest{}, err
 	}
 	return g.manifest(images, digest)
-}
-
-func (g *Group) checkSize(images, digest string, want int64) error {
-	content, size, err := g.Open(images, digest)
-	if err != nil {
-		return err
-	}
-	_ = content.Close() // only opened
-	if size == want {
-		return nil
-	}
-	return cmp.Or(g.verify(images, digest, anySize), fmt.Errorf("%w: layer %s has %d bytes, not %d", job.ErrInvalid, digest, size, want))
 }

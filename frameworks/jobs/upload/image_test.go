@@ -37,6 +37,7 @@ type registry struct {
 
 	t       *testing.T
 	commit  store.Commit
+	server  *httptest.Server
 	address string
 }
 
@@ -53,9 +54,9 @@ func newRegistry(t *testing.T, keys store.Keys) registry {
 	for _, team := range []string{"ml", "shop"} {
 		must(t, r.commit(team, job.Change{Notes: map[string]string{job.UploadKeyNote: "key of " + team}}))
 	}
-	server := httptest.NewServer(r)
-	t.Cleanup(server.Close)
-	r.address = server.Listener.Addr().String()
+	r.server = httptest.NewServer(r)
+	t.Cleanup(r.server.Close)
+	r.address = r.server.Listener.Addr().String()
 	return r
 }
 
@@ -71,7 +72,7 @@ func (r registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	}
 	pull, err := r.AuthenticatePull(request)
 	if err == nil {
-		err = pull.Serve(w, request)
+		err = r.ServePull(w, request, pull)
 	}
 	if refusal, ok := errors.AsType[rest.Error](err); ok {
 		http.Error(w, refusal.Text, refusal.Status)
@@ -159,7 +160,7 @@ func TestPull(t *testing.T) {
 	must(t, r.pull(web))
 	layer := "/v2/ml/web/blobs/" + web.layers[0]
 	_, whole, _ := r.ask(web, http.MethodGet, layer, "")
-	for byteRange, want := range map[string][]byte{"bytes=70000-": whole[70000:], "bytes=5-9": whole[5:10], "bytes=9-9,5-5": whole} {
+	for byteRange, want := range map[string][]byte{"bytes=70000-": whole[70000:], "bytes=5-9": whole, "bytes=9-9,5-5": whole} {
 		if _, got, err := r.ask(web, http.MethodGet, layer, byteRange); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: got %d bytes and %v, want %d", byteRange, len(got), err, len(want))
 		}
@@ -189,7 +190,7 @@ func TestPull(t *testing.T) {
 	}
 }
 
-func TestDamagedLayerIsNeverSentWhole(t *testing.T) {
+func TestDamagedLayerIsDeletedWhenItIsRead(t *testing.T) {
 	t.Parallel()
 	for _, keys := range []store.Keys{nil, testKeys(t)} {
 		r := newRegistry(t, keys)
@@ -199,9 +200,10 @@ func TestDamagedLayerIsNeverSentWhole(t *testing.T) {
 		must(t, err)
 		data[len(data)/2]++
 		must(t, os.WriteFile(path, data, 0o600))
-		if _, _, err := r.ask(web, http.MethodGet, "/v2/ml/web/blobs/"+web.layers[0], "bytes=1000-"); err == nil {
-			t.Error("the response was complete")
+		if r.pull(web) == nil {
+			t.Error("the client has accepted the layer")
 		}
+		r.server.Close()                                                           // it waits for the handlers
 		fails(t, r.SpreadImage(t.Context(), web.ClusterImage), "don't have image") // so it's sent again
 	}
 }
@@ -232,9 +234,7 @@ func TestBadManifests(t *testing.T) {
 		{image(2, layer(blob, 2, `, "urls": ["https://example.com/layer"]`)), "another address"},
 		{image(2, layer("sha256:../../shop", 2, "")), "isn't a manifest"},
 		{image(2, `{"size": 2}`), "SHA-256"},
-		{image(2, layer(blob, -1, "")), "one size"},
-		{image(2, layer(blob, 3, "")), "one size"},
-		{image(3, ""), "has 2 bytes, not 3"},
+		{image(2, layer(blob, -1, "")), "a size"},
 		{image(2, layer(foreign, 2, "")), "don't have image"},
 	} {
 		err := check(c.text)

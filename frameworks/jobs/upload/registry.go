@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,57 +44,45 @@ func IsPull(r *http.Request) bool {
 	return user == pullUser
 }
 
+var errNoPullToken = rest.NewError(http.StatusForbidden, "the request has no valid token for this image")
+
 // Pull is a request of the OCI distribution API for a part of an image.
 type Pull struct {
-	// Team has the image.
 	Team string
-
-	group *Group
-	// image is the digest of the manifest that the token is for, and digest is that of the part.
-	image, digest string
-	isManifest    bool
+	// image is the digest of the manifest that the token is for. kind and digest are those of the part.
+	image, kind, digest string
 }
-
-var errNoPullToken = rest.NewError(http.StatusForbidden, "the request has no valid token for this image")
 
 // AuthenticatePull checks the token of a request. Its error is the same whether or not the team and the image exist.
 func (g *Group) AuthenticatePull(r *http.Request) (Pull, error) {
 	_, password, _ := r.BasicAuth()
 	image, token, _ := strings.Cut(password, ".")
 	parts := pullPath.FindStringSubmatch(r.URL.Path)
-	if parts == nil || !job.ValidDigest(image) || r.Method != http.MethodGet && r.Method != http.MethodHead {
-		return Pull{}, errNoPullToken
+	if parts != nil && job.ValidDigest(image) && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
+		if want := g.link(agent, ImagesOf(parts[1]), image).Token; want != "" && hmac.Equal([]byte(token), []byte(want)) {
+			return Pull{Team: parts[1], image: image, kind: parts[2], digest: parts[3]}, nil
+		}
 	}
-	p := Pull{Team: parts[1], group: g, image: image, digest: parts[3], isManifest: parts[2] == "manifests"}
-	if want := g.link(agent, ImagesOf(p.Team), image).Token; want == "" || !hmac.Equal([]byte(token), []byte(want)) {
-		return Pull{}, errNoPullToken
-	}
-	return p, nil
+	return Pull{}, errNoPullToken
 }
 
-// Serve responds with the part, if it belongs to the token's image.
-func (p Pull) Serve(w http.ResponseWriter, r *http.Request) error {
+// ServePull responds with a part of an image, if the token's manifest has it.
+func (g *Group) ServePull(w http.ResponseWriter, r *http.Request, p Pull) error {
 	ctx, cancel := Briefly(r.Context())
 	defer cancel()
-	contentType, err := p.obtain(ctx)
+	images := ImagesOf(p.Team)
+	m, err := g.obtainManifest(ctx, images, p.image)
+	contentType := string(m.mediaType)
+	if p.kind == "blobs" && slices.Contains(m.blobs, p.digest) {
+		contentType, err = "application/octet-stream", g.obtain(ctx, images, p.digest)
+	} else if err == nil && p.digest != p.image {
+		return errNoPullToken
+	}
 	if errors.Is(err, uploaduri.ErrMissing) {
 		return rest.NewError(http.StatusNotFound, "no job scheduler has all of the image; send it again with `mezzo job run` or `mezzo image push`")
 	} else if err != nil {
 		return err
 	}
 	w.Header().Set("Docker-Content-Digest", p.digest)
-	return p.group.send(w, r, ImagesOf(p.Team), p.digest, contentType)
-}
-
-func (p Pull) obtain(ctx context.Context) (contentType string, _ error) {
-	m, err := p.group.obtainManifest(ctx, ImagesOf(p.Team), p.image)
-	switch {
-	case err != nil:
-		return "", err
-	case p.isManifest && p.digest == p.image:
-		return string(m.mediaType), nil
-	case !p.isManifest && m.blobs[p.digest] > 0:
-		return "application/octet-stream", p.group.obtain(ctx, ImagesOf(p.Team), p.digest)
-	}
-	return "", errNoPullToken
+	return g.send(w, r, images, p.digest, contentType)
 }

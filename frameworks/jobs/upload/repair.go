@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -50,8 +51,7 @@ func (g *Group) Repair(ctx context.Context, p *Progress) error {
 	}
 	pause := backoff.Backoff{First: repairInterval, Last: maxRepairInterval}
 	for {
-		g.obtainAll(ctx, g.lackingManifests()) // they say which layers are used
-		lacking := g.lacking()
+		lacking := g.lacking(g.allReferences(ctx))
 		if len(lacking) == 0 {
 			pause.Reset()
 		}
@@ -72,29 +72,35 @@ func (g *Group) Repair(ctx context.Context, p *Progress) error {
 
 type reference struct{ team, digest string }
 
-// lacking returns the uploads that stored jobs use, and of which this scheduler has no file. It doesn't read the files, which may take gigabytes.
-func (g *Group) lacking() (uploads []reference) {
-	for team := range g.Store.States() {
-		blobs, _ := g.withBlobs(ImagesOf(team), g.Used(ImagesOf(team))) // the others are still worth copying
-		uploads = slices.Concat(uploads, g.lackingOf(team, g.Used(team)), g.lackingOf(ImagesOf(team), blobs))
+func (g *Group) allReferences(ctx context.Context) (all []reference) {
+	for team, state := range g.Store.States() {
+		some, _ := g.references(ctx, team, state) // a manifest that is still missing is among them
+		all = append(all, some...)
 	}
-	return uploads
+	return all
 }
 
-func (g *Group) lackingManifests() (uploads []reference) {
-	for team := range g.Store.States() {
-		uploads = append(uploads, g.lackingOf(ImagesOf(team), g.Used(ImagesOf(team)))...)
-	}
-	return uploads
+// references returns the uploads that a team uses, and the parts of its images. It first copies the manifests, which name the other parts.
+func (g *Group) references(ctx context.Context, team string, state *job.State) ([]reference, error) {
+	images, manifests := ImagesOf(team), state.UsedImages()
+	failures := g.obtainAll(ctx, g.lacking(referencesTo(images, manifests)))
+	parts, err := g.withBlobs(images, manifests)
+	return append(referencesTo(team, state.UsedUploads()), referencesTo(images, parts)...), errors.Join(append(failures, err)...)
 }
 
-func (g *Group) lackingOf(team string, digests map[string]bool) (uploads []reference) {
+func referencesTo(team string, digests map[string]bool) (all []reference) {
 	for digest := range digests {
-		if _, err := os.Stat(g.path(team, digest)); err != nil {
-			uploads = append(uploads, reference{team, digest})
-		}
+		all = append(all, reference{team, digest})
 	}
-	return uploads
+	return all
+}
+
+// lacking removes the uploads of which this scheduler has a file. It doesn't read the files, which may take gigabytes.
+func (g *Group) lacking(uploads []reference) []reference {
+	return slices.DeleteFunc(uploads, func(u reference) bool {
+		_, err := os.Stat(g.path(u.team, u.digest))
+		return err == nil
+	})
 }
 
 // obtainAll copies one upload at a time, and returns an error for each failed copy. An upload that no scheduler has

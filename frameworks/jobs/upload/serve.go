@@ -2,8 +2,13 @@ package upload
 
 import (
 	"crypto/hmac"
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
+	"strconv"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
@@ -40,4 +45,35 @@ func (g *Group) Serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return g.send(w, r, team, digest, "application/gzip")
+}
+
+// send responds with this scheduler's copy of an upload, or with its rest if a client resumes. The client verifies what it gets. If the
+// copy turns out to be damaged, it's deleted, so the next request gets another.
+func (g *Group) send(w http.ResponseWriter, r *http.Request, team, digest, contentType string) error {
+	content, size, err := g.Open(team, digest)
+	if err != nil {
+		return err
+	}
+	status, start := http.StatusOK, int64(0)
+	if text, ok := strings.CutSuffix(r.Header.Get("Range"), "-"); ok { // a server may ignore other ranges
+		if n, err := strconv.ParseInt(strings.TrimPrefix(text, "bytes="), 10, 64); err == nil && n > 0 && n < size {
+			status, start = http.StatusPartialContent, n
+			w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", start, size-1, size))
+		}
+	}
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Content-Length", strconv.FormatInt(size-start, 10))
+	w.WriteHeader(status)
+	if r.Method == http.MethodHead {
+		return content.Close()
+	}
+	hash := sha256.New()
+	skipped, _ := io.CopyN(hash, content, start)
+	sent, _ := io.Copy(w, io.TeeReader(content, hash)) // the client notices if something is missing
+	_ = content.Close() // only read from, but Windows can't delete an open file
+	abandoned := skipped+sent < size && r.Context().Err() != nil
+	if !abandoned && fmt.Sprintf("sha256:%x", hash.Sum(nil)) != digest {
+		g.Log.Warn("cannot send an upload", "team", team, "digest", digest, "error", g.verify(team, digest, anySize))
+	}
+	return nil
 }
