@@ -2,7 +2,8 @@
 
 // Package cgroups is an isolator that limits containers with Linux control groups, version 1 or 2. It sets a CPU weight
 // and a hard CPU limit, soft and hard memory limits, a limit on processes, and the devices that a container may use. It
-// reports containers that run out of memory. Each container has its cgroups below root/instance, so agents on the same machine don't interfere.
+// reports containers that run out of memory, and ends those above their requests when the machine does. Each container has its cgroups
+// below root/instance, so agents on the same machine don't interfere.
 //
 // The package accesses the kernel's files directly, because a container needs only a dozen of them and must start within
 // a millisecond. It imports only the SDK and golang.org/x/sys/unix.

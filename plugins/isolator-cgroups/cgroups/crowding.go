@@ -4,6 +4,7 @@ package cgroups
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -32,10 +33,18 @@ func (i *Isolator) enroll(g group, h handle) *member {
 	defer i.mu.Unlock()
 	if i.members[g.parent()] == nil {
 		i.members[g.parent()] = map[*member]bool{}
-		go i.preventCrowding(g.parent())
+		go i.guard(group{root: g.root, instance: g.instance})
 	}
 	i.members[g.parent()][m] = true
 	return m
+}
+
+// guard keeps the containers in a cgroup from running out of processes and memory. It returns when none are left.
+func (i *Isolator) guard(parent group) {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	go i.preventShortage(ctx, parent)
+	i.preventCrowding(parent.parent())
 }
 
 func (i *Isolator) drop(m *member) {

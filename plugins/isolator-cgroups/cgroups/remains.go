@@ -216,14 +216,6 @@ func (i *Isolator) endAll(a *account, remains int64) {
 			i.evict(m, why)
 			continue
 		}
-		// Tasks that end before they're watched could pass the remains on forever.
-		i.mu.Lock()
-		if v := i.records[c.group.path()]; v != nil && v.reached == nil {
-			v.reached = &why
-		}
-		i.mu.Unlock()
-		if err := killMembers(i.hierarchy.memory(c.group)); err != nil {
-			i.log.Warn("can't end a container of a principal that has too much memory", "container", c.group.id, "error", err)
-		}
+		i.end(c.group, why) // tasks that end before they're watched could pass the remains on forever
 	}
 }

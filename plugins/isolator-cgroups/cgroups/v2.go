@@ -208,7 +208,7 @@ func (h *unified) outOfMemory(g group) memoryReport {
 	}
 	r.stat, r.limit = read(folder, "memory.stat"), number(folder, "memory.max")
 	if r.used = number(folder, "memory.peak"); r.used == nil { // before Linux 5.19
-		r.used = number(folder, "memory.current")
+		r.used, r.peakUnknown = number(folder, "memory.current"), true
 	}
 	return r
 }

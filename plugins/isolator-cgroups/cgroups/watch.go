@@ -19,6 +19,7 @@ type memoryReport struct {
 	kills       uint64 // processes killed because the cgroup ran out of memory
 	used, limit *uint64
 	stat        string
+	peakUnknown bool // used is only what the cgroup has now
 }
 
 // record remembers whether a container reached a limit. It's kept for a while after the container was cleaned up, for
@@ -224,9 +225,13 @@ const (
 	checksAfterSignal = 100
 )
 
-// limitation returns a limitation with Mesos's message.
+// limitation returns a limitation with Mesos's message, unless the container was below its limit.
 func (r memoryReport) limitation() isolator.Limitation {
 	l := isolator.Limitation{Reason: isolator.LimitationMemory}
+	if r.limit != nil && r.used != nil && !r.peakUnknown && *r.used < *r.limit-*r.limit/16 { // it has never been near its own limit
+		l.Message = fmt.Sprintf("The machine ran out of memory, and the kernel killed this task, which used up to %d MB; %s", *r.used>>20, requestMore)
+		return l
+	}
 	requested, used := "unlimited", "unknown"
 	if r.limit != nil {
 		l.Limit = *r.limit

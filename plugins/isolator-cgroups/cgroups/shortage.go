@@ -1,0 +1,166 @@
+//go:build linux
+
+package cgroups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// The containers' memory limits can add up to more than the machine has. When it runs out, the kernel kills the process with the highest
+// score. That can be a large process in a container within its request, rather than one of many small ones in a container far above it.
+// So we end whole containers a little earlier. If memory is used up faster than we notice, their oom_score_adj still guides the kernel.
+
+const (
+	// The headroom, which should stay available, is a sixteenth of a limit, and at most mostHeadroom.
+	headroomShare = 16
+	mostHeadroom  = 512 << 20
+	// fillRate is how many bytes containers are assumed to allocate in a millisecond. The less memory is left, the sooner it's measured again.
+	fillRate      = 8 << 20
+	shortestPause = 10 * time.Millisecond
+	longestPause  = time.Second
+	// freeingTime is how long the memory of an ended container may take to come back. Its files in memory stay until the agent has cleaned up.
+	freeingTime = 5 * time.Second
+	// surveyPause is the pause after measuring all containers, which reads a few files for each.
+	surveyPause = 50 * time.Millisecond
+)
+
+// preventShortage ends containers whenever the memory for those in a cgroup runs short, until ctx ends.
+func (i *Isolator) preventShortage(ctx context.Context, parent group) {
+	var freeing int64 // what the containers have used that were ended in this shortage
+	var deadline time.Time
+	for {
+		spare := i.spareMemory(parent)
+		pause := min(max(time.Duration(spare/fillRate)*time.Millisecond, shortestPause), longestPause)
+		if spare >= 0 || time.Now().After(deadline) {
+			freeing = 0
+		}
+		if spare+freeing < 0 {
+			if freed := i.freeMemory(parent, freeing); freed > 0 {
+				freeing, deadline = freeing+freed, time.Now().Add(freeingTime)
+			} else {
+				pause = surveyPause
+			}
+		}
+		if backoff.Sleep(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+// spareMemory returns how many more bytes the containers in a cgroup can use before the machine, that cgroup or one above it is down to
+// its headroom. It's negative in a shortage.
+func (i *Isolator) spareMemory(parent group) int64 {
+	headroom := func(limit int64) int64 { return min(limit/headroomShare, mostHeadroom) }
+	spare := meminfo("MemAvailable") - headroom(i.machine)
+	for folder := i.hierarchy.memory(parent); !missing(filepath.Join(folder, "memory.stat")); folder = filepath.Dir(folder) {
+		if limit := cmp.Or(count(folder, "memory.max"), count(folder, "memory.limit_in_bytes")); limit > 0 && limit < i.machine {
+			spare = min(spare, limit-headroom(limit)-i.inUse(folder))
+		}
+	}
+	if !i.config.LimitSwap {
+		spare += meminfo("SwapFree")
+	}
+	return spare
+}
+
+// inUse returns how much of a cgroup's memory the kernel can't drop. With version 1, it leaves out what may be cached inodes and names.
+func (i *Isolator) inUse(folder string) int64 {
+	used := held(folder)
+	if kernel := count(folder, kernelUsageV1); kernel > 0 {
+		used -= min(kernel, i.slab())
+	}
+	return max(used, 0)
+}
+
+// borrower is a container that uses more memory than it has requested.
+type borrower struct {
+	group         group
+	used, request int64
+}
+
+func (b borrower) excess() int64 { return b.used - b.request }
+
+// freeMemory ends the containers that are furthest above their requests, until the shortage will be over. freeing is how many bytes are about
+// to come back anyway. It returns how many bytes the containers that it has ended were using.
+func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
+	borrowers := i.borrowers(parent)
+	lacking := -i.spareMemory(parent) - freeing // a container may have ended in the meantime
+	for _, b := range borrowers {
+		if freed >= lacking {
+			break
+		}
+		i.end(b.group, isolator.Limitation{Reason: isolator.LimitationMemory, Message: fmt.Sprintf(
+			"The machine ran out of memory, and this task was furthest above its request: it used %d MB, and has requested %d MB; %s",
+			b.used>>20, b.request>>20, requestMore)})
+		i.log.Warn("ended a container because memory is running out", "container", b.group.id, "used", b.used, "request", b.request)
+		freed += b.used
+	}
+	return freed
+}
+
+const requestMore = "request more, with mem in a job file or mem_reservation in a Compose file"
+
+// borrowers returns those in a cgroup that aren't ending already. The one that is furthest above its request comes first.
+func (i *Isolator) borrowers(parent group) (all []borrower) {
+	for g, request := range i.requests(parent) {
+		if b := (borrower{g, i.inUse(i.hierarchy.memory(g)), request}); b.excess() > 0 && !i.isEnding(g) {
+			all = append(all, b)
+		}
+	}
+	slices.SortFunc(all, func(a, b borrower) int { return cmp.Compare(b.excess(), a.excess()) })
+	return all
+}
+
+// requests returns how much memory each container in a cgroup requests now. A new container isn't a member yet, and one from before a reload
+// may be in no account.
+func (i *Isolator) requests(parent group) map[group]int64 {
+	i.mu.Lock()
+	members := slices.Collect(maps.Keys(i.members[parent.parent()]))
+	i.mu.Unlock()
+	requests := map[group]int64{}
+	for _, m := range members {
+		requests[m.group] = i.requested(m)
+	}
+	i.accounts.mu.Lock()
+	defer i.accounts.mu.Unlock()
+	for path, a := range i.accounts.byContainer {
+		if c := a.running[path]; c.group.parent() == parent.parent() {
+			requests[c.group] = c.memory
+		}
+	}
+	return requests
+}
+
+func (i *Isolator) isEnding(g group) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	v := i.records[g.path()]
+	return v != nil && v.reached != nil
+}
+
+// end kills a container's processes at once, without waiting for the agent. Watch then reports why.
+func (i *Isolator) end(g group, why isolator.Limitation) {
+	i.mu.Lock()
+	if v := i.records[g.path()]; v != nil && v.reached == nil {
+		v.reached = &why
+	}
+	members := slices.Collect(maps.Keys(i.members[g.parent()]))
+	i.mu.Unlock()
+	for _, m := range members {
+		if m.group == g {
+			i.evict(m, why)
+		}
+	}
+	if err := killMembers(i.hierarchy.memory(g)); err != nil {
+		i.log.Warn("can't end a container that has too much memory", "container", g.id, "error", err)
+	}
+}
