@@ -5,6 +5,7 @@ package gpu
 import (
 	"cmp"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -60,14 +61,15 @@ func variablesOf(lists ...[]string) variables {
 	return v
 }
 
-// wantsDriver reports whether a container wants the driver's files: its image was made for nvidia-docker, or the task says so.
-func wantsDriver(i *isolator.Image, env variables) bool {
-	if i == nil { // the container has the machine's files
+// wantsDriver reports whether a container wants the driver's files: it has GPUs, its image was made for nvidia-docker, or the task says so.
+// As under Docker, an image can't decline them for a container with GPUs. The task can.
+func wantsDriver(s isolator.Spec, env variables, hasGPUs bool) bool {
+	if s.Image == nil { // the container has the machine's files
 		return false
 	}
-	_, labeled := i.Labels["com.nvidia.volumes.needed"]
-	visible := env["NVIDIA_VISIBLE_DEVICES"]
-	return labeled || visible != "" && visible != "void"
+	_, labeled := s.Image.Labels["com.nvidia.volumes.needed"]
+	visible, declined := env["NVIDIA_VISIBLE_DEVICES"], slices.Contains(s.Env, "NVIDIA_VISIBLE_DEVICES=void")
+	return labeled || hasGPUs && !declined || visible != "" && visible != "void"
 }
 
 // addDriver adds the driver's files to the plan of a container that wants them.
@@ -77,7 +79,7 @@ func (i *Isolator) addDriver(p *isolator.Plan, s isolator.Spec) error {
 		image = s.Image.Env
 	}
 	env := variablesOf(image, s.Env)
-	if !wantsDriver(s.Image, env) {
+	if !wantsDriver(s, env, len(p.Devices) > 0) {
 		return nil
 	}
 	files, err := i.driver.Files()
