@@ -84,7 +84,7 @@ func TestComposeProjectFitsThePolicies(t *testing.T) {
 	file := cluster.Write(t, t.TempDir(), "compose.yaml", "name: app\nservices:\n  web: {image: 127.0.0.1:1/web}\n")
 	says(t, s.as("alice", "job", "convert", file), 0, "limits")
 	planned := s.as("alice", "job", "plan", file)
-	if !strings.Contains(planned.Stderr, "all of it reserved") || !strings.Contains(planned.Stdout, "new job") || strings.Contains(planned.Stdout, "denied") {
+	if !strings.Contains(planned.Stderr, "reserves its whole mem_limit") || !strings.Contains(planned.Stdout, "new job") || strings.Contains(planned.Stdout, "denied") {
 		t.Errorf("got %s", planned)
 	}
 }

@@ -60,16 +60,16 @@ func (s *service) memory(r *types.Resources) {
 	switch {
 	case limit > 0 && s.fixedMemory && reserved > 0 && reserved != limit:
 		t.Mem = limit
-		s.inform(s.key(), "its whole limit of %.0f MB is reserved, because your team may not use more memory than it reserves", limit)
+		s.noteFixedMemory()
 	case limit > 0:
 		t.Mem = cmp.Or(reserved, limit)
 	case s.fixedMemory:
 		t.Mem = max(reserved, defaultFixedMemory)
 		limit = t.Mem
-		s.inform(s.key(), "it has no memory limit, so it gets %.0f MB, all of it reserved; set mem_limit to change that", limit)
+		s.noteFixedMemory()
 	default:
 		t.Mem, limit = cmp.Or(reserved, defaultMemory), max(2*reserved, defaultMemoryLimit)
-		s.inform(s.key(), "it has no memory limit, so it gets %.0f MB, and can use up to %.0f MB; set mem_limit to change that", t.Mem, limit)
+		s.inform(key{"services"}, "a service without mem_limit can use up to %d MB, or twice its mem_reservation if that is more", defaultMemoryLimit)
 	}
 	if limit != t.Mem {
 		t.Limits["mem"] = limit
@@ -79,17 +79,26 @@ func (s *service) memory(r *types.Resources) {
 	}
 }
 
+// noteFixedMemory adds the same note for every service, so the project gets it once.
+func (s *service) noteFixedMemory() {
+	s.inform(key{"services"}, "each service reserves its whole mem_limit, by default %d MB, because your team's limits don't include mem", defaultFixedMemory)
+}
+
 func (s *service) gpus(r *types.Resources) {
 	c := &s.config
+	var capabilities []string
 	for n := range c.Gpus {
-		s.requestGPUs(&c.Gpus[n], s.key("gpus"))
+		capabilities = append(capabilities, s.requestGPUs(&c.Gpus[n], s.key("gpus"))...)
 	}
 	for n := range r.Reservations.Devices {
 		d, k := &r.Reservations.Devices[n], s.key("deploy", "resources", "reservations", "devices")
 		if d.Driver != "nvidia" && !slices.Contains(d.Capabilities, "gpu") {
 			s.refuse(k, "only GPUs can be reserved; write capabilities: [gpu], or name the device's file in devices")
 		}
-		s.requestGPUs(d, k)
+		capabilities = append(capabilities, s.requestGPUs(d, k)...)
+	}
+	if len(capabilities) > 0 { // as under Docker, they win over the service's own variable
+		s.task.Env = job.Merge(s.task.Env, map[string]string{"NVIDIA_DRIVER_CAPABILITIES": strings.Join(capabilities, ",")})
 	}
 	if take(&c.Runtime) == "nvidia" && s.task.GPUs == 0 {
 		s.task.GPUs = 1
@@ -97,14 +106,27 @@ func (s *service) gpus(r *types.Resources) {
 	}
 }
 
-func (s *service) requestGPUs(d *types.DeviceRequest, k key) {
-	d.Driver, d.Capabilities = "", slices.DeleteFunc(d.Capabilities, func(name string) bool { return name == "gpu" })
+// requestGPUs returns the capabilities that choose parts of NVIDIA's driver.
+func (s *service) requestGPUs(d *types.DeviceRequest, k key) (capabilities []string) {
+	d.Driver = ""
+	var unknown []string
+	for _, name := range take(&d.Capabilities) {
+		switch name {
+		case "gpu", "nvidia":
+		case "compute", "compat32", "display", "graphics", "utility", "video":
+			capabilities = append(capabilities, name)
+		default:
+			unknown = append(unknown, name)
+		}
+	}
+	d.Capabilities = unknown
 	count := max(int(take(&d.Count)), len(d.IDs))
 	if count <= 0 {
 		count = 1
 		s.inform(k, "it gets 1 GPU instead of all, because a cluster's GPUs are shared; set count to get more")
 	}
 	s.task.GPUs += count
+	return capabilities
 }
 
 var placementRule = regexp.MustCompile(`^\s*([^\s=!]+)\s*(==|!=)\s*(\S.*?)\s*$`)
