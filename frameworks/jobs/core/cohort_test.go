@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -42,4 +43,38 @@ func TestFirstJobLeavesRoomForTheOthers(t *testing.T) {
 		service("second", 4, "second", mounting("one"), `after = ["first"]; constraint "hostname" { same = true }`))
 	w.pass(40)
 	w.equal([]any{w.state.Instances("first")[0].Host, w.serving("second")}, "[a2 map[second:4]]")
+}
+
+func (w *world) problems(text string) (problems []string) {
+	plans, err := w.Planner()(w.state, w.parse(text), func() error { return nil })
+	w.must(err)
+	for _, p := range plans {
+		if p.Problem != "" {
+			problems = append(problems, p.Job+": "+p.Problem)
+		}
+	}
+	return problems
+}
+
+func TestPlanKeepsJobsWithSharedVolumesTogether(t *testing.T) {
+	w := guarded(t)
+	const together = `constraint "hostname" { same = true }`
+	sharing := func(volume string, first, second int) string {
+		return service(volume+"-a", first, "a", mounting(volume), together) + service(volume+"-b", second, "b", mounting(volume), together)
+	}
+	w.equal(w.problems(sharing("one", 3, 3)+sharing("two", 1, 5)), "[]")
+	got := w.problems(sharing("one", 5, 5))
+	if len(got) != 1 || !strings.Contains(got[0], `it shares the volume "one" with one-a, so they must fit on one machine`) {
+		t.Errorf("got %q", got)
+	}
+	w.equal(len(w.state.Homes), "0")
+}
+
+// The first job prefers an agent where the second wouldn't fit beside it.
+func TestPlanLeavesRoomForTheOthers(t *testing.T) {
+	w := guarded(t)
+	w.submit("%s", service("x", 5, "other", "", `constraint "rack" { is = "a" }`))
+	w.pass(20)
+	w.equal(w.problems(service("first", 1, "first", mounting("one"), `affinity "rack" { is = "a" }`)+
+		service("second", 4, "second", mounting("one"), `constraint "hostname" { same = true }`)), "[]")
 }

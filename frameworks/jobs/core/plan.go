@@ -36,6 +36,9 @@ func (c *Core) Planner() Planner {
 		}
 		sites, room := trial.placers.Vacancies(), maxListedChanges
 		for _, v := range versions {
+			trial.volumes.AssumeUser(state.Job(v.Spec.Name), v)
+		}
+		for _, v := range versions {
 			plan := trial.plan(v, sites)
 			if left := len(plan.Changes) - room; left > 0 {
 				plan.Changes = append(plan.Changes[:room:room], fmt.Sprintf("(changes not shown: %d)", left))
@@ -87,7 +90,13 @@ func (c *Core) plan(v *job.Version, sites []*placement.Site) job.Plan {
 		plan.Problem = c.planGang(v, sites)
 		return plan
 	}
-	p := c.placers.Alone(v, sites, kept, nil)
+	if s.Task.HasVolume(job.Volume.Local) {
+		for _, at := range sites { // a new volume goes to an agent that still has room for all of its jobs
+			at.Agent.Free = at.Room
+		}
+	}
+	p := c.placers.ForPlan(v, sites, kept)
+	defer c.placers.AssumeHomes(p)
 	// The instances of a batch job can take turns.
 	if left := p.Fill(s, job.FreeIndexes(kept, 0, wanted-plan.Keep, nil)); len(left) > 0 && (s.Type != job.Batch || len(left) == wanted) {
 		plan.Problem = fmt.Sprintf("no room for %d of %d instances; %s", len(left), wanted, p.ExplainFor(left[0]))

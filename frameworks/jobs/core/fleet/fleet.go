@@ -203,6 +203,9 @@ func (fl *Fleet) Locate(h job.Home) Machine {
 // AgentAt returns the listed agent that has a home now, or nil.
 func (fl *Fleet) AgentAt(h job.Home) *Agent { return fl.machines[fl.Locate(h)] }
 
+// AgentOf returns the listed agent of a machine, or nil.
+func (fl *Fleet) AgentOf(m Machine) *Agent { return fl.machines[m] }
+
 // HasSuccessor reports whether a new agent has replaced an instance's agent, which proves that the instance is gone.
 func (fl *Fleet) HasSuccessor(i *job.Instance) bool {
 	successor := fl.machines[fl.address(i.Home())]

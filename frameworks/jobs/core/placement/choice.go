@@ -229,6 +229,10 @@ func (p *Placer) ExplainFor(index int) string {
 		why = cmp.Or(p.obstacle(at, index, func(cl *volume.Claim) bool { return !cl.Allows(index, m) }), why)
 	}
 	name := pinned.NameFor(index)
+	if pinned.Planned {
+		return fmt.Sprintf("it shares the volume %.100q with %s, so they must fit on one machine, and %.200s would be an agent %.200s",
+			name, owner, m.Host, why)
+	}
 	remedies := volume.Remedies(name, owner, m.Host)
 	if p.rejected[m] != "" || len(p.byMachine[m]) > 0 {
 		remedies = fmt.Sprintf("to take the data elsewhere, run: mezzo job volume move %.100s --to MACHINE; %s", name, remedies)

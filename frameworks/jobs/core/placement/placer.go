@@ -102,6 +102,14 @@ func (ps *Placers) Alone(v *job.Version, sites []*Site, peers, present []*job.In
 	return ps.placerFor(&v.Spec, sites, peers, present, ps.volumes.ClaimsOf(v, peers, true))
 }
 
+// ForPlan is like Alone, but chooses agents for new local volumes as a launch would. Call AssumeHomes after filling it.
+func (ps *Placers) ForPlan(v *job.Version, sites []*Site, peers []*job.Instance) *Placer {
+	return ps.placerFor(&v.Spec, sites, peers, nil, ps.volumes.PlannedClaimsOf(v, peers))
+}
+
+// AssumeHomes makes the next placers of a plan find the local volumes where a placer has put them.
+func (ps *Placers) AssumeHomes(p *Placer) { ps.volumes.AssumeHomes(p.claims) }
+
 // ForDemand returns a placer for a demand of the job that has these instances.
 func (ps *Placers) ForDemand(d *Demand, sites []*Site, instances []*job.Instance) *Placer {
 	p := ps.placerFor(&d.Version.Spec, sites, d.Peers, instances, ps.volumes.ClaimsOf(d.Version, d.Peers, false))

@@ -33,6 +33,8 @@ type Claim struct {
 	owners map[fleet.Machine]int
 	// Found has the machines where other jobs have a local volume of this name, with one of those jobs. New indexes go there.
 	Found map[fleet.Machine]string
+	// Planned is set if the volume doesn't exist yet, and Found has the machines that a plan has chosen for it.
+	Planned bool
 	// suitable, unless it's empty, limits where the job's first instance can go; see steer.
 	suitable map[fleet.Machine]bool
 }

@@ -28,6 +28,8 @@ type Volumes struct {
 	writers   map[volumeID]map[*job.Instance]writer
 	// users has the jobs whose current versions name a local volume, by volume and job.
 	users map[string]map[string]*job.Job
+	// planned has the volumes whose only homes come from AssumeHomes, by their stems.
+	planned map[string]bool
 	// strangers has, for each job, the tasks that aren't instances, but may write to the job's volumes. They are being killed.
 	strangers map[string][]string
 	// releasable has the released reservations that can be destroyed. missing has when each of the others was first absent from the list.
@@ -41,6 +43,7 @@ func New(s *step.State, fl *fleet.Fleet, homes map[string][]job.Home, records ma
 		State: s, fleet: fl,
 		homes: map[string]map[string][]job.Home{}, writers: map[volumeID]map[*job.Instance]writer{}, strangers: map[string][]string{},
 		users: map[string]map[string]*job.Job{}, holders: map[volumeID]map[string]*job.Job{}, Records: newRecords(s, fl, records),
+		planned: map[string]bool{},
 	}
 	for key, stored := range homes {
 		name, volume, _ := strings.Cut(key, " ") // see homeKey
