@@ -108,7 +108,7 @@ func First(admin string) Document {
 func New(name string, members ...string) Team {
 	return Team{
 		ID: rand.Text(), Members: members, Role: name, DNS: true,
-		Roles: []string{name}, Users: []string{Nobody}, Volumes: []string{"local/" + name + "_"},
+		Roles: []string{name}, Users: []string{Nobody}, Volumes: []string{"local/" + name + "_"}, Limits: []string{"cpus", "mem"},
 	}
 }
 

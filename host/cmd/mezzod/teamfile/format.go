@@ -24,6 +24,7 @@ func Format(c Cluster) []byte {
 		t := c.Teams.Teams[name]
 		fmt.Fprintf(&b, "\nteam %s {\n", hclfile.Quote(name))
 		writeKeys(&b, name, t)
+		writeLimits(&b, name, t)
 		c.writeNetworks(&b, name, t)
 		if q := c.Quotas[t.Role]; !q.IsZero() {
 			b.WriteString("\nquota {\n")
@@ -36,9 +37,9 @@ func Format(c Cluster) []byte {
 	return hclwrite.Format(bytes.TrimLeft(b.Bytes(), "\n"))
 }
 
-// writeKeys writes a team's keys that differ from their defaults, except for the keys about networks.
+// writeKeys writes a team's keys that differ from their defaults, except for limits and the keys about networks.
 func writeKeys(b *bytes.Buffer, name string, t team.Team) {
-	t.ID, t.Networks, t.DefaultNetwork, t.LowPorts = "", nil, "", nil
+	t.ID, t.Limits, t.Networks, t.DefaultNetwork, t.LowPorts = "", nil, nil, "", nil
 	values, omitted := literals(t), map[string]bool{}
 	for key := range keys(&t) {
 		// Some defaults depend on other keys, so try what happens without this one.

@@ -76,6 +76,7 @@ func (f *File) Plan(c Cluster, remove []string) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
+		t.Limits = c.limitsOf(name, t.Limits)
 		p.setTeam(name, t)
 	}
 	for _, name := range remove {

@@ -158,7 +158,7 @@ func (p *parser) readTeam(name string, block *hcl.Block) {
 // withDefaults fills in the keys that a team block doesn't have, except for the ID.
 func withDefaults(name string, t team.Team, has func(key string) bool) team.Team {
 	usual := team.New(name)
-	usual.ID = ""
+	usual.ID, usual.Limits = "", nil // see limitsOf
 	if len(t.Roles) > 0 {
 		usual.Role = t.Roles[0]
 	}
