@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -27,14 +29,17 @@ type tail struct {
 	client *client.Client
 	jobs   jobLookup
 	labels labels
+	// sandboxes has those of the tasks that the job scheduler has named.
+	sandboxes map[taskRef]*client.Sandbox
 }
 
 func newTail(o *Options) *cobra.Command {
-	t := &tail{}
+	t := &tail{sandboxes: map[taskRef]*client.Sandbox{}}
 	t.cmd = &cobra.Command{
 		Use: "tail TASK...", Short: "Print the last lines of several tasks' output", GroupID: "work", Args: Args(cobra.MinimumNArgs(1)),
 		Long: `Prints the end of the output of tasks, with the task's name before each line. TASK is a name, an ID, or the beginning of an ID.
 A name means all running tasks that have it, and * in it stands for any text. shop/ means the jobs of the group shop.
+The name of a job that has ended means all instances of its last run.
 
 With -f it prints new lines, also of matching tasks that start later, until all of the tasks have ended and their jobs will start
 no others. If a name with * matches nothing yet, it waits.`,
@@ -68,7 +73,7 @@ func (t *tail) run(ctx context.Context, refs []string) error {
 	if err != nil {
 		return err
 	}
-	if len(tasks) > maxTailed {
+	if len(tasks) > maxTailed && (t.follow || len(t.sandboxes) == 0) { // there is no way to name fewer of an ended job's tasks
 		return fmt.Errorf("%d tasks match, and the limit is %d; name fewer", len(tasks), maxTailed)
 	}
 	for _, task := range tasks {
@@ -98,12 +103,9 @@ func (t *tail) find(ctx context.Context, refs []string) (found []*mesos.Task, er
 		pattern := wildcards(ref)
 		some := slices.DeleteFunc(slices.Clone(tasks.Active), func(task *mesos.Task) bool { return !t.matches(pattern, task) })
 		if len(some) == 0 && !(t.follow && strings.Contains(ref, "*")) {
-			task, among, err := t.client.FindNewestTask(ctx, ref, t.framework)
-			if err != nil {
+			if some, err = t.findEnded(ctx, ref); err != nil {
 				return nil, err
 			}
-			sayWhich(t.cmd, task, among)
-			some = append(some, task)
 		}
 		found = append(found, some...)
 	}
@@ -112,6 +114,40 @@ func (t *tail) find(ctx context.Context, refs []string) (found []*mesos.Task, er
 		seen[refOf(task)]++
 		return seen[refOf(task)] > 1
 	}), nil
+}
+
+// findEnded returns what an argument means if it isn't the name of a running task: a job's last instances, or else the newest task.
+func (t *tail) findEnded(ctx context.Context, ref string) ([]*mesos.Task, error) {
+	task, among, err := t.client.FindNewestTask(ctx, ref, t.framework)
+	var instances []*mesos.Task
+	switch job, team := jobOf(task); {
+	case t.framework != "" || t.client.ByID:
+	case errors.Is(err, client.ErrNotFound):
+		instances = t.instancesOf(ctx, ref, "")
+	case among > 1 && namesJob(ref, job):
+		instances = t.instancesOf(ctx, job, team)
+	}
+	if len(instances) > 1 || len(instances) == 1 && err != nil {
+		return instances, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	sayWhich(t.cmd, task, among)
+	return []*mesos.Task{task}, nil
+}
+
+// instancesOf asks the job scheduler for the last task of each index. It returns none if there is no such job, or no scheduler.
+func (t *tail) instancesOf(ctx context.Context, job, team string) (tasks []*mesos.Task) {
+	lookup := t.jobs
+	lookup.team = team
+	_ = lookup.each(ctx, job, []string{"--all"}, func(instance jobtask.Task) error {
+		found := fromScheduler(t.client, instance)
+		found.task.Name = new(cmp.Or(instance.Label, instance.ID))
+		tasks, t.sandboxes[refOf(found.task)] = append(tasks, found.task), found.sandbox
+		return nil
+	})
+	return tasks
 }
 
 // wildcards matches any of the texts. In them, * stands for anything. The name of a job or a group matches the names of its tasks.
@@ -142,5 +178,6 @@ func (t *tail) reader(task *mesos.Task, lines int) fileReader {
 		name = Escape(task.GetTaskId().GetValue())
 	}
 	w := t.labels.writer(t.cmd.OutOrStdout(), name)
-	return fileReader{sandbox: t.client.Sandbox(task), file: t.file, lines: lines, to: w, flush: w.flush}
+	sandbox := cmp.Or(t.sandboxes[refOf(task)], t.client.Sandbox(task))
+	return fileReader{sandbox: sandbox, file: t.file, lines: lines, to: w, flush: w.flush}
 }
