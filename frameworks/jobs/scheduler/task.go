@@ -105,7 +105,7 @@ func (t task) labelChecks(added map[string]string) map[string]string {
 		}
 	}
 	if len(t.Health) > 0 || t.Ready != nil || t.version.UsesImageHealthCheck() {
-		added["check_details"] = "true"
+		added["check_details"], added["check_quiet"] = "true", "true"
 	}
 	return added
 }

@@ -52,7 +52,7 @@ func TestWhatTheImageDecides(t *testing.T) {
 		info := launchOf(t, c.fields, !c.old, c.team)
 		got := []string{info.GetCommand().GetUser()}
 		for _, l := range info.GetLabels().GetLabels() {
-			if l.GetKey() != "check_details" && l.GetKey() != job.ImageVolumesLabel {
+			if l.GetKey() != "check_details" && l.GetKey() != "check_quiet" && l.GetKey() != job.ImageVolumesLabel {
 				got = append(got, l.GetKey()+"="+l.GetValue())
 			}
 		}

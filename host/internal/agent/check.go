@@ -21,6 +21,9 @@ const (
 	reportEvery = 10 * time.Second
 )
 
+// outputEvery is how often a task gets an update if only the output of a failing check changes.
+const outputEvery = 30 * time.Second
+
 // health is the verdict of a health check.
 type health uint8
 
@@ -53,6 +56,31 @@ type checking struct {
 	checkWhy         string        // the same for the check
 	skipping         bool          // the last probe was skipped
 	spent            time.Duration // when the updates so far would be over at one per reportEvery
+	told             string        // the message of the last update
+	toldAt           time.Duration
+	outputLost       map[TimerKind]bool // of each check's last probe; see containerizer.Probed
+}
+
+// message says why a check fails. It's empty if none does.
+func (c *checking) message() string {
+	switch {
+	case c.why != "":
+		return "Health check failed: " + c.why
+	case c.checkWhy != "":
+		return "Check failed: " + c.checkWhy
+	}
+	return ""
+}
+
+// refreshOutput makes the cause of a failure count as news if the output in the last update is outdated.
+func (c *checking) refreshOutput(now time.Duration) {
+	switch {
+	case now-c.toldAt < outputEvery || c.message() == c.told:
+	case c.why != "":
+		c.reported.healthCause = ""
+	default:
+		c.reported.checkCause = ""
+	}
 }
 
 // startChecks starts the checks of a task that has been reported as running, by this agent or an earlier one.
@@ -68,7 +96,7 @@ func (a *Agent) startChecks(t *task) {
 	} else if last != nil && last.Healthy != nil {
 		found.health = healthBad
 	}
-	t.checking = &checking{latest: found, reported: found, started: a.now.Mono - age}
+	t.checking = &checking{latest: found, reported: found, started: a.now.Mono - age, outputLost: map[TimerKind]bool{}}
 	for _, c := range t.facts.checks {
 		a.setTimer(t.timer(c.timer), c.delay-age)
 	}
@@ -91,6 +119,9 @@ func (a *Agent) probe(t *task, timer TimerKind) {
 		if c.timer == timer {
 			c.probe.Host, c.probe.Local = a.hostOf(c.target), c.target == toAdvertised
 			c.probe.KeepOutput = t.facts.checkDetails
+			if t.facts.checkQuiet { // the log gets a failing check's output only if the status can't
+				c.probe.Quiet = !t.checking.outputLost[timer]
+			}
 			a.emit(Probe{Container: t.container().id, Probe: c.probe})
 		}
 	}
@@ -135,7 +166,8 @@ func (a *Agent) probed(t *task, e containerizer.Probed) {
 		}
 		a.judge(t, c, withOutput(cause, e.Output))
 	}
-	state.skipping = skipped
+	state.skipping, state.outputLost[c.timer] = skipped, cause != "" && e.OutputLost
+	state.refreshOutput(a.now.Mono)
 	a.reportChecks(t)
 }
 
@@ -232,19 +264,15 @@ func (a *Agent) reportChecks(t *task) {
 // updateChecks makes an update with one result that has changed, because an update has one reason.
 func (a *Agent) updateChecks(t *task) {
 	state := t.checking
-	reason, message := mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED, ""
+	reason := mesos.TaskStatus_REASON_TASK_CHECK_STATUS_UPDATED
 	if state.reported.health != state.latest.health || state.reported.healthCause != state.latest.healthCause {
 		reason = mesos.TaskStatus_REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
 		state.reported.health, state.reported.healthCause = state.latest.health, state.latest.healthCause
 	} else {
 		state.reported.check, state.reported.checkCause = state.latest.check, state.latest.checkCause
 	}
-	if state.why != "" {
-		message = "Health check failed: " + state.why
-	} else if state.checkWhy != "" {
-		message = "Check failed: " + state.checkWhy
-	}
-	s := a.executorStatus(t, mesos.TaskState_TASK_RUNNING, message)
+	state.told, state.toldAt = state.message(), a.now.Mono
+	s := a.executorStatus(t, mesos.TaskState_TASK_RUNNING, state.told)
 	s.Reason, s.CheckStatus = &reason, state.reported.check
 	if state.reported.health != healthUnknown {
 		s.Healthy = proto.Bool(state.reported.health == healthGood)

@@ -178,3 +178,50 @@ func TestCheckDetails(t *testing.T) {
 		t.Errorf("messages %q, want %q", got, want)
 	}
 }
+
+func TestOutputOfAFailingCheckIsRefreshed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	c := r.run("t1", httpHealth(1, math.Inf(1)), withLabel(checkDetailsLabel, "true"))
+	var got []string
+	for _, output := range []string{"first", "soon", "later", "later", "later", "later"} {
+		r.container(containerizer.Probed{ID: c, Outcome: containerizer.ProbeFailed, Message: "no", Output: output})
+		for _, s := range updates(r.did, "t1") {
+			got = append(got, s.GetMessage())
+			r.ack("t1")
+		}
+		r.pass(outputEvery / 2)
+	}
+	if want := []string{"Health check failed: no: first", "Health check failed: no: later"}; !slices.Equal(got, want) {
+		t.Errorf("messages %q, want %q", got, want)
+	}
+}
+
+func TestQuietCheckWritesToTheLogOnlyIfItsOutputIsLost(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	c := r.run("t1", httpHealth(1, math.Inf(1)), withLabel(checkDetailsLabel, "true"), withLabel(checkQuietLabel, "true"))
+	for _, step := range []struct {
+		result containerizer.Probed
+		quiet  bool
+	}{
+		{containerizer.Probed{ID: c, Status: 503}, true},
+		{containerizer.Probed{ID: c, Status: 503, OutputLost: true}, false},
+		{containerizer.Probed{ID: c, Status: 200, OutputLost: true}, true},
+	} {
+		r.container(step.result)
+		from := len(r.log)
+		r.pass(time.Second)
+		var quiet []bool
+		for _, effect := range r.log[from:] {
+			if p, ok := effect.(Probe); ok {
+				quiet = append(quiet, p.Probe.Quiet)
+			}
+		}
+		if !slices.Equal(quiet, []bool{step.quiet}) {
+			t.Errorf("after %+v, the probes are quiet: %v", step.result, quiet)
+		}
+	}
+}

@@ -25,6 +25,7 @@ const (
 	healthAddressLabel = "health_check_address"
 	checkSchemeLabel   = "check_scheme"
 	checkDetailsLabel  = "check_details"
+	checkQuietLabel    = "check_quiet"
 )
 
 // target is where probes go. No label can name an address, so a task can't have its agent probe other machines.

@@ -49,6 +49,7 @@ func readFacts(ti *mesos.TaskInfo) (facts, error) {
 		return f, err
 	}
 	f.checkDetails = labeled(ti, checkDetailsLabel, "true")
+	f.checkQuiet = labeled(ti, checkQuietLabel, "true")
 	f.networks = ti.GetContainer().GetNetworkInfos()
 	return f, checkNetworks(ti.GetContainer(), f.resources)
 }

@@ -45,6 +45,7 @@ type facts struct {
 	networks     []*mesos.NetworkInfo
 	checks       []check
 	checkDetails bool // see checkDetailsLabel
+	checkQuiet   bool // see checkQuietLabel
 	// Only tasks with an executor have these.
 	limits     map[string]resource.Limit
 	ownCgroups bool

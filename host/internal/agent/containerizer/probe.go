@@ -71,6 +71,8 @@ type Probed struct {
 	Message string
 	// Output is the end of what a failed command has printed, if the runtime can tell.
 	Output string
+	// OutputLost is set if Output is empty whatever the command has printed.
+	OutputLost bool
 }
 
 // Container returns the container's id.

@@ -44,6 +44,7 @@ func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Prob
 	out := containerizer.Probed{ID: c.id, Index: p.Index, Status: result.StatusCode + result.Exit.WaitStatus()}
 	if p.KeepOutput {
 		out.Output = display.Excerpt(result.Output, maxProbeOutput)
+		out.OutputLost = err == nil && out.Output == "" && (result.TimedOut || c.recorded().Guest || c.runBy() != l.builtIn)
 	}
 	switch {
 	case c.ctx.Err() != nil || c.reached(ended):
