@@ -38,6 +38,39 @@ func TestOutOfMemory(t *testing.T) {
 	}
 }
 
+// A limit on the agent's cgroup stands in for a small machine.
+func TestMachineOutOfMemory(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Site{})
+	a, f := c.Agents[0], cluster.Subscribe(t, c)
+	holding := func(id string, request float64, used int) (cgroup string) {
+		task := cluster.Shell(id, fmt.Sprintf("dd if=/dev/zero bs=%dM count=1 | sleep 1000", used),
+			cluster.Resources(cluster.Scalar("cpus", 0.1), cluster.Scalar("mem", request)))
+		task.Limits = map[string]*mesos.Value_Scalar{"mem": {Value: proto.Float64(300)}}
+		f.Run(task)
+		groups := cgroupsOf(a, f.Await(id, mesos.TaskState_TASK_RUNNING))
+		cgroup = groups[slices.IndexFunc(groups, func(g string) bool { return strings.HasPrefix(g, "/sys/fs/cgroup/memory/") })]
+		cluster.Eventually(t, id+" has its memory", func() error {
+			if n := number(t, filepath.Join(cgroup, "memory.usage_in_bytes")); int(n>>20) < used {
+				return fmt.Errorf("it has %d bytes", n)
+			}
+			return nil
+		})
+		return cgroup
+	}
+	holding("within", 280, 250)
+	agent := filepath.Join(holding("above", 32, 100), "..", "..")
+	used := number(t, filepath.Join(agent, "memory.usage_in_bytes"))
+	cluster.Write(t, agent, "memory.limit_in_bytes", fmt.Sprint(used+used/64))
+	s := f.End("above", "STARTING RUNNING FAILED")
+	if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY || !strings.Contains(s.GetMessage(), "furthest above its request") {
+		t.Errorf("the reason is %s: %s", s.GetReason(), s.GetMessage())
+	}
+	if s := f.Await("within", mesos.TaskState_TASK_RUNNING); !cluster.InitOf(t, s).Same() {
+		t.Error("the task within its request is gone")
+	}
+}
+
 // A task's cgroups have the limits that it asked for, here above its resources, and are removed when it ends.
 func TestCgroups(t *testing.T) {
 	t.Parallel()

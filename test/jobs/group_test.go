@@ -77,16 +77,22 @@ func TestComposeProjectIsAGroup(t *testing.T) {
 	})
 }
 
-// The shipped policies allow a team no memory limit above its request, which a service without mem_limit would have.
+// A service without mem_limit has a limit above its request. A new team may have that, and another team's project must work, too.
 func TestComposeProjectFitsThePolicies(t *testing.T) {
 	t.Parallel()
 	s := startGovernedSite(t)
 	file := cluster.Write(t, t.TempDir(), "compose.yaml", "name: app\nservices:\n  web: {image: 127.0.0.1:1/web}\n")
 	says(t, s.as("alice", "job", "convert", file), 0, "limits")
-	planned := s.as("alice", "job", "plan", file)
-	if !strings.Contains(planned.Stderr, "reserves its whole mem_limit") || !strings.Contains(planned.Stdout, "new job") || strings.Contains(planned.Stdout, "denied") {
-		t.Errorf("got %s", planned)
+	plans := func(note string) error {
+		r := s.as("alice", "job", "plan", file)
+		if !strings.Contains(r.Stderr, note) || !strings.Contains(r.Stdout, "new job") || strings.Contains(r.Stdout, "denied") {
+			return fmt.Errorf("got %s", r)
+		}
+		return nil
 	}
+	must(t, plans("can use up to 2048 MB"))
+	says(t, s.apply("team \"shop\" {\n members = [\"alice\"]\n limits = [\"cpus\"]\n}", "--yes"), 0, "Applied")
+	cluster.Eventually(t, "the team has lost the right", func() error { return plans("reserves its whole mem_limit") })
 }
 
 func TestConvertTakesTheOptionsOfCompose(t *testing.T) {

@@ -26,8 +26,8 @@ func TestOutputOfChecksStaysOutOfTheLog(t *testing.T) {
 	t.Parallel()
 	_, u := logSite(t, cluster.Site{})
 	dir := t.TempDir()
-	check := `ready { command = "echo asking; echo refused >&2; test -e ` + dir + `/up";  interval = "1s" }`
-	says(t, u.run("db", `task { command = "echo started >&2; exec sleep 1000";  `+check+` }`, "--detach"), 0)
+	check := `ready { command = "echo asking && echo refused >&2 && test -e ` + dir + `/up" }`
+	says(t, u.run("db", `task {;  command = "echo started >&2 && exec sleep 1000";  `+check+`;  }`, "--detach"), 0)
 	u.await("db", "the check's output", func(s api.Status) bool { return strings.Contains(s.NotReady, "asking refused") })
 	cluster.Write(t, dir, "up", "")
 	u.serving("db", 1)
