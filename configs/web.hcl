@@ -1,5 +1,5 @@
 # A web page on three instances. Run it with `mezzo job run configs/web.hcl`. The agents need python3.
-# docs/tutorial-service.md walks through it.
+# docs/tutorial-job-file.md walks through it.
 
 variable "text" {
   default = "Hello from Mezzo"

@@ -41,7 +41,7 @@ func TestTutorials(t *testing.T) {
 	t.Parallel()
 	blocks := regexp.MustCompile("(?s)```(sh|text)\n(.*?)```")
 	varying := regexp.MustCompile(`\d{4}-\d\d-\d\d [\d:]+|\.[a-z0-9]{8}-\d+|\b3\d{4}\b| +`)
-	for name, page := range map[string]string{"service": "tutorial-service.md", "batch": "batch-jobs.md"} {
+	for name, page := range map[string]string{"service": "tutorial-job-file.md", "batch": "batch-jobs.md"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			text, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", page))
