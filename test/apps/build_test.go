@@ -23,8 +23,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// laptopPrelude makes m9 a developer's machine outside the cluster. It has Debian's Buildah and Podman.
-const laptopPrelude = `
+// builderPrelude makes m9 a developer's machine outside the cluster. It has Debian's Buildah and Podman.
+const builderPrelude = `
 power_on 9
 builders=$cache/buildah/usr
 laptop() {
@@ -89,7 +89,7 @@ func TestFirstTutorial(t *testing.T) {
 	for line := range strings.Lines(strings.ReplaceAll(codeIn(steps, "text"), "...\n", "")) {
 		want = append(want, amounts.ReplaceAllString(regexp.QuoteMeta(varying.Replace(line)), `${1}[0-9.]+${2}`))
 	}
-	out := lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+pebblePrelude+laptopPrelude+followTutorial, want...)
+	out := lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+pebblePrelude+builderPrelude+followTutorial, want...)
 	t.Log(out)
 }
 
@@ -231,7 +231,7 @@ echo "images:" $(m image list | awk '/^images.mezzo/ { print $1 }')
 func TestBuilds(t *testing.T) {
 	cache, shared := buildersFolder(t), t.TempDir()
 	const copyBase = "\ncp shared/box:latest.tar shared/box.tar" // Buildah can't read a path with a colon
-	t.Log(lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+copyBase+laptopPrelude+builtProject+badBuilds+goodBuilds+otherBuilders,
+	t.Log(lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+copyBase+builderPrelude+builtProject+badBuilds+goodBuilds+otherBuilders,
 		`^after bad input and a plan: 0 jobs, 0 bytes$`, `^note: agents pull the image of shop/other; to build it instead, pass --build$`,
 		`^builds: 1; resumed: sent the image shop/web: [0-3](\.\d)? MiB$`, `^web has red one, other has .*No such file`,
 		`^unchanged: versions 1 1 1, 0 sent$`, `^changed: versions 2 2 2, sent the image shop/web: \d KiB$`, `^worker has two, other has two$`,
