@@ -125,7 +125,7 @@ head -c 3M /dev/urandom >shop/app/ballast1
 head -c 3M /dev/urandom >shop/app/ballast2
 echo one >shop/app/code
 cat >shop/app/Dockerfile.prod <<-'END'
-FROM docker.io/library/box:latest AS app
+FROM box AS app
 COPY ballast1 /
 COPY ballast2 /
 ARG COLOR
@@ -151,10 +151,10 @@ services:
     build:
       context: app
       dockerfile_inline: |
-        FROM docker.io/library/box:latest
+        FROM box
         COPY code /inline
 END
-m() { laptop mezzo "$@" 2>&1; }
+m() { laptop mezzo "$@" 2>&1 | tee -a log-mezzo; return ${PIPESTATUS[0]}; }
 has() { m exec shop/$1 -- sh -c "$2"; }
 versions() { for job in web worker other; do m job status shop/$job -o json | jq -e .version; done | xargs; }
 digest() { m job history shop/$1 -o json | jq -er '.[-1].spec.task.image | split("@")[1]'; }
@@ -168,6 +168,7 @@ laptop buildah pull --quiet docker-archive:shared/box.tar
 const badBuilds = `
 refused 'no image builder; install Docker' on 9 env PATH=/mnt/bin mezzo job run shop
 refused 'build shop/web: .buildah build. failed' laptop env TARGET=broken mezzo job run shop
+grep 'COPY missing' refusal
 printf 'services:\n  web:\n    platform: linux/s390x\n    build: {dockerfile_inline: FROM scratch}\n' >foreign.yaml
 refused 'image is for linux/s390x, but the agents are' m job run foreign.yaml
 laptop sh -c 'buildah commit --quiet $(buildah from --arch s390x scratch) foreign'
@@ -189,14 +190,15 @@ table ip cut {
 END
 refused 'send the image shop/web' m job run shop
 on 9 nft delete table ip cut
-m job run shop | tee output
+m job run shop >output
+grep ^note output
 echo "builds: $(grep -c ^building output); resumed: $(grep ^sent output)"
 [ $(digest web) = $(digest worker) ]
 echo "web has $(has web 'echo $COLOR $(busybox cat /code)'), other has $(has other 'busybox cat /inline || true')"
 
 touch shop/app/code
 m job run shop >output
-echo "unchanged: versions $(versions), $(grep -c ^sent output) sent"
+echo "unchanged: versions $(versions), $(grep ^sent output | wc -l) sent"
 echo two >shop/app/code
 m job plan shop | grep 'shop/web: changes version 1'
 m job run shop --build >output
@@ -211,7 +213,7 @@ echo '{"containerd": "/run/containerd/containerd.sock", "deprecated-key-path": "
 laptop containerd --config containerd.toml >log-containerd 2>&1 &
 laptop dockerd --config-file /mnt/tmp/daemon.json >log-docker 2>&1 & dockerd=$!
 eventually 'laptop docker load --quiet --input shared/box.tar'
-printf 'FROM docker.io/library/box:latest\nARG TEXT\nENV TEXT=$TEXT\nCOPY code /\n' >shop/app/Dockerfile
+printf 'FROM box\nARG TEXT\nENV TEXT=$TEXT\nCOPY code /\n' >shop/app/Dockerfile
 batch() { printf 'job "%s" {\ntype = "batch"\ntask {\ncommand = "echo $TEXT $(busybox cat /code)"\n%b\n}\n}\n' "$@"; }
 for builder in podman docker; do
 	batch $builder "build {\ncontext = \"app\"\nargs = { TEXT = \"by-$builder\" }\n}" >shop/job.hcl
