@@ -28,7 +28,8 @@ const builderPrelude = `
 power_on 9
 builders=$cache/buildah/usr
 laptop() {
-	on 9 env PATH=/mnt/bin:$builders/bin:$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$PATH LD_LIBRARY_PATH=$(echo $builders/lib/*-linux-*) \
+	on 9 env PATH=/mnt/bin:$builders/bin:$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$PATH \
+		LD_LIBRARY_PATH=$(echo $builders/lib/*-linux-*) \
 		MEZZO_BUILDER=${builder-buildah} BUILDAH_ISOLATION=chroot STORAGE_DRIVER=overlay DOCKER_HOST=unix:///run/docker.sock "$@"
 }
 mkdir -p disk9/home/.config/containers

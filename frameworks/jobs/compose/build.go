@@ -37,8 +37,9 @@ func (s *service) build() {
 	b.Options = slices.Concat(buildOptions(&c), s.buildInputs(&c, k))
 	s.warnOfLeftovers(k, c)
 	s.task.Build, s.config.Build, s.config.Platform = b, nil, ""
+	s.task.Image = cmp.Or(s.task.Image, job.UnbuiltImage)
 	if owner.PullPolicy == types.PullPolicyBuild || owner.PullPolicy == types.PullPolicyNever { // the image isn't in a registry
-		s.task.Image, s.config.PullPolicy = "", ""
+		s.task.Image, s.config.PullPolicy = job.UnbuiltImage, ""
 	}
 }
 

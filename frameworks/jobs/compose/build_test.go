@@ -38,19 +38,14 @@ secrets:
   npm: {file: .npmrc}
   token: {environment: FROM_ENV}
 `}, compose.Options{Env: []string{"FROM_ENV=x"}})
-	wantJob(t, p, "shop/plain", `'build':{'context':'.'}`)
+	wantJob(t, p, "shop/plain", `'keep_image_volumes':true`, `'build':{'context':'.'}`)
 	wantJob(t, p, "shop/git", `'build':{'context':'https://example.com/app.git#main'}`)
 	wantJob(t, p, "shop/inline", `'build':{'context':'.','dockerfile_inline':'FROM scratch','platform':'linux/arm64'}`)
-	wantJob(t, p, "shop/local", `'build':{'context':'.'}`)
+	wantJob(t, p, "shop/local", `'image':'not-built.invalid/image','build':{'context':'.'}`)
 	for _, name := range []string{"shop/full", "shop/reuser"} {
 		wantJob(t, p, name, `'image':'app','build':{'context':'api','dockerfile':'docker/prod','args':{'A':'1','FROM_ENV':'x'},'target':'final',`+
 			`'options':['--label=a=1','--label=b=2','--add-host=db:10.0.0.1','--cache-from=app:cache','--network=host','--no-cache','--pull',`+
 			`'--secret=id=npm,src=.npmrc','--secret=id=t,env=FROM_ENV','--ssh=default','--build-context=lib=../lib']}`)
-	}
-	for _, s := range p.Jobs {
-		if s.Name == "shop/local" && s.Task.Image != "" {
-			t.Errorf("with pull_policy: build, agents would pull %s", s.Task.Image)
-		}
 	}
 	if len(p.Secrets) > 0 {
 		t.Errorf("a build's secret would be sent to the cluster: %s", p.Secrets[0].Name)

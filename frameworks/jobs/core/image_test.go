@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
@@ -24,6 +25,15 @@ func (w *world) downgrade() {
 		}
 	}
 	w.restart()
+}
+
+// A package or a client of the API could send a build, which nothing would carry out.
+func TestBuildIsRefused(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	if _, err := w.Submit(w.parse("job \"web\" {\ntask {\nbuild {}\n}\n}")); !errors.Is(err, job.ErrInvalid) {
+		t.Errorf("got %v, want an invalid job", err)
+	}
 }
 
 func TestOldJobsKeepTheirUser(t *testing.T) {

@@ -127,7 +127,8 @@ type shardStamp struct {
 // groupings returns the attributes by which agents can be grouped: rack and zone first, then the most common, and last
 // those that every agent has.
 func groupings(agents map[string]int) []string {
-	names, best := slices.AppendSeq([]string{}, maps.Keys(agents)), map[string]int{"rack": 2, "zone": 1, "os": -1, "os_version": -2, "arch": -3}
+	names := slices.AppendSeq([]string{}, maps.Keys(agents))
+	best := map[string]int{"rack": 2, "zone": 1, "os": -1, "os_version": -2, "arch": -3}
 	slices.SortFunc(names, func(a, b string) int {
 		return cmp.Or(best[b]-best[a], agents[b]-agents[a], cmp.Compare(a, b))
 	})
