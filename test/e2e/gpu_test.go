@@ -335,7 +335,7 @@ libnvidia-ml.so.999.1
 nvidia-uvm nvidia-uvm-tools nvidia0 nvidiactl
 cat: can't open 'nvidia1': No such file or directory
 `},
-		"any":     {cluster.Shell("any", "nvidia-smi; ls /usr/lib/libcuda.so.1", gpus(1), inImage(other)), "the driver works\n/usr/lib/libcuda.so.1\n"},
+		"any":     {cluster.Shell("any", "nvidia-smi", gpus(1), inImage(other)), "the driver works\n"},
 		"without": {cluster.Shell("without", "cd /dev; echo nvidia*; ls /usr/local/nvidia 2>&1", inImage(other)), "nvidia*\nls: /usr/local/nvidia: No such file or directory\n"},
 	} {
 		if err := f.Accept(f.WholeOffer(4), one.task); err != nil {

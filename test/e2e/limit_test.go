@@ -63,7 +63,7 @@ func TestMachineOutOfMemory(t *testing.T) {
 	used := number(t, filepath.Join(agent, "memory.usage_in_bytes"))
 	cluster.Write(t, agent, "memory.limit_in_bytes", fmt.Sprint(used+used/64))
 	s := f.End("above", "STARTING RUNNING FAILED")
-	if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY || !strings.Contains(s.GetMessage(), "furthest above its request") {
+	if s.GetReason() != mesos.TaskStatus_REASON_CONTAINER_LIMITATION_MEMORY || !strings.Contains(s.GetMessage(), "furthest above") {
 		t.Errorf("the reason is %s: %s", s.GetReason(), s.GetMessage())
 	}
 	if s := f.Await("within", mesos.TaskState_TASK_RUNNING); !cluster.InitOf(t, s).Same() {

@@ -69,7 +69,8 @@ func (s *service) memory(r *types.Resources) {
 		s.noteFixedMemory()
 	default:
 		t.Mem, limit = cmp.Or(reserved, defaultMemory), max(2*reserved, defaultMemoryLimit)
-		s.inform(key{"services"}, "a service without mem_limit can use up to %d MB, or twice its mem_reservation if that is more", defaultMemoryLimit)
+		s.inform(key{"services"}, "a service without mem_limit can use up to %d MB, or twice its mem_reservation if that is more",
+			defaultMemoryLimit)
 	}
 	if limit != t.Mem {
 		t.Limits["mem"] = limit
@@ -81,7 +82,8 @@ func (s *service) memory(r *types.Resources) {
 
 // noteFixedMemory adds the same note for every service, so the project gets it once.
 func (s *service) noteFixedMemory() {
-	s.inform(key{"services"}, "each service reserves its whole mem_limit, by default %d MB, because your team's limits don't include mem", defaultFixedMemory)
+	s.inform(key{"services"}, "each service reserves its whole mem_limit, by default %d MB, because your team's limits don't include mem",
+		defaultFixedMemory)
 }
 
 func (s *service) gpus(r *types.Resources) {

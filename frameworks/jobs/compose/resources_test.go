@@ -9,7 +9,7 @@ import (
 
 func TestOneNoteAboutMemory(t *testing.T) {
 	t.Parallel()
-	const project = "name: shop\nservices: {a: {image: a}, b: {image: b, mem_reservation: 2g}, c: {image: c, mem_reservation: 1g, mem_limit: 2g}}"
+	const project = "name: shop\nservices: {a: {image: a}, b: {image: b}, c: {image: c, mem_reservation: 1g, mem_limit: 2g}}"
 	for fixed, want := range map[bool]string{false: "can use up to 2048 MB", true: "limits don't include mem"} {
 		p := mustLoad(t, files{"compose.yaml": project}, compose.Options{FixedMemory: fixed})
 		if len(p.Notes) != 1 || !strings.Contains(p.Notes[0].Text, want) {

@@ -89,8 +89,8 @@ type borrower struct {
 
 func (b borrower) excess() int64 { return b.used - b.request }
 
-// freeMemory ends the containers that are furthest above their requests, until the shortage will be over. freeing is how many bytes are about
-// to come back anyway. It returns how many bytes the containers that it has ended were using.
+// freeMemory ends the containers that are furthest above their requests, until the shortage will be over. freeing is how many bytes are
+// about to come back anyway. It returns how many bytes the containers that it has ended were using.
 func (i *Isolator) freeMemory(parent group, freeing int64) (freed int64) {
 	borrowers := i.borrowers(parent)
 	lacking := -i.spareMemory(parent) - freeing // a container may have ended in the meantime
@@ -120,8 +120,8 @@ func (i *Isolator) borrowers(parent group) (all []borrower) {
 	return all
 }
 
-// requests returns how much memory each container in a cgroup requests now. A new container isn't a member yet, and one from before a reload
-// may be in no account.
+// requests returns how much memory each container in a cgroup requests now. A new container isn't a member yet, and one from before a
+// reload may be in no account.
 func (i *Isolator) requests(parent group) map[group]int64 {
 	i.mu.Lock()
 	members := slices.Collect(maps.Keys(i.members[parent.parent()]))

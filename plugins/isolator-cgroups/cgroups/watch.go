@@ -229,7 +229,8 @@ const (
 func (r memoryReport) limitation() isolator.Limitation {
 	l := isolator.Limitation{Reason: isolator.LimitationMemory}
 	if r.limit != nil && r.used != nil && !r.peakUnknown && *r.used < *r.limit-*r.limit/16 { // it has never been near its own limit
-		l.Message = fmt.Sprintf("The machine ran out of memory, and the kernel killed this task, which used up to %d MB; %s", *r.used>>20, requestMore)
+		l.Message = fmt.Sprintf("The machine ran out of memory, and the kernel killed this task, which used up to %d MB; %s",
+			*r.used>>20, requestMore)
 		return l
 	}
 	requested, used := "unlimited", "unknown"
