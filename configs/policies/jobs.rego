@@ -25,6 +25,18 @@ allow if {
 # Deployers may deploy the jobs that are listed for them, and watch how that goes.
 allow if {
 	input.action in {"view_job", "run_job", "scale_job", "promote_job"}
+	deploys_job
+}
+
+# They may also remove the previews that they have made.
+allow if {
+	input.action == "stop_job"
+	input.object.operation in {"stop", "purge"}
+	input.object.preview_by == input.subject.principal
+	deploys_job
+}
+
+deploys_job if {
 	some team
 	some deployer, patterns in data.teams[team].deployers
 	names_subject(deployer)

@@ -41,6 +41,14 @@ test_deployers_deploy_only_their_jobs if {
 	granted(in_group("bots"), team_actions, {"team": "db", "name": "shop"}) == set()
 }
 
+test_deployers_remove_only_their_previews if {
+	preview := {"team": "web", "name": "blog/db", "operation": "purge", "preview_by": "ci"}
+	granted(person("ci"), {"stop_job"}, preview) == {"stop_job"}
+	every change in [{"preview_by": "alice"}, {"name": "payroll"}, {"team": "db"}, {"operation": "export_volume"}] {
+		granted(person("ci"), {"stop_job"}, object.union(preview, change)) == set()
+	}
+}
+
 test_the_scheduler_s_own_settings_count if {
 	stranger := person("stranger")
 	granted(stranger, team_actions, {"team": "old", "membership": "admin"}) == team_actions

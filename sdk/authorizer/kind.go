@@ -204,6 +204,7 @@ var kinds = []KindInfo{
 		text("operation", "what exactly the request does, such as restart or rollback for run_job, or purge or kill for stop_job"),
 		text("type", "service, system or batch; group for a group of Marathon's API"),
 		text("dispatch_of", "the job that it was dispatched from"),
+		text("preview_by", "the principal who made the preview copy that it belongs to; not set for other jobs"),
 		labels("labels", "its task's labels by key"),
 		{Name: "count", Type: FieldNumber, Doc: "how many instances it has, or would have"},
 		texts("users", "the users that its task and the containers of its pod name"),

@@ -53,6 +53,7 @@ var samples = []sample{
 	{"GET /v1/file/private/job", ""},
 	{"GET /v1/usage/private/job", ""},
 	{"GET /v1/refusals/private/job", ""},
+	{"GET /v1/preview/copy/job?of=private", ""},
 	{"GET /v1/secrets", ""},
 	{"GET /v1/uploads", ""},
 	{"GET /v1/images", ""},

@@ -84,6 +84,11 @@ var jobRoutes = []route{
 		summary: "Say why you may not stop, restart, scale, promote or roll back a job. Changes that you may make are left out",
 	},
 	{
+		pattern: "GET /v1/preview/{name...}", id: "isPreview", response: "bool",
+		summary: "Say whether a job belongs into a preview: its group is one already, or its group is new and the original exists",
+		query:   []parameter{{name: "of", goType: "string", doc: "The original's group, without a slash at its end."}},
+	},
+	{
 		pattern: "POST /v1/rollback/{name...}", id: "rollBackJob", summary: "Deploy an earlier version of a job", response: "job.Receipt",
 		query: []parameter{
 			{name: "version", goType: "int", doc: "The version to deploy. By default, it's the one that was stable before the current one."},

@@ -192,6 +192,7 @@ func (t *Team) prepare(ctx context.Context, ch *Change) error {
 		return err
 	}
 	scheduler.PinImages(t.state(), ch.Jobs)
+	markPreviews(t, ch.Jobs)
 	if err := t.team.NameVolumes(ctx, &ch.Submission); err != nil {
 		return err
 	}

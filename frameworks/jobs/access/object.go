@@ -84,7 +84,7 @@ func (o *jobObject) standing() Standing { return o.team.standing }
 
 var jobFields = []string{
 	"team", "name", "membership", "operation", "type", "dispatch_of", "labels", "count", "users", "commands", "secrets", "audiences", "task",
-	"routes", "route_hosts", "route_ports", "exposed_to", "front_door", "dispatches",
+	"routes", "route_hosts", "route_ports", "exposed_to", "front_door", "dispatches", "preview_by",
 }
 
 // Field implements authorizer.FieldSource.
@@ -103,6 +103,8 @@ func (o *jobObject) Field(name string) authorizer.Value {
 		return authorizer.OptionalString(string(s.Type))
 	case "dispatch_of":
 		return authorizer.OptionalString(s.DispatchOf)
+	case "preview_by":
+		return authorizer.OptionalString(s.PreviewBy)
 	case "dispatches":
 		return optional(s.Task.Dispatches)
 	case "count":

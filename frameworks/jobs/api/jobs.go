@@ -48,6 +48,8 @@ type Status struct {
 	// Parameters and DispatchOf are those of the current version. Lists leave out the values of a dispatch.
 	Parameters []job.Parameter `json:"parameters,omitempty"`
 	DispatchOf string          `json:"dispatch_of,omitempty"`
+	// OneOff is set for the job of a one-off command.
+	OneOff bool `json:"one_off,omitempty"`
 	// Position is the job's place in the team's queue, from 1, or 0 if it isn't queued.
 	Position int `json:"position,omitempty"`
 	// Demand is set while it's queued.
@@ -98,6 +100,7 @@ func (t *Team) routes() map[string]http.Handler {
 		"GET /v1/file/{name...}":             route(fileOfJob),
 		"GET /v1/usage/{name...}":            route(usageOfJob),
 		"GET /v1/refusals/{name...}":         route(refusalsOfJob),
+		"GET /v1/preview/{name...}":          route(isPreview),
 		"POST /v1/rollback/{name...}":        route(rollback),
 		"POST /v1/promote/{name...}":         route(promote),
 		"POST /v1/abandon/{name...}":         route(abandon),
@@ -207,7 +210,7 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
 	s.Renderings, s.Templates = nil, j.TemplateNotes(s.Instances)
 	s.Replaced, s.Holds, s.Grantor = nil, nil, nil
 	s.Volumes = state.VolumeNotes(j, time.Now())
-	s.Framework, s.MainTask = state.Framework, v.Spec.Task.Name
+	s.Framework, s.MainTask, s.OneOff = state.Framework, v.Spec.Task.Name, v.Spec.OneOff
 	if s.FrontDoor = v.Spec.Task.FrontDoor != nil; s.FrontDoor {
 		s.OldRoutes = j.Behind(s.Instances)
 	}
@@ -306,6 +309,10 @@ func rollback(t *access.Team, r *http.Request) (any, error) {
 		return nil, rest.NewError(http.StatusBadRequest, "old_secrets must be true or false")
 	}
 	return t.Rollback(r.Context(), r.PathValue("name"), job.Rollback{Version: version, OldSecrets: old}, expect)
+}
+
+func isPreview(t *access.Team, r *http.Request) (any, error) {
+	return access.IsPreview(r.Context(), t, r.PathValue("name"), r.URL.Query().Get("of"))
 }
 
 func abandon(t *access.Team, r *http.Request) (any, error) {

@@ -1,5 +1,5 @@
 // Package compose translates a Compose project into jobs. It reads the project's files as Docker does, and talks to no cluster.
-// Of the scheduler, it imports only the packages job and jobfile.
+// Of the scheduler, it imports only package job.
 //
 // No key is dropped silently, because the translation takes each value that it uses out of compose-go's model. Whatever is left in the
 // model afterwards gets a warning.
@@ -24,6 +24,8 @@ type Options struct {
 	Profiles []string
 	// Name is the project's name. By default, it's COMPOSE_PROJECT_NAME, the file's `name`, or the name of its folder.
 	Name string
+	// Preview makes the project a copy that shares no data, ports or hosts with its original.
+	Preview bool
 	// EnvFiles are read instead of the project's .env.
 	EnvFiles []string
 	// Env has the variables for interpolation, as from os.Environ.

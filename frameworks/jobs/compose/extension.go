@@ -2,11 +2,14 @@ package compose
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/hcl/v2/gohcl"
+	hcljson "github.com/hashicorp/hcl/v2/json"
+
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 )
 
 // extensionKey is the key of a service that has what Compose can't say. Docker ignores keys that start with x-.
@@ -28,11 +31,34 @@ func (s *service) decodeExtension(x extension) extension {
 	if settings == nil {
 		return x
 	}
-	for _, problem := range jobfile.Decode(settings, &x) {
-		k := s.key(extensionKey).with(problem.Key...)
-		s.refuse(k, "%s: %s", k[2:], problem.Text)
+	// In JSON, HCL's decoder takes the blocks as it takes those of a job file.
+	text, _ := json.MarshalIndent(settings, "", "\t") // compose-go has done the same to check the file
+	file, problems := hcljson.Parse(text, extensionKey)
+	if !problems.HasErrors() {
+		problems = gohcl.DecodeBody(file.Body, nil, &x)
+	}
+	for _, problem := range problems {
+		k := s.key(extensionKey).with(keyAt(string(text), problem.Subject.Start.Line)...)
+		s.refuse(k, "%s: %s", k[2:], problem.Detail)
 	}
 	return x
+}
+
+// keyAt returns the key of a line in JSON that is indented with tabs.
+func keyAt(text string, line int) (k key) {
+	for _, l := range strings.Split(text, "\n")[:line] {
+		content := strings.TrimLeft(l, "\t")
+		name, _, isEntry := strings.Cut(content, `": `)
+		switch depth := len(l) - len(content); {
+		case depth == 0 || strings.ContainsAny(content[:1], "}]"): // the end of a value has that value's key
+			k = k[:depth]
+		case isEntry:
+			k = k[:depth-1].with(name[1:])
+		default: // an item of a list
+			k = k[:depth-1].with("")
+		}
+	}
+	return k
 }
 
 // extendType applies the blocks that decide what kind of job the service is. Call it before the service's other keys are translated.
@@ -67,7 +93,7 @@ func (s *service) route(routes []job.Route) {
 	if n := t.PortIndex(routes[0].Port); n >= 0 {
 		t.Ready = cmp.Or(t.Ready, &job.Check{Port: t.Ports[n].Name})
 	}
-	if t.KeepsPorts() {
+	if t.KeepsPorts() && !s.preview {
 		s.inform(k, "requests fail during updates, because the old instance must give up its published port first; a route needs no ports")
 	}
 }
@@ -82,16 +108,4 @@ func (s *service) backUp(b *job.Backup) {
 	if !found {
 		s.refuse(s.key(extensionKey, "backup"), "backup needs a named volume or a folder that the service writes to")
 	}
-}
-
-// blame returns the key that an error about the job is most likely about.
-func (s *service) blame(err error) key {
-	_, text, _ := strings.Cut(err.Error(), ": ") // the job's name comes first
-	settings, _ := s.config.Extensions[extensionKey].(map[string]any)
-	for _, name := range sortedKeys(settings) {
-		if strings.Contains(text, name) {
-			return s.key(extensionKey, name)
-		}
-	}
-	return s.key()
 }

@@ -51,18 +51,18 @@ volumes: {data: , cache: }
 func TestExtensionRefusals(t *testing.T) {
 	t.Parallel()
 	for settings, want := range map[string]string{
-		"routes: []":      `:5: service "web": x-mezzo.routes: there is no such key; did you mean "route"?`,
-		"schedule: daily": `:5: service "web": x-mezzo.schedule: there is no such key; use one of autoscale, backup, cron`,
-		"route:\n  - host: a.test\n  - hots: b.test": `:7: service "web": x-mezzo.route.hots: there is no such key; did you mean "host"?`,
-		"route: a.test":                            `:5: service "web": x-mezzo.route: it must be a map; its keys can be host, path`,
+		"routes: []": `:5: service "web": x-mezzo.routes: No argument or block type is named "routes". Did you mean "route"?`,
+		"route:\n  - host: a.test\n  - hots: b.test": `:7: service "web": x-mezzo.route.hots: No argument or block type is named "hots". Did`,
+		"route: a.test":                            `:5: service "web": x-mezzo.route: Either a JSON object`,
 		"route: {host: a.test}":                    `:5: service "web": a route needs the port`,
-		"route: {host: 'http://a.test', port: 80}": `:5: service "web": invalid job "shop/web": route.host must be a name`,
+		"route: {host: 'http://a.test', port: 80}": `service "web": invalid job "shop/web": route.host must be a name`,
 		"update:\n    max_surge: many":             `:6: service "web": x-mezzo.update.max_surge: Unsuitable value: a number is required`,
 		"update: {drain: }":                        `:5: service "web": x-mezzo.update.drain: `,
-		"update: [{drain: 1s}]":                    `x-mezzo.update: it must be a map`,
+		"update: [{drain: 1s}, {}]":                `x-mezzo.update: Only one update block`,
 		"autoscale: {cpu: 70}":                     `:5: service "web": x-mezzo.autoscale: The argument "max" is required`,
-		"cron: {schedule: often}":                  `:5: service "web": invalid job "shop/web": cron: `,
+		"cron: {schedule: often}":                  `service "web": invalid job "shop/web": cron: `,
 		"backup: {secret: restic}":                 `:5: service "web": backup needs a named volume`,
+		"just text":                                `:4: service "web": x-mezzo: `,
 	} {
 		_, err := load(t, files{"compose.yaml": web("x-mezzo:\n  " + settings)}, compose.Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {

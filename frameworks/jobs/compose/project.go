@@ -13,6 +13,7 @@ type translator struct {
 	*report
 	model       *model
 	fixedMemory bool
+	preview     bool
 	result      *Project
 	services    map[string]*service
 	// writers has the services that can write to each folder of the user's machine.
@@ -23,7 +24,8 @@ type translator struct {
 
 func newTranslator(m *model, options Options, r *report) *translator {
 	t := &translator{
-		report: r, model: m, fixedMemory: options.FixedMemory, result: &Project{Name: label(m.Name), Dir: m.WorkingDir},
+		report: r, model: m, fixedMemory: options.FixedMemory, preview: options.Preview,
+		result:   &Project{Name: label(m.Name), Dir: m.WorkingDir},
 		services: map[string]*service{}, writers: map[string][]*service{}, used: map[string]bool{},
 	}
 	for name, config := range m.Services {
@@ -48,6 +50,9 @@ func label(name string) string {
 
 func (t *translator) translate() *Project {
 	t.checkNames()
+	if t.preview {
+		t.previewDefinitions()
+	}
 	for _, s := range t.inOrder() {
 		s.dependencies()
 		s.claimFolders()

@@ -49,6 +49,9 @@ func (s *service) translate() {
 	s.placement()
 	s.update()
 	s.extend()
+	if s.preview {
+		s.makePreview()
+	}
 }
 
 // finish checks the job, after other services have had their effect on it.
@@ -62,7 +65,7 @@ func (s *service) finish() {
 	}
 	trial := s.spec
 	if err := trial.Normalize(); err != nil {
-		s.refuse(s.blame(err), "%v", err)
+		s.refuse(s.key(), "%v", err)
 	}
 }
 

@@ -131,6 +131,9 @@ func (c *Core) checkSpec(s *job.Spec, restart bool) error {
 	switch {
 	case e != nil && e.Spec().Type != s.Type:
 		return fmt.Errorf("%w: %q is a %s job; to change its type, first run `mezzo job stop --purge %[2]s`", job.ErrConflict, s.Name, e.Spec().Type)
+	case e != nil && (e.Spec().Preview != s.Preview || e.Spec().OneOff != s.OneOff):
+		return fmt.Errorf("%w: %q can't become a preview or a one-off job, or cease to be one; use another name, or first purge it",
+			job.ErrConflict, s.Name)
 	case restart && s.IsParameterized():
 		return fmt.Errorf("%w %q: it has parameters; run it with `mezzo job dispatch`", job.ErrInvalid, s.Name)
 	case s.Type == job.System && !c.Fleet.Listed:

@@ -146,6 +146,7 @@ func (c *Core) Visited(v volume.Visit, f volume.Findings) { c.volumes.Visited(v,
 func (c *Core) review(e *cache.Entry) {
 	c.Queue.NoteReview(e)
 	c.runs.ExpireDispatches(e)
+	c.runs.ExpireOneOff(e)
 	c.replaceLost(e)
 	switch {
 	case e.Stopped:

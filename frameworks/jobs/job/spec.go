@@ -63,6 +63,9 @@ type Spec struct {
 	// KeepImageVolumes gives a service an anonymous volume for each VOLUME of its image, as under Docker. Otherwise, what an instance
 	// writes there is lost when it's replaced.
 	KeepImageVolumes bool `json:"keep_image_volumes,omitempty" hcl:"keep_image_volumes,optional"`
+	// Preview makes the job part of a throwaway copy. A deployer who has made the copy may remove it, and purging the job deletes the
+	// local volumes that no other job has used. It can't change. See docs/compose.md#previews.
+	Preview bool `json:"preview,omitempty" hcl:"preview,optional"`
 	// Meta has your own notes. Changing it restarts nothing. The key "marathon" is reserved.
 	Meta map[string]string `json:"meta,omitempty" hcl:"meta,optional"`
 
@@ -98,6 +101,11 @@ type Spec struct {
 	ImageVolumePrefix string `json:"image_volume_prefix,omitempty"`
 	// DispatchOf is the job that this one was dispatched from. The defaults of its Parameters are then their values.
 	DispatchOf string `json:"dispatch_of,omitempty"`
+	// PreviewBy is who has made the preview. The scheduler sets it.
+	PreviewBy string `json:"preview_by,omitempty"`
+	// OneOff marks a batch job that somebody waits for, as with `mezzo job exec-once`. Its command never starts twice, and the scheduler
+	// purges it some minutes after its end, together with the local volumes whose names end with the last part of the job's name.
+	OneOff bool `json:"one_off,omitempty"`
 	// HostNetwork keeps the default network from applying. The scheduler sets it for the network "host".
 	HostNetwork bool `json:"host_network,omitempty"`
 }

@@ -1,7 +1,7 @@
 // Package jobtask is how mezzo-jobs tells mezzo which tasks a job has. mezzo reads their sandboxes, but doesn't contain
 // the job scheduler's client, so it runs `mezzo-jobs job tasks`. That command prints each Task as a line of JSON.
 //
-// It imports nothing.
+// It also reads the exit codes of tasks for both programs, and imports nothing of ours.
 package jobtask
 
 // Command is the name of the hidden command below `mezzo job`.

@@ -20,11 +20,18 @@ import (
 
 func (a *app) newRollback() *cobra.Command {
 	var oldSecrets bool
-	c := command("rollback JOB [VERSION]", "Go back to an earlier version of a job", "mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3",
+	c := command("rollback JOB [VERSION]", "Go back to an earlier version of a job or a group",
+		"mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3\nmezzo job rollback shop/    # a group's last deployment",
 		func(ctx context.Context, args []string) error {
+			if isGroup(args[0]) && (len(args) > 1 || oldSecrets) {
+				return errors.New("a version and --old-secrets are for one job; leave them out, or name a job")
+			}
+			if isGroup(args[0]) {
+				return rollBackGroup(ctx, a, args[0])
+			}
 			all, err := a.history(ctx, args[0])
 			if err != nil {
-				return err
+				return a.suggestGroup(ctx, args[0], err)
 			}
 			// With a number, a repeated request doesn't go back twice.
 			current := all[len(all)-1]

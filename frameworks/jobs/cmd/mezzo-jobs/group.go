@@ -169,7 +169,7 @@ func (a *app) orphans(ctx context.Context, l *loaded) (names []string, _ error) 
 	}
 	members, err := a.jobsBelow(ctx, group+"/")
 	for _, s := range members {
-		if path.Dir(s.Name) == group && !s.Stopped && s.DispatchOf == "" && !l.has(s.Name) {
+		if path.Dir(s.Name) == group && !s.Stopped && s.DispatchOf == "" && !s.OneOff && !l.has(s.Name) {
 			names = append(names, s.Name)
 		}
 	}

@@ -58,12 +58,18 @@ func main() {
 	a.login.TokenFile, a.login.CAFile = inSandbox(a.login.TokenFile), inSandbox(a.login.CAFile)
 	cmd, err := a.newRoot().ExecuteContextC(ctx)
 	interrupted := ctx.Err() != nil
+	exit, hasCode := errors.AsType[exitError](err)
 	switch stop(); {
 	case err == nil:
 	case interrupted:
 		consequence, _ := errors.AsType[interruptedError](err)
 		warn("mezzo: interrupted; %s", cmp.Or(consequence, "what the scheduler has begun goes on"))
 		os.Exit(130)
+	case hasCode:
+		if exit.cause != nil {
+			warn("mezzo: %v", savedlogin.Advise(exit.cause))
+		}
+		os.Exit(exit.code)
 	case a.client == nil:
 		fmt.Fprintf(os.Stderr, "mezzo: %s\nSee '%s --help'.\n", printable(err.Error()), cmd.CommandPath())
 		os.Exit(2)
@@ -92,7 +98,7 @@ func (a *app) newRoot() *cobra.Command {
 	f.StringVar(&a.schedulers, "scheduler", os.Getenv("MEZZO_SCHEDULER"), "`ADDRESS` of the job scheduler; separate several by commas (env MEZZO_SCHEDULER) (default: port 5055 of the masters)")
 	f.StringVar(&a.team, "team", os.Getenv("MEZZO_TEAM"), "`NAME` of your team, if you have several (env MEZZO_TEAM)")
 	f.StringVarP(&a.output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide or json (env MEZZO_OUTPUT)")
-	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(), a.newStatus(), a.newHistory(), a.newRollback(),
+	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(), newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(), a.newScheduler(),
 		a.newTasks(), a.newUsageRecords())
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"

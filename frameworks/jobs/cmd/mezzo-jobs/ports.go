@@ -11,12 +11,13 @@ import (
 const maxListedInstances = 5
 
 // printPorts prints the addresses of the ports that prefer a number, because they may have gotten another number.
+// It prints all ports of a preview.
 func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 	if a.detach || a.output == "json" {
 		return
 	}
 	for _, spec := range jobs {
-		if !slices.ContainsFunc(spec.Task.Ports, func(p job.Port) bool { return p.Prefer != 0 }) {
+		if !slices.ContainsFunc(spec.Task.Ports, func(p job.Port) bool { return p.Prefer != 0 || spec.Preview }) {
 			continue
 		}
 		s, err := a.statusOf(ctx, spec.Name)
@@ -26,7 +27,7 @@ func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 		}
 		serving, _ := job.Split(s.Instances, (*job.Instance).Serving)
 		for _, i := range serving[:min(len(serving), maxListedInstances)] {
-			printPortsOf(i, &spec.Task)
+			printPortsOf(i, &spec)
 		}
 		if len(serving) > maxListedInstances {
 			say("%s: for the other instances, run: mezzo job status %[1]s", spec.Name)
@@ -34,9 +35,12 @@ func (a *app) printPorts(ctx context.Context, jobs []job.Spec) {
 	}
 }
 
-func printPortsOf(i *job.Instance, t *job.Task) {
+func printPortsOf(i *job.Instance, s *job.Spec) {
+	t := &s.Task
 	for _, bound := range i.Ports {
 		switch n := t.PortIndex(bound.Name); {
+		case n >= 0 && s.Preview:
+			say("%s: port %s is at %s", i.Job, bound.Name, addressOf(i, bound))
 		case n < 0 || t.Ports[n].Prefer == 0:
 		case t.Ports[n].Prefer == bound.Number:
 			say("%s: port %d is at %s", i.Job, bound.Number, addressOf(i, bound))

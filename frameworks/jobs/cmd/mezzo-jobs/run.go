@@ -37,7 +37,7 @@ type deployment struct {
 }
 
 func (a *app) newDeployment() *deployment {
-	return &deployment{source: source{deniesLimits: a.deniesLimits}}
+	return &deployment{source: source{app: a, deniesLimits: a.deniesLimits}}
 }
 
 func (d *deployment) addFlags(c *cobra.Command) *cobra.Command {

@@ -6,14 +6,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/compose"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 const (
@@ -32,6 +36,10 @@ type source struct {
 	allNotes bool
 	// deniesLimits asks the cluster whether a project needs Options.FixedMemory. It's nil for commands that need no cluster.
 	deniesLimits func(context.Context, *loaded) bool
+	// app can ask the cluster whether a project is a preview. It's nil for commands that need no cluster.
+	app *app
+	// preview is the flag --preview.
+	preview *pflag.Flag
 }
 
 // loaded is what some files describe.
@@ -50,6 +58,9 @@ func (s *source) addFlags(c *cobra.Command) *cobra.Command {
 	f.StringArrayVar(&s.compose.Profiles, "profile", nil, "enable the Compose profile `NAME`; can be repeated (env COMPOSE_PROFILES)")
 	f.StringArrayVar(&s.compose.EnvFiles, "env-file", nil, "read a Compose file's variables from `FILE`, instead of .env; can be repeated")
 	f.BoolVar(&s.compose.FixedMemory, "fixed-memory", false, "give each Compose service all the memory that it may use, for teams whose policies allow no higher limits")
+	f.BoolVar(&s.compose.Preview, "preview", false,
+		"make the Compose project a copy with its own volumes, ports and hosts (default: if --project-name is new, and the original exists)")
+	s.preview = f.Lookup("preview")
 	f.BoolVar(&s.allNotes, "all-notes", false, "print every note about a Compose file, instead of one for each kind of difference")
 	return s.values.addFileFlags(c)
 }
@@ -82,8 +93,8 @@ func (s *source) load(ctx context.Context, paths []string) (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o := s.compose; o.Name != "" || len(o.Profiles)+len(o.EnvFiles) > 0 || o.FixedMemory {
-		return nil, fmt.Errorf("--project-name, --profile, --env-file and --fixed-memory are for Compose files, and %s isn't one", file.name())
+	if o := s.compose; o.Name != "" || len(o.Profiles)+len(o.EnvFiles) > 0 || o.FixedMemory || o.Preview {
+		return nil, fmt.Errorf("--project-name, --preview, --profile, --env-file and --fixed-memory are for Compose files, and %s isn't one", file.name())
 	}
 	return &loaded{Jobs: jobs, Dir: filepath.Dir(file.path)}, nil
 }
@@ -109,6 +120,11 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 		return nil, errors.New("--set, --var and --var-file are for job files; a Compose file takes its variables from the environment, .env or --env-file")
 	}
 	l, err := translate(ctx, options)
+	if err == nil && options.Name != "" && s.app != nil && !s.preview.Changed {
+		if options.Preview, err = isPreview(ctx, s.app, options, l.Project); options.Preview {
+			l, err = translate(ctx, options)
+		}
+	}
 	if err == nil && !options.FixedMemory && s.deniesLimits != nil && s.deniesLimits(ctx, l) {
 		options.FixedMemory = true
 		l, err = translate(ctx, options)
@@ -123,7 +139,25 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 	for _, note := range notes {
 		warn("%s", note)
 	}
+	if options.Preview {
+		warn("note: %s is a preview, with its own volumes, ports and hosts, and no backups; for a lasting project, pass --preview=false.\n"+
+			"To remove it with its data: mezzo job stop --purge %[1]s/", l.Project.Name)
+	}
 	return l, nil
+}
+
+// isPreview asks the scheduler whether a project that the user has given another name is a preview copy.
+func isPreview(ctx context.Context, a *app, options compose.Options, renamed *compose.Project) (preview bool, _ error) {
+	options.Name = ""
+	original, err := compose.Load(ctx, options)
+	if err != nil || original.Name == renamed.Name {
+		return false, nil //nolint:nilerr // a project that needs --project-name has no original
+	}
+	err = a.client.Get(ctx, "/v1/preview/"+url.PathEscape(renamed.Jobs[0].Name)+"?of="+url.QueryEscape(original.Name), &preview)
+	if leader.IsStatus(err, http.StatusNotFound) { // the schedulers of 0.2.0 have no previews
+		return false, nil
+	}
+	return preview, err
 }
 
 func translate(ctx context.Context, options compose.Options) (*loaded, error) {

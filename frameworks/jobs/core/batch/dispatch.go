@@ -44,3 +44,13 @@ func (rs *Runs) ExpireDispatches(e *cache.Entry) {
 		}
 	}
 }
+
+// oneOffTime is how long a one-off job is kept after its end. Its client purges it at once, unless the client was killed.
+const oneOffTime = 10 * time.Minute
+
+// ExpireOneOff purges a one-off job that has been left behind. Call it first in the job's review.
+func (rs *Runs) ExpireOneOff(e *cache.Entry) {
+	if run := e.LastRun(); e.Spec().OneOff && !run.Phase.Active() && !e.Purge && rs.cache.Due(e, run.Ended.Add(oneOffTime)) {
+		e.Stopped, e.Purge = true, true
+	}
+}

@@ -146,6 +146,10 @@ func (rs *Runs) countAttempt(e *cache.Entry, i *job.Instance) {
 		if n := int(run.Attempts[i.Index]); n > e.Spec().Restart.RetryLimit() {
 			rs.End(e, job.Failed, fmt.Sprintf("attempt %d of instance %d failed: %s", n, i.Index, i.Message))
 		}
+	default:
+		if e.Spec().OneOff && !i.Started.IsZero() {
+			rs.End(e, job.Failed, i.Message)
+		}
 	}
 }
 

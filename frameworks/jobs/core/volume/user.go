@@ -2,7 +2,9 @@ package volume
 
 import (
 	"maps"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
@@ -161,15 +163,36 @@ func (vs *Volumes) forgetHomes(name, volume, host string) (found bool) {
 }
 
 // Forget cleans up after a purged job, and deletes its anonymous volumes. Its other homes stay, as their data does,
-// unless the job only ran restic for an operation.
+// unless the job only ran restic for an operation, or was a preview or a one-off job.
 func (vs *Volumes) Forget(j *job.Job) {
 	delete(vs.strangers, j.Name)
 	vs.setHolds(j, nil)
 	for _, version := range j.Versions {
 		for _, v := range version.Spec.Task.Volumes {
-			if v.Anonymous || v.Local() && version.Spec.RunsRestic() {
+			switch {
+			case v.Anonymous || v.Local() && version.Spec.RunsRestic():
 				vs.forgetVolume(j.Name, v)
+			case v.Local() && (version.Spec.Preview || version.Spec.OneOff):
+				vs.forgetTemporary(j, v)
 			}
+		}
+	}
+}
+
+// forgetTemporary takes a purged preview or one-off job off a named volume. It deletes the volume unless another job has used it, even a
+// purged one, or is about to.
+func (vs *Volumes) forgetTemporary(j *job.Job, v job.Volume) {
+	hasOthers := slices.ContainsFunc(slices.Collect(maps.Keys(vs.homes[v.Name])), func(name string) bool { return name != j.Name })
+	isWanted := slices.ContainsFunc(vs.Naming(v.Name), func(o *job.Job) bool { return !o.Purge || !o.Spec().Preview })
+	isBorrowed := !j.Spec().Preview && !strings.HasSuffix(v.Name, path.Base(j.Name))
+	switch {
+	case hasOthers:
+		vs.forgetVolume(j.Name, v)
+	case isWanted || isBorrowed: // only this job's home says where the data is
+	default:
+		vs.forgetVolume(j.Name, v)
+		for _, r := range step.Sorted(vs.Records.byName[v.Name]) {
+			vs.Records.Delete(r)
 		}
 	}
 }

@@ -1,0 +1,71 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// IsPreview reports whether a job belongs into a preview copy of the group original. That's so if its group is a preview already, or if its
+// group is new and the original isn't. Whoever may view the job gets the true answer, even without the right to view the original: a wrong
+// one would give the copy the original's data.
+func IsPreview(ctx context.Context, t *Team, name, original string) (bool, error) {
+	view, err := t.List(ctx)
+	if err != nil {
+		return false, err
+	}
+	seen, err := t.sees(ctx, t.storedOrNot(view.Whole.Job(name), "", name))
+	if err != nil {
+		return false, err
+	}
+	state, group := view.Visible, path.Dir(name)
+	if seen[0].allowed {
+		state = view.Whole
+	}
+	_, isPreview := previewMakers(state)[group]
+	return isPreview || !hasGroup(state, group) && hasGroup(state, original), nil
+}
+
+// hasGroup reports whether a group has jobs, or volumes that its purged jobs have left.
+func hasGroup(state *job.State, group string) bool {
+	for key := range state.Homes {
+		if strings.HasPrefix(key, group+"/") {
+			return true
+		}
+	}
+	return slices.ContainsFunc(state.Jobs(), func(j *job.Job) bool { return path.Dir(j.Name) == group })
+}
+
+// previewMakers returns who has made each group that is a preview.
+func previewMakers(state *job.State) map[string]string {
+	makers := map[string]string{}
+	for _, j := range state.Jobs() {
+		if s := j.Spec(); s.Preview && path.Dir(j.Name) != "." {
+			makers[path.Dir(j.Name)] = s.PreviewBy
+		}
+	}
+	return makers
+}
+
+// markPreviews sets Spec.PreviewBy. A job that joins a preview gets the same maker, who can then still remove the whole preview.
+func markPreviews(t *Team, jobs []job.Spec) {
+	state := t.state()
+	var makers map[string]string
+	if slices.ContainsFunc(jobs, func(s job.Spec) bool { return s.Preview }) {
+		makers = previewMakers(state)
+	}
+	for n := range jobs {
+		switch s, stored := &jobs[n], state.Job(jobs[n].Name); {
+		case !s.Preview:
+			s.PreviewBy = ""
+		case stored != nil:
+			s.PreviewBy = stored.Spec().PreviewBy
+		default:
+			s.PreviewBy = cmp.Or(makers[path.Dir(s.Name)], t.caller.Principal)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+)
+
+// exitNotRun is the exit code for a command that hasn't run to its end, as with `docker run`.
+const exitNotRun = 125
+
+// exitError ends the program with a code. Without a cause, it prints nothing.
+type exitError struct {
+	code  int
+	cause error
+}
+
+func (e exitError) Error() string { return fmt.Sprint("exit code ", e.code) }
+
+// oneOff runs a batch job with one instance as if it were a local command: with its output, its exit code and Ctrl-C.
+type oneOff struct {
+	app  *app
+	spec job.Spec
+	// login has the flags that say where the masters are, and who asks.
+	login []string
+}
+
+// run runs the job and removes it. Unless the command succeeds or ctx ends, the error is an exitError.
+func (o oneOff) run(ctx context.Context) error {
+	o.spec.OneOff = true
+	if err := o.submit(ctx, job.Submission{Jobs: []job.Spec{o.spec}}); err != nil {
+		return exitError{exitNotRun, err}
+	}
+	instance, err := o.follow(ctx)
+	if failed := o.submit(ctx, job.Submission{Stop: []string{o.spec.Name}, Purge: true}); failed != nil {
+		warn("warning: remove the job %s: %v; the scheduler does that after the command has ended", o.spec.Name, failed)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return interruptedError("the command is being stopped")
+	case err != nil:
+		return exitError{exitNotRun, err}
+	case instance.Phase == job.Succeeded:
+		return nil
+	}
+	if code, exited := jobtask.ExitCode(instance.Message); exited {
+		return exitError{code: code}
+	}
+	return exitError{exitNotRun, errors.New(instance.Message)}
+}
+
+// submit ignores Ctrl-C, which must not leave a job behind.
+func (o oneOff) submit(ctx context.Context, s job.Submission) error {
+	return o.app.client.Post(context.WithoutCancel(ctx), "/v1/jobs", s, new(job.Receipt))
+}
+
+// follow prints the command's output, and returns its instance when that has ended.
+func (o oneOff) follow(ctx context.Context) (*job.Instance, error) {
+	s, err := o.await(ctx, func(s api.Status) bool { return isOver(s) || startedIn(s) != nil })
+	if err != nil {
+		return nil, err
+	}
+	if startedIn(s) == nil {
+		return nil, fmt.Errorf("the command didn't start: %s", s.LastRun().Message)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var copies errgroup.Group
+	for file, to := range map[string]*os.File{"stdout": os.Stdout, "stderr": os.Stderr} {
+		args := slices.Concat([]string{"logs", "--follow", "--by-id", "--file=" + file, "--framework=" + s.Framework}, o.login)
+		child := exec.CommandContext(ctx, mezzoPath(), append(args, "--", startedIn(s).ID)...) //nolint:gosec // ours
+		child.Stdout, child.Stderr = to, os.Stderr
+		copies.Go(child.Run)
+	}
+	if s, err = o.await(ctx, isOver); err != nil {
+		return nil, err
+	}
+	if i := startedIn(s); i.Phase != job.Lost { // otherwise, the rest of the output never comes
+		if err := copies.Wait(); err != nil {
+			warn("warning: the output may be incomplete: mezzo logs: %v", err)
+		}
+	}
+	return startedIn(s), nil
+}
+
+// await returns the job's status once it meets a condition. Meanwhile, it says why the job waits.
+func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Status, error) {
+	said := ""
+	for pause := (backoff.Backoff{First: 20 * time.Millisecond, Last: 250 * time.Millisecond}); ; {
+		s, err := o.app.statusOf(ctx, o.spec.Name)
+		if err != nil || done(s) {
+			return s, err
+		}
+		if s.Waiting != said && s.Waiting != "" && s.Waiting != job.WaitingForOffers {
+			warn("%s waits: %s", s.Name, s.Waiting)
+			said = s.Waiting
+		}
+		if err := pause.Wait(ctx); err != nil {
+			return s, err
+		}
+	}
+}
+
+func isOver(s api.Status) bool { return !s.LastRun().Phase.Active() && len(s.Instances) == 0 }
+
+// startedIn returns the instance that has started the command, or nil.
+func startedIn(s api.Status) *job.Instance {
+	for _, i := range slices.Concat(s.Instances, s.Ended) {
+		if _, exited := jobtask.ExitCode(i.Message); exited || !i.Started.IsZero() || i.Phase == job.Succeeded {
+			return i
+		}
+	}
+	return nil
+}

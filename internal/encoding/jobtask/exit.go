@@ -1,0 +1,30 @@
+package jobtask
+
+import (
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// Mesos's command executor reports the end of a command in these words.
+const (
+	exitedText     = "Command exited with status "
+	terminatedText = "Command terminated with signal "
+)
+
+// ExitCode returns the code that a shell would report for the command whose task has ended with a message: its status, or 128 plus the
+// number of the signal that ended it. ok is false if the message says something else.
+func ExitCode(message string) (code int, ok bool) {
+	if text, found := strings.CutPrefix(message, exitedText); found {
+		code, err := strconv.Atoi(strings.TrimSpace(text))
+		return code, err == nil
+	}
+	if text, found := strings.CutPrefix(message, terminatedText); found {
+		for n := syscall.Signal(1); n < 65; n++ {
+			if strings.EqualFold(n.String(), strings.TrimSpace(text)) {
+				return 128 + int(n), true
+			}
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,119 @@
+//go:build linux
+
+package jobs
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+)
+
+// releases returns a file with services that only wait. Each is NAME=RELEASE, and has the secret password.
+func releases(t *testing.T, services ...string) string {
+	var text strings.Builder
+	for _, s := range services {
+		name, release, _ := strings.Cut(s, "=")
+		fmt.Fprintf(&text, `job %q {
+			task {
+				command = "exec sleep 1000"
+				env     = { RELEASE = %q }
+				secret "password" { env = "PASSWORD" }
+			}
+			update {
+				drain       = "0s"
+				healthy_for = "0s"
+			}
+		}
+		`, name, release)
+	}
+	return cluster.Write(t, t.TempDir(), "jobs.hcl", text.String())
+}
+
+func TestDeployerRemovesOnlyItsPreviews(t *testing.T) {
+	t.Parallel()
+	s := startSharedSite(t)
+	s.join("")
+	says(t, s.apply("team \"shop\" {\n members = [\"alice\"]\n deployers = { ci = [\"pr-*\"] }\n}", "--yes"), 0)
+	project := func(name string) string {
+		return cluster.Write(t, t.TempDir(), "compose.yaml", "name: "+name+"\nservices:\n  web: {image: 127.0.0.1:1/web, scale: 0}\n")
+	}
+	file := project("app")
+	says(t, s.as("ci", "job", "run", file, "-p", "pr-early"), 0)
+	says(t, s.as("alice", "job", "run", file), 0)
+	says(t, s.as("ci", "job", "run", file, "-p", "pr-early"), 0, "version 1 is deployed")
+	says(t, s.as("ci", "job", "run", file, "-p", "pr-early", "--preview"), 1, "can't become a preview")
+	says(t, s.as("ci", "job", "run", file, "-p", "pr-lasting", "--preview=false"), 0)
+	says(t, s.as("ci", "job", "run", project("other"), "-p", "pr-other"), 0)
+	for who, name := range map[string]string{"ci": "pr-1", "alice": "pr-2"} { // ci may not view the original
+		if r := s.as(who, "job", "run", file, "-p", name); !strings.Contains(r.Stderr, name+" is a preview") {
+			t.Errorf("got %s", r)
+		}
+	}
+	says(t, s.as("ci", "job", "run", file, "-p", "pr-2"), 0)
+	for _, group := range []string{"pr-early/", "pr-lasting/", "pr-other/", "pr-2/"} {
+		says(t, s.as("ci", "job", "stop", "--purge", group), 1, "don't let ci")
+	}
+	says(t, s.as("alice", "job", "run", file, "-p", "pr-1"), 0)
+	says(t, s.as("ci", "job", "stop", "--purge", "pr-1/"), 0, "removed")
+}
+
+func TestRollbackOfAGroup(t *testing.T) {
+	t.Parallel()
+	s := startGovernedSite(t)
+	s.Script(t, t.TempDir(), "echo alice-secret >login; echo hunter2 | mezzo --principal alice --secret-file login job secret set password")
+	says(t, s.as("ci", "job", "run", releases(t, "app/web=1", "app/db=1")), 0)
+	says(t, s.as("ci", "job", "rollback", "app/"), 1, "no earlier deployment")
+	says(t, s.as("ci", "job", "run", releases(t, "app/web=1", "app/db=2")), 0)
+	says(t, s.as("ci", "job", "run", releases(t, "app/web=2", "app/db=2", "app/new=1")), 0)
+	says(t, s.as("vera", "job", "rollback", "app/"), 1, "don't let vera")
+	says(t, s.as("alice", "job", "rollback", "app/"), 0, "app/web: version 3", "app/new: stopped")
+	says(t, s.as("alice", "job", "plan", releases(t, "app/web=1", "app/db=2")), 0, "app/web: no changes", "app/db: no changes")
+
+	says(t, s.as("ci", "job", "run", releases(t, "app/web=3", "app/db=2", "app/newer=1")), 0)
+	says(t, s.as("ci", "job", "rollback", "app/"), 0, "app/web: version 5")
+	says(t, s.as("ci", "job", "rollback", "app"), 1, "write app/")
+}
+
+func TestExecOnce(t *testing.T) {
+	t.Parallel()
+	s := startGovernedSite(t)
+	dir := t.TempDir()
+	s.Script(t, dir, "echo alice-secret >login; echo hunter2 | mezzo --principal alice --secret-file login job secret set password")
+	says(t, s.as("alice", "job", "run", releases(t, "app/web=7")), 0)
+
+	r := s.as("alice", "job", "exec-once", "app/web", "--", "sh", "-c", "echo $RELEASE $PASSWORD; echo trouble >&2; exit 3")
+	if says(t, r, 3); r.Stdout != "7 hunter2\n" || r.Stderr != "trouble\n" {
+		t.Errorf("got %s", r)
+	}
+	says(t, s.as("alice", "job", "exec-once", "app/web", "--", "true"), 0)
+	says(t, s.as("alice", "job", "exec-once", "app/gone", "--", "true"), 125, "not found")
+	says(t, s.as("ci", "job", "exec-once", "app/web", "--", "true"), 125, "needs the right to stop jobs")
+
+	child := exec.CommandContext(t.Context(), filepath.Join(cluster.Suite.Bin, "mezzo"), "job", "exec-once", "--master", s.Address,
+		"--scheduler", s.jobs.Address, "--principal", "alice", "--secret-file", filepath.Join(dir, "login"),
+		"app/web", "--", "sh", "-c", "echo hello; exec sleep 1000")
+	child.Env, child.SysProcAttr = cluster.Environment(), &syscall.SysProcAttr{Setpgid: true}
+	pipe, err := child.StdoutPipe()
+	must(t, err)
+	must(t, child.Start())
+	out := bufio.NewReader(pipe)
+	first, _ := out.ReadString('\n')
+	must(t, syscall.Kill(-child.Process.Pid, syscall.SIGINT)) // as a terminal does
+	rest, _ := io.ReadAll(out)
+	if _ = child.Wait(); first+string(rest) != "hello\n" || child.ProcessState.ExitCode() != 130 {
+		t.Errorf("got %q and %s", first+string(rest), child.ProcessState)
+	}
+	cluster.Eventually(t, "no job is left", func() error {
+		if r := s.as("alice", "job", "status"); strings.Contains(r.Stdout, "once") {
+			return fmt.Errorf("got %s", r)
+		}
+		return nil
+	})
+}
