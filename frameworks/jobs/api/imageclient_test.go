@@ -62,7 +62,7 @@ func TestPushResumesAndWaitsForCopies(t *testing.T) {
 	image, _ := random.Image(1000, 3)
 	sent, err := client.PushImage(t.Context(), Push{Name: "web", Image: image})
 	if err != nil || s.transfers != 6 || sent != s.largestOffer {
-		t.Errorf("got %v after %d transfers of %d bytes, with room for %d; want five parts and one repeat", err, s.transfers, sent, s.largestOffer)
+		t.Errorf("got %v after %d transfers of %d bytes, with room for %d; want 6 transfers", err, s.transfers, sent, s.largestOffer)
 	}
 	for path, left := range s.offersLeft {
 		if left > 0 {

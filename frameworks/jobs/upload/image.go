@@ -81,7 +81,7 @@ func parseManifest(text []byte) (manifest, error) {
 	return parsed, nil
 }
 
-// manifest reads this scheduler's copy of a manifest. The error is fs.ErrNotExist if there is none, and job.ErrInvalid if it's something else.
+// manifest reads this scheduler's copy of a manifest. The error is fs.ErrNotExist if there is none, and job.ErrInvalid for other content.
 func (f *Folder) manifest(images, digest string) (manifest, error) {
 	if known, found := f.manifests.Load(f.path(images, digest)); found {
 		return known.(manifest), nil //nolint:forcetypeassert // the map has nothing else

@@ -165,6 +165,7 @@ func TestPull(t *testing.T) {
 			t.Errorf("%s: got %d bytes and %v, want %d", byteRange, len(got), err, len(want))
 		}
 	}
+	keyless := stored{ClusterImage: job.ClusterImage{Team: "new", Digest: web.Digest}}
 	guessed := stored{ClusterImage: job.ClusterImage{Team: "shop", Digest: web.Digest}}
 	for what, c := range map[string]struct {
 		token        stored
@@ -179,7 +180,7 @@ func TestPull(t *testing.T) {
 		"another team's token for it":    {guessed, http.MethodGet, layer, http.StatusForbidden},
 		"that token under its own name":  {guessed, http.MethodGet, "/v2/shop/web/manifests/" + web.Digest, http.StatusNotFound},
 		"a deletion":                     {web, http.MethodDelete, layer, http.StatusForbidden},
-		"a team that doesn't have a key": {stored{ClusterImage: job.ClusterImage{Team: "new", Digest: web.Digest}}, http.MethodGet, "/v2/new/web/blobs/" + web.Digest, http.StatusForbidden},
+		"a team that doesn't have a key": {keyless, http.MethodGet, "/v2/new/web/blobs/" + web.Digest, http.StatusForbidden},
 	} {
 		if status, _, _ := r.ask(c.token, c.method, c.path, ""); status != c.want {
 			t.Errorf("%s: got %d, want %d", what, status, c.want)

@@ -79,7 +79,7 @@ func (g *Group) ServePull(w http.ResponseWriter, r *http.Request, p Pull) error 
 		return errNoPullToken
 	}
 	if errors.Is(err, uploaduri.ErrMissing) {
-		return rest.NewError(http.StatusNotFound, "no job scheduler has all of the image; send it again with `mezzo job run` or `mezzo image push`")
+		return rest.NewError(http.StatusNotFound, "no job scheduler has all of the image; build or push it again")
 	} else if err != nil {
 		return err
 	}
