@@ -70,7 +70,7 @@ func (g *Group) send(w http.ResponseWriter, r *http.Request, team, digest, conte
 	hash := sha256.New()
 	skipped, _ := io.CopyN(hash, content, start)
 	sent, _ := io.Copy(w, io.TeeReader(content, hash)) // the client notices if something is missing
-	_ = content.Close() // only read from, but Windows can't delete an open file
+	_ = content.Close()                                // only read from, but Windows can't delete an open file
 	abandoned := skipped+sent < size && r.Context().Err() != nil
 	if !abandoned && fmt.Sprintf("sha256:%x", hash.Sum(nil)) != digest {
 		g.Log.Warn("cannot send an upload", "team", team, "digest", digest, "error", g.verify(team, digest, anySize))
