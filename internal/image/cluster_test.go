@@ -14,6 +14,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+
 	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 	"github.com/mezzo-cluster/mezzo/internal/image"
 	"github.com/mezzo-cluster/mezzo/test/awkward"
@@ -57,9 +61,9 @@ func TestPullGoesOnWithAnotherScheduler(t *testing.T) {
 	down := schedulerOf(t, h, ca)
 	down.Close()
 	busy := schedulerOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }), ca)
-	empty := schedulerOf(t, http.NotFoundHandler(), ca)
+	lacking := schedulerOf(t, http.NotFoundHandler(), ca)
 	s := openInCluster(t, ca)
-	i, err := pullNow(t, s, fromSchedulers(clusterApp, "web", down.URL, busy.URL, empty.URL, schedulerOf(t, h, ca).URL))
+	i, err := pullNow(t, s, fromSchedulers(clusterApp, "web", down.URL, busy.URL, lacking.URL, schedulerOf(t, h, ca).URL))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,6 +137,18 @@ func TestClusterImageStaysPrivate(t *testing.T) {
 		_, err := pullNow(t, s, c.request)
 		mustFail(t, name, err, c.says)
 	}
+}
+
+func TestClusterImageForAnotherArchitecture(t *testing.T) {
+	t.Parallel()
+	h, ca := newHub(t), awkward.NewCertificate()
+	foreign, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{OS: "linux", Architecture: "s390x"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.pushImage("web/app", foreign)
+	_, err = pullNow(t, openInCluster(t, ca), fromSchedulers(clusterApp, "web", schedulerOf(t, h, ca).URL))
+	mustFail(t, "s390x", err, "the image is for linux/s390x, and this agent is linux/")
 }
 
 func TestBadSchedulers(t *testing.T) {

@@ -1,0 +1,55 @@
+//go:build linux
+
+package setup
+
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+// An agent on another machine pulls a team's image from the scheduler, with the cluster's CA. Another team gets nothing of it there. The
+// script "builder" stands in for `docker save`.
+func TestClusterImagesStayWithTheirTeam(t *testing.T) {
+	t.Parallel()
+	lan.RunMachines(t, t.TempDir(), `
+		cluster 2; teams shop ml
+		printf '#!/bin/sh\ncp "%s" "$3"\n' "$PWD/shared/box:latest.tar" >builder
+		chmod +x builder
+		export MEZZO_BUILDER=$PWD/builder
+		digest=$(as shop-dev image push app:v1 -o json | jq -er .digest)
+		# job NAME IMAGE TASK_SETTINGS
+		job() {
+			cat >$1.hcl <<-END
+			job "$1" {
+			  constraint "hostname" { is = "m2" }
+			  update { healthy_for = "0s" }
+			  task {
+			    image = "$2"
+			    mem   = 32
+			    $3
+			  }
+			}
+			END
+		}
+		instance() { as shop-dev job status $1 -o json | jq -er '.instances[] | select(.ready) | .id'; }
+		job web images.mezzo/shop/app:v1 'args = ["/bin/busybox", "sleep", "1001"]'
+		as shop-dev job run web.hcl
+		as shop-dev logs --stderr web | grep 'from the job schedulers'
+
+		for image in app:v1 app@$digest app:v1@$digest; do
+			job copy images.mezzo/shop/$image 'command = "true"'
+			refused "team ml can't use image" as ml-dev job run copy.hcl
+			refused 'only the jobs of the team' as admin run --user nobody --constraint hostname=m2 --image images.mezzo/shop/$image -- true
+		done
+		job copy images.mezzo/ml/app@$digest 'command = "true"'
+		refused "don't have" as ml-dev job run copy.hcl
+
+		on 2 ip rule add to 10.7.0.1 ipproto tcp dport 5055 prohibit
+		refused 'connect' on 2 curl -fsSk https://10.7.0.1:5055/health
+		before=$(instance web)
+		on 2 kill -KILL $(on 2 pgrep -f '^/bin/busybox sleep 1001')
+		eventually "instance web | grep -vx $before"
+		echo restarted from the cache`,
+		`from the job schedulers \[https://10\.7\.0\.1:5055\]`, `^restarted from the cache$`)
+}
