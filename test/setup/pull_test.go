@@ -8,15 +8,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// An agent on another machine pulls a team's image from the scheduler, with the cluster's CA. Another team gets nothing of it there. The
-// script "builder" stands in for `docker save`.
+// builderPrelude stands in for `docker save`. Every local image is "box".
+const builderPrelude = `
+printf '#!/bin/sh\ncp "%s" "$3"\n' "$PWD/shared/box:latest.tar" >builder
+chmod +x builder
+export MEZZO_BUILDER=$PWD/builder
+`
+
+// An agent on another machine pulls a team's image from the scheduler, with the cluster's CA. Another team gets nothing of it there.
 func TestClusterImagesStayWithTheirTeam(t *testing.T) {
 	t.Parallel()
-	lan.RunMachines(t, t.TempDir(), `
+	lan.RunMachines(t, t.TempDir(), builderPrelude+`
 		cluster 2; teams shop ml
-		printf '#!/bin/sh\ncp "%s" "$3"\n' "$PWD/shared/box:latest.tar" >builder
-		chmod +x builder
-		export MEZZO_BUILDER=$PWD/builder
 		digest=$(as shop-dev image push app:v1 -o json | jq -er .digest)
 		# job NAME IMAGE TASK_SETTINGS
 		job() {
@@ -52,4 +55,31 @@ func TestClusterImagesStayWithTheirTeam(t *testing.T) {
 		eventually "instance web | grep -vx $before"
 		echo restarted from the cache`,
 		`from the job schedulers \[https://10\.7\.0\.1:5055\]`, `^restarted from the cache$`)
+}
+
+// Each pull starts at a scheduler of the agent's choice, so several images make it likely that one starts at the machine that is off.
+func TestImagesOutliveASchedulersMachine(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	lan.RunMachines(t, t.TempDir(), builderPrelude+`
+		cluster 1
+		for n in 2 3; do
+			power_on $n
+			serve $n join $(as admin cluster token --master) >/dev/null
+		done
+		for n in 1 2 3 4; do as admin image push app$n; done
+		power_off 3
+		for n in 1 2 3 4; do
+			cat >run$n.hcl <<-END
+			job "run$n" {
+			  type = "batch"
+			  constraint "hostname" { is = "m2" }
+			  task {
+			    image   = "images.mezzo/default/app$n"
+			    command = "true"
+			  }
+			}
+			END
+			eventually "as admin job run run$n.hcl"
+			as admin logs --stderr run$n
+		done`,
+		`from the job schedulers \[\S+ \S+ https://10\.7\.0\.3:5055\]`, `Image images\.mezzo/default/app4\S+ is ready`)
 }
