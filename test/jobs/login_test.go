@@ -49,7 +49,7 @@ func TestRegistryLogin(t *testing.T) {
 	refused("before")
 	send("pass\n", "image", "login", r.Host, "--username", "user")
 	runAll("login", "")
-	says(t, u.mezzo("image", "logout", r.Host), 0)
+	says(t, u.mezzo("job", "secret", "delete", "registry:"+r.Host), 0)
 	refused("after")
 	send(fmt.Sprintf(`{"auths": {%q: {"username": "user", "password": "pass"}}}`, r.Host), "job", "secret", "set", "key")
 	runAll("secret", `secret "key" { pull = true }`)

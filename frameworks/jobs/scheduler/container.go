@@ -22,27 +22,22 @@ func (t task) container() *mesos.ContainerInfo {
 	case t.likeDocker():
 		c.Type, c.Docker = mesos.ContainerInfo_DOCKER.Enum(), t.docker()
 	case t.Image != "":
-		c.Mesos = t.image()
+		c.Mesos = t.image(nil)
 	case len(c.Volumes)+len(c.NetworkInfos) == 0 && c.LinuxInfo == nil && c.RlimitInfo == nil && !t.TTY:
 		return nil
 	}
 	for _, s := range t.Secrets {
 		if s.Pull {
-			t.setCredentials(c, t.secret(s))
+			c.Mesos = t.image(t.secret(s))
 		}
 	}
 	return c
 }
 
-func (t task) image() *mesos.ContainerInfo_MesosInfo {
-	image := &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: &t.Image}, Cached: new(!t.ForcePull)}
-	return &mesos.ContainerInfo_MesosInfo{Image: image}
-}
-
-// setCredentials gives a container of either type the credentials for its image.
-func (t task) setCredentials(c *mesos.ContainerInfo, config *mesos.Secret) {
-	c.Mesos = t.image()
-	c.Mesos.Image.Docker.Config = config
+// image describes the task's image. A container of type DOCKER has the result, too, if it needs credentials.
+func (t task) image(credentials *mesos.Secret) *mesos.ContainerInfo_MesosInfo {
+	named := &mesos.Image_Docker{Name: &t.Image, Config: credentials}
+	return &mesos.ContainerInfo_MesosInfo{Image: &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: named, Cached: new(!t.ForcePull)}}
 }
 
 // likeDocker reports whether the container has the type DOCKER, whose arguments replace all of CMD. With a pull secret, the task has

@@ -26,7 +26,7 @@ func withPullCredentials(t *Team, l placement.Launch, info *mesos.TaskInfo) *mes
 		config = storedLogin(t.State().Secrets, spec.Image)
 	}
 	if config != nil {
-		spec.setCredentials(info.Container, secretValue(config))
+		info.Container.Mesos = spec.image(secretValue(config))
 	}
 	return info
 }

@@ -12,7 +12,7 @@ const Host = "images.mezzo"
 // Is reports whether the job schedulers keep the image with this name.
 func Is(name string) bool { return strings.HasPrefix(name, Host+"/") }
 
-// Access is what a task with such an image has in place of Docker's config.json. Agents don't trust it, because any framework can write one.
+// Access is what a task with such an image has in place of Docker's config.json. Any framework can write one, so agents don't trust it.
 type Access struct {
 	// User and Token prove the right to read the image.
 	User  string `json:"user"`

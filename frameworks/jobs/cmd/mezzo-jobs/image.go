@@ -26,7 +26,7 @@ IMAGE is a name or an ID in Docker, Podman or Buildah. By default, NAME is the s
 registry's host. The command prints the name by which your team's jobs can use the image.`
 	list := command("list", "List the images that the team has pushed", "mezzo image list", i.list)
 	remove := command("remove NAME...", "Remove pushed images; jobs that use them keep working", "mezzo image remove web:v2", i.remove)
-	return group("image", "Manage the team's container images", push, list, remove, i.newLogin(), i.newLogout())
+	return group("image", "Manage the team's container images", push, list, remove, i.newLogin())
 }
 
 func (i imageCommands) push(ctx context.Context, args []string) error {

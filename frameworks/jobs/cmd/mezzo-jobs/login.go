@@ -29,17 +29,6 @@ from that registry with them. Nobody can read them back, and no job restarts.`
 	return c
 }
 
-func (i imageCommands) newLogout() *cobra.Command {
-	return command("logout REGISTRY", "Delete the team's credentials for a registry", "mezzo image logout ghcr.io",
-		func(ctx context.Context, args []string) error {
-			registry, err := parseRegistry(args[0])
-			if err != nil {
-				return err
-			}
-			return i.storeLogin(ctx, registry, nil)
-		})
-}
-
 func (i imageCommands) login(ctx context.Context, host, user string) error {
 	registry, err := parseRegistry(host)
 	if err != nil {
@@ -55,16 +44,12 @@ func (i imageCommands) login(ctx context.Context, host, user string) error {
 		return err
 	}
 	value, _ := json.Marshal(login) // it has only strings
-	if err := i.storeLogin(ctx, registry, value); err != nil {
+	secret := job.LoginSecret(endpoint.Canonical(host))
+	if err := i.submit(ctx, job.Submission{Secrets: map[string][]byte{secret: value}}); err != nil {
 		return err
 	}
-	warn("stored the team's login for %s", host)
+	warn("stored the team's login; to remove it, run `mezzo job secret delete %s`", secret)
 	return nil
-}
-
-func (i imageCommands) storeLogin(ctx context.Context, registry name.Registry, value []byte) error {
-	secret := job.LoginSecret(endpoint.Canonical(registry.RegistryStr()))
-	return i.submit(ctx, job.Submission{Secrets: map[string][]byte{secret: value}})
 }
 
 // parseRegistry accepts only a host that the name of an image can begin with.
