@@ -110,6 +110,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job_name }} has too few ready instances. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."
+      # It takes three failures for a job with one instance. A larger job may lose each of its instances once.
+      - alert: MezzoCrashLoop
+        expr: >-
+          sum by (job, team, job_name) (increase(mezzo_jobs_failures_total{type=~"service|system"}[20m]))
+          >= 2 + max by (job, team, job_name) (mezzo_jobs_instances_wanted)
+        labels: {severity: critical}
+        annotations:
+          summary: "The instances of {{ $labels.job_name }} keep failing. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."
       - alert: MezzoRolloutStuck
         expr: max by (job, team, job_name) (mezzo_jobs_rollout_idle_seconds) > 900
         labels: {severity: warning}

@@ -78,3 +78,17 @@ tests:
       - expr: count(ALERTS{alertstate="firing", alertname="MezzoSchedulerNoLeader"})
         eval_time: 48m
         exp_samples: [{labels: '{}', value: 1}]
+  # After 10 minutes, the job looping fails every five, which is the longest default pause. The others fail once, or aren't services.
+  - interval: 1m
+    input_series:
+      - {series: 'mezzo_jobs_instances_wanted{job="mezzo", team="t", job_name="looping", type="service"}', values: '1x40'}
+      - {series: 'mezzo_jobs_failures_total{job="mezzo", team="t", job_name="looping", type="service"}', values: '0x9 1x4 2x4 3x4 4x4 5x4 6x4'}
+      - {series: 'mezzo_jobs_instances_wanted{job="mezzo", team="t", job_name="large", type="service"}', values: '10x40'}
+      - {series: 'mezzo_jobs_failures_total{job="mezzo", team="t", job_name="large", type="service"}', values: '0x20 10x20'}
+      - {series: 'mezzo_jobs_instances_wanted{job="mezzo", team="t", job_name="array", type="batch"}', values: '1x40'}
+      - {series: 'mezzo_jobs_failures_total{job="mezzo", team="t", job_name="array", type="batch"}', values: '0+1x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="MezzoCrashLoop"}', eval_time: 17m, exp_samples: []}
+      - expr: count by (job_name) (ALERTS{alertname="MezzoCrashLoop", alertstate="firing"})
+        eval_time: 34m
+        exp_samples: [{labels: '{job_name="looping"}', value: 1}]

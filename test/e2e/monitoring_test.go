@@ -185,3 +185,21 @@ func TestFrameworkMetrics(t *testing.T) {
 		}
 	}
 }
+
+// The job scheduler reports how busy a job's GPUs are.
+func TestGPUsInJobMetrics(t *testing.T) {
+	t.Parallel()
+	site, _ := withGPUs(t, twoGPUs...)
+	jobs := cluster.Start(t, site).StartJobs()
+	const train = `{"jobs": [{"name": "train", "task": {"command": "exec sleep 1000", "gpus": 2}}]}`
+	if r := cluster.Ask(t, http.MethodPost, jobs.Address, "/v1/jobs", "application/json", []byte(train)); r.Status != http.StatusOK {
+		t.Fatal(r)
+	}
+	cluster.Eventually(t, "one of two GPUs is busy for 75% of the time", func() error {
+		const want = `mezzo_jobs_gpus_used{job_name="train",team="default",type="service"} 0.75`
+		if !strings.Contains(cluster.Ask(t, http.MethodGet, jobs.Address, "/metrics", "", nil).Body, want) {
+			return errNotYet("the metrics lack it")
+		}
+		return nil
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
@@ -43,7 +44,7 @@ func (s *Server) scrapeAll(roster *Roster) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		scrape := metrics.Scrape{Shared: s.Metrics}
 		for _, t := range roster.Teams {
-			scrape.Teams = append(scrape.Teams, metrics.Team{Name: t.Name, State: t.State(), Problem: t.Problem()})
+			scrape.Teams = append(scrape.Teams, scheduler.Metrics(t.Team, t.State()))
 		}
 		return s.scrape(w, r, scrape)
 	}
@@ -64,7 +65,7 @@ func (s *Server) measurable(ctx context.Context, who access.Caller, roster *Rost
 		if err != nil {
 			return nil, err
 		}
-		teams = append(teams, metrics.Team{Name: t.Name, State: view.Visible, Problem: t.Problem()})
+		teams = append(teams, scheduler.Metrics(t.Team, view.Visible))
 	}
 	return teams, nil
 }

@@ -19,6 +19,7 @@ func (c *Core) Update(s *mesos.TaskStatus) {
 	if reason := refusalIn(s); reason != "" {
 		c.Fleet.Refuse(s.GetAgentId().GetValue(), reason)
 	}
+	c.noteKill(s)
 	c.noteTakeBack(s)
 	if pod, n := c.containerOf(s.GetTaskId().GetValue()); pod != nil {
 		c.updateContainer(pod, n, s)
@@ -206,6 +207,7 @@ func (c *Core) Probed(id string, condition job.Condition, problem string, fatal 
 	}
 	if fatal && !c.Transfers.Frozen(i, c.cache.Jobs[i.Job].TaskOf(i)) {
 		c.cache.Kill(i)
+		i.Killed = job.Unhealthy
 	}
 }
 

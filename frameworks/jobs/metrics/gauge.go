@@ -1,6 +1,10 @@
 package metrics
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // The label for a job's name is job_name, because Prometheus itself sets job. No label names an instance, a run or a dispatch, so the limit on
 // a team's jobs also limits its series.
@@ -26,6 +30,16 @@ var (
 	lastSuccess   = jobGauge("last_success_timestamp_seconds", "When the latest of the batch job's stored runs succeeded, in Unix time. It's 0 if none has.")
 	cronOverdue   = jobGauge("cron_overdue_seconds", "Time since the schedule first asked for a run that hasn't begun. It returns to 0 when a run begins.")
 
+	cpusRequested = jobGauge("cpus_requested", "CPUs that the job's running instances have asked for.")
+	cpusUsed      = jobGauge("cpus_used", "CPUs that the job's running instances have used between their last two measurements.")
+	memRequested  = jobGauge("memory_requested_bytes", "Memory that the job's running instances have asked for.")
+	memUsed       = jobGauge("memory_used_bytes", "Memory that the job's running instances use, without cached files.")
+	gpusRequested = jobGauge("gpus_requested", "GPUs that the job's running instances have. It's missing if they have none.")
+	gpusUsed      = jobGauge("gpus_used", "The sum of the fractions of time that the GPUs of the job's running instances are busy.")
+	failures      = jobGauge("failures_total", "Instances of the job that have failed, including most kills. Losing a machine isn't a failure.")
+	kills         = jobGauge("kills_total",
+		"Instances of the job that were killed. The reason is memory, disk, health_check, timeout or preempted.", "reason")
+
 	backupFailed  = volumeGauge("volume_backup_failed", "1 if the volume's latest backup has failed, until one succeeds.")
 	backupOverdue = volumeGauge("volume_backup_overdue", "1 if a scheduled backup of the volume is over an hour late, until one succeeds.")
 	lastBackup    = volumeGauge("volume_backup_last_success_timestamp_seconds", "The moment that the volume's latest backup shows, in Unix time. It's 0 if there is none.")
@@ -39,12 +53,13 @@ func Gauges() []Gauge {
 		leader, hasLeader, raftTerm, raftApplied, raftVoters,
 		teamBlocked, jobs, instances, rollouts, queued, queueWait,
 		wanted, ready, rolloutIdle, rolledBack, lastRunFailed, lastSuccess, cronOverdue,
+		cpusRequested, cpusUsed, memRequested, memUsed, gpusRequested, gpusUsed, failures, kills,
 		backupFailed, backupOverdue, lastBackup,
 		certificateExpiry,
 	}
 }
 
-// Gauge describes a metric.
+// Gauge describes a metric. If its name ends with _total, it's sent as a counter.
 type Gauge struct {
 	Name, Help string
 	Labels     []string
@@ -61,12 +76,18 @@ func teamGauge(name, help string, labels ...string) Gauge {
 	return newGauge(name, help, append([]string{"team"}, labels...)...)
 }
 
-func jobGauge(name, help string) Gauge { return teamGauge(name, help, "job_name", "type") }
+func jobGauge(name, help string, labels ...string) Gauge {
+	return teamGauge(name, help, append([]string{"job_name", "type"}, labels...)...)
+}
 
 func volumeGauge(name, help string) Gauge {
 	return teamGauge(name, help, "job_name", "volume", "machine")
 }
 
 func (g Gauge) send(ch chan<- prometheus.Metric, value float64, labels ...string) {
-	ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, value, labels...) // the names of teams and jobs are ASCII
+	kind := prometheus.GaugeValue
+	if strings.HasSuffix(g.Name, "_total") {
+		kind = prometheus.CounterValue
+	}
+	ch <- prometheus.MustNewConstMetric(g.desc, kind, value, labels...) // the names of teams and jobs are ASCII
 }

@@ -15,17 +15,27 @@ type jobKey struct {
 	kind job.Type
 }
 
+func keyOf(j *job.Job) jobKey { return jobKey{cmp.Or(j.Spec().DispatchOf, j.Name), typeOf(j.Spec())} }
+
+// sender sends one of a job's series. The labels follow those that all of its series have.
+type sender func(g Gauge, value float64, labels ...string)
+
 // collectJobs sends the series of the jobs that aren't stopped.
 func collectJobs(ch chan<- prometheus.Metric, t Team, now time.Time) {
 	groups := map[jobKey][]*job.Job{}
 	for _, j := range t.State.Jobs() {
-		if s := j.Spec(); !j.Stopped && !s.IsParameterized() {
-			key := jobKey{cmp.Or(s.DispatchOf, j.Name), typeOf(s)}
+		if !j.Stopped && !j.Spec().IsParameterized() {
+			key := keyOf(j)
 			groups[key] = append(groups[key], j)
 		}
 	}
+	samples, ended := cmp.Or(t.Tally, &Tally{}).read(now)
 	for key, group := range groups {
-		send := func(g Gauge, value float64) { g.send(ch, value, t.Name, key.name, string(key.kind)) }
+		send := func(g Gauge, value float64, labels ...string) {
+			g.send(ch, value, append([]string{t.Name, key.name, string(key.kind)}, labels...)...)
+		}
+		useOf(t.State, group, samples).collect(send)
+		ended[key].collect(send)
 		should, serving := countInstances(t.State, group)
 		send(wanted, should)
 		send(ready, serving)

@@ -1,5 +1,5 @@
-// Package metrics describes a job scheduler to Prometheus. It computes the values from the stored state at each scrape, so it keeps no state
-// of its own, and a new leader reports what the old one did. Of the scheduler, it imports only the packages job, certificate and store.
+// Package metrics describes a job scheduler to Prometheus. It computes most values from the stored state at each scrape, so a new leader
+// reports what the old one did. The others are in a Tally. Of the scheduler, it imports only the packages job, certificate and store.
 package metrics
 
 import (
@@ -16,7 +16,7 @@ import (
 )
 
 // bytesPerJob is about how much memory the series of a job or a volume take until a response is written.
-const bytesPerJob = 4 << 10
+const bytesPerJob = 12 << 10
 
 // NewRegistry returns a registry with the metrics of the process, to which others can be added. They concern all teams.
 func NewRegistry() *prometheus.Registry {
@@ -31,6 +31,8 @@ type Team struct {
 	State *job.State
 	// Problem is why the leader can't launch or kill the team's tasks, or "".
 	Problem string
+	// Tally can be nil. Only what it says about the jobs in State is reported.
+	Tally *Tally
 }
 
 // Scrape is what one reader may see of a scheduler at one moment.

@@ -27,11 +27,16 @@ func with(s job.Spec, j job.Job) *job.Job {
 // scrape returns the series of the team t, by their names and labels. It leaves out the prefix and the label team.
 func scrape(t *testing.T, raft store.Status, c job.Change) map[string]float64 {
 	t.Helper()
+	return scrapeWith(t, raft, c, nil)
+}
+
+func scrapeWith(t *testing.T, raft store.Status, c job.Change, tally *Tally) map[string]float64 {
+	t.Helper()
 	w := httptest.NewRecorder()
 	certificates := certificate.Read(job.NewState().Apply(job.Change{Secrets: map[string][]byte{
 		"host/shop.test": []byte(`{"team": "t", "issued": {"pem": "key", "not_after": "2030-01-01T00:00:00Z"}}`),
 	}}))
-	Scrape{Now: now, Raft: raft, Certificates: certificates, Teams: []Team{{Name: "t", State: job.NewState().Apply(c)}}}.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	Scrape{Now: now, Raft: raft, Certificates: certificates, Teams: []Team{{Name: "t", State: job.NewState().Apply(c), Tally: tally}}}.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
 	if w.Code != http.StatusOK {
 		t.Fatal(w.Body)
 	}
@@ -193,10 +198,14 @@ func TestGaugesHasAllMetrics(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
 	volumes := map[string]*job.LocalVolume{"key": {Name: "t_db", State: job.VolumePresent, Backups: job.Backups{Job: "a"}}}
-	for series := range scrape(t, leading, job.Change{Volumes: volumes, Jobs: []*job.Job{
+	var tally Tally
+	tally.Measured(map[string]Sample{"1": {GPUs: new(1.0)}})
+	running := []*job.Instance{{ID: "1", Job: "c", Phase: job.Running}}
+	for series := range scrapeWith(t, leading, job.Change{Volumes: volumes, Instances: running, Jobs: []*job.Job{
+		with(job.Spec{Name: "c", Type: job.Service, Task: job.Task{GPUs: 1}}, job.Job{}),
 		with(job.Spec{Name: "a", Type: job.Service, Routes: []job.Route{{Host: "shop.test"}}}, job.Job{}),
 		with(job.Spec{Name: "b", Type: job.Batch, Cron: &job.Cron{Schedule: "@hourly", TimeZone: "UTC"}}, job.Job{}),
-	}}) {
+	}}, &tally) {
 		name, _, _ := strings.Cut(series, "{")
 		names["mezzo_jobs_"+name] = true
 	}

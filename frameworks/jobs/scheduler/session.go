@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/evacuate"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
@@ -54,6 +55,7 @@ type session struct {
 	repositories turn.Lines
 	// vanished belongs to postUpdate.
 	vanished vanished
+	tally    metrics.Tally
 
 	// The rest belongs to the loop.
 	core       *core.Core
@@ -219,6 +221,9 @@ func (s *session) carryOut(ctx context.Context, out core.Output) error {
 	s.sendLabels(out.Borrowing)
 	s.tendVolumes(ctx, out)
 	for _, ev := range out.Events {
+		if ev.Instance != nil {
+			s.tally.Count(s.core.Job(ev.Job), ev.Instance)
+		}
 		s.team.publish(ev)
 		s.prober.probeStartup(ctx, ev)
 	}

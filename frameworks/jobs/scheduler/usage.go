@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/autoscale"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -31,35 +32,43 @@ const (
 	maxUsage = 8 << 20
 )
 
-// watchUsage measures the instances of the jobs that autoscale.
+// watchUsage measures the instances of the jobs that autoscale, and all others while somebody reads the metrics.
 func (s *session) watchUsage(ctx context.Context) error {
 	for {
 		if err := backoff.Sleep(ctx, usageInterval); err != nil {
 			return err
 		}
-		state := s.team.State()
-		if agents, needed := agentsToMeasure(state); needed {
-			usage, failures := s.team.measure(ctx, state.Framework, agents)
+		state, scraped := s.team.State(), s.tally.Wanted(time.Now())
+		agents, scaling := agentsToMeasure(state, scraped)
+		usage, failures := s.team.measure(ctx, state.Framework, agents)
+		if scaling {
 			s.post(func() { s.core.Scalers.Measured(usage, failures) })
 		}
+		var samples map[string]metrics.Sample
+		if scraped {
+			samples = samplesOf(ctx, s.team.Masters, state, usage)
+		}
+		s.tally.Measured(samples)
+		s.tally.Prune(s.team.State())
 	}
 }
 
-// agentsToMeasure returns the agents where instances of jobs that autoscale run, and whether there is any such job.
-func agentsToMeasure(state *job.State) (agents map[string]bool, needed bool) {
+// agentsToMeasure returns the agents where the jobs that autoscale run, or where all jobs do. It also reports whether any job autoscales.
+func agentsToMeasure(state *job.State, all bool) (agents map[string]bool, scaling bool) {
 	agents = map[string]bool{}
 	for _, j := range state.Jobs() {
-		if !autoscale.Applies(j) {
+		if autoscale.Applies(j) {
+			scaling = true
+		} else if !all {
 			continue
 		}
-		needed = true
 		for i := range state.InstancesFrom(j.Name, 0) {
 			if i.Phase == job.Running {
 				agents[i.Agent] = true
 			}
 		}
 	}
-	return agents, needed
+	return agents, scaling
 }
 
 // measure returns the usage, and the errors by agent.

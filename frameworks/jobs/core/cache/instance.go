@@ -189,6 +189,7 @@ func (c *Cache) WatchInstances(e *Entry) {
 			c.watchUnreachable(e, i)
 		case inAttempt(i) && timeout > 0 && c.Due(e, i.Started.Add(timeout)) && c.Spend(e):
 			c.Kill(i)
+			i.Killed = job.TimedOut
 			i.Message = "it took longer than the timeout of " + timeout.String()
 		}
 	}

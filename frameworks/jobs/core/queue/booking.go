@@ -197,6 +197,7 @@ func (q *Queue) book(e *cache.Entry) *booking {
 		if u.victim && gone <= soon && !b.leaves(u) {
 			for _, o := range u.occupants {
 				q.cache.DismissNow(o.Instance, "preempted by "+e.Name)
+				o.Instance.Killed = job.Preempted
 			}
 		}
 		if u.ends.IsZero() || !b.start.IsZero() && u.ends.After(b.start) {

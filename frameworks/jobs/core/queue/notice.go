@@ -130,6 +130,7 @@ func (q *Queue) takeBack(borrowers []*borrower) (freed fleet.Amounts) {
 		for _, i := range b.instances {
 			if job.Live(i) {
 				q.cache.DismissNow(i, TakenBack)
+				i.Killed = job.Preempted
 			}
 		}
 	}

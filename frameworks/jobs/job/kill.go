@@ -1,0 +1,18 @@
+package job
+
+// KillReason says why the cluster has ended an instance that its job still needed.
+type KillReason string
+
+// The reasons.
+const (
+	OutOfMemory KillReason = "memory"
+	OutOfDisk   KillReason = "disk"
+	Unhealthy   KillReason = "health_check"
+	TimedOut    KillReason = "timeout"
+	Preempted   KillReason = "preempted"
+)
+
+// KillReasons returns all reasons.
+func KillReasons() []KillReason {
+	return []KillReason{OutOfMemory, OutOfDisk, Unhealthy, TimedOut, Preempted}
+}

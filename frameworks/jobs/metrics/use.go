@@ -1,0 +1,76 @@
+package metrics
+
+import "github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+
+const megabyte = 1 << 20
+
+// use sums up the running instances of some jobs.
+type use struct {
+	requested       job.Request
+	cpus, mem, gpus total
+}
+
+// total is a sum of measurements.
+type total struct {
+	sum               float64
+	measured, missing int
+}
+
+func (t *total) add(value *float64) {
+	if value == nil {
+		t.missing++
+		return
+	}
+	t.sum += *value
+	t.measured++
+}
+
+// known is false if instances run, but none of them was measured. The sum 0 would be wrong then.
+func (t *total) known() bool { return t.measured > 0 || t.missing == 0 }
+
+func useOf(s *job.State, group []*job.Job, samples map[string]Sample) (u use) {
+	for _, j := range group {
+		for i := range s.InstancesFrom(j.Name, 0) {
+			if i.Phase == job.Running {
+				u.add(j.TaskOf(i).Request(), samples[i.ID])
+			}
+		}
+	}
+	return u
+}
+
+func (u *use) add(r job.Request, s Sample) {
+	u.requested.CPUs += r.CPUs
+	u.requested.Mem += r.Mem
+	u.requested.GPUs += r.GPUs
+	u.cpus.add(s.cpus)
+	u.mem.add(s.Mem)
+	if r.GPUs > 0 {
+		u.gpus.add(s.GPUs)
+	}
+}
+
+func (u use) collect(send sender) {
+	send(cpusRequested, u.requested.CPUs)
+	send(memRequested, u.requested.Mem*megabyte)
+	if u.cpus.known() {
+		send(cpusUsed, u.cpus.sum)
+	}
+	if u.mem.known() {
+		send(memUsed, u.mem.sum*megabyte)
+	}
+	if u.requested.GPUs > 0 {
+		send(gpusRequested, float64(u.requested.GPUs))
+	}
+	if u.gpus.measured > 0 {
+		send(gpusUsed, u.gpus.sum)
+	}
+}
+
+// collect also sends the counters that are 0, or Prometheus would miss their first increase.
+func (e endings) collect(send sender) {
+	send(failures, e.failures)
+	for _, reason := range job.KillReasons() {
+		send(kills, e.kills[reason], string(reason))
+	}
+}
