@@ -3,11 +3,13 @@ package census
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 	"unique"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
 // Task is a task, with what lists show of it. It never changes.
@@ -70,8 +72,26 @@ func (t *Task) describe() {
 	fields := []string{t.Name, t.ID, t.Owner.Name, t.Host, t.Role}
 	for _, l := range labels {
 		fields = append(fields, short(l[0])+"="+short(l[1]))
+		if string(l[0]) == team.JobLabel {
+			t.Name = jobName(t.Name, short(l[1]))
+		}
 	}
-	t.Text = TextOf(fields...)
+	t.Text = TextOf(append(fields, t.Name)...)
+}
+
+// jobName returns the name that people have given a job's task. The task itself has that name as DNS needs it: db.shop for the job
+// shop/db, and log.db.shop for its sidecar log. A name of any other form stays.
+func jobName(task, job string) string {
+	parts := strings.Split(job, "/")
+	slices.Reverse(parts)
+	inDNS := strings.Join(parts, ".")
+	if sidecar, found := strings.CutSuffix(task, "."+inDNS); found {
+		return job + "/" + sidecar
+	}
+	if task == inDNS {
+		return job
+	}
+	return task
 }
 
 func (t *Task) setStatus(last master.StatusGist) {

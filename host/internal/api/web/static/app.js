@@ -3,7 +3,7 @@ import { repeat } from './api.js';
 import { Finder } from './finder.js';
 import { Frame, start, useRoute } from './frame.js';
 import { html, useEffect, useState } from './html.js';
-import { Jobs, atScheduler, enterFromScheduler, isJobPage } from './jobs.js';
+import { Jobs, atScheduler, enterFromScheduler, isJobPage, useLanding } from './jobs.js';
 import { askThroughMaster, useTrouble } from './jobs/data.js';
 import { jobPages, outOfDate, useTeam } from './jobs/team.js';
 import { Usage, clusterGroups, jobGroups } from './ledger.js';
@@ -50,6 +50,7 @@ function Cluster({ connection, ...here }) {
   const remember = url => setScheduler(sessionStorage.scheduler = url);
   const shownHere = session ? session.jobs : isJobPage(here.path[0]);
   const atJobs = shownHere && isJobPage(here.path[0]);
+  useLanding(session, here.path);
   const trouble = useTrouble();
   const team = useTeam(here.path[0], atJobs && Boolean(session));
   const pages = menu({ ...clusterPages, ...shownHere && jobPages }, name => atScheduler(scheduler, name));

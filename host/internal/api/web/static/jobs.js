@@ -1,8 +1,10 @@
 // Where the pages of jobs are. If the cluster lists its job schedulers, this master shows the pages. Otherwise, it links to a scheduler's.
+import { request } from './api.js';
 import { createContext, html, useContext, useEffect } from './html.js';
+import { urlOf } from './jobs/data.js';
 import { atTeam, jobPages } from './jobs/team.js';
 import { Icon } from './parts.js';
-import { link, query } from './route.js';
+import { link, query, route } from './route.js';
 
 // Jobs has shownHere, and a function that adds a scheduler's pages to the menu.
 export const Jobs = createContext({});
@@ -32,4 +34,16 @@ export function JobButton({ url, task }) {
 export function enterFromScheduler() {
   const params = new URLSearchParams(location.search);
   if (params.has('jobs')) history.replaceState(null, '', atTeam(params.get('team'), location.hash || '#/jobs'));
+}
+
+// useLanding takes a team's people to their jobs if the address names no page. Administrators stay at the overview, and so does
+// everybody while no scheduler answers.
+export function useLanding(session, path) {
+  const due = Boolean(session?.jobs) && path.length === 0;
+  useEffect(() => {
+    if (!due) return;
+    request(urlOf('/v1/teams')).then(response => response.json()).then(({ teams }) => {
+      if (teams.some(t => t.joined) && route().path.length === 0) location.replace(link(['jobs']));
+    }, () => {});
+  }, [due]);
 }
