@@ -52,6 +52,7 @@ var samples = []sample{
 	{"GET /v1/history/private/job", ""},
 	{"GET /v1/file/private/job", ""},
 	{"GET /v1/usage/private/job", ""},
+	{"GET /v1/day/private/job", ""},
 	{"GET /v1/refusals/private/job", ""},
 	{"GET /v1/preview/copy/job?of=private", ""},
 	{"GET /v1/secrets", ""},

@@ -79,6 +79,7 @@ var jobRoutes = []route{
 		},
 	},
 	{pattern: "GET /v1/usage/{name...}", id: "getUsage", summary: "Measure the CPU time and the memory of a job's instances", response: "job.Measurement"},
+	{pattern: "GET /v1/day/{name...}", id: "getDay", summary: "Get a job's use and failures during the last day", response: "job.Day"},
 	{
 		pattern: "GET /v1/refusals/{name...}", id: "getRefusals", response: "map[string]string",
 		summary: "Say why you may not stop, restart, scale, promote or roll back a job. Changes that you may make are left out",

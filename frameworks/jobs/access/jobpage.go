@@ -37,3 +37,12 @@ func (t *Team) Refusals(ctx context.Context, name string) (map[string]string, er
 func (t *Team) Usage(ctx context.Context, state *job.State, j *job.Job) job.Measurement {
 	return t.team.Usage(ctx, state, j)
 }
+
+// LastDay returns what Prometheus knows about the last day of a job that the caller may view.
+func LastDay(ctx context.Context, t *Team, name string) (job.Day, error) {
+	j, _, err := t.Job(ctx, name)
+	if err != nil {
+		return job.Day{}, err
+	}
+	return t.team.Monitoring.LastDay(ctx, t.team.Name, j.Name)
+}

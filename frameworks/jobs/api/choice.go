@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
@@ -51,7 +52,7 @@ func (r *Roster) candidates(who access.Caller, name string, endpoints bool) []*T
 			s := t.standing(who, endpoints)
 			return s.Membership != "" || len(s.Deploys) > 0
 		},
-		func(*Team) bool { return who.In(r.Admins) },
+		func(t *Team) bool { return who.In(r.Admins) && t.Name != team.Monitoring },
 		func(t *Team) bool { return who.In(t.Viewers) },
 		func(*Team) bool { return len(r.Teams) == 1 },
 	} {

@@ -100,6 +100,9 @@ func (c *Client) lookUp(ctx context.Context, known []*url.URL) (listed []*url.UR
 // Masters returns the client for the cluster's masters.
 func (c *Client) Masters() *leader.Client { return c.login }
 
+// UseTeam changes the team. Unlike the other methods, it must not be called during a request.
+func (c *Client) UseTeam(name string) { c.team = name }
+
 // Get reads a document. Like Post, it tries all schedulers, and waits for an election.
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return c.call(ctx, leader.Request{Method: http.MethodGet, Path: path}, 10*time.Second, into)

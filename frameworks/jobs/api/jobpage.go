@@ -53,6 +53,10 @@ func usageOfJob(t *access.Team, r *http.Request) (any, error) {
 	return t.Usage(r.Context(), state, j), nil
 }
 
+func dayOfJob(t *access.Team, r *http.Request) (any, error) {
+	return access.LastDay(r.Context(), t, r.PathValue("name"))
+}
+
 func refusalsOfJob(t *access.Team, r *http.Request) (any, error) {
 	return t.Refusals(r.Context(), r.PathValue("name"))
 }

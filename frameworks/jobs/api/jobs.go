@@ -99,6 +99,7 @@ func (t *Team) routes() map[string]http.Handler {
 		"GET /v1/history/{name...}":          route(history),
 		"GET /v1/file/{name...}":             route(fileOfJob),
 		"GET /v1/usage/{name...}":            route(usageOfJob),
+		"GET /v1/day/{name...}":              route(dayOfJob),
 		"GET /v1/refusals/{name...}":         route(refusalsOfJob),
 		"GET /v1/preview/{name...}":          route(isPreview),
 		"POST /v1/rollback/{name...}":        route(rollback),

@@ -81,6 +81,8 @@ type listedTeam struct {
 	Framework string `json:"framework"`
 	// Own is set if the client is the team's principal.
 	Own bool `json:"own,omitempty"`
+	// Joined is set if the client is one of the team's people, and not an admin.
+	Joined bool `json:"joined,omitempty"`
 }
 
 func (s *Server) listTeams(w http.ResponseWriter, r *http.Request) error {
@@ -112,7 +114,8 @@ func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) (
 			usable = len(view.Visible.Jobs()) > 0
 		}
 		if usable {
-			teams = append(teams, listedTeam{t.Name, t.State().Framework, who.Principal == t.Principal})
+			joined := t.standing(who, false).InTeam() && !who.In(roster.Admins)
+			teams = append(teams, listedTeam{t.Name, t.State().Framework, who.Principal == t.Principal, joined})
 		}
 	}
 	return teams, nil

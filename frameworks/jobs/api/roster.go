@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -83,9 +84,13 @@ func (s *Server) lacksTeams() bool {
 
 // lists reports whether the roster names somebody.
 func (r *Roster) lists(who access.Caller) bool {
-	return who.In(r.Admins) || who.In(r.Monitors) || slices.ContainsFunc(r.Teams, func(t *Team) bool {
+	return who.In(r.Admins) || r.isMonitor(who) || slices.ContainsFunc(r.Teams, func(t *Team) bool {
 		return t.standing(who, false).InTeam() || who.In(t.Balancers)
 	})
+}
+
+func (r *Roster) isMonitor(who access.Caller) bool {
+	return who.In(r.Monitors) || who.Principal == team.Metrics && who.Claims[team.MetricsClaim] == "true"
 }
 
 // standing is like Team.standing, but also knows the admins.
@@ -103,7 +108,7 @@ func (r *Roster) membership(who access.Caller, part string) string {
 	switch {
 	case open, who.In(r.Admins):
 		return authorizer.MembershipAdmin
-	case part == access.Metrics && who.In(r.Monitors):
+	case part == access.Metrics && r.isMonitor(who):
 		return authorizer.MembershipMonitor
 	}
 	return ""

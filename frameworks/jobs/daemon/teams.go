@@ -41,6 +41,8 @@ type teams struct {
 	ca      []byte
 	public  discovery.Public
 	doors   *scheduler.Doors
+	// monitoring is nil without the cluster's key.
+	monitoring *scheduler.Monitoring
 	// tasks is nil if tasks can't ask for names. Set it before the first update.
 	tasks *discovery.TaskDNS
 
@@ -81,6 +83,9 @@ func (c *Config) newTeams(server *api.Server, shared *documents, login leader.Co
 		state, _ := server.Store.State(certificate.StoreName)
 		return state
 	})}
+	if shared.key != nil {
+		t.monitoring = &scheduler.Monitoring{Secret: team.Secret(shared.key, team.Metrics), Team: t.monitoringTeam}
+	}
 	var err error
 	if t.ca, err = c.caOfAPI(); err != nil {
 		return nil, err
@@ -201,6 +206,7 @@ func (t *teams) openTeam(w wanted) (*openTeam, error) {
 		ID: w.id, Name: w.Name, Role: w.Role, User: w.User, LocalUser: w.LocalUser, Principal: w.Principal, Masters: masters, CA: t.ca,
 		Domain: w.Name + "." + strings.TrimSuffix(t.config.DNSDomain, "."), WebUI: t.config.pagesOf(w.Name), Doors: t.doors, Uploads: t.server.Uploads,
 		Store: t.server.Store, Log: t.log.With("team", w.Name), Quota: memsize.Usable() / quotaShare, DefaultNetwork: t.config.DefaultNetwork, PrincipalOf: t.principalOf,
+		Monitoring: t.monitoring,
 	}
 	if w.id != "" {
 		s.ListedVolumes = func() []string {
@@ -271,6 +277,14 @@ func (t *teams) principalOf(name string) (principal string, found bool) {
 		return "", false
 	}
 	return open[name].wanted.Principal, true
+}
+
+func (t *teams) monitoringTeam() *scheduler.Team {
+	open, _ := t.current()
+	if o := open[team.Monitoring]; o != nil {
+		return o.team
+	}
+	return nil
 }
 
 // lead runs the teams' frameworks until ctx ends. It starts and stops them as the teams change. Their tasks keep running.

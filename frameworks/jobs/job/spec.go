@@ -318,8 +318,8 @@ type File struct {
 	// user.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
 	// Template makes `content` an HCL template. `endpoints("web")` lists the ready instances of the team's job web by index, each with its
-	// `address`, first `port`, `ports` by name, `index` and `instance`. There are also `length(LIST)` and `join(SEPARATOR, LIST)`. A
-	// job's templates can make 64 KiB. See docs/service-discovery.md#templates.
+	// `address`, first `port`, `ports` by name, `index` and `instance`. `masters()` lists the masters, as HOST:PORT. There are also
+	// `length(LIST)` and `join(SEPARATOR, LIST)`. A job's templates can make 64 KiB. See docs/service-discovery.md#templates.
 	Template bool `json:"template,omitempty" hcl:"template,optional"`
 	// OnChange is what happens when a template's result changes. "restart" replaces the instances, as in a rolling update. "none" replaces
 	// the file in the running ones, and "signal" also sends `signal`. By default, it's "signal" with a `signal`, "none" for a batch job, and

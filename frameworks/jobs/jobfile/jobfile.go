@@ -1,6 +1,6 @@
 // Package jobfile reads and writes jobs in HCL, and reads the templates in their files.
 // Only clients read jobs, and only the scheduler fills in templates.
-// It imports packages job, hclfile and sdk/python.
+// It imports packages job, hclfile, sdk/python and deploy/monitoring.
 package jobfile
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 
+	"github.com/mezzo-cluster/mezzo/deploy/monitoring"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
@@ -98,6 +99,7 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 		"file": function.New(&function.Spec{Params: []function.Parameter{{Name: "path", Type: cty.String}}, Type: function.StaticReturnType(cty.String), Impl: f.include}),
 
 		"python_modules": pythonModules(),
+		"mezzo_alerts":   newFunction(func([]cty.Value) (cty.Value, error) { return cty.StringVal(monitoring.Alerts), nil }),
 	}})
 	if err := explain(problems); err != nil {
 		return nil, err

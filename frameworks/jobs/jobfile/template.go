@@ -25,6 +25,8 @@ const maxTemplateJobs = 32
 type Template struct {
 	// Jobs are those whose endpoints it reads, sorted.
 	Jobs []string
+	// Masters returns the addresses for the function masters, or nil while they're unknown. Set it if the template may call that.
+	Masters func() []string
 
 	name  string
 	root  hclsyntax.Expression
@@ -73,8 +75,9 @@ func (t *Template) noteCall(n hclsyntax.Node) error {
 	if !ok {
 		return nil
 	}
-	if want := map[string]int{"endpoints": 1, "length": 1, "join": 2}[call.Name]; want == 0 || len(call.Args) != want || call.ExpandFinal {
-		return errors.New(`a template has the functions endpoints("JOB"), length(LIST) and join(SEPARATOR, LIST)`)
+	want, known := map[string]int{"endpoints": 1, "masters": 0, "length": 1, "join": 2}[call.Name]
+	if !known || len(call.Args) != want || call.ExpandFinal {
+		return errors.New(`a template has the functions endpoints("JOB"), masters(), length(LIST) and join(SEPARATOR, LIST)`)
 	}
 	if call.Name != "endpoints" {
 		return nil
@@ -126,6 +129,7 @@ func (t *Template) Render(endpoints func(job string) []Endpoint) (text string, e
 	}
 	functions := maps.Clone(templateFunctions)
 	functions["endpoints"] = newFunction(func(args []cty.Value) (cty.Value, error) { return lists[args[0].AsString()], nil }, "job")
+	functions["masters"] = newFunction(t.masters)
 	value, problems := t.root.Value(&hcl.EvalContext{Functions: functions})
 	if problems.HasErrors() {
 		return "", problems[0]
@@ -137,6 +141,17 @@ func (t *Template) Render(endpoints func(job string) []Endpoint) (text string, e
 		return "", fmt.Errorf("%s: %w", t.name, err)
 	}
 	return text, nil
+}
+
+func (t *Template) masters([]cty.Value) (cty.Value, error) {
+	var all []cty.Value
+	for _, address := range t.Masters() {
+		all = append(all, cty.StringVal(address))
+	}
+	if all == nil {
+		return cty.NilVal, errors.New("the scheduler is still asking for the masters' addresses")
+	}
+	return cty.TupleVal(all), nil
 }
 
 // listOf returns a tuple. A list would compare the types of its items.

@@ -148,3 +148,20 @@ func FuzzTemplate(f *testing.F) {
 		}
 	})
 }
+
+func TestTemplatesListTheMasters(t *testing.T) {
+	t.Parallel()
+	template, err := ParseTemplate("t.tpl", `${join(",", masters())}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var known []string
+	template.Masters = func() []string { return known }
+	if text, err := template.Render(nil); err == nil {
+		t.Errorf("without any masters, the file would be %q", text)
+	}
+	known = []string{"a:5050", "b:5050"}
+	if text, err := template.Render(nil); text != "a:5050,b:5050" {
+		t.Errorf("got %q, %v", text, err)
+	}
+}

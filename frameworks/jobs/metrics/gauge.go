@@ -36,7 +36,7 @@ var (
 	memUsed       = jobGauge("memory_used_bytes", "Memory that the job's running instances use, without cached files.")
 	gpusRequested = jobGauge("gpus_requested", "GPUs that the job's running instances have. It's missing if they have none.")
 	gpusUsed      = jobGauge("gpus_used", "The sum of the fractions of time that the GPUs of the job's running instances are busy.")
-	failures      = jobGauge("failures_total", "Instances of the job that have failed, including most kills. Losing a machine isn't a failure.")
+	failures      = jobGauge("failures_total", "Instances of the job that have failed. A lost machine or a preemption isn't a failure.")
 	kills         = jobGauge("kills_total",
 		"Instances of the job that were killed. The reason is memory, disk, health_check, timeout or preempted.", "reason")
 

@@ -36,7 +36,8 @@ func scrapeWith(t *testing.T, raft store.Status, c job.Change, tally *Tally) map
 	certificates := certificate.Read(job.NewState().Apply(job.Change{Secrets: map[string][]byte{
 		"host/shop.test": []byte(`{"team": "t", "issued": {"pem": "key", "not_after": "2030-01-01T00:00:00Z"}}`),
 	}}))
-	Scrape{Now: now, Raft: raft, Certificates: certificates, Teams: []Team{{Name: "t", State: job.NewState().Apply(c), Tally: tally}}}.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	teams := []Team{{Name: "t", State: job.NewState().Apply(c), Tally: tally}}
+	Scrape{Now: now, Raft: raft, Certificates: certificates, Teams: teams}.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
 	if w.Code != http.StatusOK {
 		t.Fatal(w.Body)
 	}

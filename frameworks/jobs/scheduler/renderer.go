@@ -30,12 +30,15 @@ const (
 // renderer evaluates a team's templates when the endpoints that they read change. It works beside the loop, from what is stored.
 type renderer struct {
 	doors   *Doors
+	masters *masterList
 	watched map[revision]*watch
 	// These belong to one pass.
 	state    *job.State
 	services map[serviceKey]*service
 	routes   *frontdoor.Table
-	room     int
+	// addresses are those of the masters, or nil.
+	addresses []string
+	room      int
 }
 
 type revision struct {
@@ -74,7 +77,7 @@ type service struct {
 }
 
 func (s *session) render(ctx context.Context) error {
-	r := &renderer{doors: s.team.Doors}
+	r := &renderer{doors: s.team.Doors, masters: &s.masters}
 	for {
 		began := time.Now()
 		results := r.pass(ctx, s.team.State(), began)
@@ -100,7 +103,8 @@ func (r *renderer) pass(ctx context.Context, state *job.State, now time.Time) ma
 	const mostBytes, mostTime = 1 << 20, 200 * time.Millisecond
 	results, jobs, size, began := map[*job.Version][]job.RenderedFile{}, state.Jobs(), 0, time.Now()
 	known := r.watched
-	*r = renderer{doors: r.doors, watched: map[revision]*watch{}, state: state, services: map[serviceKey]*service{}, room: maxRendered}
+	r.watched, r.state, r.services, r.room = map[revision]*watch{}, state, map[serviceKey]*service{}, maxRendered
+	r.addresses = r.masters.known()
 	defer func() { r.state, r.services, r.routes = nil, nil, nil }()
 	for _, j := range jobs {
 		for _, stored := range j.Renderings {
@@ -149,6 +153,12 @@ func (r *renderer) service(name string, view discovery.View) *service {
 	return r.services[key]
 }
 
+// masterAddresses returns the same addresses for a whole pass. The first call starts to look them up.
+func (r *renderer) masterAddresses() []string {
+	r.masters.wanted.Store(true)
+	return r.addresses
+}
+
 // table returns the same routes for a whole pass.
 func (r *renderer) table() *frontdoor.Table {
 	if r.routes == nil {
@@ -157,12 +167,13 @@ func (r *renderer) table() *frontdoor.Table {
 	return r.routes
 }
 
-// tag changes with the endpoints that a version's templates read.
+// tag changes with the endpoints that a version's templates read, and with the masters.
 func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 	if v.Spec.Task.FrontDoor != nil {
 		return string(r.table().Tag)
 	}
 	hash := sha256.New()
+	fmt.Fprintln(hash, r.addresses)
 	for _, f := range files {
 		for _, name := range f.Jobs {
 			hash.Write(r.service(name, discovery.ViewOf(&v.Spec.Task)).tag)
@@ -210,7 +221,7 @@ func (r *renderer) evaluateFile(template job.File, view discovery.View) job.Rend
 	f := job.RenderedFile{Path: template.Path}
 	t, err := jobfile.ParseTemplate(f.Path, template.Content)
 	if err == nil {
-		f.Jobs = t.Jobs
+		f.Jobs, t.Masters = t.Jobs, r.masterAddresses
 		f.Content, err = t.Render(func(name string) []jobfile.Endpoint { return r.service(name, view).endpoints })
 	}
 	if err != nil {

@@ -56,6 +56,7 @@ type session struct {
 	// vanished belongs to postUpdate.
 	vanished vanished
 	tally    metrics.Tally
+	masters  masterList
 
 	// The rest belongs to the loop.
 	core       *core.Core
@@ -117,6 +118,7 @@ func (s *session) run(ctx context.Context) error {
 	}
 	parts := []func(context.Context) error{
 		subscribe, s.watchAgents, s.watchRoles, s.watchUsage, s.watchRequest, s.prober.run, s.render, s.syncFiles, s.watchDoors, s.meter, s.loop,
+		s.watchMasters,
 	}
 	for _, part := range parts {
 		group.Go(func() (err error) {
@@ -253,6 +255,7 @@ func (s *session) offerCalls(out core.Output) (revive, suppress bool) {
 func (t *Team) describeTask(l placement.Launch, used resource.Resources) *mesos.TaskInfo {
 	l = withMember(l, t.Domain)
 	task := t.withExposures(l, withVolumeIDs(l, withPullCredentials(t, l, describe(l, used, t.User, t.DefaultUser()))))
+	task = withMetricsLogin(t, l, task)
 	return t.withNames(l, t.withClaims(l, t.withUploads(l, withHeadToken(t, l, task))))
 }
 

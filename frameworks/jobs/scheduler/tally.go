@@ -28,7 +28,7 @@ func Metrics(t *Team, visible *job.State) metrics.Team {
 }
 
 // samplesOf returns the samples of the instances in a round of measurements. It asks their agents about their GPUs.
-func samplesOf(ctx context.Context, masters *leader.Client, state *job.State, usage map[step.Task]autoscale.Usage) map[string]metrics.Sample {
+func samplesOf(ctx context.Context, t *Team, state *job.State, usage map[step.Task]autoscale.Usage) map[string]metrics.Sample {
 	samples, withGPUs := map[string]metrics.Sample{}, map[string][]string{}
 	for _, j := range state.Jobs() {
 		for i := range state.InstancesFrom(j.Name, 0) {
@@ -47,7 +47,7 @@ func samplesOf(ctx context.Context, masters *leader.Client, state *job.State, us
 	asking.SetLimit(usageCalls)
 	for agent, instances := range withGPUs {
 		asking.Go(func() error {
-			busy, err := busyGPUs(ctx, masters, state.Framework, agent)
+			busy, err := busyGPUs(ctx, t.Masters, state.Framework, agent)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, id := range instances {

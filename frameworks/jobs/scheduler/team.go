@@ -65,6 +65,8 @@ type Team struct {
 	Doors *Doors
 	// Uploads is the same for all teams. It can be nil if no job has an upload, or an image at job.ImageHost.
 	Uploads *upload.Group
+	// Monitoring is the same for all teams. It's nil without the cluster's key.
+	Monitoring *Monitoring
 	// CA has the certificates with which heads verify the API, in PEM. It's empty without TLS.
 	CA []byte
 	// Quota is that of core.Core.

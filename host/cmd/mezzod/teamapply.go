@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/policy"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
@@ -61,7 +62,7 @@ func newTeamApply(o *cli.Options) *cobra.Command {
 	return withTeams(o, cmd, func(cmd *cobra.Command, _ []string, c *teamCluster) error {
 		var remove []string
 		for _, name := range slices.Sorted(maps.Keys(c.Teams.Teams)) {
-			if _, named := file.Teams[name]; *prune && !named {
+			if _, named := file.Teams[name]; *prune && !named && name != team.Monitoring {
 				remove = append(remove, name)
 			}
 		}

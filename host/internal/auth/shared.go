@@ -57,8 +57,12 @@ func (s *Shared) Authenticate(r *http.Request) (Principal, error) {
 		return Anonymous, ErrNoCredentials
 	}
 	if s.isDerived(name, given) {
+		claim := team.SchedulerClaim
+		if name == team.Metrics { // a task has this secret, so it must not get a scheduler's rights
+			claim = team.MetricsClaim
+		}
 		return Principal{
-			Name: name, Claims: map[string]string{team.SchedulerClaim: "true"}, Scheduler: name == team.Scheduler,
+			Name: name, Claims: map[string]string{claim: "true"}, Scheduler: name == team.Scheduler,
 			Revoked: func(context.Context) bool { return !s.isDerived(name, given) },
 		}, nil
 	}
@@ -100,11 +104,11 @@ func (s *Shared) isDerived(name, given string) bool {
 	})
 }
 
-// isSchedulers reports whether job schedulers sign in with a name.
+// isSchedulers reports whether job schedulers derive a secret for a name.
 func (s *Shared) isSchedulers(name string) bool {
 	teams, _ := s.teams.Get() // an invalid document has no teams
 	_, isTeam := teams.Teams[name]
-	return isTeam || name == team.Scheduler
+	return isTeam || name == team.Scheduler || name == team.Metrics
 }
 
 func (s *Shared) lists(name string) bool {

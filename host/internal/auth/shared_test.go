@@ -68,6 +68,15 @@ func TestSchedulersDeriveTheirSecrets(t *testing.T) {
 	}
 }
 
+func TestMetricsLoginIsNoScheduler(t *testing.T) {
+	t.Parallel()
+	s := newSharedWith(t, nil, "key")
+	who, err := s.Authenticate(sentBy(t.Context(), team.Metrics, team.Secret([]byte("key"), team.Metrics)))
+	if err != nil || who.Scheduler || len(who.Claims) != 1 || who.Claims[team.MetricsClaim] != "true" {
+		t.Errorf("got %+v, %v", who, err)
+	}
+}
+
 func TestSharedLoginsAreRevoked(t *testing.T) {
 	t.Parallel()
 	alice := user.User{Hash: user.QuickHash("secret"), Groups: []string{"ops"}}

@@ -119,8 +119,8 @@ func ValidateName(name string) error {
 	switch {
 	case !nameFormat.MatchString(name):
 		return errors.New("a name has up to 63 lowercase letters, digits and dashes, and doesn't begin with a dash")
-	case name == Scheduler:
-		return errors.New("the job scheduler signs in with this name; choose another")
+	case name == Scheduler, name == Metrics:
+		return errors.New("the job scheduler or its monitoring signs in with this name; choose another")
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/catalog"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -60,6 +61,11 @@ func (i *installer) run(ctx context.Context, args []string) error {
 	jobs, err := f.Jobs(i.values.Values)
 	if err != nil {
 		return err
+	}
+	if i.catalog == "" && args[0] == scheduler.MonitoringJob {
+		if err := i.enterMonitoringTeam(ctx); err != nil {
+			return err
+		}
 	}
 	if i.name != "" {
 		rename(jobs, i.name)

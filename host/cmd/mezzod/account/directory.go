@@ -125,6 +125,8 @@ func checkName(name string) error {
 	switch {
 	case name == team.Scheduler:
 		return errors.New("the job scheduler signs in as " + name + "; choose another name")
+	case name == team.Metrics:
+		return errors.New("`mezzo install monitoring` signs in as " + name + "; choose another name")
 	case !isWord(name) || strings.Contains(name, ":"):
 		return fmt.Errorf("invalid name %q: a user's name has up to %d bytes, and no colons or spaces", display.Excerpt(name, maxName), maxName)
 	}

@@ -7,6 +7,7 @@ import { link } from '../route.js';
 import { Table } from '../table.js';
 import { promote, restart, rollBack, scale, stop } from './change.js';
 import { atMaster, pathOf, useData } from './data.js';
+import { Day } from './day.js';
 import { File } from './file.js';
 import { Paged, matches, note, traitsOf } from './jobs.js';
 import { Meter, brief, isActive, isBatch, isDeploying, isParameterized, jobLink, lastRun, progressOf, resourcesOf, sizeOf, stateOf, stateOfInstance } from './status.js';
@@ -168,6 +169,7 @@ function Known({ job, tab, session, params }) {
     ${shown === '' && html`
       <${Problems} job=${job} ...${page} />
       ${job.instances?.some(i => i.phase === 'running') && html`<${Usage} job=${job} />`}
+      ${spec && !spec.dispatch_of && html`<${Day} name=${job.name} />`}
       <div class="columns"><${Progress} job=${job} spec=${spec} />${spec && html`<${Details} job=${job} spec=${spec} />`}</div>
       ${job.routes?.length > 0 && html`<${Routes} job=${job} />`}
       ${!isParameterized(job) && html`<${Instances} job=${job} ...${page} />`}`}

@@ -31,7 +31,8 @@ export function useTeam(page, wanted = true) {
   const { data, error } = useData(wanted && '/v1/teams');
   if (!data) return { session: { error }, instead: Unknown };
   // Like the API, the page doesn't guess among several teams.
-  const obvious = data.teams.find(t => t.own || data.teams.length === 1);
+  const usual = data.teams.filter(t => t.name !== 'mezzo-monitoring');
+  const obvious = usual.find(t => t.own || usual.length === 1);
   if (!team() && obvious) history.replaceState(null, '', atTeam(obvious.name, location.hash));
   const chosen = data.teams.find(t => t.name === team());
   return {

@@ -1,0 +1,76 @@
+package metrics
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+)
+
+// dayStep is the time between two points of a day. The queries have it, too.
+const dayStep = 5 * time.Minute
+
+// In these queries, METRIC stands for the series of one job. They drop the label instance, which changes with the leading scheduler.
+const (
+	average = `max(avg_over_time(METRIC[5m]))`
+	peak    = `max(max_over_time(METRIC[5m]))`
+	// Unlike increase, this gives whole numbers, and includes what was counted before the first scrape.
+	growth = `sum by (reason) (clamp_min(METRIC - (last_over_time(METRIC[1h] offset 5m) or METRIC * 0), 0))`
+)
+
+// DayQuery returns the path at which Prometheus has the last day of a job.
+func DayQuery(team, name string, now time.Time) string {
+	var parts []string
+	add := func(series, query string, g Gauge) {
+		query = strings.ReplaceAll(query, "METRIC", fmt.Sprintf("%s{team=%q, job_name=%q}", g.Name, team, name))
+		parts = append(parts, fmt.Sprintf(`label_replace(%s, "series", %q, "", "")`, query, series))
+	}
+	add("cpus", average, cpusUsed)
+	add("cpus_requested", peak, cpusRequested)
+	add("mem", peak, memUsed)
+	add("mem_requested", peak, memRequested)
+	add("gpus", average, gpusUsed)
+	add("gpus_requested", peak, gpusRequested)
+	add("failures", growth, failures)
+	add("kills_", growth+" > 0", kills)
+	return "/api/v1/query_range?" + url.Values{
+		"query": {strings.Join(parts, " or ")},
+		"start": {fmt.Sprint(now.Add(dayStep - 24*time.Hour).Unix())},
+		"end":   {fmt.Sprint(now.Unix())},
+		"step":  {fmt.Sprint(dayStep.Seconds())},
+	}.Encode()
+}
+
+// ReadDay decodes the answer to a DayQuery.
+func ReadDay(body io.Reader, now time.Time) (job.Day, error) {
+	var answer struct {
+		Error string
+		Data  struct {
+			Result []struct {
+				Metric struct{ Series, Reason string }
+				Values [][2]json.Number
+			}
+		}
+	}
+	if err := json.NewDecoder(body).Decode(&answer); err != nil {
+		return job.Day{}, fmt.Errorf("decode its answer: %w", err)
+	}
+	if answer.Error != "" {
+		return job.Day{}, fmt.Errorf("it says: %s", answer.Error)
+	}
+	day := job.Day{Monitored: true, End: now.Unix(), Step: int(dayStep.Seconds()), Series: map[string][]job.Point{}}
+	for _, r := range answer.Data.Result {
+		name := r.Metric.Series + r.Metric.Reason
+		for _, pair := range r.Values {
+			at, _ := strconv.ParseFloat(string(pair[0]), 64) // the decoder has checked that both are numbers
+			value, _ := strconv.ParseFloat(string(pair[1]), 64)
+			day.Series[name] = append(day.Series[name], job.Point{At: int64(at), Value: value})
+		}
+	}
+	return day, nil
+}

@@ -1,0 +1,145 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+)
+
+// MonitoringJob is the job of team.Monitoring that runs Prometheus, and also the name of its package in the catalog.
+const MonitoringJob = "monitoring"
+
+// The package in the catalog has these, too.
+const (
+	prometheusPort    = "9090"
+	metricsSecretFile = "/run/mezzo/metrics-secret" //nolint:gosec // only a path
+	metricsCAFile     = "/run/mezzo/ca.pem"
+)
+
+const (
+	// queryTime is how long Prometheus may take. It's shorter than the time that a master gives a scheduler.
+	queryTime = 10 * time.Second
+	// maxDay limits the answer of Prometheus, in bytes. A day takes about 100,000.
+	maxDay = 1 << 20
+)
+
+// Monitoring is what the teams share about the Prometheus of `mezzo install monitoring`. It's safe for concurrent use.
+type Monitoring struct {
+	// Secret is that of team.Metrics.
+	Secret string
+	// Team returns the shared team team.Monitoring, or nil.
+	Team func() *Team
+
+	// queries lets each team have one at a time, so that no team can keep Prometheus from the others and from its alerts.
+	queries turn.Lines
+}
+
+// withMetricsLogin gives the tasks of team.Monitoring what they need to read the daemons' metrics.
+func withMetricsLogin(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
+	if t.Name != team.Monitoring || t.ID == "" || t.Monitoring == nil || l.Version.Spec.Task.Image == "" {
+		return info
+	}
+	info.Container.Volumes = append(info.Container.Volumes, file(metricsSecretFile, secretValue([]byte(t.Monitoring.Secret))))
+	if len(t.CA) > 0 {
+		info.Container.Volumes = append(info.Container.Volumes, file(metricsCAFile, secretValue(t.CA)))
+	}
+	return info
+}
+
+// LastDay asks Prometheus about a team's job. m can be nil.
+func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job.Day, error) {
+	if m == nil {
+		return job.Day{}, nil
+	}
+	own := m.Team()
+	if own == nil {
+		return job.Day{}, nil
+	}
+	state := own.State()
+	if j := state.Job(MonitoringJob); j == nil || j.Stopped {
+		return job.Day{}, nil
+	}
+	instances := state.Instances(MonitoringJob)
+	at := slices.IndexFunc(instances, (*job.Instance).Serving)
+	if at < 0 {
+		return job.Day{Monitored: true, Problem: "Prometheus isn't ready"}, nil
+	}
+	admit.From(ctx).Pause() // a slow Prometheus must not keep other reads waiting
+	ctx, cancel := context.WithTimeout(ctx, queryTime)
+	defer cancel()
+	var day job.Day
+	err := m.queries.Do(ctx, teamName, 1, func() (err error) {
+		day, err = queryDay(ctx, own.Masters, instances[at], teamName, jobName)
+		return err
+	})
+	if err != nil { // the error can name the instance and its machine, which the caller may not see
+		own.Log.Debug("cannot ask Prometheus", "error", err)
+		return job.Day{Monitored: true, Problem: "Prometheus doesn't answer"}, nil
+	}
+	return day, nil
+}
+
+func queryDay(ctx context.Context, masters *leader.Client, i *job.Instance, teamName, jobName string) (job.Day, error) {
+	now := time.Now()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://prometheus"+metrics.DayQuery(teamName, jobName, now), nil)
+	if err != nil {
+		return job.Day{}, err
+	}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
+		return dialPrometheus(ctx, masters, i)
+	}}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return job.Day{}, err
+	}
+	defer response.Body.Close()
+	return metrics.ReadDay(io.LimitReader(response.Body, maxDay), now)
+}
+
+// dialPrometheus connects through the master and the agent, as `mezzo forward` does, because Prometheus listens only on its
+// container's loopback. The connection lasts until ctx ends.
+func dialPrometheus(ctx context.Context, masters *leader.Client, i *job.Instance) (net.Conn, error) {
+	container := i.Templated.Container
+	if i.Templated.Parent != "" {
+		container = i.Templated.Parent + "." + container
+	}
+	if container == "" {
+		return nil, errors.New("its container is unknown, because its job has no template")
+	}
+	body, out := io.Pipe()
+	context.AfterFunc(ctx, func() { _ = body.Close() })
+	query := url.Values{"container": {container}, "port": {prometheusPort}}
+	response, err := masters.Send(ctx, masters.Last(), leader.Request{
+		Method: http.MethodPost, Path: "/agents/" + url.PathEscape(i.Agent) + "/forward?" + query.Encode(),
+		Header: http.Header{"Content-Type": {"application/recordio"}}, Stream: body,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode != http.StatusOK {
+		_, err := leader.Read(response)
+		return nil, errors.Join(errors.New(response.Status), err)
+	}
+	near, far := net.Pipe()
+	go func() {
+		defer response.Body.Close()
+		defer far.Close()
+		_ = recordio.Relay(ctx, far, response.Body, out, func() {}) // the end of ctx interrupts it, and the reader of near sees that
+	}()
+	return near, nil
+}
