@@ -23,20 +23,35 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// composeStory is what a user does with the project in testdata/compose. It needs the functions up, down and address.
+// composeStory is what a user does with the project in testdata/compose. It needs the functions up, update, down,
+// crash_service and address.
 const composeStory = `
+visit() {
+	eventually 'curl -fsS -m 5 "$(address)/visit?ready" | grep -x ready' >&2
+	curl -fsS -m 30 "$(address)/visit?$1"
+	curl -fsS -m 30 $(address)/pages/ann.txt
+	curl -fsS -m 30 $(address)/
+}
 story() {
-	cp -r shared/project $1; mv $1/dotenv $1/.env; chown -R 1000:1000 $1/notes
-	for guests in "ann bob" cy; do
+	cp -r shared/project $1; mv $1/dotenv $1/.env; chown -R 1000:1000 $1/notes $1/last-guest.txt
+	{
 		up $1 >&2
-		eventually 'curl -fsS -m 5 "$(address)/visit?health"' >&2
-		for guest in $guests; do
-			curl -fsS -m 30 "$(address)/visit?$guest"
-			curl -fsS -m 30 $(address)/pages/ann.txt
+		visit ann
+		visit bob
+		for service in app db redis_cache proxy; do
+			crash_service $service >&2
+			visit $service
 		done
-		curl -fsS -m 30 $(address)/
+		echo 'The new guest book' >$1/site/index.html
+		echo 'Open on Sundays' >$1/hours/hours.txt
+		sed -i s/Welcome/Hello/ $1/.env
+		update $1 >&2
+		visit dan
 		down $1 >&2
-	done >$1.answers
+		up $1 >&2
+		visit cy
+		down $1 >&2
+	} >$1.answers
 	sed "s/^/$1: /" $1.answers
 }
 `
@@ -54,6 +69,15 @@ for image in nginx guestbook postgres redis; do tools docker load --quiet --inpu
 up() {
 	tools docker-compose --project-directory $1 up --detach --quiet-pull
 	tools docker wait guest_book-warm_up-1
+}
+# Docker would also repeat the finished services, which Mezzo does only if they have changed.
+update() { tools docker-compose --project-directory $1 up --detach --no-deps --timeout 1 app proxy; }
+pid_of() { tools docker inspect --format '{{.State.Pid}}' guest_book-$1-1; }
+crash_service() {
+	local old=$(pid_of $1)
+	[ $old -gt 1 ]
+	on 9 sh -c "kill -KILL $old"
+	eventually "pid_of $1 | grep -vx -e 0 -e $old"
 }
 down() { tools docker-compose --project-directory $1 down --timeout 1; }
 address() { echo 10.7.0.9:8080; }
@@ -75,7 +99,16 @@ up() {
 	[ "$(instances)" = "$before" ]
 	echo "agents: $(hosts db redis-cache); agents with the pages: $(hosts proxy app | wc -w)"
 }
-down() { as shop-dev job stop guest-book/; }
+update() { as shop-dev job run $1/compose.yaml; }
+serving() { as shop-dev job status guest-book/$1 -o json | jq -er '.instances[] | select(.ready) | .id'; }
+crash_service() {
+	local job=${1/_/-}
+	eventually "serving $job"
+	local old=$(serving $job)
+	as shop-dev exec $old -- sh -c 'kill -KILL -1' || true # the container's processes, and with them this command
+	eventually "serving $job | grep -vxF $old"
+}
+down() { as shop-dev job stop --purge guest-book/; }
 address() { as shop-dev job status guest-book/proxy -o json | jq -er '.instances[0] | "\(.address):\(.ports[0].number)"'; }
 story mezzo
 echo "on the user's machine:" $(cat mezzo/notes/notes.txt)
@@ -83,7 +116,8 @@ as admin volumes local
 diff docker.answers mezzo.answers
 `
 
-// One Compose file gives the same answers on Docker Compose and on two agents, also after it was stopped and run again.
+// One Compose file gives the same answers on Docker Compose and on two agents, also after a crash of each service, after files have
+// changed, and after down and up.
 func TestComposeAnswersAsOnDocker(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	check(t, err)
@@ -95,8 +129,9 @@ func TestComposeAnswersAsOnDocker(t *testing.T) {
 	check(t, os.CopyFS(filepath.Join(shared, "project"), os.DirFS("testdata/compose")))
 	saveComposeImages(t, shared, filepath.Join(cache, "workloads"))
 	lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+composeStory+composeOnDocker+composeOnMezzo,
-		`^mezzo: Welcome, guest cy, says user 1000\nmezzo: visits: ann bob cy\nmezzo: migrations: 2\nmezzo: cached: 1, warm-ups: 1$`,
-		`^mezzo: notes: first ann bob cy\nmezzo: A page for ann\nmezzo: The guest book$`,
+		`^mezzo: Hello, guest cy, says user 1000\nmezzo: visits: ann app bob cy dan db proxy redis_cache\nmezzo: migrations: 2$`,
+		`^mezzo: cached: 1, warm-ups: 1\nmezzo: notes: first ann bob app db redis_cache proxy dan cy\nmezzo: last guest: dan$`,
+		`^mezzo: Open on Sundays\nmezzo: A page for ann\nmezzo: The new guest book$`, `^note: guest-book/app: .*hours has changed`,
 		`^agents: m1 m2; agents with the pages: 1$`, `^on the user's machine: first$`, `\bshop_guest_book_db-data\b`)
 }
 

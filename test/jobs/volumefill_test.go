@@ -21,7 +21,7 @@ func TestVolumeIsFilledOnce(t *testing.T) {
 	for name, settings := range map[string]string{"own": "", "crun": `user = "nobody";  labels = { runtime = "crun" }`} {
 		folder := t.TempDir()
 		must(t, os.Mkdir(filepath.Join(folder, "inner"), 0o755))
-		run := func(text string) (id string) {
+		run := func(text string, notes ...string) (id string) {
 			cluster.Write(t, folder, "inner/log", text+"\n")
 			says(t, s.run(name, fmt.Sprintf(`task {
 				image = %q;  %s
@@ -29,11 +29,11 @@ func TestVolumeIsFilledOnce(t *testing.T) {
 				upload %q { path = "/data" }
 				volume "/data" {;  name = %q;  team_prefix = true;  size = "16MiB";  }
 			}
-			update { healthy_for = "1s" }`, image, settings, folder, name)), 0)
+			update { healthy_for = "1s" }`, image, settings, folder, name)), 0, notes...)
 			return s.serving(name, 1).Instances[0].ID
 		}
 		first := run("first")
-		if run("changed") != first {
+		if run("changed", "has changed since it filled the volume") != first {
 			t.Error("files that the volume doesn't get have replaced the instance")
 		}
 		says(t, s.exec(first, "cat", "/data/inner/log"), 0, "first\nstarted\n")
@@ -41,4 +41,48 @@ func TestVolumeIsFilledOnce(t *testing.T) {
 		says(t, s.exec(run("second"), "cat", "/data/inner/log"), 0, "first\nstarted\nstarted\n")
 		says(t, s.cluster.Mezzo("volumes", "local"), 0, "web-"+name)
 	}
+}
+
+// A volume follows its upload until a task writes to it. That holds for a folder and for a single file, with both runtimes.
+func TestVolumeFollowsItsUpload(t *testing.T) {
+	t.Parallel()
+	s, image := newTemplateSite(t, "crun"), pushImage(t, v1.Config{User: "app"})
+	for name, settings := range map[string]string{"own": "", "crun": `user = "nobody";  labels = { runtime = "crun" }`} {
+		folder, alone := t.TempDir(), t.TempDir()
+		run := func(text string, notes ...string) (id string) {
+			cluster.Write(t, folder, "conf", text+"\n")
+			file := cluster.Write(t, alone, "state", text+"\n")
+			says(t, s.run(name, fmt.Sprintf(`task {
+				image = %q;  %s
+				command = "exec sleep 1000"
+				upload %q {;  path = "/data";  sync = true;  }
+				volume "/data" {;  name = %q;  team_prefix = true;  size = "16MiB";  }
+				upload %q {;  path = "/state";  sync = true;  }
+				volume "/state" {;  name = "%[4]s-file";  team_prefix = true;  size = "16MiB";  }
+			}
+			update { healthy_for = "0s" }`, image, settings, folder, name, file)), 0, notes...)
+			return s.serving(name, 1).Instances[0].ID
+		}
+		run("first")
+		id := run("second", folder+" has changed", "mezzo cp")
+		says(t, s.exec(id, "sh", "-c", "echo row >>/data/conf && echo row >>/state"), 0)
+		id = run("third")
+		says(t, s.exec(id, "cat", "/data/conf", "/state"), 0, "second\nrow\nsecond\nrow\n")
+		says(t, s.exec(id, "sh", "-c", "cat $MESOS_SANDBOX/stderr"), 0, "/data: the volume keeps its files", "/state: the volume keeps its files")
+	}
+}
+
+// If root fills a volume, the files get the upload's owner. A secret gets its owner, too.
+func TestFilesGetTheirOwner(t *testing.T) {
+	t.Parallel()
+	s, image, folder := newTemplateSite(t), pushImage(t, v1.Config{}), t.TempDir()
+	says(t, s.run("root", fmt.Sprintf(`task {
+		image = %q
+		command = "exec sleep 1000"
+		upload %q {;  path = "/data";  owner = "4321:7";  }
+		volume "/data" {;  name = "empty";  team_prefix = true;  size = "16MiB";  }
+		file "/key" {;  content = "x";  mode = "0400";  owner = "4321:8";  }
+	}
+	update { healthy_for = "0s" }`, image, folder)), 0)
+	says(t, s.exec(s.serving("root", 1).Instances[0].ID, "stat", "-c", "%u:%g", "/data", "/key"), 0, "4321:7\n4321:8\n")
 }

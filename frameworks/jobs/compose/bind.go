@@ -14,14 +14,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// claimFolders records what the service writes to. A service that only reads such a folder must see the changes, so it can't get a copy.
+// claimFolders records what the service writes to. A service that only reads such a path must see the changes, so it can't get a copy.
 func (s *service) claimFolders() {
 	for n, v := range s.config.Volumes {
 		if v.Type == types.VolumeTypeBind && !v.ReadOnly && s.isUsers(v.Source, s.model.written[s.name].Volumes[n].Source) {
-			if info, err := os.Stat(v.Source); err != nil || info.IsDir() {
-				folder := filepath.Clean(v.Source)
-				s.writers[folder] = append(s.writers[folder], s)
-			}
+			source := filepath.Clean(v.Source)
+			s.writers[source] = append(s.writers[source], s)
 		}
 	}
 }
@@ -50,6 +48,8 @@ func (s *service) bind(v *types.ServiceVolumeConfig, written string, k key) {
 	name := s.shortName(v.Source, written)
 	info, err := os.Stat(v.Source)
 	switch {
+	case err == nil && info.Mode().IsRegular() && len(s.writers[v.Source]) > 0 && !s.hasVolumeFor(name):
+		s.fileVolume(v, name, k)
 	case err == nil && info.Mode().IsRegular() && !within("/proc", v.Source) && !within("/sys", v.Source):
 		s.upload(v.Source, v.Target, true)
 		s.inform(k, "the file %s is copied, read-only; run the project again to send changes", name)
@@ -93,23 +93,67 @@ func (s *service) hostPath(v *types.ServiceVolumeConfig, name string, k key) {
 
 // folderVolume replaces a folder that is written to, or that Docker would create, by a named volume.
 func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key) {
-	volume := job.Volume{Path: v.Target, Name: s.volumeName(name), TeamPrefix: true, ReadOnly: v.ReadOnly}
-	s.task.Volumes = append(s.task.Volumes, volume)
+	volume := s.addVolumeFor(v, name)
 	switch entries, err := os.ReadDir(v.Source); {
 	case errors.Is(err, fs.ErrNotExist):
 		s.inform(k, "%s doesn't exist, so it becomes the new volume %s", name, volume.Name)
 	case err != nil:
 		s.refuse(k, "%v; the folder's files go into a volume, so you must be able to read them", err)
-	case len(entries) == 0:
+	case len(entries) == 0 && len(s.writers[v.Source]) < 2: // several writers need the upload for its owner
 		s.inform(k, "the empty folder %s becomes the volume %s", name, volume.Name)
 	case v.ReadOnly:
 		s.inform(k, "the folder %s becomes the volume %s, which %q fills", name, volume.Name, s.writers[v.Source][0].name)
 		s.fillers = append(s.fillers, s.writers[v.Source][0])
 	default:
-		s.upload(v.Source, v.Target, false)
-		s.inform(k, "the folder %s becomes the volume %s, which is filled from it once; add :ro to send its files with every run",
+		s.seed(v)
+		s.inform(k, "the folder %s becomes the volume %s, which gets your changes until a service writes to it; add :ro if none does",
 			name, volume.Name)
 	}
+}
+
+// fileVolume keeps a file that is written to in a named volume. Readers need the upload, too, because it says which file to mount.
+func (s *service) fileVolume(v *types.ServiceVolumeConfig, name string, k key) {
+	volume := s.addVolumeFor(v, name)
+	s.seed(v)
+	if v.ReadOnly {
+		s.fillers = append(s.fillers, s.writers[v.Source][0])
+		return
+	}
+	s.inform(k, "the file %s is kept in the volume %s, which ties the service to one machine; add :ro if no service writes to it",
+		name, volume.Name)
+}
+
+func (s *service) addVolumeFor(v *types.ServiceVolumeConfig, name string) job.Volume {
+	volume := job.Volume{Path: v.Target, Name: s.volumeName(name), TeamPrefix: true, ReadOnly: v.ReadOnly}
+	s.task.Volumes = append(s.task.Volumes, volume)
+	return volume
+}
+
+// hasVolumeFor reports whether the service already mounts a path's volume, which it can do only once.
+func (s *service) hasVolumeFor(name string) bool {
+	return s.task.HasVolume(func(v job.Volume) bool { return v.Name == s.volumeName(name) })
+}
+
+// seed adds the upload that fills a mount's volume.
+func (s *service) seed(v *types.ServiceVolumeConfig) {
+	s.upload(v.Source, v.Target, v.ReadOnly)
+	u := &s.task.Uploads[len(s.task.Uploads)-1]
+	u.Sync, u.Owner = true, s.ownerOf(v.Source)
+}
+
+// ownerOf returns who gets a path's files if a service that runs as root fills its volume. Root can write to any file, so a writer with
+// another user comes first. Otherwise, it's the owner on this machine, as under Docker.
+func (t *translator) ownerOf(source string) job.Owner {
+	for _, writer := range t.writers[source] {
+		uid, gid, _ := strings.Cut(t.model.Services[writer.name].User, ":")
+		if owner := fileOwner(uid, gid); owner.Valid() && uid != "0" {
+			return owner
+		}
+	}
+	if owner := localOwner(source); owner.Valid() && owner != "0:0" {
+		return owner
+	}
+	return ""
 }
 
 // checkOverlap warns if another service writes to a folder above or below this one, which is another volume.

@@ -163,7 +163,7 @@ func TestVolumes(t *testing.T) {
   front:
     image: nginx
     volumes:
-      - ./nginx.conf:/etc/nginx.conf
+      - ./nginx.conf:/etc/nginx.conf:ro
       - ./site:/site:ro
       - ./data:/data:ro
       - ../common:/common:ro
@@ -177,7 +177,7 @@ volumes: {cache: }
 	wantJob(t, p, "shop/front", `{'source':'DIR/nginx.conf','path':'/etc/nginx.conf','read_only':true,'all':true}`,
 		`{'source':'DIR/site','path':'/site','read_only':true,'all':true}`, `/common','path':'/common'`,
 		`'volume':[{'path':'/data','name':'shop_data-`, `'after_start':['shop/writer']`)
-	wantJob(t, p, "shop/writer", `'upload':[{'source':'DIR/data','path':'/data','all':true}]`, `{'path':'/data','name':'shop_data-`,
+	wantJob(t, p, "shop/writer", `'upload':[{'source':'DIR/data','path':'/data','all':true,'sync':true`, `{'path':'/data','name':'shop_data-`,
 		`{'path':'/new','name':'shop_new-`, `'name':'shop_cache'`, `'shared':true`, `{'attribute':'hostname','same':true}`)
 	wantJob(t, p, "shop/backup", `'name':'shop_backup-scratch-`, `'name':'shop_cache'`, `'read_only':true`)
 	wantIn(t, notes(p), `compose.yaml:5: note: service "front": the file ./nginx.conf is copied`,

@@ -14,6 +14,8 @@ var unchanging = map[string]string{
 	"name": "it's the key of the service", "profiles": "compose-go applies it", "extends": "compose-go applies it",
 	"env_file": "compose-go applies it", "label_file": "compose-go applies it", "init": "every container has one",
 	"links": "compose-go adds it to depends_on, and refuses unknown services",
+
+	"healthcheck.start_period": "no check kills a service, so only a long one matters",
 }
 
 // TestNoKeyIsDroppedSilently sets each field of a service in turn, including those that a later compose-go adds.

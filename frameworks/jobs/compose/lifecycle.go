@@ -166,34 +166,44 @@ func (s *service) retries(attempts string, from key) *int {
 
 // healthcheck makes a ready check, because Docker doesn't stop a container that is unhealthy.
 func (s *service) healthcheck() {
-	h := s.config.HealthCheck
-	if h == nil {
-		return
-	}
-	if take(&h.Disable) || len(h.Test) > 0 && h.Test[0] == "NONE" {
+	h := cmp.Or(s.config.HealthCheck, &types.HealthCheckConfig{})
+	switch {
+	case take(&h.Disable) || len(h.Test) > 0 && h.Test[0] == "NONE":
 		s.config.HealthCheck, s.task.ImageHealthCheck = nil, new(false)
 		return
-	}
-	if len(h.Test) == 0 || s.spec.Type == job.Batch {
-		s.config.HealthCheck = nil
-		s.warn(s.key("healthcheck"), "healthcheck has no effect without a test, or on a batch job")
+	case s.spec.Type == job.Batch:
+		if take(&s.config.HealthCheck) != nil {
+			s.warn(s.key("healthcheck"), "healthcheck has no effect on a batch job")
+		}
 		return
+	case len(h.Test) == 0:
+		s.task.ImageReady = &job.ImageReady{Interval: duration(take(&h.Interval)), Timeout: duration(take(&h.Timeout))}
+	default:
+		s.task.Ready, s.task.ImageHealthCheck = s.readyCheck(h), new(false)
 	}
-	test := take(&h.Test)
-	if strings.Join(test[1:], "") == "" {
-		s.refuse(s.key("healthcheck", "test"), `the test needs a command, as in ["CMD", "pg_isready"]`)
-	}
-	const dockersTimeout = "30s"
-	check := &job.Check{Args: test[1:], Interval: duration(take(&h.Interval)), Timeout: cmp.Or(duration(take(&h.Timeout)), dockersTimeout)}
-	if test[0] == "CMD-SHELL" {
-		check.Args, check.Command = nil, strings.Join(test[1:], " ")
-	}
-	s.task.Ready, s.task.ImageHealthCheck = check, new(false)
 	// A slow start needs no setting of its own, as long as it fits into an update's deadline.
 	const usualDeadline = 10 * time.Minute
 	if start := duration(take(&h.StartPeriod)).Value(); start > usualDeadline/2 {
 		s.spec.Update = &job.Update{Deadline: job.Duration((start + usualDeadline).String())}
 	}
+}
+
+func (s *service) readyCheck(h *types.HealthCheckConfig) *job.Check {
+	const dockersTimeout, dockersStartInterval job.Duration = "30s", "5s"
+	test := take(&h.Test)
+	if strings.Join(test[1:], "") == "" {
+		s.refuse(s.key("healthcheck", "test"), `the test needs a command, as in ["CMD", "pg_isready"]`)
+	}
+	check := &job.Check{Args: test[1:], Interval: duration(take(&h.Interval)), Timeout: cmp.Or(duration(take(&h.Timeout)), dockersTimeout)}
+	if test[0] == "CMD-SHELL" {
+		check.Args, check.Command = nil, strings.Join(test[1:], " ")
+	}
+	// The first attempt comes at once, and usually fails. Even without a start_period, a long interval must not follow it.
+	check.StartInterval = duration(take(&h.StartInterval))
+	if check.StartInterval == "" && check.Interval.Value() > dockersStartInterval.Value() {
+		check.StartInterval = dockersStartInterval
+	}
+	return check
 }
 
 // update translates the update settings. Call it after ports and volumes.

@@ -18,3 +18,41 @@ func TestOptionsOfDependencies(t *testing.T) {
 `}, compose.Options{})
 	wantJob(t, p, "shop/web", `'dependency':[{'job':'shop/cache','optional':true,'timeout':'1m20s'},{'job':'shop/db','restart':true}]`)
 }
+
+func TestTimingsOfChecks(t *testing.T) {
+	t.Parallel()
+	for keys, want := range map[string][]string{
+		"restart: always": {`'image_ready':{}`},
+		"healthcheck: {interval: 3s, start_period: 20m}":            {`'image_ready':{'interval':'3s'}`, `'deadline':'30m0s'`},
+		"healthcheck: {test: ok, interval: 5m}":                     {`'interval':'5m0s','start_interval':'5s'`},
+		"healthcheck: {test: ok, interval: 5m, start_interval: 2s}": {`'start_interval':'2s'`},
+	} {
+		wantJob(t, mustLoad(t, files{"compose.yaml": web(keys)}, compose.Options{}), "shop/web", want...)
+	}
+}
+
+func TestOwnerOfSecret(t *testing.T) {
+	t.Parallel()
+	project := func(uid string) files {
+		return files{"key": "x", "compose.yaml": web("secrets: [{source: key, uid: '"+uid+"', mode: 0400}]") + "secrets: {key: {file: key}}"}
+	}
+	wantJob(t, mustLoad(t, project("999"), compose.Options{}), "shop/web", `'mode':'0400','owner':'999:0'`)
+	if _, err := load(t, project("postgres"), compose.Options{}); err == nil {
+		t.Error("a name was accepted as a uid")
+	}
+}
+
+func TestWrittenFile(t *testing.T) {
+	t.Parallel()
+	p := mustLoad(t, files{"state.db": "", "compose.yaml": `services:
+  admin: {image: app, volumes: ["./state.db:/state.db", "./state.db:/again"]}
+  app: {image: app, user: "472:7", volumes: ["./state.db:/state.db"]}
+  backup: {image: app, volumes: ["./state.db:/in:ro"]}
+  viewer: {image: app, volumes_from: ["app:ro"]}
+`}, compose.Options{})
+	const volume = `'name':'shop_state-db-`
+	wantJob(t, p, "shop/admin", volume, `'path':'/state.db','all':true,'sync':true,'owner':'472:7'}`,
+		`'path':'/again','read_only':true,'all':true}`)
+	wantJob(t, p, "shop/backup", volume, `'path':'/in','read_only':true,'all':true,'sync':true`, `'after_start':['shop/admin']`)
+	wantJob(t, p, "shop/viewer", volume, `'path':'/state.db','read_only':true,'all':true,'sync':true`)
+}

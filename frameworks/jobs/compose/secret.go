@@ -18,7 +18,9 @@ func (s *service) secrets() {
 	for _, reference := range take(&s.config.Secrets) {
 		name := take(&reference.Source)
 		file := below("/run/secrets", cmp.Or(take(&reference.Target), name))
-		s.task.Secrets = append(s.task.Secrets, job.Secret{Name: s.storeSecret(name), File: file, Mode: fileMode(take(&reference.Mode))})
+		secret := job.Secret{Name: s.storeSecret(name), File: file, Mode: fileMode(take(&reference.Mode))}
+		secret.Owner = fileOwner(take(&reference.UID), take(&reference.GID))
+		s.task.Secrets = append(s.task.Secrets, secret)
 		s.warnOfLeftovers(s.key("secrets", name), reference)
 	}
 }
@@ -76,7 +78,8 @@ func (s *service) configs() {
 		case err == nil && (info.IsDir() || info.Size() > largestInJob):
 			s.upload(definition.File, target, true)
 		default:
-			s.configFile(definition, k, job.File{Path: target, Mode: fileMode(take(&reference.Mode))})
+			owner := fileOwner(take(&reference.UID), take(&reference.GID))
+			s.configFile(definition, k, job.File{Path: target, Mode: fileMode(take(&reference.Mode)), Owner: owner})
 		}
 		s.warnOfLeftovers(s.key("configs", name), reference)
 	}
@@ -108,4 +111,12 @@ func fileMode(mode *types.FileMode) job.Mode {
 		return job.ReadableMode
 	}
 	return job.Mode(fmt.Sprintf("%04o", int64(*mode)))
+}
+
+// fileOwner returns "" if neither ID is set. Otherwise, a missing ID is 0, as under Docker.
+func fileOwner(uid, gid string) job.Owner {
+	if uid+gid == "" {
+		return ""
+	}
+	return job.Owner(cmp.Or(uid, "0") + ":" + cmp.Or(gid, "0"))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -134,7 +135,10 @@ func (s *service) volumesFrom(from string) {
 		}
 	}
 	for _, u := range other.task.Uploads {
-		if (u.ReadOnly || mode != "ro") && !mounts(&own, u.Path) {
+		info, err := os.Stat(u.Source)
+		isFile := err == nil && !info.IsDir() // see fileVolume
+		if (u.ReadOnly || mode != "ro" || isFile) && !mounts(&own, u.Path) {
+			u.ReadOnly = u.ReadOnly || mode == "ro"
 			s.task.Uploads = append(s.task.Uploads, u)
 		}
 	}

@@ -19,7 +19,8 @@ func (w *world) processOf(name string) *process {
 func TestFailuresDuringAnotherJobsPullDoNotCount(t *testing.T) {
 	for _, policy := range []string{"", `restart { when = "failure"; retries = 2 }`} {
 		w := newWorld(t, "r")
-		w.submit("%s", service("shop/app", 1, "v1", "", "")+service("shop/proxy", 1, "false", "", policy)+service("other/web", 1, "false", "", ""))
+		w.submit("%s", service("shop/app", 1, "v1", "", "")+service("shop/proxy", 1, "false", "", policy)+
+			service("other/web", 1, "false", "", ""))
 		w.pass(1)
 		pulling := w.processOf("shop/app")
 		pulling.away = true

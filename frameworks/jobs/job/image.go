@@ -12,6 +12,23 @@ const (
 	ImageHealthLabel = "image_health_check"
 )
 
+// ImageReady has settings that replace those of the image's HEALTHCHECK.
+type ImageReady struct {
+	// Interval is the time between attempts. By default, it's the image's.
+	Interval Duration `json:"interval,omitempty" hcl:"interval,optional"`
+	// Timeout is how long an attempt may take. By default, it's the image's.
+	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
+}
+
+func (t *Task) checkImageReady(p *problems) {
+	if t.ImageReady == nil {
+		return
+	}
+	p.require(t.Image != "" && len(t.Health) == 0, "image_ready needs an image, and can't go with health blocks")
+	p.duration("image_ready.interval", new(t.ImageReady.Interval), "0s")
+	p.duration("image_ready.timeout", new(t.ImageReady.Timeout), "0s")
+}
+
 // ImageDefaults returns the Version.ImageDefaults of a job's next version. j is nil for a new job.
 func ImageDefaults(j *Job) bool { return j == nil || j.Purge || j.Current().ImageDefaults }
 

@@ -185,6 +185,7 @@ func (t *Task) normalize(p *problems) {
 		p.require(!s.isLogin(), "a task can't have the secret %.100q; agents pull with that login anyway", s.Name)
 	}
 	t.normalizeChecks(p)
+	t.checkImageReady(p)
 	t.normalizeContainers(p)
 	t.normalizeResources(p)
 }
@@ -219,11 +220,12 @@ func (t *Task) normalizeChecks(p *problems) {
 		p.between("health.failures", h.Failures, 1, 1<<31-1)
 		p.require(i == 0 || !h.IsCommand(), "only the first health check can be a command")
 		p.require(i == 0 || h.IsCommand() || !h.OnlyOnAgent(), "only the first health check can have loopback, a number or ipv6")
-		p.require(len(h.Statuses) == 0, "only a ready check has statuses")
+		p.require(len(h.Statuses) == 0 && h.StartInterval == "", "only a ready check has statuses and start_interval")
 	}
 	p.require(t.Ready == nil || t.Watch == nil, "the task can have ready or watch, not both")
 	if r := cmp.Or(t.Ready, t.Watch); r != nil {
 		r.normalize(p, t, "ready")
+		p.duration("ready.start_interval", new(r.StartInterval), "0s")
 		p.require(r.Grace == "" && r.Failures == 0 && !r.IPv6, "only a health check has grace, failures and ipv6")
 	}
 }

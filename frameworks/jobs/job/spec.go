@@ -180,6 +180,8 @@ type Task struct {
 	// ImageHealthCheck says whether the image's HEALTHCHECK is the health check. By default, it is for services and system jobs that
 	// have no `health` block, and no `ready` block with a command or a path, except in older jobs.
 	ImageHealthCheck *bool `json:"image_health_check,omitempty" hcl:"image_health_check,optional"`
+	// ImageReady makes the image's HEALTHCHECK work as under Docker: while it fails, the instance isn't ready, but is never killed.
+	ImageReady *ImageReady `json:"image_ready,omitempty" hcl:"image_ready,block"`
 	// Seccomp is the name of one of the agent's seccomp profiles, or "unconfined" for programs with their own sandbox. By default, it's
 	// the agent's profile.
 	Seccomp string `json:"seccomp,omitempty" hcl:"seccomp,optional"`
@@ -317,6 +319,8 @@ type File struct {
 	// Mode is the file's permissions, up to "0777". By default, they're as for `files`. The file is read-only, and belongs to the task's
 	// user.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
+	// Owner is the UID:GID that the file has instead, in a task with an image. A template can't have one.
+	Owner Owner `json:"owner,omitempty" hcl:"owner,optional"`
 	// Template makes `content` an HCL template. `endpoints("web")` lists the ready instances of the team's job web by index, each with its
 	// `address`, first `port`, `ports` by name, `index` and `instance`. `masters()` lists the masters, as HOST:PORT. There are also
 	// `length(LIST)` and `join(SEPARATOR, LIST)`. A job's templates can make 64 KiB. See docs/service-discovery.md#templates.
@@ -343,6 +347,8 @@ type Secret struct {
 	Pull bool `json:"pull,omitempty" hcl:"pull,optional"`
 	// Mode is the permissions of `file`. By default, only the task's user can read it.
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
+	// Owner is the UID:GID of `file`, for a task with an image. By default, the file belongs to the task's user.
+	Owner Owner `json:"owner,omitempty" hcl:"owner,optional"`
 	// Plugin takes the value from the agent's secret plugin, not from the scheduler. A change then needs `mezzo job restart`.
 	Plugin bool `json:"plugin,omitempty" hcl:"plugin,optional"`
 	// Key chooses one value of a secret that has several, as in Vault. It needs `plugin`.
@@ -363,6 +369,8 @@ type Check struct {
 	Path string `json:"path,omitempty" hcl:"path,optional"`
 	// Interval is the time between attempts.
 	Interval Duration `json:"interval,omitempty" hcl:"interval,optional"`
+	// StartInterval replaces the `interval` of a ready check until it has passed once.
+	StartInterval Duration `json:"start_interval,omitempty" hcl:"start_interval,optional"`
 	// Timeout is how long an attempt may take.
 	Timeout Duration `json:"timeout,omitempty" hcl:"timeout,optional"`
 	// HTTPS makes the check use HTTPS.

@@ -20,6 +20,11 @@ type Upload struct {
 	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
 	// All also sends .git, and the files that .gitignore lists.
 	All bool `json:"all,omitempty" hcl:"all,optional"`
+	// Sync is for an upload that fills a volume. `mezzo job run` then also sends later changes, which replace the instances. The volume
+	// gets the new files only if no task has changed anything in it.
+	Sync bool `json:"sync,omitempty" hcl:"sync,optional"`
+	// Owner is the UID:GID that the files get in a volume, if the task that fills it runs as root. Otherwise, they belong to its user.
+	Owner Owner `json:"owner,omitempty" hcl:"owner,optional"`
 	// Digest identifies the content, as in "sha256:9f86...". `mezzo job run` computes it. If you set it, the source isn't read, and the
 	// scheduler must have that content already.
 	Digest string `json:"digest,omitempty" hcl:"digest,optional"`
@@ -44,6 +49,8 @@ func (t *Task) checkUploads(p *problems) {
 		p.require(u.File == "" || filepath.IsLocal(u.File) && !strings.ContainsAny(u.File, "/\x00"),
 			"upload %.60q: file must be a name without a folder", u.Source)
 		p.require(!u.ReadOnly || path.IsAbs(u.Path), "upload %.60q: read_only needs an absolute path", u.Source)
+		p.require(!u.Sync && u.Owner == "" || t.FilledBy(u) != nil, "upload %.60q: sync and owner need a named volume at its path", u.Source)
+		u.Owner.check(p, t, u.Path)
 		if u.Path == "" {
 			continue
 		}
@@ -64,6 +71,16 @@ func (u Upload) Folder() string {
 		return path.Clean(u.Path)
 	}
 	return fmt.Sprintf(".uploads/%.6x", sha256.Sum256([]byte(path.Clean(u.Path))))
+}
+
+// FilledBy returns the named volume at an upload's path, or nil.
+func (t *Task) FilledBy(u Upload) *Volume {
+	for n, v := range t.Volumes {
+		if v.Name != "" && v.Path == u.Path {
+			return &t.Volumes[n]
+		}
+	}
+	return nil
 }
 
 // AllUploads returns the uploads of the task and its containers.

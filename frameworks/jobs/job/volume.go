@@ -3,6 +3,7 @@ package job
 import (
 	"cmp"
 	"encoding/base64"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -145,6 +146,38 @@ func (m Mode) check(p *problems, path string) {
 		`file %.40q: mode must be an octal number from "0001" to "0777", not %.40q`, path, m)
 }
 
+// Owner is a file's user and group in the container, as in "1000:1000".
+type Owner string
+
+// Valid reports whether an owner has two IDs that a container can have.
+func (o Owner) Valid() bool {
+	user, group, _ := strings.Cut(string(o), ":")
+	_, uidErr := strconv.ParseUint(user, 10, 16)
+	_, gidErr := strconv.ParseUint(group, 10, 16)
+	return uidErr == nil && gidErr == nil
+}
+
+func (o Owner) check(p *problems, t *Task, path string) {
+	p.require(o == "" || o.Valid(), `file %.40q: owner must be two numbers up to 65535, as in "1000:1000", not %.40q`, path, o)
+	p.require(o == "" || t.Image != "" && strings.HasPrefix(path, "/"), "file %.40q: owner needs an image and an absolute path", path)
+}
+
+// Owners returns the owners that the task's secrets, files and uploads have chosen, by path.
+func (t *Task) Owners() map[string]Owner {
+	all := map[string]Owner{}
+	for _, s := range t.Secrets {
+		all[path.Clean(s.File)] = s.Owner
+	}
+	for _, f := range t.FileBlocks {
+		all[path.Clean(f.Path)] = f.Owner
+	}
+	for _, u := range t.Uploads {
+		all[path.Clean(u.Path)] = u.Owner
+	}
+	maps.DeleteFunc(all, func(_ string, o Owner) bool { return o == "" })
+	return all
+}
+
 // Bytes returns a valid file's content, whether it's text or not.
 func (f File) Bytes() []byte {
 	if f.Base64 == "" {
@@ -171,6 +204,7 @@ func (t *Task) checkMounts(p *problems) {
 	for _, s := range t.Secrets {
 		p.require(s.Mode == "" || s.File != "", "secret %.40q: mode needs file", s.Name)
 		s.Mode.check(p, s.File)
+		s.Owner.check(p, t, s.File)
 	}
 	files := t.AllFiles()
 	for n, f := range files {
@@ -179,5 +213,7 @@ func (t *Task) checkMounts(p *problems) {
 		p.require(err == nil, "file %.40q: content_base64: %v", f.Path, err)
 		p.require(f.Base64 == "" || f.Content == "" && !f.Template, "file %.40q: with content_base64, it can't have content or be a template", f.Path)
 		f.Mode.check(p, f.Path)
+		f.Owner.check(p, t, f.Path)
+		p.require(f.Owner == "" || !f.Template, "file %.40q: a template can't have an owner", f.Path)
 	}
 }

@@ -69,6 +69,9 @@ func (t task) labels() map[string]string {
 			added[job.FileModeLabel+id.Path] = string(id.Mode)
 		}
 	}
+	for path, owner := range t.Owners() {
+		added[jobproto.OwnerLabel+path] = string(owner)
+	}
 	if t.Image != "" {
 		added[job.ImageUserLabel] = strconv.FormatBool(t.version.UsesImageUser())
 	}
@@ -103,6 +106,14 @@ func (t task) labelChecks(added map[string]string) map[string]string {
 		if c.HTTPS {
 			added["check_scheme"] = "https"
 		}
+		if c.StartInterval != "" {
+			added["check_start_interval"] = string(c.StartInterval)
+		}
+	}
+	if r := t.ImageReady; r != nil {
+		added["image_check_kills"] = "false"
+		added["image_check_interval"] = r.Interval.Value().String()
+		added["image_check_timeout"] = r.Timeout.Value().String()
 	}
 	if len(t.Health) > 0 || t.Ready != nil || t.version.UsesImageHealthCheck() {
 		added["check_details"], added["check_quiet"] = "true", "true"

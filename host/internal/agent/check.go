@@ -54,6 +54,7 @@ type checking struct {
 	failures         uint32        // of the health check, in a row
 	why              string        // the health check failed last time; empty if it passed
 	checkWhy         string        // the same for the check
+	checkPassed      bool          // at least once
 	skipping         bool          // the last probe was skipped
 	spent            time.Duration // when the updates so far would be over at one per reportEvery
 	told             string        // the message of the last update
@@ -148,8 +149,9 @@ func (a *Agent) probed(t *task, e containerizer.Probed) {
 	cause := failure(c.probe.Kind, e)
 	if cause == "" {
 		known = healthGood
+		state.checkPassed = state.checkPassed || c.timer == TimerCheck
 	}
-	a.setTimer(t.timer(c.timer), c.pause(known, a.now.Mono-state.started))
+	a.setTimer(t.timer(c.timer), c.pause(known, state.checkPassed, a.now.Mono-state.started))
 	skipped := e.Outcome == containerizer.ProbeSkipped
 	switch {
 	case skipped && !state.skipping:
@@ -185,7 +187,7 @@ func (a *Agent) judge(t *task, c *check, why string) {
 		state.failures = c.maxFailures - 1
 	}
 	state.latest.health, state.why = healthBad, why
-	if state.failures++; state.failures < c.maxFailures {
+	if state.failures++; state.failures < c.maxFailures || c.neverKills {
 		return
 	}
 	if state.reported.health != healthBad {

@@ -26,6 +26,7 @@ const (
 	checkSchemeLabel   = "check_scheme"
 	checkDetailsLabel  = "check_details"
 	checkQuietLabel    = "check_quiet"
+	startIntervalLabel = "check_start_interval"
 )
 
 // target is where probes go. No label can name an address, so a task can't have its agent probe other machines.
@@ -39,6 +40,19 @@ const (
 
 func labeled(ti *mesos.TaskInfo, key, value string) bool {
 	return slices.ContainsFunc(ti.GetLabels().GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == key && l.GetValue() == value })
+}
+
+// labeledDuration returns the value of a label, but at least a second. It returns 0 unless the value is a positive duration.
+func labeledDuration(ti *mesos.TaskInfo, key string) time.Duration {
+	for _, l := range ti.GetLabels().GetLabels() {
+		if l.GetKey() != key {
+			continue
+		}
+		if d, err := time.ParseDuration(l.GetValue()); err == nil && d > 0 {
+			return max(fromSeconds(d.Seconds()), minCheckInterval)
+		}
+	}
+	return 0
 }
 
 func readTarget(ti *mesos.TaskInfo, label string) target {
@@ -57,10 +71,12 @@ type check struct {
 	probe           containerizer.Probe // without its command
 	delay, interval time.Duration
 	target          target
+	startInterval   time.Duration // replaces the interval until the check has passed, unless it's 0
 	// Only health checks have these.
 	grace       time.Duration
 	maxFailures uint32
 	ofImage     bool // see addImageCheck
+	neverKills  bool
 }
 
 // readChecks returns a task's check and its health check, as far as it has them.
@@ -72,6 +88,7 @@ func readChecks(ti *mesos.TaskInfo) ([]check, error) {
 			return nil, fmt.Errorf("the task's check is invalid: %w", err)
 		}
 		c.target, c.probe.TLS = readTarget(ti, checkAddressLabel), labeled(ti, checkSchemeLabel, "https")
+		c.startInterval = labeledDuration(ti, startIntervalLabel)
 		all = append(all, c)
 	}
 	if info := ti.GetHealthCheck(); info != nil {

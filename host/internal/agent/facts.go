@@ -50,6 +50,7 @@ func readFacts(ti *mesos.TaskInfo) (facts, error) {
 	}
 	f.checkDetails = labeled(ti, checkDetailsLabel, "true")
 	f.checkQuiet = labeled(ti, checkQuietLabel, "true")
+	f.imageCheck = readImageCheckOptions(ti)
 	f.networks = ti.GetContainer().GetNetworkInfos()
 	return f, checkNetworks(ti.GetContainer(), f.resources)
 }

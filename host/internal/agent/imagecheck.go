@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,6 +15,20 @@ const imageCheckLabel = "image_health_check"
 // maxStartInterval is the longest pause between the probes of an image's check until it first passes.
 const maxStartInterval = 5 * time.Second
 
+// imageCheckOptions are a task's changes to the image's HEALTHCHECK. Durations of 0 change nothing.
+type imageCheckOptions struct {
+	interval, timeout time.Duration
+	neverKills        bool
+}
+
+func readImageCheckOptions(ti *mesos.TaskInfo) imageCheckOptions {
+	return imageCheckOptions{
+		interval:   labeledDuration(ti, "image_check_interval"),
+		timeout:    labeledDuration(ti, "image_check_timeout"),
+		neverKills: labeled(ti, "image_check_kills", "false"),
+	}
+}
+
 // addImageCheck makes the image's HEALTHCHECK the task's health check. t and c may be nil.
 //
 // Docker waits an interval before each probe, so a container has the start period and one interval for each retry to
@@ -22,10 +37,14 @@ func (t *task) addImageCheck(c *containerizer.ImageCheck) {
 	if t == nil || c == nil {
 		return
 	}
+	options := t.facts.imageCheck
+	c = new(*c)
+	c.Interval, c.Timeout = cmp.Or(options.interval, c.Interval), cmp.Or(options.timeout, c.Timeout)
 	t.facts.checks = append(slices.Clone(t.facts.checks), check{
 		timer: TimerHealth, ofImage: true, delay: minCheckInterval, interval: max(fromSeconds(c.Interval.Seconds()), minCheckInterval),
 		grace: fromSeconds(c.StartPeriod.Seconds() + float64(c.Retries)*c.Interval.Seconds()), maxFailures: c.Retries,
-		probe: containerizer.Probe{Index: len(t.facts.checks), Kind: containerizer.ProbeCommand, Timeout: c.Timeout, Quiet: true},
+		neverKills: options.neverKills,
+		probe:      containerizer.Probe{Index: len(t.facts.checks), Kind: containerizer.ProbeCommand, Timeout: c.Timeout, Quiet: true},
 	})
 }
 
@@ -37,9 +56,12 @@ func (t *task) labelImageCheck(s *mesos.TaskStatus) {
 }
 
 // pause returns how long to wait for a check's next probe. age is how long the task has been running.
-func (c *check) pause(known health, age time.Duration) time.Duration {
+func (c *check) pause(known health, hasPassed bool, age time.Duration) time.Duration {
 	if c.ofImage && known == healthUnknown {
 		return min(max(age/4, minCheckInterval), maxStartInterval, c.interval)
+	}
+	if c.startInterval > 0 && !hasPassed {
+		return c.startInterval
 	}
 	return c.interval
 }

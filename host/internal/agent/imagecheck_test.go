@@ -65,3 +65,34 @@ func TestImageCheckThatNeverPasses(t *testing.T) {
 		t.Error("the task wasn't stopped")
 	}
 }
+
+func TestImageCheckWithOptions(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	c := r.run("t1", with(func(ti *mesos.TaskInfo) {
+		ti.Labels = &mesos.Labels{Labels: []*mesos.Label{
+			{Key: new("image_check_kills"), Value: new("false")}, {Key: new("image_check_interval"), Value: new("7s")},
+		}}
+	}))
+	r.start(containerizer.Recovered{ID: c, State: containerizer.Running, ImageCheck: dockerDefaults})
+	r.register()
+	r.pass(time.Second)
+	r.exitChecks(c, 0, 1, 1, 1, 1, 1)
+	r.expect("timer health 7s")
+	r.expectResults("HEALTH true 0", "HEALTH false 0")
+	if slices.Contains(r.log, Effect(Stop{Container: c})) {
+		t.Error("the task was stopped")
+	}
+}
+
+func TestStartIntervalAppliesUntilACheckPasses(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	c := r.run("t1", httpCheck, withLabel(startIntervalLabel, "2s"))
+	r.respond(c, 0, 503, 503)
+	r.expect("timer check 2s")
+	r.respond(c, 0, 200, 503, 503)
+	r.expect("timer check 10s")
+}

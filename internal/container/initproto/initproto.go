@@ -23,7 +23,7 @@ import (
 // the container. Increase it if an older agent couldn't understand the new records. Every agent must read all versions up
 // to its own.
 const (
-	PlanVersion   = 18
+	PlanVersion   = 19
 	StatusVersion = 1
 )
 
@@ -151,6 +151,8 @@ type Mount struct {
 	Fill bool
 	// Mode has the permissions of a SecretFile. 0 means 0400.
 	Mode uint32
+	// Owner is nil, or has the UID and the GID in the container for a SecretFile, or for the files that fill a volume.
+	Owner []uint32
 }
 
 // Rlimit is a limit of setrlimit(2). Resource is its number.

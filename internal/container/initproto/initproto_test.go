@@ -36,7 +36,7 @@ func drawPlan(t *rapid.T) *Plan {
 		p.Groups = append(p.Groups, rapid.Uint32().Draw(t, "group"))
 		p.Mounts = append(p.Mounts, Mount{
 			text("source"), text("target"), text("type"), text("data"), number("flags"), rapid.Bool().Draw(t, "unmapped"), rapid.Bool().Draw(t, "fill"),
-			rapid.Uint32Max(0o777).Draw(t, "mode"),
+			rapid.Uint32Max(0o777).Draw(t, "mode"), []uint32{rapid.Uint32().Draw(t, "uid"), rapid.Uint32().Draw(t, "gid")},
 		})
 		p.Rlimits = append(p.Rlimits, Rlimit{rapid.Uint32().Draw(t, "limit"), number("soft"), number("hard")})
 		p.JoinNamespaces = append(p.JoinNamespaces, Namespace{text("ns"), number("flag")})

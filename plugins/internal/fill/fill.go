@@ -22,7 +22,6 @@ type User struct {
 	UID, GID int  // on the machine
 	IsRoot   bool // in the container
 	Trusted  bool // the image may choose owners
-	OwnsAll  bool // the files aren't the image's, so their owners mean nothing in the container
 }
 
 // draft is the folder in a volume that gets the copy first. A launch that is killed halfway leaves a volume that still counts as empty.
@@ -36,14 +35,21 @@ type filler struct {
 	uid, gid int  // of the command's user
 	isRoot   bool // in the container
 	trusted  bool // the image may choose owners
-	ownsAll  bool
+	ownsAll  bool // the files aren't the image's, so their owners mean nothing in the container
 	buffer   []byte
 	files    int
 }
 
 // Volume gives an empty volume the content, the owner and the mode of the image's folder. Both are descriptors; folder is -1 if the image has none.
 func Volume(volume, folder int, u User) error {
-	f := &filler{uid: u.UID, gid: u.GID, isRoot: u.IsRoot, trusted: u.Trusted, ownsAll: u.OwnsAll}
+	return newFiller(u).fillEmpty(volume, folder)
+}
+
+func newFiller(u User) *filler {
+	return &filler{uid: u.UID, gid: u.GID, isRoot: u.IsRoot, trusted: u.Trusted}
+}
+
+func (f *filler) fillEmpty(volume, folder int) error {
 	var s unix.Stat_t
 	if err := unix.Fstat(volume, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFDIR || !f.trusted && !f.mayWrite(s.Uid, s.Gid, s.Mode) {
 		return err
@@ -91,14 +97,19 @@ func lockIfUnfilled(volume *os.Root) (*os.File, error) {
 		return nil, err
 	}
 	if isEmpty(folder) || isCopied(volume) {
-		for err = unix.EINTR; errors.Is(err, unix.EINTR); { // not every file system has locks
-			err = unix.Flock(int(folder.Fd()), unix.LOCK_EX)
-		}
+		waitForLock(folder)
 		if isEmpty(folder) || isCopied(volume) {
 			return folder, nil
 		}
 	}
 	return nil, folder.Close()
+}
+
+// waitForLock ignores errors, because not every file system has locks.
+func waitForLock(folder *os.File) {
+	for err := error(unix.EINTR); errors.Is(err, unix.EINTR); {
+		err = unix.Flock(int(folder.Fd()), unix.LOCK_EX)
+	}
 }
 
 func isCopied(volume *os.Root) bool {
@@ -118,7 +129,6 @@ func (f *filler) mayWrite(uid, gid, mode uint32) bool {
 
 // copyAll copies a folder to a volume. top is a descriptor of the volume.
 func (f *filler) copyAll(from, to *os.Root, top int) error {
-	f.buffer = make([]byte, 32<<10)
 	info, err := from.Stat(".")
 	if err != nil {
 		return err
@@ -187,11 +197,16 @@ func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 	return err
 }
 
-func (f *filler) copyEntry(from, to *os.Root, name string) error {
-	const collectEvery = 1000 // mezzo-init runs with the collector off
+// countFile collects garbage now and then, because mezzo-init runs with the collector off.
+func (f *filler) countFile() {
+	const collectEvery = 1000
 	if f.files++; f.files%collectEvery == 0 {
 		runtime.GC()
 	}
+}
+
+func (f *filler) copyEntry(from, to *os.Root, name string) error {
+	f.countFile()
 	info, err := from.Lstat(name)
 	if err != nil {
 		return err
@@ -227,8 +242,15 @@ func (f *filler) copyFile(from, to *os.Root, name string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buffer) // files wouldn't use the buffer
-	return errors.Join(err, out.Close())
+	return errors.Join(f.copyBytes(out, in), out.Close())
+}
+
+func (f *filler) copyBytes(out io.Writer, in io.Reader) error {
+	if f.buffer == nil {
+		f.buffer = make([]byte, 32<<10)
+	}
+	_, err := io.CopyBuffer(struct{ io.Writer }{out}, struct{ io.Reader }{in}, f.buffer) // files wouldn't use the buffer
+	return err
 }
 
 // copyAttributes sets the owner, the mode and the time. No file becomes a setuid or setgid program.

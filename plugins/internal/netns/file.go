@@ -18,8 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// validHostname matches the names that hosts can have.
-var validHostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]{0,62}[a-zA-Z0-9])?$`)
+// validHostname matches the names that hosts can have. Docker also allows underscores.
+var validHostname = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$`)
 
 // Hostname returns the container's host name: the one that the task asks for, or its ID.
 func Hostname(s isolator.Spec) (string, error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/sys/uncounted"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -104,11 +105,14 @@ func addMounts(l *initclient.Launch) (err error) {
 		return err
 	}
 	for _, v := range r.Volumes {
+		var owner []uint32
+		owner, v.Mount.Options = jobproto.CutOwner(v.Mount.Options)
 		made, err := initMounts([]isolator.Mount{v.Mount})
 		if err != nil {
 			return err
 		}
 		m := made[0]
+		m.Owner = owner
 		if m.Unmapped, m.Fill = v.Unmapped, v.Fill; m.Type == initproto.SecretFile {
 			m.Source, m.Data, m.Mode = "secret", string(v.Content), v.Mode
 		}

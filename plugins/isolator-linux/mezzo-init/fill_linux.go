@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
@@ -12,15 +14,14 @@ import (
 // prepareFolders does what Docker does with the folders of an image that become volumes. So far, only the image may be mounted in r.
 func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	for i, v := range plan.Volumes {
-		if !v.Fill {
-			continue
-		}
 		if i > 0 && plan.Volumes[i-1].Target == v.Target && strings.HasPrefix(plan.Volumes[i-1].Source, plan.Dir+"/") {
-			if err := fill.Volume(int(volumes[i]), int(volumes[i-1]), fillUser(plan, true)); err != nil {
-				return errors.New("copy the first files to the empty volume at " + v.Target + ": " + err.Error())
+			if err := seedVolume(plan, volumes, i); err != nil {
+				return errors.New("copy the uploaded files to the volume at " + v.Target + ": " + err.Error())
 			}
-		} else if err := r.fill(plan, v.Target, volumes[i]); err != nil {
-			return errors.New("copy the image's " + v.Target + " to its empty volume: " + err.Error())
+		} else if v.Fill {
+			if err := r.fill(plan, v.Target, volumes[i]); err != nil {
+				return errors.New("copy the image's " + v.Target + " to its empty volume: " + err.Error())
+			}
 		}
 	}
 	for _, path := range plan.Root.Volumes {
@@ -29,6 +30,54 @@ func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 		}
 	}
 	return nil
+}
+
+// seedVolume fills volume i from its seed, which is the folder or file of the sandbox that it covers. A seed that is a file must be alone
+// in its folder. The container then gets only the volume's copy of that file.
+func seedVolume(plan *initproto.Plan, volumes []tree, i int) error {
+	seed, v := plan.Volumes[i-1], plan.Volumes[i]
+	isFolder, err := volumes[i-1].isFolder()
+	if err != nil || v.Type != "" { // only a bind mount can be a driver's volume
+		return err
+	}
+	if isFolder {
+		return fillFromSeed(plan, v, volumes[i], volumes[i-1], fill.Seed)
+	}
+	slash := strings.LastIndexByte(seed.Source, '/')
+	around := seed
+	around.Source = seed.Source[:slash]
+	folder, err := copyVolume(plan, around)
+	if err != nil {
+		return err
+	}
+	defer folder.close()
+	if err := fillFromSeed(plan, v, volumes[i], folder, fill.SeedFile); err != nil {
+		return err
+	}
+	v.Source += seed.Source[slash:]
+	file, err := copyVolume(plan, v)
+	if errors.Is(err, unix.ENOENT) && !v.Fill { // a reader has started before the writer
+		file, err = copyVolume(plan, seed)
+	}
+	volumes[i].close()
+	volumes[i] = file
+	return err
+}
+
+func fillFromSeed(plan *initproto.Plan, v initproto.Mount, volume, seed tree, fillFrom func(volume, seed int, u fill.User) error) error {
+	if !v.Fill {
+		return nil
+	}
+	user := fillUser(plan)
+	if uid, gid, chosen := chosenOwner(plan, v); chosen && user.IsRoot {
+		user.UID, user.GID = uid, gid
+	}
+	err := fillFrom(int(volume), int(seed), user)
+	if errors.Is(err, fill.ErrChanged) {
+		complain(v.Target + ": " + err.Error())
+		return nil
+	}
+	return err
 }
 
 // keepFolder makes a folder if it's missing. As a mount of its own, it stays writable in a read-only root.
@@ -58,9 +107,9 @@ func (r root) fill(plan *initproto.Plan, path string, volume tree) error {
 			folder = fd
 		}
 	}
-	return fill.Volume(int(volume), folder, fillUser(plan, false))
+	return fill.Volume(int(volume), folder, fillUser(plan))
 }
 
-func fillUser(plan *initproto.Plan, ownsAll bool) fill.User {
-	return fill.User{UID: plan.MachineID(plan.UID), GID: plan.MachineID(plan.GID), IsRoot: plan.UID == 0, Trusted: plan.Root.Trusted, OwnsAll: ownsAll}
+func fillUser(plan *initproto.Plan) fill.User {
+	return fill.User{UID: plan.MachineID(plan.UID), GID: plan.MachineID(plan.GID), IsRoot: plan.UID == 0, Trusted: plan.Root.Trusted}
 }

@@ -55,7 +55,9 @@ func giveSecrets(plan *initproto.Plan, trees []tree) error {
 			continue
 		}
 		var err error
-		if plan.SwitchUser {
+		if uid, gid, chosen := chosenOwner(plan, v); chosen {
+			err = unix.Fchownat(int(trees[i]), "", uid, gid, unix.AT_EMPTY_PATH)
+		} else if plan.SwitchUser {
 			err = unix.Fchownat(int(trees[i]), "", plan.MachineID(plan.UID), plan.MachineID(plan.GID), unix.AT_EMPTY_PATH)
 		}
 		if err == nil {
@@ -66,4 +68,12 @@ func giveSecrets(plan *initproto.Plan, trees []tree) error {
 		}
 	}
 	return nil
+}
+
+// chosenOwner returns the machine's IDs for a volume's Owner. Only a container whose image may choose owners can have one.
+func chosenOwner(plan *initproto.Plan, v initproto.Mount) (uid, gid int, chosen bool) {
+	if len(v.Owner) != 2 || plan.Root == nil || !plan.Root.Trusted {
+		return 0, 0, false
+	}
+	return plan.MachineID(v.Owner[0]), plan.MachineID(v.Owner[1]), true
 }

@@ -34,9 +34,10 @@ type root struct {
 	GID     uint32
 	Parent  heritage // empty unless the container is nested
 
-	Secrets    []isolator.TaskMount      // the files to make at their sources
-	Empty      []isolator.Mount          // the volumes to fill from the image, if they're empty
-	Seeds      map[string]isolator.Mount // the folders of the sandbox to fill them from instead, by destination
+	Secrets    []isolator.TaskMount // the files to make at their sources
+	Empty      []isolator.Mount     // the volumes to fill from the image, if they're empty
+	Seeds      map[string]seed      // what to fill them from instead, by destination
+	Owners     map[string][]uint32  // the UID and GID that the task has chosen for a secret or a seed, by destination
 	KeepOwners bool
 
 	Folders  []string // those that the image declares with VOLUME

@@ -14,6 +14,7 @@ import (
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -22,8 +23,13 @@ import (
 // addVolumes returns the mounts of the task's volumes, and notes what the holder has to do for them.
 func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Mount, err error) {
 	c.Root.KeepOwners = r.Confinement.KeepOwners
+	c.Root.Seeds, c.Root.Owners = map[string]seed{}, map[string][]uint32{}
 	for i, v := range r.Volumes {
 		m := v.Mount
+		var owner []uint32
+		if owner, m.Options = jobproto.CutOwner(m.Options); owner != nil && c.Root.KeepOwners {
+			c.Root.Owners[m.Destination] = owner
+		}
 		// Only mounts that the kernel has locked could hide a folder for good.
 		if m.Type == "bind" && slices.ContainsFunc(r.Confinement.HiddenInVolumes, func(hidden string) bool {
 			return strings.HasPrefix(hidden, strings.TrimSuffix(m.Source, "/")+"/")
@@ -37,25 +43,23 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 			}
 			m.Type, m.Source, m.Options = "bind", filepath.Join(folder, fmt.Sprint("secret", i), "file"), []string{"ro", "nosuid", "nodev"}
 			c.Root.Secrets = append(c.Root.Secrets, isolator.TaskMount{Mount: m, Content: v.Content, Mode: cmp.Or(v.Mode, 0o400)})
-		} else if v.Fill && m.Type == "bind" && len(r.Plan.RootFS) > 0 {
-			c.Root.Empty = append(c.Root.Empty, m)
-			c.Root.noteSeed(mounts, m.Destination)
+		} else if m.Type == "bind" && len(r.Plan.RootFS) > 0 {
+			if v.Fill {
+				c.Root.Empty = append(c.Root.Empty, m)
+			}
+			m = c.Root.noteSeed(mounts, m, v.Fill)
 		}
 		mounts = append(mounts, m)
 	}
 	return mounts, nil
 }
 
-// noteSeed remembers the last of the earlier mounts if it's a folder of the sandbox that a volume covers.
-func (r *root) noteSeed(earlier []isolator.Mount, destination string) {
-	last := len(earlier) - 1
-	if last < 0 || earlier[last].Destination != destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {
-		return
+// ownerAt returns the owner that the task has chosen for a destination, or else the command's user.
+func (r *root) ownerAt(destination string) (uid, gid int) {
+	if owner := r.Owners[destination]; owner != nil {
+		return int(owner[0]), int(owner[1])
 	}
-	if r.Seeds == nil {
-		r.Seeds = map[string]isolator.Mount{}
-	}
-	r.Seeds[destination] = earlier[last]
+	return int(r.UID), int(r.GID)
 }
 
 // prepareVolumes does the work that must precede the mounts. So far, only the image may be mounted at the root.
@@ -83,7 +87,8 @@ func (r *root) makeSecret(s isolator.TaskMount) error {
 	if err := unix.Mount("secrets", filepath.Dir(path), "ramfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=700"); err != nil {
 		return err
 	}
-	return errors.Join(os.WriteFile(path, s.Content, 0o400), os.Chown(path, int(r.UID), int(r.GID)), unix.Chmod(path, s.Mode&0o777))
+	uid, gid := r.ownerAt(s.Mount.Destination)
+	return errors.Join(os.WriteFile(path, s.Content, 0o400), os.Chown(path, uid, gid), unix.Chmod(path, s.Mode&0o777))
 }
 
 func (r *root) fill(at string, m isolator.Mount) error {
@@ -94,13 +99,7 @@ func (r *root) fill(at string, m isolator.Mount) error {
 	defer unix.Close(volume) //nolint:errcheck // it only names the folder
 	user := fill.User{UID: int(r.UID), GID: int(r.GID), IsRoot: r.UID == 0, Trusted: r.KeepOwners}
 	if seed, found := r.Seeds[m.Destination]; found {
-		folder, err := r.open(seed)
-		if err != nil {
-			return err
-		}
-		defer unix.Close(folder) //nolint:errcheck // as above
-		user.OwnsAll = true
-		return fill.Volume(volume, folder, user)
+		return r.fillFromSeed(volume, seed, user)
 	}
 	folder := -1
 	if found, err := pathrs.OpenInRoot(at, m.Destination); err == nil {

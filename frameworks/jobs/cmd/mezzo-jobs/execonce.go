@@ -58,7 +58,7 @@ func oneOffLike(v job.Version, command []string) job.Spec {
 		t.ImageUser = new(v.UsesImageUser())
 	}
 	t.Ports, t.Expose, t.FrontDoor, t.Dispatches = nil, nil, nil, nil
-	t.Health, t.Ready, t.Watch, t.ImageHealthCheck = nil, nil, nil, nil
+	t.Health, t.Ready, t.Watch, t.ImageHealthCheck, t.ImageReady = nil, nil, nil, nil, nil
 	t.Name, t.Containers, t.SharedDir = "", nil, ""
 	t.MemberEnv, t.Peers, t.Persistent = nil, nil, nil
 	for n := range t.FileBlocks {

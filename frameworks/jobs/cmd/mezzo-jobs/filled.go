@@ -2,42 +2,74 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload/pack"
 )
 
-// keepFillings reuses the running job's digest for each upload that has already filled a volume. Newer files wouldn't
-// reach the volume, but a new digest would replace the job's instances.
-func (a *app) keepFillings(ctx context.Context, jobs []job.Spec) {
+// compareFillings compares each upload that has filled a volume with the job's stable version, and says what becomes of its changes.
+// If they aren't to be sent, the upload keeps its digest, because a new one would replace the job's instances.
+func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) {
+	u := &uploader{client: a.client, dir: dir, packed: map[packing]pack.Archive{}}
 	for n := range jobs {
-		t := &jobs[n].Task
-		if !slices.ContainsFunc(t.Uploads, func(up job.Upload) bool { return filledBy(t, up) != nil }) {
+		s, t := &jobs[n], &jobs[n].Task
+		if !slices.ContainsFunc(t.Uploads, func(up job.Upload) bool { return t.FilledBy(up) != nil }) {
 			continue
 		}
-		running := a.deployedTask(ctx, jobs[n].Name)
-		for u := range t.Uploads {
-			up := &t.Uploads[u]
-			for _, earlier := range running.Uploads {
-				if up.Digest == "" && isStoredAs(filledBy(t, *up), filledBy(&running, earlier)) {
-					up.Digest, up.File = earlier.Digest, earlier.File
-				}
+		deployed, idle := a.deployedTask(ctx, s.Name)
+		for i := range t.Uploads {
+			up := &t.Uploads[i]
+			fillsSame := func(earlier job.Upload) bool { return isStoredAs(t.FilledBy(*up), deployed.FilledBy(earlier)) }
+			at := slices.IndexFunc(deployed.Uploads, fillsSame)
+			if at >= 0 && up.Digest == "" {
+				compareFilling(ctx, u, s, up, deployed.Uploads[at], idle)
 			}
 		}
 	}
 }
 
-// filledBy returns the named volume at an upload's path, or nil.
-func filledBy(t *job.Task, up job.Upload) *job.Volume {
-	for n, v := range t.Volumes {
-		if v.Name != "" && v.Path == up.Path {
-			return &t.Volumes[n]
-		}
+// compareFilling does that for one upload. An idle job always sends it, because its volume may have been deleted.
+func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Upload, earlier job.Upload, idle bool) {
+	current := *up
+	err := u.prepareOne(ctx, s, &current)
+	unchanged := err == nil && current.Digest == earlier.Digest
+	sends := err == nil && up.Sync && !unchanged || idle
+	if !sends {
+		up.Digest, up.File = earlier.Digest, earlier.File
 	}
-	return nil
+	if up.Sync && earlier.Sync {
+		up.Owner = earlier.Owner // the same files have another owner on a colleague's machine
+	}
+	volume := s.Task.FilledBy(*up)
+	switch {
+	case unchanged, volume.ReadOnly, err != nil && idle: // sending reports that error
+	case err != nil:
+		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume.Name, up.Source, err)
+	case sends:
+		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it; `mezzo logs --stderr %[1]s` then says so. "+
+			"To overwrite what a service has written, run: %[4]s", s.Name, up.Source, volume.Name, copyCommand(s.Name, u.dir, current))
+	default:
+		warn("note: %s: %s has changed since it filled the volume %s. To send it, give the upload sync = true, or run: %s",
+			s.Name, up.Source, volume.Name, copyCommand(s.Name, u.dir, current))
+	}
+}
+
+// copyCommand returns the command that copies a packed upload into a running job.
+func copyCommand(name, dir string, up job.Upload) string {
+	source := up.Source
+	if !filepath.IsAbs(source) {
+		source = filepath.Join(dir, source)
+	}
+	if up.File != "" { // a mounted file can be written to, but not replaced
+		return fmt.Sprintf("mezzo exec -i %s -- sh -c 'cat >%q' <%q", name, up.Path, source)
+	}
+	return fmt.Sprintf("mezzo cp %q %q", source+"/.", name+":"+up.Path)
 }
 
 // isStoredAs reports whether a volume in a job file matches a stored volume, whose name has the team's prefix. Either may be nil.
@@ -45,19 +77,19 @@ func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }
 
-// deployedTask returns the task of a job's stable version. It's empty if the job has none or is stopped: its volumes may have been deleted
-// then. It's also empty after an error, which the submission will report.
-func (a *app) deployedTask(ctx context.Context, name string) job.Task {
+// deployedTask returns the task of a job's stable version. It's empty if the job has none, and after an error, which the submission will
+// report. A job is idle if it's stopped, or a batch job, whose current version counts as stable.
+func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle bool) {
 	var s api.Status
 	var history []api.Revision
-	if a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief", &s) != nil || s.Stopped ||
+	if a.client.Get(ctx, "/v1/jobs/"+url.PathEscape(name)+"?brief", &s) != nil ||
 		a.client.Get(ctx, "/v1/history/"+url.PathEscape(name), &history) != nil {
-		return job.Task{}
+		return job.Task{}, false
 	}
 	for _, r := range history {
-		if r.Number == s.Stable {
-			return r.Spec.Task
+		if isBatch := s.Type == job.Batch; r.Number == s.Stable || isBatch && r.Number == s.Number {
+			return r.Spec.Task, s.Stopped || isBatch
 		}
 	}
-	return job.Task{}
+	return job.Task{}, false
 }

@@ -56,7 +56,7 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 	if !d.buildAll {
 		skipPulledBuilds(s.Jobs)
 	}
-	a.keepFillings(ctx, s.Jobs)
+	a.compareFillings(ctx, l.Dir, s.Jobs)
 	switch {
 	case d.removeOrphans:
 		s.Stop, err = a.orphans(ctx, l)

@@ -10,7 +10,8 @@ services:
     image: nginx
     restart: always
     ports: ["8080:80"]
-    depends_on: [app]
+    depends_on:
+      app: {condition: service_started, restart: true}
     volumes:
       - ./nginx.conf:/etc/nginx/nginx.conf:ro
       - ./site:/srv/site:ro
@@ -24,6 +25,8 @@ services:
     volumes:
       - pages:/pages
       - ./notes:/notes
+      - ./hours:/hours
+      - ./last-guest.txt:/last-guest.txt
     healthcheck:
       test: [CMD, busybox, wget, -qO, /dev/null, "http://app:3000/cgi-bin/visit?health"]
       interval: 1s
@@ -49,6 +52,7 @@ services:
 
   db:
     image: postgres
+    restart: always
     command: postgres -c fsync=off
     environment:
       POSTGRES_PASSWORD: ${DB_PASSWORD:?}

@@ -3,10 +3,12 @@ package launcher
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
+	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -52,6 +54,22 @@ func (m *merged) addSecretFiles(s *containerizer.Spec) error {
 		}
 		m.volumes = append(m.volumes, isolator.Mount{Type: isolator.SecretMount, Source: strconv.Itoa(len(m.secrets)), Destination: v.Path, Options: options})
 		m.secrets = append(m.secrets, secretFile{string(v.Secret), modes[v.Path]})
+	}
+	return m.addOwners(s.Labels)
+}
+
+// addOwners tells the runtime the owners that a task's labels name for its volumes.
+func (m *merged) addOwners(labels map[string]string) error {
+	for i, v := range m.volumes {
+		key := jobproto.OwnerLabel + v.Destination
+		owner, found := labels[key]
+		if !found || v.Type != isolator.SecretMount && !m.named[v.Source] {
+			continue
+		}
+		if jobproto.ParseOwner(owner) == nil {
+			return fmt.Errorf("the label %.200q must be UID:GID, with numbers up to 65535, not %.40q", key, owner)
+		}
+		m.volumes[i].Options = append(slices.Clone(v.Options), jobproto.OwnerOption+owner)
 	}
 	return nil
 }

@@ -1,0 +1,36 @@
+package jobproto
+
+import (
+	"strconv"
+	"strings"
+)
+
+const (
+	// OwnerLabel + a container_path names the label with the UID:GID for a secret, or for the files that fill a volume.
+	OwnerLabel = "file_owner:"
+	// OwnerOption + UID:GID is the option of a mount with which the agent tells that owner to the runtime.
+	OwnerOption = "x-owner="
+)
+
+// ParseOwner returns the two IDs in UID:GID, or nil if the text is invalid. The IDs must fit into a user namespace.
+func ParseOwner(text string) []uint32 {
+	user, group, _ := strings.Cut(text, ":")
+	uid, uidErr := strconv.ParseUint(user, 10, 16)
+	gid, gidErr := strconv.ParseUint(group, 10, 16)
+	if uidErr != nil || gidErr != nil {
+		return nil
+	}
+	return []uint32{uint32(uid), uint32(gid)}
+}
+
+// CutOwner returns the IDs in a mount's OwnerOption, or nil, and the other options.
+func CutOwner(options []string) (owner []uint32, rest []string) {
+	for _, option := range options {
+		if text, found := strings.CutPrefix(option, OwnerOption); found {
+			owner = ParseOwner(text)
+		} else {
+			rest = append(rest, option)
+		}
+	}
+	return owner, rest
+}

@@ -1,0 +1,73 @@
+//go:build linux
+
+package oci
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
+	"github.com/mezzo-cluster/mezzo/sdk/isolator"
+)
+
+// seed is a folder of the sandbox that fills a volume.
+type seed struct {
+	Folder isolator.Mount
+	IsFile bool // the folder has one file, and the container gets only that
+}
+
+// noteSeed remembers the last of the earlier mounts if it's a part of the sandbox that a volume covers. It returns what to mount
+// of the volume.
+func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills bool) isolator.Mount {
+	last := len(earlier) - 1
+	if last < 0 || earlier[last].Destination != volume.Destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {
+		return volume
+	}
+	from := earlier[last]
+	if !isFile(from.Source) {
+		r.Seeds[volume.Destination] = seed{Folder: from}
+		return volume
+	}
+	volume.Source = filepath.Join(volume.Source, filepath.Base(from.Source))
+	if !fills && !isFile(volume.Source) { // a reader has started before the writer
+		return from
+	}
+	from.Source = filepath.Dir(from.Source)
+	r.Seeds[volume.Destination] = seed{Folder: from, IsFile: true}
+	return volume
+}
+
+func isFile(path string) bool {
+	info, err := plainfile.Lstat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
+func (r *root) fillFromSeed(volume int, s seed, user fill.User) error {
+	folder, err := r.open(s.Folder)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(folder) //nolint:errcheck // it only names the folder
+	if user.IsRoot {
+		user.UID, user.GID = r.ownerAt(s.Folder.Destination)
+	}
+	fillFrom := fill.Seed
+	if s.IsFile {
+		fillFrom = fill.SeedFile
+	}
+	if err := fillFrom(volume, folder, user); !errors.Is(err, fill.ErrChanged) {
+		return err
+	}
+	stderr, err := plainfile.OpenOwn(filepath.Join(r.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
+	if err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(stderr, "%s: %v\n", s.Folder.Destination, fill.ErrChanged) // the task can run without the notice
+	return stderr.Close()
+}
