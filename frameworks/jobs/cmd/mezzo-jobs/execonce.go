@@ -85,7 +85,8 @@ func borrowVolumes(s *job.Spec, running bool) {
 		case running && v.Exclusive():
 			warn("note: %s is read-only, because the running job is its only writer; to write to it, use `mezzo exec`", v.Path)
 			v.ReadOnly = true
-			t.Uploads = slices.DeleteFunc(t.Uploads, func(u job.Upload) bool { return u.Path == v.Path }) // it has filled the volume
+			// A folder has filled the volume. The upload of a single file stays, because it says which file to mount.
+			t.Uploads = slices.DeleteFunc(t.Uploads, func(u job.Upload) bool { return u.Path == v.Path && u.File == "" })
 		}
 	}
 }
