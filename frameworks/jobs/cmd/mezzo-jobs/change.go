@@ -21,7 +21,7 @@ import (
 func (a *app) newRollback() *cobra.Command {
 	var oldSecrets bool
 	c := command("rollback JOB [VERSION]", "Go back to an earlier version of a job or a group",
-		"mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3\nmezzo job rollback shop/    # a group's last deployment",
+		"mezzo job rollback web      # the one that worked before\nmezzo job rollback web 3\nmezzo job rollback shop/    # a whole group",
 		func(ctx context.Context, args []string) error {
 			if isGroup(args[0]) && (len(args) > 1 || oldSecrets) {
 				return errors.New("a version and --old-secrets are for one job; leave them out, or name a job")

@@ -98,7 +98,8 @@ func (a *app) newRoot() *cobra.Command {
 	f.StringVar(&a.schedulers, "scheduler", os.Getenv("MEZZO_SCHEDULER"), "`ADDRESS` of the job scheduler; separate several by commas (env MEZZO_SCHEDULER) (default: port 5055 of the masters)")
 	f.StringVar(&a.team, "team", os.Getenv("MEZZO_TEAM"), "`NAME` of your team, if you have several (env MEZZO_TEAM)")
 	f.StringVarP(&a.output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide or json (env MEZZO_OUTPUT)")
-	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(), newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
+	jobs := group("job", "Run services, batch jobs and cron jobs", a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(),
+		newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(), a.newScheduler(),
 		a.newTasks(), a.newUsageRecords())
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"

@@ -30,7 +30,7 @@ func rollBackGroup(ctx context.Context, a *app, group string) error {
 	}
 	back, found := undoLastDeployment(members)
 	if !found || len(back.Jobs)+len(back.Stop) == 0 {
-		return fmt.Errorf("the group %s has no earlier deployment, is stopped, or has already gone back by itself; see `mezzo job status %[1]s`", group)
+		return fmt.Errorf("the group %s has no earlier deployment, is stopped, or has already gone back; see `mezzo job status %[1]s`", group)
 	}
 	err = a.submit(ctx, back)
 	if leader.IsStatus(err, http.StatusForbidden) && len(back.Jobs) > 0 && len(back.Stop) > 0 { // deployers can't stop jobs

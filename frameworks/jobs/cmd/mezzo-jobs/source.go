@@ -94,7 +94,8 @@ func (s *source) load(ctx context.Context, paths []string) (*loaded, error) {
 		return nil, err
 	}
 	if o := s.compose; o.Name != "" || len(o.Profiles)+len(o.EnvFiles) > 0 || o.FixedMemory || o.Preview {
-		return nil, fmt.Errorf("--project-name, --preview, --profile, --env-file and --fixed-memory are for Compose files, and %s isn't one", file.name())
+		return nil, fmt.Errorf("--project-name, --preview, --profile, --env-file and --fixed-memory are for Compose files, and %s isn't one",
+			file.name())
 	}
 	return &loaded{Jobs: jobs, Dir: filepath.Dir(file.path)}, nil
 }
