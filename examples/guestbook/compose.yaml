@@ -3,7 +3,8 @@ services:
   proxy:
     image: nginx
     restart: always
-    depends_on: [app]
+    depends_on:
+      app: {condition: service_healthy}
     volumes: ["./nginx.conf:/etc/nginx/nginx.conf:ro"]
     x-mezzo:
       route: {host: "${DOMAIN:?}", port: 80}

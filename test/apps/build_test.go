@@ -67,7 +67,7 @@ sed "s|^mezzo login .*|$(login)|" shared/tutorial.sh >tutorial.sh
 	until [ -e done ]; do get 1 guests.example.com 2>&1 || echo lost; sleep 0.1; done
 ) >answers &
 client=$!
-laptop env -C shared bash -e /mnt/tmp/tutorial.sh
+laptop env -C shared bash -e /mnt/tmp/tutorial.sh || { as shop-dev logs --stderr guestbook/proxy; exit 1; }
 touch done
 wait $client
 echo "the client has seen:" $(cut -d, -f1 answers | uniq | awk '!seen[$0]++'), and at last $(tail -n 1 answers | cut -d, -f1)
