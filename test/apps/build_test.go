@@ -86,7 +86,7 @@ func TestFirstTutorial(t *testing.T) {
 
 	want := []string{`^the client has seen: Hello Welcome, and at last Hello$`, `^guestbook/db: stopped`}
 	varying := strings.NewReplacer("with docker", "with buildah")
-	amounts := regexp.MustCompile(`(visit )\d+|\d+( [KM]iB)`)
+	amounts := regexp.MustCompile(`(visit )\d+|[\d\\.]+( [KM]iB)`)
 	for line := range strings.Lines(strings.ReplaceAll(codeIn(steps, "text"), "...\n", "")) {
 		want = append(want, amounts.ReplaceAllString(regexp.QuoteMeta(varying.Replace(line)), `${1}[0-9.]+${2}`))
 	}
