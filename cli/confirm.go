@@ -22,7 +22,7 @@ func ConfirmChange(cmd *cobra.Command, yes bool, question string) error {
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s [y/N] ", question)
 	answered := make(chan string, 1)
-	go func() { // Ctrl-C ends the context, but not a read
+	go func() { // Ctrl-C cancels the context, but doesn't interrupt a read
 		line, _ := bufio.NewReader(in).ReadString('\n') // no answer means no
 		answered <- strings.ToLower(strings.TrimSpace(line))
 	}()

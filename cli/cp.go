@@ -103,8 +103,8 @@ func (c *copyCommand) download(ctx context.Context, found foundTask, from, to st
 	})
 }
 
-// copySides splits both arguments. A job in a group, as in shop/web:data, looks like a local path. So such an argument
-// is read as a task only if the other argument doesn't name a task.
+// copySides splits both arguments into a task and a path. A job in a group, as in shop/web:data, looks like a local
+// path, so it counts as a task only if the other argument doesn't name a task.
 func copySides(first, second string) (source, from, target, to string) {
 	for _, notInTask := range []string{`/\`, `\`} {
 		source, from = taskPath(first, notInTask)

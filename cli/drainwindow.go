@@ -18,7 +18,7 @@ import (
 
 // Masters and job schedulers of release 0.1.0 don't know a drain's notice. For them, a drain puts a window into the maintenance schedule.
 
-// scheduled returns the window that a drain has put into the schedule for the agent's machine, and whether it has planned maintenance.
+// scheduled returns the maintenance window that a drain added for the agent's machine. planned means that there's another window.
 func (e *evacuation) scheduled(ctx context.Context) (window *mesos.Unavailability, planned bool, _ error) {
 	r, err := e.client.Operator(ctx, &operator.Call{Type: operator.Call_GET_MAINTENANCE_SCHEDULE.Enum()})
 	for _, w := range r.GetGetMaintenanceSchedule().GetSchedule().GetWindows() {
@@ -36,7 +36,7 @@ func (e *evacuation) scheduled(ctx context.Context) (window *mesos.Unavailabilit
 
 func (e *evacuation) machines() []*mesos.MachineID { return []*mesos.MachineID{{Hostname: &e.host}} }
 
-// addWindow puts a window into the schedule, and deactivates the agent.
+// addWindow adds a window to the maintenance schedule, and deactivates the agent.
 func (e *evacuation) addWindow(ctx context.Context, timeout time.Duration) error {
 	window := &maintenance.Window{MachineIds: e.machines(), Unavailability: evacuate.Window(time.Now(), timeout)}
 	body, err := mesosjson.Marshal(&maintenance.Schedule{Windows: []*maintenance.Window{window}})

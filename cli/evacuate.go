@@ -32,14 +32,14 @@ type evacuation struct {
 	cmd          *cobra.Command
 	client       *client.Client
 	id, host, ip string
-	// deadline is when the time to move is over.
+	// deadline is the time by which frameworks must have moved their tasks.
 	deadline time.Time
 	// deactivated is set once the drain is announced. noticed is set once the master may have stored a drain notice.
 	deactivated, noticed bool
 	// movers has the IDs of the frameworks to wait for. A framework that has been connected at any time is expected to reconnect.
 	movers map[string]bool
 	said   map[string]bool
-	// held is what the latest reports say about a task that must stay for a quorum.
+	// held describes a task that must stay to preserve a quorum, according to the frameworks' latest reports.
 	held string
 }
 
@@ -74,12 +74,12 @@ func (e *evacuation) say(format string, args ...any) {
 type evacuationState struct {
 	drainStatus
 
-	// NoticeDeadline is in Unix nanoseconds, or 0 without a notice. It's nil if the master doesn't know notices.
+	// NoticeDeadline is in Unix nanoseconds, or 0 without a notice. It's nil if the master is too old for notices.
 	NoticeDeadline *int64 `json:"notice_deadline"`
 
 	// frameworks are the frameworks that support evacuation and have a task on the agent, or a report about the agent.
 	frameworks []*operator.Response_GetFrameworks_Framework
-	// window is nil unless a drain has put one into the maintenance schedule. planned is set if the machine has other maintenance.
+	// window is the maintenance window that a drain added, or nil. planned is set if the machine has other maintenance.
 	window  *mesos.Unavailability
 	planned bool
 }
@@ -113,14 +113,14 @@ func (s *evacuationState) present() map[string]bool {
 	return present
 }
 
-// needsWindow reports whether a notice wouldn't reach all frameworks. A window in the schedule hides a notice.
+// needsWindow reports whether the drain needs a maintenance window to reach all frameworks. An existing window hides a notice.
 func (s *evacuationState) needsWindow() bool {
 	return s.NoticeDeadline == nil || s.window != nil || slices.ContainsFunc(s.frameworks, func(f *operator.Response_GetFrameworks_Framework) bool {
 		return f.GetConnected() && !evacuate.UnderstandsNotices(f.GetFrameworkInfo())
 	})
 }
 
-// start returns the start of the inverse offers that frameworks get now, in Unix nanoseconds. It's 0 if the drain has to be announced.
+// start returns the start time of the current inverse offers, in Unix nanoseconds, or 0 if the drain isn't announced yet.
 func (s *evacuationState) start() int64 {
 	if s.needsWindow() {
 		return s.window.GetStart().GetNanoseconds()
@@ -142,7 +142,7 @@ func (e *evacuation) run(ctx context.Context, timeout time.Duration) error {
 	e.deadline = time.Now().Add(timeout)
 	defer e.removeWindow(ctx)
 	if err := e.announce(ctx, s); refused(err) {
-		if s.needsWindow() { // or else the master refuses the drain for the same reason
+		if s.needsWindow() { // otherwise, the drain itself will fail with the same error
 			e.say("nothing moves first, because that takes a change of the maintenance schedule and a deactivation: %v", err)
 		}
 		return nil
@@ -240,7 +240,8 @@ func (e *evacuation) announceAgain(ctx context.Context, s *evacuationState) erro
 	return e.announce(ctx, s)
 }
 
-// waitingFor describes the frameworks that have yet to move tasks, and prints their notes. Only reports with the given start count.
+// waitingFor describes the frameworks that have yet to move tasks, and prints their notes. It ignores reports for
+// another start time.
 func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
 	present, waiting := s.present(), map[string]bool{}
 	e.held = ""
@@ -275,7 +276,7 @@ func (e *evacuation) drain(ctx context.Context, drain *operator.Call_DrainAgent)
 		if !leader.IsStatus(err, http.StatusBadRequest) || tries == 10 {
 			return err
 		}
-		if !e.removeWindow(ctx) && tries > 1 { // the other drain may have just removed it
+		if !e.removeWindow(ctx) && tries > 1 { // a concurrent drain may have just removed the window
 			return err
 		}
 	}

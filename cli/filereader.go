@@ -42,7 +42,7 @@ func (r fileReader) print(ctx context.Context) (err error) {
 	return err
 }
 
-// follow prints the file until ended is closed. It calls away when it has to wait for the agent.
+// follow prints the file until ended is closed. It calls away whenever the agent is unreachable.
 func (r fileReader) follow(ctx context.Context, ended <-chan struct{}, away func(error)) (err error) {
 	defer func() { err = errors.Join(err, r.flush()) }()
 	if r.lines < 0 {
@@ -59,7 +59,7 @@ type copiers struct {
 	stop  context.CancelCauseFunc
 }
 
-// begin returns the context for the other methods.
+// begin initializes c, and returns the context to pass to its other methods.
 func (c *copiers) begin(ctx context.Context, cmd *cobra.Command) context.Context {
 	c.cmd = cmd
 	ctx, c.stop = context.WithCancelCause(ctx)
@@ -83,7 +83,7 @@ func (c *copiers) follow(ctx context.Context, name string, r fileReader, ended <
 	return done
 }
 
-// wait waits until everything is printed. If the caller has failed, it stops the copiers first.
+// wait blocks until everything is printed. If failure isn't nil, it stops the copiers first.
 func (c *copiers) wait(ctx context.Context, failure error) error {
 	defer c.stop(nil)
 	if failure != nil {
@@ -97,7 +97,7 @@ func warnf(cmd *cobra.Command, format string, a ...any) {
 	fmt.Fprintln(cmd.ErrOrStderr(), "mezzo:", Escape(fmt.Sprintf(format, a...)))
 }
 
-// labels are the names that come before the lines of several tasks. Each keeps its color.
+// labels formats the task names that prefix output lines. Each name keeps its color.
 type labels struct {
 	colors map[string]text.Color
 	width  int
@@ -105,7 +105,6 @@ type labels struct {
 
 func snipLabel(name string) string { return text.Snip(Escape(name), maxLabel, "…") }
 
-// fit widens the column of labels to fit a name.
 func (l *labels) fit(name string) { l.width = max(l.width, min(len(name), maxLabel)) }
 
 func (l *labels) has(name string) bool {
@@ -113,7 +112,7 @@ func (l *labels) has(name string) bool {
 	return used
 }
 
-// writer returns an output that puts a name before each line.
+// writer returns a writer that prefixes each line with name.
 func (l *labels) writer(out io.Writer, name string) *lineWriter {
 	if l.colors == nil {
 		l.colors = map[string]text.Color{}
@@ -125,7 +124,7 @@ func (l *labels) writer(out io.Writer, name string) *lineWriter {
 	return wholeLines(out, paletteOf(out).paint(l.colors[name], fmt.Sprintf("%-*s | ", l.width, name)))
 }
 
-// wholeLines returns an output that several files can share.
+// wholeLines returns a line-buffered writer, so that several files can share out.
 func wholeLines(out io.Writer, label string) *lineWriter {
 	if _, ok := screen(out); ok {
 		return &lineWriter{to: out, label: label, clean: withoutControls}

@@ -159,13 +159,13 @@ func (f *forwarding) find(ctx context.Context) (*mesos.Task, error) {
 func (f *forwarding) announce(p *forwardedPort) {
 	address, out := p.listeners[0].Addr().String(), f.cmd.OutOrStdout()
 	if f.options.Output == "json" {
-		_ = json.NewEncoder(out).Encode(map[string]any{"address": address, "port": p.number}) // forwarding works without a reader
+		_ = json.NewEncoder(out).Encode(map[string]any{"address": address, "port": p.number})
 		return
 	}
 	fmt.Fprintf(out, "Forwarding %s to port %s of %s\n", address, p.remote, f.ref)
 }
 
-// accept passes connections to handle until ctx ends. It continues after errors, such as running out of descriptors.
+// accept passes connections to handle until ctx ends. It continues after errors, such as running out of file descriptors.
 func accept(ctx context.Context, l net.Listener, handle func(net.Conn)) {
 	for ctx.Err() == nil {
 		if conn, err := l.Accept(); err == nil {
@@ -176,7 +176,7 @@ func accept(ctx context.Context, l net.Listener, handle func(net.Conn)) {
 	}
 }
 
-// carry forwards one connection. It calls end if the policies refuse.
+// carry forwards one connection. It calls end if the policies deny the connection.
 func (f *forwarding) carry(ctx context.Context, to *client.Forwarder, p *forwardedPort, conn net.Conn, end func(error)) {
 	tunnel, err := to.Connect(ctx, p.remote)
 	if err == nil {
@@ -192,7 +192,7 @@ func (f *forwarding) carry(ctx context.Context, to *client.Forwarder, p *forward
 		f.say("can't reach port %s of %s: %v", p.remote, f.ref, err)
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // a reset, so that the client doesn't take it for an empty answer
+		_ = tcp.SetLinger(0) // send a reset, so that the client doesn't see an empty response
 	}
 	_ = conn.Close()
 }

@@ -54,12 +54,11 @@ func (p *forwardedPort) listen(ctx context.Context) error {
 		}
 		context.AfterFunc(ctx, func() { _ = l.Close() })
 		p.listeners = append(p.listeners, l)
-		_, port, _ = net.SplitHostPort(l.Addr().String()) // it was 0 for any
+		_, port, _ = net.SplitHostPort(l.Addr().String()) // port 0 has become a real port
 	}
 	return nil
 }
 
-// canListen reports whether the machine has an address.
 func canListen(ctx context.Context, host string) bool {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
 	return err == nil && l.Close() == nil

@@ -45,7 +45,7 @@ func (l *jobLookup) addFlags(cmd *cobra.Command, o *Options) {
 	f.StringVar(&l.team, "team", "", "`NAME` of the job's team, if you have several (env MEZZO_TEAM)")
 }
 
-// choices returns the flags on the command line that only the scheduler can answer.
+// choices returns the task selection flags that were set and that need the job scheduler.
 func (l *jobLookup) choices() (args []string) {
 	for _, name := range []string{"all", "index", "previous", "task"} {
 		if f := l.cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() != "false" {
@@ -55,7 +55,7 @@ func (l *jobLookup) choices() (args []string) {
 	return args
 }
 
-// connection returns the flags on the command line that say where the scheduler is, and who asks.
+// connection returns the connection and login flags that were set, to pass on to mezzo-jobs.
 func (l *jobLookup) connection() (args []string) {
 	l.cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Name != "scheduler" && (f.Name == "by-id" || l.cmd.Root().PersistentFlags().Lookup(f.Name) == nil) {
@@ -85,7 +85,7 @@ func (l *jobLookup) each(ctx context.Context, ref string, flags []string, handle
 	var complaint bytes.Buffer
 	child := exec.CommandContext(ctx, path, args...) //nolint:gosec // our own program
 	child.Stderr = &complaint
-	if _, err := child.StdinPipe(); err != nil { // the child ends when this closes, even if we're killed
+	if _, err := child.StdinPipe(); err != nil { // the child exits when its stdin closes, even if we're killed
 		return err
 	}
 	out, err := child.StdoutPipe()
@@ -138,7 +138,7 @@ type foundTask struct {
 	// task has only its IDs and a state, TASK_RUNNING or TASK_FINISHED, if it comes from the scheduler.
 	task    *mesos.Task
 	sandbox *client.Sandbox
-	// among is how many of the master's tasks have the name that was looked up. It's 0 if the task comes from the scheduler.
+	// among is the number of the master's tasks with the requested name. It's 0 if the task comes from the scheduler.
 	among int
 }
 
@@ -157,7 +157,7 @@ func fromScheduler(c *client.Client, t jobtask.Task) foundTask {
 	return foundTask{task: task, sandbox: c.GroupSandbox(task)}
 }
 
-// find returns the one task that a command line means. It asks the master first, unless the flags need the scheduler.
+// find returns the task that ref names. It asks the master first, unless the flags need the scheduler.
 func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework string) (foundTask, error) {
 	if l.team != "" || len(l.choices()) > 0 {
 		return l.ask(ctx, c, ref)
@@ -173,7 +173,7 @@ func (l *jobLookup) find(ctx context.Context, c *client.Client, ref, framework s
 	return foundTask{task, c.Sandbox(task), among}, err
 }
 
-// errGroup means that a name stands for several jobs: those of a group, or the dispatches of a job with parameters.
+// errGroup means that a name stands for several jobs: a group's jobs, or the dispatches of a parameterized job.
 var errGroup = errors.New("is a group; name one of its jobs")
 
 func (l *jobLookup) ask(ctx context.Context, c *client.Client, ref string) (found foundTask, err error) {

@@ -44,7 +44,7 @@ func newLocalVolumes(o *Options) *cobra.Command {
 	})
 }
 
-// localVolumeRows reports the agents that don't answer to stderr, and lists the volumes of the others.
+// localVolumeRows lists the agents' local volumes. Agents that don't answer are reported on stderr.
 func localVolumeRows(ctx context.Context, c *client.Client, names []string, stderr io.Writer) (Rows, error) {
 	agents, err := c.Agents(ctx)
 	if err == nil && len(names) > 0 {
@@ -113,7 +113,8 @@ func binarySize(bytes uint64) string {
 	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0") + units[0]
 }
 
-// changeLocalVolume makes a command change the volume that its first two arguments name. change returns what it has done.
+// changeLocalVolume sets up a command whose first two arguments name an agent and a volume. change returns a
+// description of what it did.
 func (o *Options) changeLocalVolume(cmd *cobra.Command, change func(c *client.Client, at *client.Agent, driver string, args []string) (string, error)) {
 	driver := cmd.Flags().String("driver", "local", "`DRIVER` of the volume")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -98,7 +98,7 @@ func (l *logs) run(ctx context.Context, ref string) error {
 	}
 	if !l.follow {
 		err = l.print(ctx, found.sandbox, "")
-		sayWhich(l.cmd, found.task, found.among) // last, or it would scroll away
+		sayWhich(l.cmd, found.task, found.among) // printed last, so that it doesn't scroll away
 		return err
 	}
 	if found.among == 0 {
@@ -108,14 +108,14 @@ func (l *logs) run(ctx context.Context, ref string) error {
 	if job, team := jobOf(found.task); namesJob(ref, job) && !l.client.ByID {
 		l.jobs.team = team
 		err := l.followJob(ctx, job, []string{"--from=" + found.task.GetTaskId().GetValue(), "--from-framework=" + refOf(found.task).framework})
-		if !errors.As(err, new(notFollowedError)) { // without the scheduler, there's still the task
+		if !errors.As(err, new(notFollowedError)) { // without the scheduler, fall back to following the task
 			return err
 		}
 	}
 	return l.followTask(ctx, found)
 }
 
-// readers returns a reader for each file to print. Without a label, one file arrives byte for byte.
+// readers returns a reader for each file to print. A single file without a label isn't buffered by line.
 func (l *logs) readers(sandbox *client.Sandbox, label string, lines int) (all []fileReader) {
 	files, out := []string{l.file}, l.cmd.OutOrStdout()
 	if l.stderr {

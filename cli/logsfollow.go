@@ -22,7 +22,7 @@ type jobFollower struct {
 
 type openTask struct {
 	ended chan struct{}
-	// printed has a channel for each file, which is closed after its last line.
+	// printed has one channel per file. Each is closed once the file's last line is printed.
 	printed []<-chan struct{}
 }
 
@@ -31,7 +31,7 @@ func (l *logs) followJob(ctx context.Context, ref string, flags []string) error 
 	f := &jobFollower{logs: l, open: map[string]openTask{}}
 	ctx = f.copying.begin(ctx, l.cmd)
 	err := l.jobs.each(ctx, ref, append(flags, "--follow"), func(t jobtask.Task) error {
-		if !f.began && l.isHidden(ctx, t) { // or it would wait for the file until the task ends
+		if !f.began && l.isHidden(ctx, t) { // otherwise, we'd wait for the file until the task ends
 			return errOnlyJob
 		}
 		f.handle(ctx, t)
@@ -45,7 +45,7 @@ func (l *logs) followJob(ctx context.Context, ref string, flags []string) error 
 
 // isHidden reports whether the user may see a task's job, but not the task itself.
 func (l *logs) isHidden(ctx context.Context, t jobtask.Task) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the followers know what to do about an agent that is away
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the followers handle an unreachable agent
 	defer cancel()
 	_, _, err := fromScheduler(l.client, t).sandbox.Read(ctx, l.file, 0)
 	return errors.Is(l.jobs.explain(ctx, l.client, err), errOnlyJob)

@@ -14,7 +14,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// imageUserLabel asks for Docker's rule: users are those of the image, and the default is its USER, or root.
+// imageUserLabel asks for Docker's rule: users are looked up in the image, and the default is the image's USER, or root.
 const imageUserLabel = "image_user"
 
 // leastUser is the user to choose if a team has several, because this user owns nothing and exists on every machine.
@@ -25,7 +25,7 @@ func (f *runFlags) addIdentityFlags(fl *pflag.FlagSet) {
 	fl.StringVar(&f.role, "role", "", "use this `ROLE`'s share of the cluster (default: *, or your team's only role)")
 }
 
-// addUser names the user of --user, and asks for Docker's rule if the task has an image.
+// addUser sets the task's user from --user, and asks for Docker's rule if the task has an image.
 func (f *runFlags) addUser(t *mesos.TaskInfo) error {
 	if f.user != "" {
 		t.Command.User = &f.user
@@ -81,7 +81,7 @@ func (r *taskRun) chooseIdentity(ctx context.Context, f *runFlags, job client.Jo
 	user, err := chooseUser(choices.Users)
 	info.User = new(cmp.Or(user, info.GetUser()))
 	switch {
-	case asksForImageUser(task): // the framework's user matters only if policies deny the image's
+	case asksForImageUser(task): // the framework's user matters only if policies deny the image's user
 	case err != nil:
 		r.complain("%v", err)
 		return ExitError(exitNotRun)

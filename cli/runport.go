@@ -11,7 +11,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client"
 )
 
-// parsePorts returns the ports of --port.
 func (f *runFlags) parsePorts() (all []client.Port, _ error) {
 	for _, text := range f.ports {
 		p, err := parsePort(text, len(f.networks) > 0)
@@ -47,7 +46,6 @@ func parsePort(text string, ownNetwork bool) (client.Port, error) {
 	return p, nil
 }
 
-// announcePorts says where the task's ports can be reached.
 func (r *taskRun) announcePorts(host string) {
 	for _, p := range r.ports {
 		r.say("port %d/%s is at %s", p.Container, p.Protocol, net.JoinHostPort(host, strconv.Itoa(int(p.Agent))))

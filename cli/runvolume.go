@@ -9,13 +9,12 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// defaultDriver mounts the volumes whose driver isn't named, as in Docker.
+// defaultDriver is the driver for volumes that don't name one, as in Docker.
 const defaultDriver = "local"
 
-// volumeFlag matches SOURCE:PATH[:OPTIONS]. The source and the path can begin with a drive of Windows.
+// volumeFlag matches SOURCE:PATH[:OPTIONS]. The source and the path can begin with a Windows drive letter.
 const volumeFlag = `^([A-Za-z]:\\[^:]*|[^:]+):([A-Za-z]:[\\/][^:]*|[^:]+)(?::(.*))?$`
 
-// addVolumes adds the volumes of --volume to the task.
 func (f *runFlags) addVolumes(t *mesos.TaskInfo) error {
 	for _, text := range f.volumes {
 		v, err := parseVolume(text)
@@ -51,7 +50,7 @@ func parseVolume(text string) (*mesos.Volume, error) {
 		switch {
 		case option == "ro":
 			v.Mode = mesos.Volume_RO.Enum()
-		case option == "rw", option == "z", option == "Z": // Docker's labels for SELinux mean nothing here
+		case option == "rw", option == "z", option == "Z": // ignore Docker's SELinux labels
 		case sized && v.Source.DockerVolume != nil:
 			v.Source.DockerVolume.DriverOptions = &mesos.Parameters{Parameter: []*mesos.Parameter{{Key: new("size"), Value: &size}}}
 		default:

@@ -33,7 +33,7 @@ const usageExamples = `  mezzo usage --since 30d
   mezzo usage --by job --since 7d
   mezzo usage --by framework --step 1d -o csv > usage.csv`
 
-// usageColumns returns the columns that say who has used something, for a value of --by, or nil.
+// usageColumns returns the columns to group by for a value of --by, or nil if the value is invalid.
 func usageColumns(by string) []string {
 	return map[string][]string{
 		"role": {"role"}, "principal": {"principal"}, "framework": {"role", "principal", "framework"}, "job": {"team", "job"}, "person": {"team", "person"},
@@ -95,7 +95,7 @@ func (u *usageCommand) run(cmd *cobra.Command, o *Options) error {
 
 func (u *usageCommand) ofJobs() bool { return u.by == "job" || u.by == "person" }
 
-// request checks the flags.
+// request validates the flags, and builds the request from them.
 func (u *usageCommand) request(now time.Time) (q allocator.UsageRequest, _ error) {
 	var sinceOK, untilOK, stepOK bool
 	q.Since, sinceOK = ParseMoment(u.since, now)

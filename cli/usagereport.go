@@ -31,7 +31,7 @@ type usageRecord struct {
 	Cost *float64 `json:"cost,omitempty"`
 }
 
-// usageNames says who has used something.
+// usageNames identifies the consumer in a usage record.
 type usageNames struct {
 	Role      string `json:"role,omitempty"`
 	Principal string `json:"principal,omitempty"`
@@ -71,7 +71,6 @@ func (r *usageReport) addUp(columns []string) {
 	r.Records = sums
 }
 
-// add adds resource-hours, and what they cost, to a record.
 func (r *usageReport) add(to *usageRecord, hours map[string]float64) {
 	if len(r.Prices) > 0 && to.Cost == nil {
 		to.Cost = new(0.0)

@@ -13,7 +13,7 @@ func Count(n int, thing string) string {
 	return fmt.Sprintf("%d %ss", n, thing)
 }
 
-// SomeOf returns the first of some names, and how many more there are.
+// SomeOf joins the first 10 names, and says how many more there are.
 func SomeOf(names []string) string { return FirstOf(names, 10) }
 
 // FirstOf is like SomeOf, with a limit on the number of names.

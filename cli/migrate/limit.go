@@ -46,7 +46,7 @@ var agentLimits = []limit{
 	{"tasks of a principal", "", "", "at least 1,000 fit on an agent, and more on large machines; raise max_principal_memory"},
 }
 
-// dockerLimits are for tasks of type DOCKER, to which Mesos's isolators don't apply.
+// dockerLimits apply to tasks of type DOCKER, which bypass the isolators in Mesos.
 var dockerLimits = []limit{
 	{"disk of Docker's tasks", disk, "", "over_quota applies to them, too"},
 	{"ports of Docker's tasks", ports, "", "the action in the ports block applies to them, too"},

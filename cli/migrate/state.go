@@ -33,12 +33,13 @@ type Entry struct {
 	Name   string `json:"name"`
 	Value  string `json:"value"`
 	Result Result `json:"result"`
-	// Existing is the destination's value, if that is different.
+	// Existing is the destination's value, if it differs from Value.
 	Existing string `json:"existing,omitempty"`
-	// Down is set if the machine is down at the source. The destination may have tasks there by now, so it only gets the window.
+	// Down is set if the machine is down at the source. Only its window is copied, since the destination may have tasks
+	// there by now.
 	Down bool `json:"down,omitempty"`
 
-	// One of these is set.
+	// Exactly one of these fields is set.
 	quota  *quota.QuotaConfig
 	weight *mesos.WeightInfo
 	window *maintenance.Window
@@ -130,7 +131,7 @@ func machineName(id *mesos.MachineID) string {
 	return strings.TrimSpace(strings.ToLower(id.GetHostname()) + " " + id.GetIp())
 }
 
-// Compare decides the results of copying the entries to a master that has a state already.
+// Compare sets each entry's Result by comparing the entry with the destination master's state.
 func (s State) Compare(destination State, overwrite bool) {
 	existing := map[string]string{}
 	for _, e := range destination {

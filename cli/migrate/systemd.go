@@ -12,12 +12,12 @@ import (
 	"strings"
 )
 
-// unitFolders have systemd's units. A file hides those with the same name in earlier folders.
+// unitFolders are searched for systemd units. A file overrides files of the same name in earlier folders.
 var unitFolders = []string{"/lib/systemd/system", "/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"}
 
 // unit has the settings of a systemd service that make up its environment.
 type unit struct {
-	// settings are by name, in the order of their lines.
+	// settings maps each setting's name to its values, in file order.
 	settings map[string][]flag
 }
 
@@ -26,7 +26,7 @@ func (m *Migration) readUnit(name string) unit {
 	var main []string
 	dropIns := map[string]string{}
 	for _, folder := range unitFolders {
-		if info, err := m.stat(folder + "/" + name); err == nil && info.Mode().IsRegular() { // one that is masked still says how Mesos ran
+		if info, err := m.stat(folder + "/" + name); err == nil && info.Mode().IsRegular() { // a masked unit still shows how Mesos ran
 			main = []string{folder + "/" + name}
 		}
 		for _, file := range m.glob(folder + "/" + name + ".d/*.conf") {
@@ -63,7 +63,7 @@ func (u unit) add(text, from string) {
 	}
 }
 
-// wrapped reports whether the service runs the script of Mesos's packages, which gives /etc/default/mesos* to a shell.
+// wrapped reports whether the service runs mesos-init-wrapper, which sources /etc/default/mesos* in a shell.
 func (u unit) wrapped() bool {
 	return slices.ContainsFunc(u.settings["ExecStart"], func(f flag) bool { return strings.Contains(f.value, "mesos-init-wrapper") })
 }
@@ -188,7 +188,8 @@ func (m *Migration) readEnvironmentFile(file string, variables map[string]flag) 
 // bareJSON matches a value from which a shell would remove the quotes that JSON needs.
 var bareJSON = regexp.MustCompile(`(?m)^\w+=[\[{]+"`)
 
-// readDefaults reads a file that no service names. It's a shell script, unless only systemd can make sense of it.
+// readDefaults reads a defaults file that no service refers to. It's parsed as a shell script, unless it only makes
+// sense to systemd.
 func (m *Migration) readDefaults(file string, variables map[string]flag) {
 	text, _ := m.readFile(file) // readVariables reports the error
 	_, skipped, err := parseEnvironmentFile(text+"\n", file)
