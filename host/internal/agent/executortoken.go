@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// This file makes and reads the tokens with which executors prove to their agent who they are. A token is a JWT with Mesos's claims, signed
-// with HS256. Each executor has its own key, so its token ends with it.
+// This file creates and parses the tokens with which executors authenticate to their agent. A token is a JWT with Mesos's claims,
+// signed with HS256. Each executor has its own key, so its token is invalid once the executor has ended.
 
-// TokenClaims say who a token speaks for.
+// TokenClaims identify the executor that a token belongs to.
 type TokenClaims struct {
 	Framework string `json:"fid"`
 	Executor  string `json:"eid"`
 	Container string `json:"cid"`
 }
 
-// tokenHeader is {"alg":"HS256","typ":"JWT"}. No other is accepted.
+// tokenHeader is {"alg":"HS256","typ":"JWT"}. No other header is accepted.
 const tokenHeader = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9."
 
 // Sign returns the token with these claims.
@@ -35,7 +35,7 @@ func (c TokenClaims) Verify(token string, key []byte) bool {
 	return len(key) > 0 && hmac.Equal([]byte(token), []byte(c.Sign(key)))
 }
 
-// PeekToken returns what a token claims, without checking it. The claims are empty if it isn't an executor's token.
+// PeekToken returns a token's claims without verifying them. The claims are empty if the token isn't an executor's.
 func PeekToken(token string) TokenClaims {
 	rest, ok := strings.CutPrefix(token, tokenHeader)
 	text, _, _ := strings.Cut(rest, ".")

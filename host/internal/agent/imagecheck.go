@@ -9,7 +9,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// imageCheckLabel is the task label that asks for the image's HEALTHCHECK, and the status label that says that it runs.
+// imageCheckLabel is the task label that asks for the image's HEALTHCHECK. As a status label, it says that the check runs.
 const imageCheckLabel = "image_health_check"
 
 // maxStartInterval is the longest pause between the probes of an image's check until it first passes.
@@ -31,8 +31,8 @@ func readImageCheckOptions(ti *mesos.TaskInfo) imageCheckOptions {
 
 // addImageCheck makes the image's HEALTHCHECK the task's health check. t and c may be nil.
 //
-// Docker waits an interval before each probe, so a container has the start period and one interval for each retry to
-// pass for the first time. The task gets the same time, but is probed more often meanwhile.
+// Docker waits one interval before each probe, so a container must first pass within the start period plus retries
+// times the interval. The task gets the same deadline, but is probed more often until then.
 func (t *task) addImageCheck(c *containerizer.ImageCheck) {
 	if t == nil || c == nil {
 		return
@@ -48,7 +48,6 @@ func (t *task) addImageCheck(c *containerizer.ImageCheck) {
 	})
 }
 
-// labelImageCheck adds imageCheckLabel to a status of a task that has such a check.
 func (t *task) labelImageCheck(s *mesos.TaskStatus) {
 	if slices.ContainsFunc(t.facts.checks, func(c check) bool { return c.ofImage }) {
 		s.Labels = &mesos.Labels{Labels: append(s.GetLabels().GetLabels(), &mesos.Label{Key: new(imageCheckLabel), Value: new("true")})}

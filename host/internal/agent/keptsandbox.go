@@ -9,8 +9,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// keptKey returns the key under which readers find the sandbox of an ended container. It returns nil if the record doesn't say enough
-// for the policies. A nested container needs only its task, because the policies are asked about its executor.
+// keptKey returns the index key for the sandbox of an ended container, or nil if the record lacks what policies need to
+// authorize access. A nested container needs only its task, because access is authorized for its executor.
 func keptKey(c record.Container) []byte {
 	if c.Task == "" && len(c.FrameworkInfo) == 0 {
 		return nil
@@ -28,8 +28,8 @@ func (s *State) keptBelow(prefix string) (found []*record.Container) {
 	return found
 }
 
-// KeptExecutors yields the ended runs of an executor whose sandboxes are still there, the latest first. Unlike the completed executors, they
-// survive a restart. They have only what policies see, and their sandboxes.
+// KeptExecutors yields an executor's ended runs whose sandboxes still exist, newest first. Unlike completed executors,
+// they survive a restart. Only the sandbox and the fields that policies need are set.
 func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, *Executor] {
 	return func(yield func(*Framework, *Executor) bool) {
 		for _, c := range slices.Backward(s.keptBelow(framework + "/" + executor + "/")) {
@@ -48,7 +48,7 @@ func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, 
 	}
 }
 
-// KeptTasks returns the ended tasks of an executor whose own sandboxes are still there, oldest first. They have only their IDs and sandboxes.
+// KeptTasks returns an executor's ended tasks whose own sandboxes still exist, oldest first. Only the IDs and the sandbox are set.
 func (s *State) KeptTasks(x *Executor) (tasks []*Task) {
 	for _, c := range s.keptBelow(x.Framework + "/" + x.ID + "/" + x.Container + ".") {
 		tasks = append(tasks, &Task{ID: c.Task, Container: c.ID, Directory: c.Directory})

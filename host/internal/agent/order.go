@@ -17,10 +17,10 @@ func (x *arrival) predecessor() *task {
 	return &task{state: mesos.TaskState_TASK_ERROR}
 }
 
-// waits reports whether the group's predecessor hasn't finished.
 func (g *group) waits() bool { return g.after != nil && g.after.state != mesos.TaskState_TASK_FINISHED }
 
-// refuseSuccessor ends an executor's next group if it would wait forever. The executor is then checked again, which ends later groups.
+// refuseSuccessor ends an executor's next group if its predecessor has failed. The executor is then rechecked, which
+// ends later groups.
 func (a *Agent) refuseSuccessor(e *executor) {
 	if len(e.queue) > 0 && e.queue[0].waits() && terminal(e.queue[0].after.state) {
 		a.refuseGroup(e.queue[0], agentStatus(mesos.TaskState_TASK_KILLED, mesos.TaskStatus_REASON_TASK_KILLED_DURING_LAUNCH,

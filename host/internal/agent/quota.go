@@ -2,8 +2,8 @@ package agent
 
 import "sync"
 
-// Quota limits the memory that an agent keeps for each principal. The state machine charges it for frameworks and tasks, and the daemon's
-// other parts for containers and waiting messages. Frameworks without a principal share one amount. It is safe for concurrent use.
+// Quota limits the memory that an agent holds for each principal. The state machine charges frameworks and tasks to it; the rest of
+// the daemon charges containers and queued messages. Frameworks without a principal share one limit. It is safe for concurrent use.
 type Quota struct {
 	limit int
 
@@ -14,7 +14,8 @@ type Quota struct {
 // NewQuota returns a Quota that gives each principal limit bytes.
 func NewQuota(limit int) *Quota { return &Quota{limit: limit, used: map[string]int{}} }
 
-// Claim counts bytes if the principal has room for them, and reports whether there was room. Charge gives them back.
+// Claim charges bytes to the principal if they fit, and reports whether they did. To release them, call Charge with a
+// negative amount.
 func (q *Quota) Claim(principal string, bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -25,7 +26,7 @@ func (q *Quota) Claim(principal string, bytes int) bool {
 	return true
 }
 
-// Charge counts bytes even if there is no room. A negative amount gives them back.
+// Charge charges bytes to the principal, even beyond the limit. A negative amount releases them.
 func (q *Quota) Charge(principal string, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -16,7 +16,7 @@ type Refusal struct {
 	Reason string
 }
 
-// RefusalCause is the kind of a Refusal. Metrics have it as a label.
+// RefusalCause is the kind of a Refusal. Metrics use it as a label.
 type RefusalCause string
 
 // The causes of refusals.
@@ -26,7 +26,7 @@ const (
 	PluginDown     RefusalCause = "plugin_down"
 )
 
-// refusalChanged notes whether the machine can launch tasks. Running tasks continue in either case.
+// refusalChanged records whether the machine can launch tasks. Running tasks continue either way.
 func (a *Agent) refusalChanged(r Refusal) {
 	switch {
 	case r == a.unfit:

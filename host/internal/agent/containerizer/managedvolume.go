@@ -16,7 +16,7 @@ type ManagedVolumes interface {
 	// DeleteVolume deletes a volume and its data, unless a container uses it.
 	DeleteVolume(ctx context.Context, v VolumeRef) error
 
-	// The other calls have no time limit. volume.Copier describes them.
+	// The following calls have no timeout. volume.Copier describes them.
 	SnapshotVolume(ctx context.Context, v VolumeRef, to string) (volume.Snapshot, error)
 	RenameVolume(ctx context.Context, v VolumeRef, to string) error
 	ExportVolume(ctx context.Context, v VolumeRef, idle bool, archive io.Writer) error
@@ -33,7 +33,7 @@ type ManagedVolume struct {
 	InUse     bool   `json:"in_use"`
 }
 
-// VolumeRef names a volume as a task would, and the principal that asks. If ID isn't empty, the volume must have that ID.
+// VolumeRef names a volume the way a task does, and the requesting principal. If ID is set, the volume must have that ID.
 type VolumeRef struct{ Driver, Name, ID, Principal string }
 
 // VolumeManager is implemented by Volumes whose plugin may have the contract's ManagerService.

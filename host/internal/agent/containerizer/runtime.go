@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Able is a Launcher that has optional abilities. It implements the interfaces that they need.
+// Able is a Launcher with optional abilities. For each ability, it also implements the matching interface.
 type Able interface {
 	Can(a isolator.Ability) bool
 }
@@ -18,11 +18,12 @@ type Able interface {
 type Replaceable interface {
 	// Down returns why the launcher is down, or nil.
 	Down() error
-	// Pin keeps the process from being replaced until release is called. Make the calls in between with the returned context.
+	// Pin keeps the process from being replaced until release is called. Use the returned context for calls until then.
 	Pin(ctx context.Context) (_ context.Context, release func())
 }
 
-// InProcess adds the methods that a runtime in the agent's own process needs, beyond the SDK's launcher. Its value lists the abilities.
+// InProcess is embedded in a runtime that runs inside the agent, and adds the methods beyond the SDK's launcher. It
+// lists the abilities.
 type InProcess []isolator.Ability
 
 // Can implements Able.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TokenSource asks the master for an identity token, once. A refusal has the code sdk.FailedPrecondition; after other errors, try
-// again. It's called from several goroutines.
+// TokenSource makes one attempt to get an identity token from the master. A refusal has the code
+// sdk.FailedPrecondition; retry after other errors. It must be safe for concurrent use.
 type TokenSource func(ctx context.Context, r TokenRequest) (Token, error)
 
 // TokenRequest says who needs an identity token. If Task is empty, the token is for Executor.
@@ -14,7 +14,7 @@ type TokenRequest struct{ Framework, Task, Executor, Audience string }
 
 // Token is an identity token.
 type Token struct {
-	// JWT is a secret. It belongs in no log and no checkpoint.
+	// JWT is a secret. Never put it in a log or a checkpoint.
 	JWT string
 	// Renew is when to get the next token.
 	Renew time.Time

@@ -4,7 +4,8 @@ package containerizer
 type Trust uint8
 
 const (
-	// AsUser runs the command with the machine's IDs for its user, whatever the image says. Containers without an image always have it.
+	// AsUser runs the command with the machine's IDs for its user, whatever the image says. Containers without an image
+	// always use AsUser.
 	AsUser Trust = iota
 	// AsRoot is for a principal that may be root on the machine. Users resolve in the image, and the container has Docker's privileges.
 	AsRoot

@@ -11,7 +11,7 @@ type Volume struct {
 	ID           string // as in volume.MountRequest
 	// StageSecrets and PublishSecrets are what the driver needs to mount it. Nobody else gets them.
 	StageSecrets, PublishSecrets map[string]string
-	// StageReferences and PublishReferences say where to get the secrets that have no value yet.
+	// StageReferences and PublishReferences say where to get the secrets that aren't resolved yet.
 	StageReferences, PublishReferences map[string]*SecretReference
 	// Path is where the container sees the volume. An absolute path must be an existing folder. A path in the sandbox is created.
 	Path     string

@@ -7,16 +7,16 @@ import (
 	"os/exec"
 )
 
-// Access is the only way for a download to get to what its URI names. So it decides what a task can reach through downloads.
+// Access is a download's only way to reach what its URI names, so it controls what a task can reach through downloads.
 type Access interface {
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
-	// Start starts one of the site's programs.
+	// Start starts one of the operator's programs.
 	Start(cmd *exec.Cmd) error
 	// Open opens a regular file. For the ID, see Config.FilesAs.
 	Open(name string, id uint32) (*os.File, error)
 }
 
-// Machine is the Access of this process itself.
+// Machine is an Access with this process's own network and files.
 type Machine struct{}
 
 // Dial implements Access.

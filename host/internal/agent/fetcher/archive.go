@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// unpack unpacks an archive in the sandbox. It returns false if the file's name isn't that of an archive. As in Mesos, the name decides whether
-// a file is unpacked, and the content decides how.
+// unpack unpacks an archive in the sandbox. It returns false if the file's name has no archive extension. As in Mesos,
+// the name decides whether a file is unpacked, and the content decides how.
 func unpack(box *sandbox, name string) (bool, error) {
 	isArchive := endsIn(name, ".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip")
 	if !isArchive && !endsIn(name, ".gz") {
@@ -39,7 +39,6 @@ func endsIn(name string, suffixes ...string) bool {
 	return slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(name, s) && len(name) > len(s) })
 }
 
-// unpacker writes the entries of one archive.
 type unpacker struct {
 	box     *sandbox
 	archive string
@@ -81,7 +80,7 @@ func (u *unpacker) byContent(file *os.File) error {
 			}
 			break // an empty or very old tar archive has no magic number
 		}
-		// An archive may be endless without containing a file, so its own size is limited too.
+		// An archive can be endless without containing any file, so limit the archive's own size too.
 		whole := newRoom(config)
 		r = bufio.NewReaderSize(&keepsError{from: whole.bound(inner)}, buffer)
 	}
@@ -102,7 +101,8 @@ func (k *keepsError) Read(p []byte) (n int, _ error) {
 	return n, k.err
 }
 
-// startsLikeTar reports whether r has tar's magic number. The first bytes are a file's name, which can look like any format.
+// startsLikeTar reports whether r has tar's magic number. A tar starts with a file name, which can look like any other
+// format's magic number.
 func startsLikeTar(r *bufio.Reader) bool {
 	const magicAt, blockSize = 257, 512
 	block, err := r.Peek(blockSize)

@@ -22,7 +22,7 @@ func addEscapedName(r Request, u URI) {
 	link := func(name, escaped string) { // never replaces a file
 		if err := r.Sandbox.Link(name, escaped); err == nil {
 			logf(r.Log, "Linked '%s' to '%s'", escaped, name)
-		} else if !errors.Is(err, fs.ErrNotExist) { // an archive may not have stayed
+		} else if !errors.Is(err, fs.ErrNotExist) { // the archive may have been removed
 			logf(r.Log, "Not linking '%s': %v", escaped, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// uploadScheme repeats the scheme of package uploaduri, because only mezzo-fetch imports that package.
+// uploadScheme duplicates a constant of package uploaduri, which only mezzo-fetch imports.
 const uploadScheme = "mezzo-upload"
 
 // IsUpload reports whether a URI is a job's upload. Its OutputFile is the folder that it's unpacked into.

@@ -29,7 +29,7 @@ func (u *unpacker) zip(file *os.File) error {
 }
 
 func (u *unpacker) zipEntry(entry *zip.File) error {
-	if !madeOnUnix(entry) && !strings.Contains(entry.Name, "/") { // some tools on Windows write its separator
+	if !madeOnUnix(entry) && !strings.Contains(entry.Name, "/") { // some Windows tools write backslashes
 		entry.Name = strings.ReplaceAll(entry.Name, `\`, "/")
 	}
 	name, err := u.admit(entry.Name)
@@ -62,7 +62,7 @@ func madeOnUnix(entry *zip.File) bool {
 	return system == unix || system == macOS
 }
 
-// zipMode returns an entry's mode. Archives from Java and Windows have none, so they get the usual ones, as with unzip.
+// zipMode returns an entry's mode. Archives from Java and Windows have no modes, so their entries get unzip's defaults.
 func zipMode(entry *zip.File) os.FileMode {
 	const dosReadOnly, dosFolder = 0x01, 0x10
 	switch {

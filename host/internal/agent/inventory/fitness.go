@@ -18,7 +18,8 @@ const (
 	pluginGrace = 30 * time.Second
 )
 
-// Fitness finds out whether the machine can launch tasks at all. That takes disks with some room, and the plugins that every launch calls.
+// Fitness checks whether the machine can launch tasks at all. That requires some free disk space, and the plugins that
+// every launch calls.
 type Fitness struct {
 	workDir, runtimeDir folder
 	// downPlugin names a plugin that every launch needs and that is down, or returns "".
@@ -26,7 +27,7 @@ type Fitness struct {
 
 	// Only check uses these two.
 	last      agent.Refusal
-	pluginsUp time.Time // when all were last seen running
+	pluginsUp time.Time // when all plugins were last seen running
 }
 
 // NewFitness returns the Fitness of an agent with these folders and plugins.
@@ -74,7 +75,7 @@ func (f *Fitness) check(now time.Time) (changed bool) {
 	}
 	found := f.diskRefusal(1)
 	if f.last.Cause == agent.DiskFull && found.Reason == "" {
-		found = f.diskRefusal(2) // so that the result doesn't change every second
+		found = f.diskRefusal(2) // hysteresis, so that the result doesn't flap
 	}
 	if found.Reason == "" && now.Sub(f.pluginsUp) >= pluginGrace {
 		found = down
@@ -101,8 +102,8 @@ func (f *Fitness) pluginRefusal() agent.Refusal {
 	return agent.Refusal{Cause: agent.PluginDown, Reason: name + " is down"}
 }
 
-// Fault returns what is wrong with the machine right after a launch has failed, or "" if the task is to blame. A disk that the launch's own
-// downloads have filled is the task's fault: it would fill the next agent's, too. It's safe for concurrent use.
+// Fault returns what is wrong with the machine right after a failed launch, or "" if the task is to blame. If the launch's own
+// downloads filled the disk, that's the task's fault: the task would fill the next agent's disk too. It's safe for concurrent use.
 func (f *Fitness) Fault(sandbox string) string {
 	r := f.diskRefusal(1)
 	if r.Reason == "" || r.Cause == agent.DiskFull && f.workDir.filledBy(sandbox) {

@@ -1,5 +1,6 @@
-// Package inventory finds out what an agent has, and keeps watching it: the machine's resources and system, what isolators contribute and
-// hooks change, room on its disks, and what it can lend. It imports the state machine for its events, the plugin host and the configuration.
+// Package inventory detects and monitors what an agent has: the machine's resources and operating system, what
+// isolators contribute and hooks change, free disk space, and what the agent can lend. It imports the state machine for
+// its events, the plugin host and the configuration.
 package inventory
 
 import (
@@ -60,7 +61,7 @@ func (v *Inventory) AskHooks(ctx context.Context, hooks pluginhook.Chain) error 
 	return nil
 }
 
-// Attributes returns the agent's attributes: those in its configuration, those of the hooks, and its operating system.
+// Attributes returns the agent's attributes: the configured ones, the hooks' changes, and the operating system.
 func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 	all, err := resource.ParseAttributes(v.Conf.Attributes)
 	set := v.changes.Attributes
@@ -72,7 +73,7 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 }
 
 // Compatible returns an error if the agent differs too much from the one that the master knows by this ID. Resources that aren't
-// configured, such as the machine's memory, may differ. Resources that isolators contribute may differ only because they have failed.
+// configured, such as the machine's memory, may differ. Resources from isolators may differ only if those resources have failed.
 func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) error {
 	saved := v.Store.Agent()
 	if saved.ID == "" {

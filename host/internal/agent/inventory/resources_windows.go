@@ -13,7 +13,7 @@ func OSVersion() string {
 	return fmt.Sprintf("%d.%d.%d", v.MajorVersion, v.MinorVersion, v.BuildNumber)
 }
 
-// space returns the free and all bytes of a folder's volume, or zeros if they are unknown.
+// space returns the free and total bytes of a folder's volume, or zeros if they are unknown.
 func space(dir string) (free, total uint64) {
 	if name, err := windows.UTF16PtrFromString(dir); err == nil {
 		_ = windows.GetDiskFreeSpaceEx(name, &free, &total, nil)

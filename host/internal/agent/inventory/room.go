@@ -14,14 +14,13 @@ import (
 // minInodes is how many inodes must be free.
 const minInodes = 100
 
-// folder is a folder that the agent writes to.
 type folder struct {
 	setting, path string
 	// least is how many bytes must be free.
 	least uint64
 }
 
-// refusal returns why new tasks can't use the folder, or zero. factor multiplies the minimum of free space.
+// refusal returns why new tasks can't use the folder, or zero. factor scales the required free space.
 func (f folder) refusal(factor uint64) agent.Refusal {
 	refuse := func(cause agent.RefusalCause, format string, value any) agent.Refusal {
 		return agent.Refusal{Cause: cause, Reason: f.setting + " " + f.path + " " + fmt.Sprintf(format, value)}
@@ -60,12 +59,12 @@ func (f folder) filledBy(sandbox string) (filled bool) {
 	return filled
 }
 
-// diskGlance is how often WatchDisk looks whether the disk is filling up.
+// diskGlance is how often WatchDisk checks whether the disk is filling up.
 const diskGlance = 250 * time.Millisecond
 
-// WatchDisk tells the state machine regularly how full the disk of the sandboxes is, until ctx ends. While the disk's
-// headroom is being used up, it reports every diskGlance, and calls dropCache. A disk that is merely always full
-// doesn't count, or the output of short tasks would be gone before anybody could read it.
+// WatchDisk periodically tells the state machine how full the sandboxes' disk is, until ctx ends. While free space is
+// below the headroom and shrinking, it reports every diskGlance, and calls dropCache. A disk that is steadily full
+// doesn't count, or the output of short tasks would be deleted before anybody could read it.
 func (v *Inventory) WatchDisk(ctx context.Context, dropCache func()) {
 	told := time.Now()
 	free := 1 - usedShare(v.Conf.WorkDir)

@@ -9,8 +9,8 @@ import (
 // sendBuffer limits the unread data in a connection, which the kernel charges to the agent. Linux allows twice this amount.
 const sendBuffer = 16 << 10
 
-// listener merges the sockets of all principals. They take turns: each offers one connection at a time, and a channel serves its senders
-// in order. So a flood fills only the queue of its own socket.
+// listener merges the sockets of all principals. The sockets take turns: each offers one connection at a time, and a
+// channel serves its senders in order. So a flood fills only the queue of its own socket.
 type listener struct {
 	address net.Addr
 	next    chan accepted
@@ -66,9 +66,9 @@ func (l *listener) Close() error {
 // Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return l.address }
 
-// keyedConn has its socket's key as the remote host, so that limits for each host apply to each principal.
+// keyedConn reports its socket's key as the remote host, so that per-host limits apply to each principal.
 type keyedConn struct {
-	*net.UnixConn // the server needs its descriptor to see that a client has hung up
+	*net.UnixConn // the server needs the file descriptor to detect a hangup
 
 	from net.Addr
 }

@@ -20,10 +20,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// authorizerPause is the pause between questions to an authorizer that is down.
+// authorizerPause is the retry interval while the authorizer is down.
 const authorizerPause = 250 * time.Millisecond
 
-// Authorizer asks the authorizer whether tasks may run on this agent.
+// Authorizer checks with the configured authorizer whether tasks may run on this agent.
 type Authorizer struct {
 	Ctx     context.Context //nolint:containedctx // ends with the agent
 	Control *auth.Control
@@ -38,11 +38,12 @@ type Authorizer struct {
 	// Audit records the tasks that are refused. It may be nil.
 	Audit *auth.Auditor
 
-	// decoded limits how many of a principal's requests are in memory in decoded form, which can be many times as large.
+	// decoded is a per-principal limit on concurrent requests, because a decoded request can be many times larger than
+	// its wire form.
 	decoded turn.Lines
 }
 
-// Authorize posts agent.Authorized.
+// Authorize checks a task in the background, and posts agent.Authorized with the result.
 func (p *Authorizer) Authorize(q agent.Authorize) {
 	go func() {
 		answer := agent.Authorized{Container: q.Container}
@@ -62,7 +63,7 @@ func (p *Authorizer) Authorize(q agent.Authorize) {
 	}()
 }
 
-// ask returns the ways in which the authorizer lets a task run, and waits for the authorizer if it is down.
+// ask returns the trust levels at which the authorizer lets a task run. It retries while the authorizer is down.
 func (p *Authorizer) ask(ctx context.Context, q agent.Authorize) (runas.Trusts, error) {
 	const atOnce = 16
 	var down *auth.UnavailableError
@@ -89,7 +90,7 @@ func (p *Authorizer) askOnce(ctx context.Context, q agent.Authorize) (runas.Trus
 	ctx = p.Tracer.Resume(ctx, telemetry.SpanKey{Framework: framework.GetId().GetValue(), Task: task.GetTaskId().GetValue()})
 	object := taskObject(framework, task, p.TaskUser)
 	object.AgentAttributes, object.Group = p.Attributes, q.Group
-	// Without authentication, anybody could use the framework's principal, so ignore it.
+	// Without authentication, anybody could claim the framework's principal, so ignore the principal.
 	who := auth.Anonymous
 	if p.Authenticates {
 		if err := json.Unmarshal(q.Caller, &who); err != nil && len(q.Caller) > 0 {
@@ -117,7 +118,6 @@ func (p *Authorizer) askOnce(ctx context.Context, q agent.Authorize) (runas.Trus
 	return allowed, nil
 }
 
-// taskObject returns the task for policies.
 func taskObject(f *mesos.FrameworkInfo, t *mesos.TaskInfo, agentUser string) *auth.Task {
 	role := ""
 	for _, r := range t.GetResources() {

@@ -17,7 +17,7 @@ type Resizer struct {
 	Timeout    time.Duration
 	Post       func(agent.Event)
 	Ctx        context.Context //nolint:containedctx // ends with the agent
-	hurries    sync.Map        // the channel that hurries each container's Update
+	hurries    sync.Map        // by container: the channel that tells its Update to stop waiting
 }
 
 // Hurry tells a running Resize not to wait any longer.
@@ -27,7 +27,7 @@ func (p *Resizer) Hurry(container string) {
 	}
 }
 
-// Resize posts agent.Resized.
+// Resize resizes a container in the background, and posts agent.Resized with the result.
 func (p *Resizer) Resize(r agent.Resize) {
 	hurry := make(chan struct{})
 	p.hurries.Store(r.Container, hurry)

@@ -1,5 +1,5 @@
-// Package worker does slow work for the agent's state machine in the background, and posts the results as events. Its types are ports of
-// host/internal/loop/effect. It imports the state machine, the containerizer and host/internal/auth.
+// Package worker does slow work for the agent's state machine in the background, and posts the results as events. Its types
+// implement the interfaces of host/internal/loop/effect. It imports the state machine, the containerizer and host/internal/auth.
 package worker
 
 import (
@@ -21,8 +21,8 @@ type Sandboxes struct {
 	workers map[string]int      // by principal
 }
 
-// removalsAtOnce is how many sandboxes of one principal are deleted at a time. Principals don't wait for each other, because a task can
-// make a removal take any time: it can keep a folder of the sandbox open, and make new ones below it.
+// removalsAtOnce is how many sandboxes of one principal are deleted at a time. Principals don't wait for each other, because a task
+// can prolong a removal indefinitely, by keeping a sandbox folder open and creating new folders below it.
 const removalsAtOnce = 4
 
 // NewSandboxes returns a worker for the sandboxes in workDir.
@@ -33,7 +33,8 @@ func NewSandboxes(workDir string, post func(agent.Event)) *Sandboxes {
 	}}
 }
 
-// Remove queues a sandbox. When the disk fills up, all sandboxes are due at once, so a queued sandbox doesn't get a goroutine.
+// Remove queues a sandbox for deletion. It starts no goroutine per sandbox, because all sandboxes are due at once when
+// the disk fills up.
 func (p *Sandboxes) Remove(principal, dir string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,7 +48,6 @@ func (p *Sandboxes) Remove(principal, dir string) {
 	}
 }
 
-// work deletes a principal's sandboxes until none are waiting.
 func (p *Sandboxes) work(principal string) {
 	for dir, ok := p.next(principal); ok; dir, ok = p.next(principal) {
 		removed := agent.SandboxRemoved{Directory: dir}

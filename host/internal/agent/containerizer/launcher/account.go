@@ -26,12 +26,12 @@ const maxGroups = 1000
 // userLists are the files /etc/passwd and /etc/group of an image. A missing file is empty.
 type userLists struct {
 	users, groups []byte
-	err           error // why they couldn't be read; it only matters for a user that has to come from them
+	err           error // a read error; it only matters if the user must be looked up in these files
 }
 
 // account is a user in a container with an image.
 type account struct {
-	ids  *fetcher.Owner // nil for those of the agent
+	ids  *fetcher.Owner // nil means the agent's IDs
 	home string         // empty if the image has no entry for the user
 }
 
@@ -61,10 +61,10 @@ func (lists userLists) lookUp(name string, otherwise int) (account, error) {
 	return account{&fetcher.Owner{UID: ids[0], GID: ids[1], Groups: groups}, u.Home}, nil
 }
 
-// sameAsUser stands for the group with the user's own number.
+// sameAsUser stands for the GID that equals the user's UID.
 const sameAsUser = math.MinInt32
 
-// withHome returns an account with these IDs, and with the home that the image has for them.
+// withHome returns an account with the given IDs, and the home folder that the image lists for the UID.
 func (lists userLists) withHome(ids *fetcher.Owner) account {
 	found, _ := lists.lookUp(fmt.Sprint(cmp.Or(ids, &fetcher.Owner{}).UID), 0) // without an entry, there's no home
 	return account{ids, found.home}
@@ -83,7 +83,7 @@ func (l *Launcher) findAccount(ctx context.Context, name string, trust container
 	case err == nil:
 		found.home = cmp.Or(found.home, "/")
 		return found, nil
-	case name == "" || name == runas.Root: // an image needs no accounts for that
+	case name == "" || name == runas.Root: // root needs no entry in the image
 		return account{&fetcher.Owner{Groups: []uint32{0}}, "/"}, nil
 	case trust == containerizer.AsRoot:
 		ids, here := l.resolve(ctx, name)
@@ -97,9 +97,9 @@ func (l *Launcher) findAccount(ctx context.Context, name string, trust container
 	return account{}, fmt.Errorf("user %.100q: %w", name, err)
 }
 
-// findUntrusted resolves a user that policy has allowed by its name alone. If the machine has no account with that name, the image may
-// only choose IDs that mean nothing on the machine: a container reaches the machine's files through volumes, and through descriptors
-// that other tasks send it.
+// findUntrusted resolves a user that policy has allowed by its name alone. If the machine has no account with that
+// name, the image may only choose IDs that mean nothing on the machine: a container reaches the machine's files through
+// volumes, and through file descriptors that other tasks send it.
 func (l *Launcher) findUntrusted(ctx context.Context, name string, lists userLists) (account, error) {
 	ids, err := l.resolve(ctx, name)
 	if !isUnknownUser(err) {
@@ -171,7 +171,7 @@ func (l *Launcher) checkUnused(ctx context.Context, ids *fetcher.Owner) error {
 
 // holderOf returns who owns an ID on the machine, or "" if nobody does.
 func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
-	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use them without an account
+	const firstDynamic, lastDynamic = 60001, 65535 // systemd and plugins use this range without accounts
 	first := l.config.Privileges.FirstID
 	_, end := principalIDs(first)
 	switch name, ok := accounts[int(id)]; {
@@ -179,14 +179,14 @@ func (l *Launcher) holderOf(id uint32, accounts map[int]string) string {
 		return cmp.Or(name, "an account")
 	case id >= firstDynamic && id <= lastDynamic:
 		return "a service"
-	case first != 0 && id >= first && id < max(end, first+initproto.UserIDs): // tasks in those namespaces would mistake it for one of their users
+	case first != 0 && id >= first && id < max(end, first+initproto.UserIDs): // tasks in those namespaces would take it for their own user
 		return "a user namespace"
 	}
 	return ""
 }
 
-// firstOwner returns who owns a new sandbox and fetches its files, or nil for the agent's own user. The fetcher sees the machine's files,
-// so it never has IDs that come from an image.
+// firstOwner returns the user who owns a new sandbox and fetches its files, or nil for the agent's own user. The
+// fetcher sees the machine's files, so it never runs with IDs from an image.
 func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstID uint32) (*fetcher.Owner, error) {
 	if s.Trust == containerizer.InNamespace {
 		last := firstID + initproto.UserIDs - 1 // images avoid 65535, so it owns no team's files in host paths
@@ -194,7 +194,7 @@ func (l *Launcher) firstOwner(ctx context.Context, s *containerizer.Spec, firstI
 	}
 	owner, err := l.resolve(ctx, s.User)
 	if (s.Image != nil || s.Idle) && (isUnknownUser(err) || err != nil && s.Trust == containerizer.AsRoot) {
-		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // the image, or that of a nested container, may know the user
+		return &fetcher.Owner{UID: nobody, GID: nobody}, nil // its image, or a nested container's, may know the user
 	}
 	return owner, err
 }
@@ -216,7 +216,7 @@ func (c *Config) checkTrust(s *containerizer.Spec) error {
 	return nil
 }
 
-// findUser decides the command's IDs and its home, once the image is there. It gives the sandbox to that user.
+// findUser resolves the command's IDs and home folder once the image is ready, and chowns the sandbox to that user.
 func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) error {
 	s := &c.spec
 	plan.volumeOwner = plan.owner
@@ -255,8 +255,8 @@ func (l *Launcher) findUser(ctx context.Context, c *container, plan *merged) err
 	return nil
 }
 
-// addGroups adds the groups that a task with an image asks for. Policy has allowed only the name of a team's user, so such a
-// user keeps its groups on the machine instead. The task still runs, because some frameworks always ask for a group.
+// addGroups adds the extra groups that a task with an image asks for. With AsUser, policy has approved only the user's name, so a
+// non-root user keeps its groups on the machine instead. The task still runs, because some frameworks always ask for a group.
 func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
 	s := &c.spec
 	if s.Image == nil || len(s.Image.Groups) == 0 {
@@ -279,7 +279,6 @@ func (l *Launcher) addGroups(c *container, plan *merged, who account) error {
 	return nil
 }
 
-// withHome returns an environment that has HOME.
 func withHome(env []string, home string) []string {
 	if onWindows || slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "HOME=") }) {
 		return env

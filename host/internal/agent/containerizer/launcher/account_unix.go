@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// giveSandbox gives everything in a sandbox to another user. The sandbox has only what the former owner has fetched,
-// and no process runs in it yet. If open is set, all users may add files.
+// giveSandbox chowns everything in a sandbox to another user. Call it before any process runs there, while the sandbox
+// holds only what the former owner fetched. If open is set, all users may add files.
 func giveSandbox(sandbox string, from, to fetcher.Owner, open bool) error {
 	if open {
 		if err := os.Chmod(sandbox, os.ModeSticky|os.ModePerm); err != nil {
@@ -30,7 +30,7 @@ func giveSandbox(sandbox string, from, to fetcher.Owner, open bool) error {
 	return inFolder(sandbox, func(in *os.Root) error { return chownAll(in, int(to.UID), int(to.GID)) })
 }
 
-// chownAll follows no links. Unlike fs.WalkDir, it accepts names that aren't UTF-8.
+// chownAll chowns a tree without following symlinks. Unlike fs.WalkDir, it accepts names that aren't UTF-8.
 func chownAll(in *os.Root, uid, gid int) error {
 	entries, err := fs.ReadDir(in.FS(), ".")
 	if err != nil {
@@ -70,7 +70,7 @@ func anyAbove(path string, matches func(*unix.Stat_t) bool) bool {
 	return false
 }
 
-// homePatience is how long a launch waits for the file system of a user's home.
+// homePatience is how long a launch waits for the file system that holds a user's home.
 const homePatience = 5 * time.Second
 
 // machineHome returns the home of a user of the machine, or "" if the user can't write there.

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 )
 
-// blameMachine marks the error of a launch as a refusal if the machine is the cause, and not the task.
+// blameMachine marks a launch's error as a refusal if the machine caused it, not the task.
 func (l *Launcher) blameMachine(c *container, err error) error {
 	if err == nil || c.ctx.Err() != nil || l.config.MachineFault == nil {
 		return err
@@ -16,7 +16,8 @@ func (l *Launcher) blameMachine(c *container, err error) error {
 	if fault := l.config.MachineFault(c.spec.Sandbox); fault != "" {
 		return fmt.Errorf("%s%s: %w", containerizer.Refuses, fault, err)
 	}
-	// The disk may have been full for only a moment. Downloads run in other processes, so one of the agent's own small writes failed.
+	// The disk may have been full for only a moment. Downloads run in other processes, so ENOSPC means that one of the
+	// agent's own small writes failed.
 	if errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%s%w", containerizer.Refuses, err)
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// capabilitySets holds the sets of capabilities(7), with one bit per capability. Memos contain it: don't rename fields.
+// capabilitySets holds the sets of capabilities(7), with one bit per capability. It's stored in a memo, so don't rename fields.
 type capabilitySets struct {
 	Bounding, Effective, Inheritable, Permitted, Ambient uint64
 	// NoRoot means that a program doesn't get capabilities just because root runs it.
@@ -44,7 +44,6 @@ func (c *capabilitySets) named() *isolator.Capabilities {
 	}
 }
 
-// drop removes capabilities from all sets.
 func (c *capabilitySets) drop(bits uint64) {
 	for _, set := range []*uint64{&c.Bounding, &c.Effective, &c.Permitted, &c.Inheritable, &c.Ambient} {
 		*set &^= bits

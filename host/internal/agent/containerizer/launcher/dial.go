@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 )
 
-// dialTimeout limits Dial. A server with a full backlog never answers.
+// dialTimeout is needed because a server with a full backlog never answers.
 const dialTimeout = 10 * time.Second
 
 // Dial connects to a container's port; see containerizer.Attacher.
@@ -34,7 +34,7 @@ func (l *Launcher) Dial(ctx context.Context, id string, p containerizer.Port) (*
 		return nil, errors.New("the container doesn't run on the agent's machine")
 	case !ownNetwork && len(r.Networks) > 0 && !hasPort(p.Resources, p.Number):
 		return nil, errors.New("the container's network is gone, as when it has just ended")
-	case !ownNetwork && !hasPort(p.Resources, p.Number): // the connection is the agent's, which a firewall may let through to more than the task's
+	case !ownNetwork && !hasPort(p.Resources, p.Number): // a firewall may let the agent reach more ports than the task
 		return nil, containerizer.ErrMachinePort
 	}
 	ways := []containerizer.Probe{{Port: p.Number}, {Port: p.Number, IPv6: true}}

@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// wantsDockerDefaults reports whether a container has asked for Docker's rule for users, even if policy hasn't granted
-// it. Such a container also gets Docker's working directory and HOSTNAME.
+// wantsDockerDefaults reports whether a container asked to run as its image's user, as in Docker, even if policy hasn't
+// granted that. Such a container also gets Docker's working directory and HOSTNAME.
 func wantsDockerDefaults(s *containerizer.Spec) bool {
 	if s.Image == nil || onWindows {
 		return false
@@ -35,7 +35,6 @@ func fillsSandbox(s *containerizer.Spec) bool {
 		slices.ContainsFunc(s.ImageVolumes, func(v containerizer.ImageVolume) bool { return !filepath.IsAbs(v.Path) })
 }
 
-// imageEnvironment returns the variables that come with the container's image.
 func (m *merged) imageEnvironment(s *containerizer.Spec) []string {
 	if m.image == nil {
 		return nil
@@ -58,6 +57,6 @@ func (m *merged) seenHostname() string {
 			}
 		}
 	}
-	name, _ := os.Hostname() // it can't fail on Linux
+	name, _ := os.Hostname()
 	return name
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// findView gives a container's downloads the container's own view of the network and of the machine's files.
+// findView makes a container's downloads see the same network and the same files of the machine as the container does.
 func (l *Launcher) findView(ctx context.Context, c *container, plan *merged) error {
 	if !l.config.IsolateFetching || len(c.spec.URIs) == 0 {
 		return nil
@@ -55,7 +55,7 @@ func (l *Launcher) connectEarly(ctx context.Context, c *container, plan *merged)
 	return plan.downloadIn(early.joinedNetwork(), early.Networks, early.Mounts)
 }
 
-// downloadIn notes the network namespace for the downloads, with its networks and the mounts of its files.
+// downloadIn makes the downloads run in a network namespace, with the resolv.conf from mounts.
 func (m *merged) downloadIn(namespace string, networks []isolator.NetworkAddresses, mounts []isolator.Mount) error {
 	if m.view.Network = namespace; namespace == "" {
 		return errors.New("the agent has fetcher_isolation, but none of its isolators connects this task's network before its downloads: " +

@@ -12,7 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// fileModeLabel + a secret's container_path names the label that has the file's mode. Mesos's API has no field for the mode.
+// fileModeLabel, followed by a secret's container_path, is the label that sets the file's mode. Mesos's API has no
+// field for the mode.
 const fileModeLabel = "file_mode:"
 
 // secretFile is a volume that is a secret. The mode 0 means that only the command's user can read it.
@@ -21,7 +22,7 @@ type secretFile struct {
 	mode    uint32
 }
 
-// fileModes returns the modes in a task's labels, by path. They have only permissions: no file can be setuid.
+// fileModes returns the modes in a task's labels, by path. Only permission bits are allowed, so no file can be setuid.
 func fileModes(labels map[string]string) (map[string]uint32, error) {
 	modes := map[string]uint32{}
 	for key, value := range labels {
@@ -38,7 +39,6 @@ func fileModes(labels map[string]string) (map[string]uint32, error) {
 	return modes, nil
 }
 
-// addSecretFiles adds the mounts of the volumes that are secrets.
 func (m *merged) addSecretFiles(s *containerizer.Spec) error {
 	modes, err := fileModes(s.Labels)
 	if err != nil {

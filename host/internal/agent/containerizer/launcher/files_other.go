@@ -13,7 +13,7 @@ const fetchNamespaces = 0
 
 func (*merged) ownFiles(string) []isolator.Mount { return nil }
 
-// adaptToSystem refuses what only Linux has.
+// adaptToSystem rejects features that only Linux has.
 func (*Launcher) adaptToSystem(_ *container, m *merged, _ *containerizer.AgentInfo, _ *containerizer.Spec) error {
 	if len(m.RootFS) > 0 || len(m.Devices) > 0 {
 		return errors.New("root filesystems and devices need Linux")

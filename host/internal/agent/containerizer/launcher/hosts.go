@@ -17,7 +17,7 @@ import (
 
 const hostsFile = "/etc/hosts"
 
-// prepareHosts covers the container's /etc/hosts with a copy that also has the task's own lines.
+// prepareHosts mounts a copy over the container's /etc/hosts, with the task's add-host entries appended.
 func (l *Launcher) prepareHosts(_ context.Context, c *container, plan *merged) error {
 	if c.spec.Image == nil || len(c.spec.Image.Hosts) == 0 {
 		return nil

@@ -15,7 +15,7 @@ import (
 )
 
 // memo is what the agent needs to know about a container to choose another user for a session. The container's runtime
-// keeps it. Newer releases read it, and memos of version 1 still exist: don't rename fields.
+// stores it. Don't rename fields: newer releases read old memos, including those of version 1.
 type memo struct {
 	User         string
 	ImageUser    bool `json:",omitempty"` // User has yet to be looked up in the image; only in version 1
@@ -34,7 +34,7 @@ type memo struct {
 }
 
 func (m *merged) memo(s *containerizer.Spec, c *isolator.Confinement) memo {
-	has, _ := setsOf(c.Capabilities) // they were just named
+	has, _ := setsOf(c.Capabilities) // can't fail: the names came from named
 	out := memo{
 		User: s.User, Trust: m.trust, Home: m.defaultHome(s.Sandbox), ExtraGroups: m.AdditionalGIDs, Capabilities: has, NoNewPrivs: c.NoNewPrivileges,
 		OwnRoot: len(m.RootFS) > 0, Filtered: c.Seccomp != "", Unconfined: s.Linux.Unconfined, NoUserNamespaces: c.NoUserNamespaces,
@@ -45,7 +45,7 @@ func (m *merged) memo(s *containerizer.Spec, c *isolator.Confinement) memo {
 	return out
 }
 
-// identity returns the user for another command in a container, or nil if it's the container's own user. The new user
+// identity returns the user for an additional command in a container, or nil for the container's own user. The new user
 // gets no capability that the container couldn't have.
 func (l *Launcher) identity(ctx context.Context, c *container, name string) (*isolator.Identity, error) {
 	r, i := c.recorded(), c.runBy()
@@ -101,7 +101,7 @@ func (l *Launcher) restrict(id *isolator.Identity, n *memo) (err error) {
 	return err
 }
 
-// findVisitor resolves the user of another command in a container.
+// findVisitor resolves the user of an additional command in a container.
 func (l *Launcher) findVisitor(ctx context.Context, c *container, n *memo, seen isolator.Inspection, name string) (account, error) {
 	if n.OwnRoot {
 		lists := userLists{users: seen.Passwd, groups: seen.Group}

@@ -19,18 +19,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// idRanges has the machine's IDs for user namespaces. The kernel tells users apart only by ID, as for SO_REUSEPORT and for limits,
-// so each principal has a range of its own. A range is named by its first ID.
+// idRanges allocates the machine's ID ranges for user namespaces. The kernel tells users apart only by ID, for example
+// for SO_REUSEPORT and limits, so each principal gets its own range. A range is identified by its first ID.
 type idRanges struct {
 	mu     sync.Mutex
 	owners map[uint32]string // the principals, by range; nil until they're read
-	ranges map[string]uint32 // the same by principal, if they're within principalIDs
+	ranges map[string]uint32 // the reverse of owners, for ranges within principalIDs
 }
 
 // principalIDs returns the IDs for the principals' ranges, from start up to but not including end. The ranges come after the
 // shared range. They begin at multiples of their size, so two never partly overlap, even if the shared range moves.
 func principalIDs(shared uint32) (start, end uint32) {
-	const size, most, ceiling = initproto.UserIDs, 4095, 1 << 31 // some programs take higher IDs for negative ones
+	const size, most, ceiling = initproto.UserIDs, 4095, 1 << 31 // some programs treat higher IDs as negative
 	start = min((shared+2*size-1)/size*size, ceiling)
 	return start, min(start+most*size, ceiling)
 }
@@ -70,7 +70,7 @@ func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
 			continue
 		}
 		if err := writeDurably(filepath.Join(folder, fmt.Sprint(first)), principal+"\n"); err != nil {
-			r.owners = nil // the file may be there
+			r.owners = nil // reload, because the file may exist
 			return 0, err
 		}
 		r.owners[first], r.ranges[principal] = principal, first
@@ -79,7 +79,7 @@ func (r *idRanges) of(principal, folder string, shared uint32) (uint32, error) {
 	return 0, fmt.Errorf("no range of IDs is left (an operator can remove former principals from %s, or lower user_namespace_first_id)", folder)
 }
 
-// load reads the folder once. It has a file for each range, with the name of its principal.
+// load reads the folder, unless it's cached. The folder has a file for each range, which holds the principal's name.
 func (r *idRanges) load(folder string, start, end uint32) error {
 	if r.owners != nil {
 		return nil
@@ -116,7 +116,7 @@ func rangesOfAccounts() (map[uint32]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Many directory services list nothing, or take minutes. That mustn't stop images from running, and other launches are waiting.
+	// Many directory services list nothing, or take minutes. That must not stop images from running, and other launches are waiting.
 	ctx, stop := context.WithTimeout(context.Background(), time.Second)
 	defer stop()
 	_, _ = addAccounts(ctx, users, nss.Users), addAccounts(ctx, groups, nss.Groups)
@@ -129,7 +129,7 @@ func rangesOfAccounts() (map[uint32]bool, error) {
 	return used, nil
 }
 
-// writeDurably writes a file that is whole or missing after a crash, in a folder that may be new.
+// writeDurably writes a file atomically, and syncs it and its folder, which may be new.
 func writeDurably(path, text string) error {
 	if err := atomicfile.Write(path, []byte(text), 0o600); err != nil {
 		return err

@@ -14,7 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// prepareImage makes a root filesystem from the container's image.
 func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged) error {
 	want := c.spec.Image
 	if want == nil {
@@ -65,7 +64,7 @@ func (l *Launcher) prepareImage(ctx context.Context, c *container, plan *merged)
 	return nil
 }
 
-// defaultRegistry returns the host for names that have none, or "" if images come from a folder.
+// defaultRegistry returns the registry for image names without a host, or "" if images come from a folder.
 func (l *Launcher) defaultRegistry() string {
 	if registry := l.config.Images.Registry; !filepath.IsAbs(registry) {
 		return registry
@@ -85,7 +84,8 @@ func recordOf(view isolator.PreparedImage) *imageRecord {
 	return &imageRecord{Name: view.Image.Name, Digest: view.Image.Digest, Layers: view.Layers, InStore: true}
 }
 
-// viewImage has the store make the container's own view of an image. If that needs a pull or a copy, it waits in the queue for downloads.
+// viewImage has the store prepare the container's own view of an image. If that needs a pull or a copy, it waits in the
+// download queue.
 func (l *Launcher) viewImage(ctx context.Context, c *container, i *containerizer.Image, at string, plan *merged) (view isolator.PreparedImage, _ error) {
 	if err := checkImageText(i); err != nil {
 		return view, err
@@ -109,7 +109,7 @@ func (l *Launcher) viewImage(ctx context.Context, c *container, i *containerizer
 		return view, err
 	}
 	c.wait("image " + i.Name + ", to be pulled")
-	// Other tenants may wait for this pull, so it can't be in one tenant's cgroups.
+	// Other tenants may wait for this pull, so it must not run in one tenant's cgroups.
 	err := l.withMemory(ctx, c, nil, func(ctx context.Context, limits fetchLimits) error {
 		r.Memory = limits.memory.Bytes()
 		return ask(ctx)
@@ -129,7 +129,6 @@ func ofTask(own isolator.Image, want *containerizer.Image) *isolator.Image {
 	return &own
 }
 
-// imageCommand combines a task's command with that of its image.
 func imageCommand(c containerizer.Command, i *isolator.Image, likeDocker bool) (containerizer.Command, error) {
 	if c.Shell && c.Value == "" {
 		return c, errors.New("run the command: it is for a shell, but empty")

@@ -22,7 +22,7 @@ func (m *merged) addImageCheck(c *container) {
 	c.mu.Unlock()
 }
 
-// skipImageCheck tells the task why the image's HEALTHCHECK doesn't run, if it should have.
+// skipImageCheck tells the task why the image's HEALTHCHECK doesn't run, if the task asked for it.
 func (m *merged) skipImageCheck(why string) {
 	if m.healthCheck != nil {
 		_, _ = fmt.Fprintln(m.stderr, "The image's HEALTHCHECK doesn't run, because "+why)

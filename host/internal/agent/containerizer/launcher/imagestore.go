@@ -17,8 +17,8 @@ import (
 
 // ImageCounts are the numbers behind the metrics for images.
 type ImageCounts struct {
-	Pulls       timing.Timer // those that have succeeded
-	Unremovable atomic.Int64 // attempts to remove a container's files that have failed
+	Pulls       timing.Timer // successful pulls
+	Unremovable atomic.Int64 // failed attempts to remove a container's files
 }
 
 // imageRecord is an image in a container's record. Only its name is saved before the store is asked.
@@ -30,8 +30,8 @@ type imageRecord struct {
 	InStore bool `json:"in_store,omitempty"`
 }
 
-// openImages keeps the runtime's store open until the launcher is closed. It waits for the first attempt, and returns
-// its error if the settings are to blame. Call it once all containers have been recovered or destroyed.
+// openImages keeps the runtime's image store open until the launcher is closed. It waits for the first attempt, and
+// returns that attempt's error if the settings caused it. Call it once all containers have been recovered or destroyed.
 func (l *Launcher) openImages(ctx context.Context) error {
 	if l.images == nil {
 		return nil
@@ -76,7 +76,7 @@ func (l *Launcher) imageUsers() isolator.OpenImagesRequest {
 	for _, v := range os.Environ() {
 		r.Settings.Env = append(r.Settings.Env, []byte(v))
 	}
-	held := map[[2]string]int{} // places in r.Held, by name and layers
+	held := map[[2]string]int{} // indexes into r.Held, by name and layers
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, c := range l.containers {
@@ -96,8 +96,8 @@ func (l *Launcher) imageUsers() isolator.OpenImagesRequest {
 	return r
 }
 
-// callImages calls the store, and retries while a retry can help. A call may take as long as it needs, but the store
-// may only be unavailable for LaunchTimeout.
+// callImages calls the image store, and retries temporary errors. A single call has no timeout, but callImages gives up
+// once the store has been unavailable for LaunchTimeout.
 func (l *Launcher) callImages(ctx context.Context, f func() error) error {
 	var end time.Time
 	for pause := (backoff.Backoff{First: firstBackoff, Last: lastBackoff}); ; {
@@ -136,8 +136,8 @@ func (l *Launcher) releaseImages(c *container) error {
 	return nil
 }
 
-// PruneImages removes the images that no container uses, except those with these names. It reports whether containers can have
-// images.
+// PruneImages removes the images that no container uses, except those with these names. able is false if the agent
+// doesn't support images.
 func (l *Launcher) PruneImages(keep []string) (able bool, err error) {
 	if l.images == nil {
 		return false, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// input is a client's use of a command's input. The command doesn't notice when the client or the agent goes away.
+// input is a client's attachment to a command's stdin. The command doesn't notice when the client or the agent goes away.
 type input struct {
 	attached *attachments
 	write    func(data []byte) (int, error)
@@ -83,7 +83,7 @@ func (l *Launcher) openInput(opening context.Context, c *container, in *input) e
 	return err
 }
 
-// useStream makes the client write to a copy of a session's stream, until ctx ends.
+// useStream makes the client write to a duplicate of a session's stdin, until ctx ends.
 func (in *input) useStream(ctx context.Context, terminal bool) error {
 	a := in.attached
 	a.mu.Lock()
@@ -110,7 +110,7 @@ func (in *input) useStream(ctx context.Context, terminal bool) error {
 	return nil
 }
 
-// Write writes to the command, and wakes those who wait for its output.
+// Write writes to the command, and wakes the readers that wait for its output.
 func (in *input) Write(b []byte) (int, error) {
 	defer in.attached.noteInput()
 	return in.write(b)

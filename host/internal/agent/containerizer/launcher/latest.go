@@ -8,14 +8,15 @@ import (
 )
 
 // latestLink returns the path of the link runs/latest next to a sandbox, and a temporary name that is unique to this
-// sandbox. As in Mesos, the link leads to an executor's newest sandbox. It's for log shippers: the agent never follows
+// sandbox. As in Mesos, the link points to an executor's newest sandbox. It's for log shippers: the agent never follows
 // it, and only the agent can write to its folder.
 func latestLink(sandbox string) (link, draft string, ok bool) {
 	runs := filepath.Dir(sandbox)
 	return filepath.Join(runs, "latest"), filepath.Join(runs, "."+filepath.Base(sandbox)), filepath.Base(runs) == "runs" && !onWindows
 }
 
-// linkLatest makes runs/latest lead to a sandbox. The link is relative, so it also works where the work directory is mounted at another path.
+// linkLatest points runs/latest at a sandbox. The link is relative, so it also works where the work directory is
+// mounted at another path.
 func linkLatest(sandbox string) error {
 	link, draft, ok := latestLink(sandbox)
 	if !ok {
@@ -47,7 +48,7 @@ func UnlinkLatest(sandbox string) error {
 		return nil
 	}
 	if err == nil && to != own {
-		_ = os.Symlink(to, link) // fails if there is an even newer one
+		_ = os.Symlink(to, link) // fails if an even newer run has made a link
 	}
 	return os.Remove(draft)
 }

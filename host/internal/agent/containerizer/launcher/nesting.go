@@ -11,10 +11,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// heritage is what later containers need to know about their parent.
+// heritage is what nested containers need to know about their parent.
 type heritage struct {
 	Sandbox string `json:"sandbox,omitempty"`
-	// Inside is where the container itself sees its sandbox. Mapped says that it has a user namespace.
+	// Inside is the sandbox's path inside the container. Mapped says that the container has a user namespace.
 	Inside string `json:"inside,omitempty"`
 	Mapped bool   `json:"mapped,omitempty"`
 	// FirstID is the machine's ID for root in that namespace; 0 if an older release has started the container.
@@ -27,13 +27,13 @@ type heritage struct {
 	NetworkFiles []isolator.Mount `json:"network_files,omitempty"`
 	// Hosts is only in version 1; see firstVersion.
 	Hosts bool `json:"hosts,omitempty"`
-	// Idle says that it has no command.
+	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
 	// Traces says that the container could use ptrace to take over its mezzo-init, and processes that enter the container.
 	Traces bool `json:"traces,omitempty"`
 }
 
-// sharedPath is where something in a parent's sandbox is on the machine.
+// sharedPath is the machine's path for something in a parent's sandbox.
 type sharedPath struct {
 	Source   string `json:"source"`
 	ReadOnly bool   `json:"read_only,omitempty"`
@@ -48,7 +48,7 @@ func (h *heritage) path(inSandbox string) sharedPath {
 	return sharedPath{Source: filepath.Join(h.Sandbox, filepath.Clean("/"+inSandbox))}
 }
 
-// networkPaths are the files that tell a container its name and where to find others.
+// networkPaths are the files that configure a container's host name and name resolution.
 var networkPaths = []string{"/etc/resolv.conf", "/etc/hosts", "/etc/hostname"}
 
 // prepareNesting adds what a nested container gets from its parent.
@@ -58,7 +58,7 @@ func (l *Launcher) prepareNesting(_ context.Context, c *container, plan *merged)
 	}
 	parent, asked := c.parent.recorded(), &c.spec.Linux
 	plan.parent, plan.inherited = parent.Heritage, parent.Persistent
-	plan.parentPID, asked.SharePID = asked.SharePID, false // which from here on would mean the machine's
+	plan.parentPID, asked.SharePID = asked.SharePID, false // from here on, SharePID would mean the machine's namespace
 	asked.ShareIPC = asked.ShareIPC && l.config.Namespaces
 	if !plan.hasNamespace(isolator.NetworkNamespace) {
 		plan.Networks = parent.Networks
@@ -83,7 +83,7 @@ func (m *merged) heritage(s *containerizer.Spec, c *isolator.Confinement) herita
 	}
 	for _, v := range m.volumes {
 		if slices.ContainsFunc(m.persistent, func(a attachment) bool { return a.Source == v.Source }) {
-			continue // they come and go, so the record has them
+			continue // these can change, so they're in the record instead
 		}
 		if path, ok := strings.CutPrefix(v.Destination, h.Inside+separator); ok && v.Type == "bind" {
 			path = strings.Clone(path) // or the record would keep the whole destination in memory

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// holdPorts starts a process that holds the agent's ports until the process with the given pid ends. It's for runtimes that can't do that.
+// holdPorts starts a process that keeps the agent's ports reserved until the given process ends. It's for runtimes without CanHold.
 func (l *Launcher) holdPorts(pid int, start uint64) error {
 	if pid == 0 || l.config.Ports == nil {
 		return nil
@@ -34,8 +34,8 @@ func (l *Launcher) holdPorts(pid int, start uint64) error {
 	return nil
 }
 
-// offerPorts serves the socket of isolator.LaunchRequest.Hold. It sends Config.Ports into each connection. Nobody reads
-// the message, so the file stays open for as long as the other end of the connection is open.
+// offerPorts serves the socket in isolator.LaunchRequest.Hold, and sends the file descriptor Config.Ports on each
+// connection. Nobody reads the message, so the file stays open as long as the other end of the connection does.
 func (l *Launcher) offerPorts() error {
 	if l.config.Ports == nil {
 		return nil
@@ -44,7 +44,7 @@ func (l *Launcher) offerPorts() error {
 	if err != nil {
 		return err
 	}
-	_ = os.Remove(path) // that of an agent that was killed
+	_ = os.Remove(path) // left by an agent that was killed
 	socket, err := net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: path})
 	if err != nil {
 		done()

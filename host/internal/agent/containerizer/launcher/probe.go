@@ -29,7 +29,7 @@ func (l *Launcher) Probe(_ context.Context, id string, p containerizer.Probe) {
 // answerPatience is how long a runtime may take beyond a probe's timeout. If the runtime hangs, the container isn't to blame.
 const answerPatience = 10 * time.Second
 
-// maxProbeOutput limits what a runtime can put into a task's status.
+// maxProbeOutput limits the bytes of a probe's output that go into a task's status.
 const maxProbeOutput = 300
 
 func (l *Launcher) probe(c *container, p containerizer.Probe) containerizer.Probed {
@@ -75,7 +75,7 @@ func (l *Launcher) attempt(ctx context.Context, c *container, p containerizer.Pr
 		request.Scheme, request.Address, request.Path, request.Network = schemeOf(p), addressOf(ctx, p, r.Networks), p.Path, c.network()
 	}
 	request.Container = c.forIsolator(l.config.Instance, i)
-	if err = i.down(); err == nil && r.Guest && runsCommand(p) { // version 1 has left it to each command to look up the user
+	if err = i.down(); err == nil && r.Guest && runsCommand(p) { // in version 1, each command looked up the user itself
 		request.Identity, err = l.identity(ctx, c, "")
 	}
 	if checker, ok := as[isolator.Checker](i, ability); err != nil {
@@ -116,8 +116,8 @@ func addressOf(ctx context.Context, p containerizer.Probe, networks []isolator.N
 // lookupTimeout leaves a probe most of answerPatience.
 const lookupTimeout = 2 * time.Second
 
-// taskAddress returns where clients find a container: in its first network, or else at the agent's host name. Probes start in the
-// container's network, so they reach nothing that the container can't.
+// taskAddress returns the address at which clients reach a container: its address in its first network, or else the
+// agent's host name. Probes start in the container's network, so they reach nothing that the container can't.
 func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAddresses) (_ netip.Addr, ok bool) {
 	if len(networks) > 0 {
 		if len(networks[0].Addresses) == 0 {
@@ -128,7 +128,7 @@ func taskAddress(ctx context.Context, host string, networks []isolator.NetworkAd
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // without an address, the probe goes to the loopback one
+	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // without an address, the probe uses loopback
 	if len(found) == 0 {
 		return netip.Addr{}, false
 	}
@@ -153,7 +153,7 @@ func localAddress(ip netip.Addr) (_ netip.Addr, ok bool) {
 	return source.Addr(), err == nil
 }
 
-// windowsAddress returns the address of a Windows container. The agent can't enter one to reach its loopback interface.
+// windowsAddress returns the address of a Windows container. The agent can't enter such a container to reach its loopback interface.
 func windowsAddress(networks []isolator.NetworkAddresses) (_ netip.Addr, ok bool) {
 	if !onWindows || len(networks) == 0 || len(networks[0].Addresses) == 0 {
 		return netip.Addr{}, false
@@ -162,7 +162,7 @@ func windowsAddress(networks []isolator.NetworkAddresses) (_ netip.Addr, ok bool
 	return address, err == nil
 }
 
-// joinedNetwork returns the path of the network namespace that the container joins, or nothing.
+// joinedNetwork returns the path of the network namespace that the container joins, or "".
 func (m *merged) joinedNetwork() string {
 	for _, n := range m.Namespaces {
 		if n.Type == isolator.NetworkNamespace {
@@ -177,19 +177,19 @@ func runsCommand(p containerizer.Probe) bool { return p.Kind == containerizer.Pr
 // ptrace is the bit of CAP_SYS_PTRACE.
 const ptrace = 1 << 19
 
-// traces reports whether the container could take over processes that have more rights than it has.
+// traces reports whether the container could use ptrace to take over processes with more rights than its own.
 func (m *merged) traces(c *capabilitySets) bool {
-	// Root can give its programs capabilities, and other users can if the image's setuid programs work.
+	// Root can set file capabilities on its programs. Other users can too, if the image's setuid programs work.
 	ownsPrograms := (m.owner == nil || m.trust != containerizer.AsUser) && len(m.RootFS) > 0
 	return c.Permitted&ptrace != 0 || ownsPrograms && c.Bounding&ptrace != 0
 }
 
-// checkCommands returns the commands of a container's probes by their index, or nil if it has none. If the runtime
-// can't store the commands, they go into the container's record instead.
+// checkCommands returns the commands of a container's probes by their index, or nil if no probe has a command. If the
+// runtime can't store the commands, they go into the container's record instead.
 func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, traces bool) ([]isolator.Command, error) {
 	able := i.can(isolator.CanCheckCommands)
 	switch {
-	case traces && slices.ContainsFunc(c.spec.Probes, runsCommand): // what starts them keeps its rights, so the container must not control it
+	case traces && slices.ContainsFunc(c.spec.Probes, runsCommand): // the container could take over their privileged starter
 		return nil, errors.New("a container with CAP_SYS_PTRACE can't have checks of type COMMAND: use HTTP or TCP")
 	case traces:
 		m.skipImageCheck("the container has CAP_SYS_PTRACE")
@@ -217,9 +217,9 @@ func (l *Launcher) checkCommands(i *isolatorState, c *container, m *merged, trac
 	return nil, err
 }
 
-// checkProbes returns an error if the agent can't or mustn't connect to a container that a plugin has made. Such a
-// container may be a virtual machine whose process is in the agent's network although the task is not. Its checks must not
-// reach other services there.
+// checkProbes returns an error if the agent can't or must not connect to a container that a plugin created. Such a
+// container may be a virtual machine: its process is in the agent's network, but the task isn't. Its checks must not
+// reach other services in the agent's network.
 func (l *Launcher) checkProbes(i *isolatorState, s *containerizer.Spec, plan *merged, pid int) error {
 	if _, ok := windowsAddress(plan.Networks); ok || i.can(isolator.CanCheckNetworks) {
 		return nil

@@ -21,7 +21,7 @@ type process struct {
 	pid      int    // 0 if the process isn't on this machine
 	begun    uint64 // see proc.Process.Start
 	session  *session
-	started  bool // the runtime has confirmed that the command was started; only for the container's own goroutine
+	started  bool // the runtime confirmed the start; only the container's goroutine uses this
 	// ctx ends when the process is closed, or when SIGKILL can't be delivered.
 	ctx   context.Context //nolint:containedctx // see above
 	close context.CancelFunc
@@ -29,7 +29,7 @@ type process struct {
 	killing sync.Once
 	mu      sync.Mutex
 	waiting int           // signals that haven't been delivered
-	last    chan struct{} // closed when the last of them has; nil if there was none
+	last    chan struct{} // closed when the latest signal is delivered; nil if none was sent
 }
 
 func (l *Launcher) newProcess(i *isolatorState, c *container, pid int, begun uint64) *process {
@@ -43,7 +43,7 @@ const (
 	maxSignals = 64
 	// signalPatience is how long SIGKILL waits for earlier signals to be delivered.
 	signalPatience = 250 * time.Millisecond
-	// killInterval is how often the built-in runtime gets SIGKILL for a container that doesn't end.
+	// killInterval is how often to resend SIGKILL to the built-in runtime for a container that doesn't end.
 	killInterval = 30 * time.Second
 )
 
@@ -88,7 +88,7 @@ func (p *process) kill() {
 				p.launcher.log(p.c).Error("signal not delivered", "signal", syscall.SIGKILL.String(), "error", err)
 				p.close()
 			}
-			// The runtime keeps killing whatever holds the container up, but forgets that if it restarts. So repeat the signal.
+			// The runtime keeps killing whatever blocks the container's exit, but stops if it's restarted. So repeat the signal.
 			for p.runtime.builtIn && p.session == nil && backoff.Sleep(p.ctx, killInterval) == nil && runs(p.pid, p.begun) {
 				_ = p.send(isolator.SignalRequest{Signal: int(syscall.SIGKILL)})
 			}
@@ -101,7 +101,7 @@ func (p *process) send(s isolator.SignalRequest) error {
 	i, target := p.runtime, p.c
 	if p.session != nil {
 		if target, s.Exec = p.c.parent, p.c.id; !i.can(isolator.CanEnter) {
-			p.close() // it gives up the call of Exec, whatever the signal, and the runtime kills the command
+			p.close() // any signal cancels Exec, and the runtime then kills the command
 			return nil
 		}
 	}
@@ -114,7 +114,7 @@ func (p *process) send(s isolator.SignalRequest) error {
 				return nil
 			}
 		}
-		if ctx.Err() != nil { // the ID may be another container's by now
+		if ctx.Err() != nil { // the ID may have been reused by now
 			return ctx.Err()
 		}
 		return i.Launcher.Signal(ctx, request)
@@ -125,7 +125,6 @@ func (p *process) send(s isolator.SignalRequest) error {
 	return i.named(err)
 }
 
-// start asks the runtime to start the command.
 func (p *process) start(ctx context.Context) error {
 	i := p.runtime
 	err := i.call(ctx, func(ctx context.Context) error {
@@ -138,8 +137,8 @@ func (p *process) start(ctx context.Context) error {
 	return nil
 }
 
-// wait asks the runtime until it says how the container has ended. While the state is unknown, wait assumes that the container is running,
-// so that its resources aren't given to others. It only returns an error if the launcher is closed.
+// wait waits for the container's exit status, and retries if the runtime fails. While the state is unknown, wait assumes that the
+// container is running, so that its resources aren't given to others. It only returns an error if the launcher is closed.
 func (p *process) wait() (status isolator.ExitStatus, err error) {
 	if p.session != nil {
 		<-p.session.done
@@ -170,7 +169,7 @@ func (p *process) waitOnce() (status isolator.ExitStatus, err error) {
 	}
 	here := p.pid != 0 && p.c.record.Boot == p.launcher.boot
 	if here && i.builtIn {
-		awaitExit(ctx, p.pid, p.begun) // an open call for each container would take memory on both sides
+		awaitExit(ctx, p.pid, p.begun) // a pending Wait per container would use memory on both sides
 	}
 	err = i.call(ctx, func(ctx context.Context) (err error) {
 		status, err = i.Launcher.Wait(ctx, isolator.WaitRequest{Container: p.c.forIsolator(p.launcher.config.Instance, i)})

@@ -7,34 +7,36 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// queues are where work waits. Each has a line for every principal, so that no principal delays the others, however many frameworks it
-// has. A framework without a principal gets its own line. Work never waits for a turn while it holds one that doesn't expire.
+// queues holds the launcher's work queues. Each has a separate line per principal, so that no principal delays the
+// others, however many frameworks it has. A framework without a principal gets its own line. To avoid deadlock, work
+// never waits for a turn while it holds a turn that doesn't expire.
 type queues struct {
 	launches, downloads, cleanup turn.Lines
-	// blocked isn't for fairness. It caps the threads that a principal can keep waiting for file systems, because Go ends a program that has
-	// too many; see look.
+	// blocked isn't for fairness. It caps the threads that a principal can block in file system calls, because Go kills
+	// a program that has too many threads; see look.
 	blocked turn.Lines
 }
 
 const (
-	// launchesAtOnce is how many containers of one principal are launched at a time. Two cores are busy with far fewer. More only make
-	// each other slower: the runtime then has thousands of files open, and every process that it starts has to close them.
+	// launchesAtOnce is how many containers of one principal are launched at a time. Far fewer already saturate two
+	// cores. More would only slow each other down: the runtime then has thousands of files open, and every process that
+	// it starts has to close them.
 	launchesAtOnce = 16
 	// launchTurn is how long a launch keeps its turn. A launch that takes longer is waiting for a download or a plugin.
 	launchTurn = time.Second
-	// downloadsAtOnce is how many mezzo-fetch processes run for one principal with memory that their containers have
-	// requested. One more process can run with the agent's memory.
+	// downloadsAtOnce is how many mezzo-fetch processes of one principal can run on memory that their containers
+	// requested. One more process can run on the agent's memory.
 	downloadsAtOnce = 4
-	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. Another principal's launch has to wait behind them
-	// many times, in the plugins and for the kernel's locks. If it were lower than launchesAtOnce, short tasks would pile up.
+	// endsAtOnce is how many containers of one principal are signaled or cleaned up at a time. Other principals' launches contend
+	// with that work, in the plugins and for kernel locks. If the limit were lower than launchesAtOnce, short tasks would pile up.
 	endsAtOnce = 16
 	// endTurn is how long a signal or a clean-up keeps its turn. So even if an isolator hangs, 160 ended containers are reported per second.
 	endTurn = 100 * time.Millisecond
-	// blockedAtOnce is how many threads one principal can keep waiting.
+	// blockedAtOnce is how many threads one principal can block.
 	blockedAtOnce = 16
 )
 
-// takeLaunchTurn waits until the container may be launched. The caller calls done when that's over.
+// takeLaunchTurn waits until the container may be launched. Call done after the launch.
 func (q *queues) takeLaunchTurn(c *container) (done func(), err error) {
 	return q.launches.TakeBriefly(c.ctx, c.tenant, launchesAtOnce, launchTurn)
 }
@@ -47,14 +49,14 @@ func (q *queues) takeDownloadTurn(ctx context.Context, c *container, borrows boo
 	return q.downloads.Take(ctx, "own "+c.tenant, downloadsAtOnce)
 }
 
-// takeEndTurn waits until the container may be signaled or cleaned up, or ctx ends. The caller calls done when that's over.
+// takeEndTurn waits until the container may be signaled or cleaned up, or ctx ends. Call done afterward.
 func (q *queues) takeEndTurn(ctx context.Context, c *container) (done func()) {
 	done, _ = q.cleanup.TakeBriefly(ctx, c.tenant, endsAtOnce, endTurn)
 	return done
 }
 
-// look calls f, which uses file systems that a container controls. It returns when ctx ends, even if one of them hangs or a task keeps
-// a folder locked.
+// look calls f, which uses file systems that a container controls. It returns when ctx ends, even if a file system
+// hangs or a task keeps a folder locked.
 func (q *queues) look(ctx context.Context, c *container, f func() error) error {
 	return q.blocked.Await(ctx, c.tenant, blockedAtOnce, f)
 }

@@ -87,7 +87,6 @@ func (l *Launcher) checkConfigured(checkpoints []containerizer.Checkpoint, recor
 	return errors.Join(errs...)
 }
 
-// restore returns the container of a checkpoint.
 func (l *Launcher) restore(id string, r record) (_ *container, err error) {
 	if err := r.handOver(); err != nil {
 		return nil, err
@@ -121,7 +120,7 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 	}
 	l.chargeRecovered(i)
 	close(i.ready)
-	var orphans sync.WaitGroup // all at once, because one can keep another from exiting
+	var orphans sync.WaitGroup // in parallel, because one can keep another from exiting
 	for _, u := range unknown {
 		orphans.Go(func() { l.cleanUnknown(i, []isolator.Container{u}) })
 	}
@@ -142,7 +141,7 @@ func (l *Launcher) recoverRuntime(ctx context.Context) (map[string]*isolator.Sta
 func (l *Launcher) recordedState(c *container) *isolator.State {
 	r := &c.record
 	switch {
-	case r.Debug: // it has ended with the agent
+	case r.Debug: // it ended with the previous agent
 		return &isolator.State{Started: true, Exit: new(isolator.ExitOf(int(syscall.SIGKILL)))}
 	case !c.runtime.builtIn:
 		return &isolator.State{Started: r.Released}
@@ -152,7 +151,7 @@ func (l *Launcher) recordedState(c *container) *isolator.State {
 	return &isolator.State{Started: r.Pid != 0}
 }
 
-// resume continues in the background from a container's state. told is nil unless the runtime has reported the state.
+// resume continues managing a recovered container in the background. told is the state that the runtime reported, or nil.
 func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Recovered {
 	r := containerizer.Recovered{ID: c.id, Networks: c.record.Networks, NetClass: c.record.NetClass, ImageCheck: c.record.ImageCheck}
 	r.Uncovered = c.record.Uncovered
@@ -181,7 +180,7 @@ func (l *Launcher) resume(c *container, told *isolator.State) containerizer.Reco
 		c.begin()
 		close(c.launched)
 		l.watch(c, l.isolatorsOf(c))
-		if r.State, r.Pid = containerizer.Running, p.pid; c.recorded().Killed { // the previous agent has died before it could kill it
+		if r.State, r.Pid = containerizer.Running, p.pid; c.recorded().Killed { // the previous agent died before killing it
 			c.kill()
 		}
 		l.spawn(func() { l.follow(c) })

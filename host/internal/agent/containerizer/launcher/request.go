@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// launchRequest returns what a runtime needs to create a container, in the form that its abilities call for. It notes in the container's
-// record what later containers and commands need.
+// launchRequest builds the request with which a runtime creates a container, adapted to the runtime's abilities. It
+// also saves in the container's record what nested containers and sessions will need.
 func (l *Launcher) launchRequest(i *isolatorState, c *container, m *merged) (r isolator.LaunchRequest, err error) {
 	if r.Confinement, err = l.confinement(i, &c.spec, m); err != nil {
 		return r, err
@@ -76,7 +76,7 @@ func onlyVariables(image *isolator.Image) *isolator.Image {
 	return &isolator.Image{Env: image.Env}
 }
 
-// checkCommandSize returns an error if no system could run a command. Such a request might not even fit into a call.
+// checkCommandSize returns an error if a command is too large for any system to run. Such a request might not even fit in an RPC.
 func checkCommandSize(c *isolator.Command) error {
 	const most = 8 << 20
 	size := 0
@@ -89,15 +89,15 @@ func checkCommandSize(c *isolator.Command) error {
 	return nil
 }
 
-// forLauncher returns the plan for the runtime, without the task's volumes. With resolve, no source of a mount leads through symbolic links,
-// so that the runtime needs to follow none.
+// forLauncher returns the plan for the runtime, without the task's volumes. If resolve is set, it resolves symlinks in
+// mount sources, so that the runtime doesn't have to follow any.
 func (m *merged) forLauncher(s containerizer.Spec, resolve bool) isolator.Plan {
 	p := m.forPlugins(s)
 	if p.Mounts = slices.Clone(m.Mounts); len(m.RootFS) > 0 {
 		p.Mounts = slices.Concat(m.ownFiles(s.Sandbox), m.Mounts)
 	}
 	for i := 0; resolve && i < len(p.Mounts); i++ {
-		if path, err := filepath.EvalSymlinks(p.Mounts[i].Source); err == nil && p.Mounts[i].Type == "bind" { // otherwise the runtime says what's wrong
+		if path, err := filepath.EvalSymlinks(p.Mounts[i].Source); err == nil && p.Mounts[i].Type == "bind" { // or the runtime reports it
 			p.Mounts[i].Source = path
 		}
 	}
@@ -137,7 +137,7 @@ func (l *Launcher) confinement(i *isolatorState, s *containerizer.Spec, m *merge
 			has.drop(setFileCaps)
 		}
 		out.Capabilities, out.NoRoot, out.Traces = has.named(), has.NoRoot, m.traces(has)
-		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // without the others in the bounding set, root can't get them either
+		if has.NoRoot && !i.can(isolator.CanDenyRoot) { // a smaller bounding set keeps root from gaining the rest
 			out.Capabilities.Bounding, out.NoRoot = out.Capabilities.Effective, false
 		}
 	}
@@ -176,7 +176,6 @@ func (m *merged) workingDir() string {
 	return m.sandboxInRoot
 }
 
-// terminalOf converts the size of a terminal, which may be nil.
 func terminalOf(t *containerizer.Terminal) *isolator.Terminal {
 	if t == nil {
 		return nil
@@ -184,7 +183,7 @@ func terminalOf(t *containerizer.Terminal) *isolator.Terminal {
 	return &isolator.Terminal{Rows: uint32(t.Rows), Columns: uint32(t.Columns)}
 }
 
-// commandOf converts a command whose variables are added to those of its container.
+// commandOf converts a command. The result lists only the variables to add to the container's environment.
 func commandOf(c containerizer.Command) isolator.Command {
 	path, args := commandLine(c)
 	return isolator.Command{Path: path, Args: args, Env: containerizer.WithVariables(nil, c.Environment)}

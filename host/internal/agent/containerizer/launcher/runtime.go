@@ -16,7 +16,7 @@ import (
 
 // A container's runtime is the isolator that has claimed it, or else the built-in runtime. A container never changes its runtime.
 
-// runtimeOf returns the isolator with a name, or the built-in runtime for an empty one.
+// runtimeOf returns the named isolator, or the built-in runtime if name is empty.
 func (l *Launcher) runtimeOf(name string) (*isolatorState, error) {
 	if name == "" {
 		return l.builtIn, nil
@@ -29,7 +29,6 @@ func (l *Launcher) runtimeOf(name string) (*isolatorState, error) {
 	return nil, fmt.Errorf("isolator %q starts this container, and is not configured", name)
 }
 
-// runBy returns the container's runtime, or nil if it has none yet.
 func (c *container) runBy() *isolatorState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +58,7 @@ func (i *isolatorState) down() error {
 	return nil
 }
 
-// await waits until a runtime takes calls.
+// await waits until a runtime accepts calls.
 func (i *isolatorState) await(ctx context.Context) error {
 	if err := i.call(ctx, func(context.Context) error { return nil }); err != nil {
 		return i.explain(ctx, "wait", err)
@@ -67,7 +66,8 @@ func (i *isolatorState) await(ctx context.Context) error {
 	return nil
 }
 
-// explain returns a runtime's error as the task sees it. Users don't choose the built-in runtime, so it's named only if it's down.
+// explain returns a runtime's error as the task sees it. Users don't choose the built-in runtime, so the error names it
+// only if it's down.
 func (i *isolatorState) explain(ctx context.Context, what string, err error) error {
 	switch down := i.down(); {
 	case !i.builtIn:
@@ -110,9 +110,10 @@ func (l *Launcher) chooseRuntime(c *container, plan *merged) (*isolatorState, er
 	return l.runtimeOf(plan.launcher)
 }
 
-// create asks a runtime to make the container, whose command then waits. After a failure, the runtime's Cleanup removes any remains.
+// create asks a runtime to create the container, with its command on hold. After a failure, the runtime's Cleanup
+// removes any leftovers.
 func (l *Launcher) create(ctx context.Context, i *isolatorState, c *container, plan *merged) error {
-	if err := l.checkAbilities(i, &c.spec, plan); err != nil && !i.builtIn { // what that one lacks has better explanations
+	if err := l.checkAbilities(i, &c.spec, plan); err != nil && !i.builtIn { // later checks give better errors for the built-in runtime
 		return err
 	}
 	request, err := l.launchRequest(i, c, plan)
@@ -142,7 +143,7 @@ func (l *Launcher) create(ctx context.Context, i *isolatorState, c *container, p
 		}
 	}
 	c.adopt(l.newProcess(i, c, pid, start))
-	// If the plugin has died meanwhile, its next process may be of another version.
+	// If the plugin has died meanwhile, its next process may be a different version.
 	if err := cmp.Or(l.checkAbilities(i, &c.spec, plan), l.checkProbes(i, &c.spec, plan, pid)); err != nil || i.can(isolator.CanHold) {
 		return err
 	}
@@ -182,7 +183,7 @@ func (l *Launcher) checkAbilities(i *isolatorState, s *containerizer.Spec, m *me
 	return nil
 }
 
-// revealingVolume returns a host path of the container that has a folder of the agent in it, or "".
+// revealingVolume returns a host path of the container that contains one of the agent's own folders, or "".
 func (c *Config) revealingVolume(s *containerizer.Spec) string {
 	for _, v := range s.LocalVolumes {
 		if v.HostPath != "" && slices.ContainsFunc(c.ownFolders(), func(own string) bool { return within(own, v.HostPath) }) {
@@ -210,8 +211,8 @@ func (l *Launcher) inUse(pid int, but *container) bool {
 func (l *Launcher) startCommand(ctx context.Context, c *container) error {
 	p, i := c.process, c.runtime
 	if i.builtIn {
-		// Only the runtime process that has made the container can release it. If that process ends or is replaced
-		// during the call, the command may have run, and even ended. waitOnce asks the next process.
+		// Only the runtime process that created the container can release it. If that process ends or is replaced during the call,
+		// the command may have run, and even ended. waitOnce finds out from the runtime's next process.
 		reachable := ctx.Err() == nil && i.down() == nil
 		err := p.start(ctx)
 		if replaced := errors.Is(ctx.Err(), context.Canceled); reachable && c.ctx.Err() == nil && (replaced || i.down() != nil) {

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// seccomp returns the profile for the command's system calls as JSON, or nothing if they aren't checked.
+// seccomp returns the command's seccomp profile as JSON, or "" if it has none.
 func (m *merged) seccomp(site Privileges, asked containerizer.Linux, has *capabilitySets) (string, error) {
 	name := cmp.Or(asked.SeccompProfile, site.SeccompProfile)
 	builtIn := len(m.RootFS) > 0 || site.SeccompWithoutImage && m.owner != nil

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// session is a debug container's call to the runtime of its parent, which runs the command.
+// session is a debug container's call to its parent's runtime, which runs the command.
 type session struct {
 	done   chan struct{} // closed when the call has returned
 	status isolator.ExitStatus
@@ -27,7 +27,7 @@ type stream struct {
 	path string
 	// take returns our end, once the command has started.
 	take func() (*os.File, error)
-	// finish is called when the runtime has returned. It passes on a final message, if the operating system allows that.
+	// finish is called when the runtime has returned. It writes a final message to the stream, if the operating system allows that.
 	finish func(last string)
 }
 
@@ -76,7 +76,8 @@ func (l *Launcher) enter(c *container) (err error) {
 	return nil
 }
 
-// runSession has the runtime run a command. Once the command has started, the container gets the streams, and started gets nil.
+// runSession has the runtime run a command. Once the command has started, it hands the streams to the container, and
+// sends nil on started.
 func (l *Launcher) runSession(p *process, r isolator.EnterRequest, input bool, started chan<- error) (status isolator.ExitStatus, err error) {
 	var streams [3]*stream
 	var last string
@@ -119,7 +120,7 @@ func replaceFiles(p *process, replacer isolator.FileReplacer, r isolator.EnterRe
 		unhandled, err = replacer.ReplaceFiles(p.ctx, request)
 	}
 	if err != nil {
-		if !sdk.CodeOf(err).Final() { // the session fails to start, so its client tries again
+		if !sdk.CodeOf(err).Final() { // fail the session's start, so that its client retries
 			return isolator.ExitStatus{}, err
 		}
 		err = p.runtime.explain(p.ctx, "replace files", err)
@@ -140,7 +141,6 @@ func replaceFiles(p *process, replacer isolator.FileReplacer, r isolator.EnterRe
 	return status, nil
 }
 
-// execRequest converts a request for a launcher that only has Exec.
 func execRequest(r isolator.EnterRequest) isolator.ExecRequest {
 	return isolator.ExecRequest{
 		Container: r.Container, ID: r.ID, Args: append([]string{r.Command.Path}, r.Command.Args[1:]...), Env: r.Command.Env,

@@ -44,7 +44,7 @@ func (l *Launcher) newStream(bool) (*stream, error) {
 	return &stream{path: path, take: take, finish: func(string) { remove() }}, nil
 }
 
-// duplicate returns another file for the same socket. Closing it interrupts its writes.
+// duplicate duplicates a socket's file descriptor. Closing the duplicate interrupts writes to it.
 func duplicate(f *os.File) (own *os.File, err error) {
 	raw, err := f.SyscallConn()
 	if err != nil {
@@ -59,12 +59,11 @@ func duplicate(f *os.File) (own *os.File, err error) {
 	return own, cmp.Or(closed, err)
 }
 
-// checkByExec is only for Windows.
 func (*Launcher) checkByExec(context.Context, *container, isolator.CheckRequest) (isolator.CheckResult, error) {
 	return isolator.CheckResult{}, errors.New("the container's runtime can't make the check")
 }
 
-// connect has the built-in runtime make a connection, as for a TCP check, and hand it over.
+// connect has the built-in runtime open a connection, as for a TCP check, and pass the socket to the agent.
 func (l *Launcher) connect(ctx context.Context, c *container, address string) (*net.TCPConn, error) {
 	checker, ok := as[isolator.Checker](l.builtIn, isolator.CanCheckNetworks)
 	if !ok {

@@ -74,7 +74,7 @@ func (l *Launcher) checkByExec(ctx context.Context, c *container, check isolator
 	if !ok {
 		return result, errors.New("the container's runtime can't make the check")
 	}
-	// The isolator gets pipes, because the task can replace the file by a link. Without the file, the output is dropped.
+	// The isolator gets pipes, because the task can replace stderr with a link. If stderr can't be opened, the output is dropped.
 	stderr, _ := openRegular(filepath.Join(r.Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
 	keep := func(pipe *os.File) { _, _ = io.Copy(stderr, pipe) }
 	var output sync.WaitGroup
@@ -93,7 +93,7 @@ func (l *Launcher) checkByExec(ctx context.Context, c *container, check isolator
 	return result, err
 }
 
-// onlyOurs admits the system, administrators and the agent's user. By default, everybody may read a pipe.
+// onlyOurs returns an ACL for the system, administrators and the agent's user. By default, everybody may read a pipe.
 func onlyOurs() (*windows.SECURITY_DESCRIPTOR, error) {
 	self, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
@@ -102,7 +102,7 @@ func onlyOurs() (*windows.SECURITY_DESCRIPTOR, error) {
 	return windows.SecurityDescriptorFromString("D:P(A;;GA;;;SY)(A;;GA;;;BA)(A;;GA;;;" + self.User.Sid.String() + ")")
 }
 
-// servePipe makes a named pipe for one client, and returns its name. It calls use once the client has come or ctx has ended.
+// servePipe makes a named pipe for one client, and returns its name. It calls use once the client has connected or ctx has ended.
 func servePipe(ctx context.Context, group *sync.WaitGroup, failure *error, use func(*os.File)) string {
 	const buffer = 64 << 10
 	name := `\\.\pipe\mezzo-` + rand.Text()
@@ -119,10 +119,10 @@ func servePipe(ctx context.Context, group *sync.WaitGroup, failure *error, use f
 	}
 	group.Go(func() {
 		stop := context.AfterFunc(ctx, func() {
-			own, _ := os.Open(name) // only a client ends the wait
+			own, _ := os.Open(name) // only a connection ends the wait
 			closeFiles(own)
 		})
-		_ = windows.ConnectNamedPipe(h, nil) // it also fails if the client was faster
+		_ = windows.ConnectNamedPipe(h, nil) // it also fails if the client connected first
 		stop()
 		f := os.NewFile(uintptr(h), name)
 		defer f.Close()

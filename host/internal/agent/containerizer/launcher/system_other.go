@@ -19,7 +19,7 @@ func findDevices(paths []string) ([]isolator.Device, error) {
 	return nil, nil
 }
 
-// CheckProfile succeeds without a profile, which needs Linux.
+// CheckProfile returns an error if a seccomp profile is configured, because profiles need Linux.
 func CheckProfile(folder, name string) error {
 	if folder != "" || name != "" {
 		return errors.New("seccomp profiles need Linux")
@@ -43,7 +43,7 @@ func awaitExit(context.Context, int, uint64) {}
 // identify always returns zero, so replaced volumes go unnoticed. These agents aren't meant to be shared by tenants.
 func identify(string) folderID { return folderID{} }
 
-// offerPorts does nothing: only Linux can keep ports.
+// offerPorts does nothing: only Linux can reserve ports.
 func (*Launcher) offerPorts() error { return nil }
 
 func (*Launcher) holdPorts(int, uint64) error { return nil }

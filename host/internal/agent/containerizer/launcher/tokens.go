@@ -17,10 +17,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/secret"
 )
 
-// tokenRequestsAtOnce is how many token requests one principal can have open. All principals share the few that the link allows.
+// tokenRequestsAtOnce is how many token requests one principal can have in flight. The link to the master allows only a
+// few in total.
 const tokenRequestsAtOnce = 2
 
-// tokenFile is a secret volume with an identity token. It's part of the container's record, so it never has the token.
+// tokenFile is a secret volume with an identity token. It's part of the container's record, so it never contains the token.
 type tokenFile struct {
 	Path     string `json:"path"`
 	Audience string `json:"audience"`
@@ -31,7 +32,6 @@ type tokenFile struct {
 // isToken reports whether a reference asks for an identity token. r may be nil.
 func isToken(r *containerizer.SecretReference) bool { return r != nil && r.Name == secret.IdentityName }
 
-// tokenFiles returns the volumes of a container that ask for identity tokens.
 func tokenFiles(s *containerizer.Spec) (all []tokenFile) {
 	for _, v := range s.LocalVolumes {
 		if isToken(v.Reference) {
@@ -41,8 +41,8 @@ func tokenFiles(s *containerizer.Spec) (all []tokenFile) {
 	return all
 }
 
-// getTokens puts identity tokens into the volumes that ask for them. A launch calls it early, so that a refusal ends it at once, and again
-// after its downloads, which can outlast a token.
+// getTokens puts identity tokens into the volumes that ask for them. A launch calls it twice: early, so that a refusal
+// fails the launch at once, and after the downloads, which can outlast a token.
 func (l *Launcher) getTokens(ctx context.Context, c *container, _ *merged) error {
 	files := c.recorded().Tokens
 	if len(files) == 0 {
@@ -71,7 +71,7 @@ func (l *Launcher) getTokens(ctx context.Context, c *container, _ *merged) error
 	return nil
 }
 
-// nameTokenFiles gives the variables that name token files their absolute paths; see tokenfile.Variable.
+// nameTokenFiles sets the variables that name token files to the files' absolute paths; see tokenfile.Variable.
 func nameTokenFiles(_ context.Context, c *container, plan *merged) error {
 	env := c.spec.Command.Environment
 	for _, f := range c.recorded().Tokens {
@@ -84,7 +84,7 @@ func nameTokenFiles(_ context.Context, c *container, plan *merged) error {
 	return nil
 }
 
-// awaitToken gets a token for a launch. It tries until the master refuses or ctx ends.
+// awaitToken gets a token for a launch. It retries until the master refuses or ctx ends.
 func (l *Launcher) awaitToken(ctx context.Context, c *container, audience string) (containerizer.Token, error) {
 	if !c.spec.Scheduled || l.config.Tokens == nil {
 		return containerizer.Token{}, errors.New("only tasks and executors have identity tokens, not containers that are launched through an agent's API")
@@ -100,7 +100,7 @@ func (l *Launcher) awaitToken(ctx context.Context, c *container, audience string
 		if err == nil || sdk.CodeOf(err) == sdk.FailedPrecondition {
 			return token, err
 		}
-		if reason == nil || ctx.Err() == nil { // an attempt that was cut short says less than the one before
+		if reason == nil || ctx.Err() == nil { // a canceled attempt's error is less useful
 			reason = err
 		}
 		if pause.Wait(ctx) != nil {
@@ -109,7 +109,6 @@ func (l *Launcher) awaitToken(ctx context.Context, c *container, audience string
 	}
 }
 
-// askForToken asks the master once.
 func (l *Launcher) askForToken(ctx context.Context, c *container, audience string) (token containerizer.Token, err error) {
 	done, err := l.launches.Take(ctx, "tokens "+c.tenant, tokenRequestsAtOnce)
 	if err == nil {
@@ -141,8 +140,8 @@ func (l *Launcher) keepTokensValid(c *container) {
 	}
 }
 
-// renewToken replaces the token in a file, and returns when the next renewal is due. It tries until ctx ends, even
-// after a refusal, because policies can change back. Until then, the task keeps the token that it has.
+// renewToken replaces the token in a file, and returns when the next renewal is due. It retries until ctx ends, even
+// after a refusal, because policies can change back. Meanwhile, the task keeps its old token.
 func (l *Launcher) renewToken(ctx context.Context, c *container, f tokenFile) (due time.Time) {
 	var token containerizer.Token
 	var logged string
@@ -161,7 +160,7 @@ func (l *Launcher) renewToken(ctx context.Context, c *container, f tokenFile) (d
 	}
 }
 
-// tryRenewal gets a new token, unless an earlier attempt has left a fresh one, and has the container's runtime put it in place.
+// tryRenewal gets a new token, unless token is still fresh from an earlier attempt, and has the container's runtime write it.
 func (l *Launcher) tryRenewal(ctx context.Context, c *container, f tokenFile, token *containerizer.Token) (err error) {
 	ctx, stop := l.withTimeout(ctx)
 	defer stop()

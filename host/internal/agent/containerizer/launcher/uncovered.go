@@ -11,13 +11,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 )
 
-// maxUncovered limits the bytes of the paths that a task's statuses list. An image can declare any number.
+// maxUncovered limits the total bytes of VOLUME paths in a task's status. An image can declare any number of paths.
 const maxUncovered = 8 << 10
 
 var errUncovered = errors.New("the image declares VOLUME paths for which the task has no volumes")
 
-// findUncovered records the image's VOLUME paths at which a task has no mount, if the task asks for them. It fails the
-// launch if the task wants volumes at those paths. It runs before any volume is made.
+// findUncovered records the image's VOLUME paths at which the task has no mount, if the task has ImageVolumesLabel. It
+// fails the launch if the label demands volumes at those paths. It runs before any volume is created.
 func (l *Launcher) findUncovered(_ context.Context, c *container, plan *merged) error {
 	wish, asked := c.spec.Labels[jobproto.ImageVolumesLabel]
 	if !asked || onWindows {
@@ -34,7 +34,7 @@ func (l *Launcher) findUncovered(_ context.Context, c *container, plan *merged) 
 	if len(paths) == 0 {
 		return nil
 	}
-	list, _ := json.Marshal(paths) // they're only texts
+	list, _ := json.Marshal(paths) // strings always marshal
 	c.mu.Lock()
 	c.record.Uncovered = string(list)
 	c.mu.Unlock()

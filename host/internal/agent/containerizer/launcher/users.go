@@ -16,16 +16,16 @@ import (
 // usersLabel is the label with which a task asks for a user namespace. Mesos has no field for that.
 const usersLabel = "user_namespace"
 
-// onlyInNamespace begins the errors about a container that can't have the user namespace that it needs.
+// onlyInNamespace is the prefix of the errors for a container that needs a user namespace but can't have one.
 const onlyInNamespace = "policy lets the task have its user only in a user namespace"
 
-// ownUsers reports whether a container gets a user namespace. It returns an error if it should get one but can't. able says that its
-// runtime can make one.
+// ownUsers reports whether a container gets a user namespace. It returns an error if the container should get one but
+// can't. able says that its runtime supports user namespaces.
 func (m *merged) ownUsers(site Privileges, s containerizer.Spec, able bool) (bool, error) {
 	value, asked := s.Labels[usersLabel]
 	who := "the task asks for a user namespace"
 	switch {
-	case s.Idle: // only commands enter one
+	case s.Idle: // only a command enters the namespace
 		return false, nil
 	case asked && value != "true" && value != "false":
 		return false, fmt.Errorf("the task's label %s must be true or false", usersLabel)
@@ -50,12 +50,11 @@ func (m *merged) ownUsers(site Privileges, s containerizer.Spec, able bool) (boo
 	return true, nil
 }
 
-// addUsers adds a user namespace, if the container gets one.
 func (l *Launcher) addUsers(c *isolator.Confinement, i *isolatorState, s *containerizer.Spec, m *merged) (err error) {
 	if m.mapped, err = m.ownUsers(l.config.Privileges, *s, i.can(isolator.CanMapUsers) && i.can(isolator.CanMountVolumes)); !m.mapped {
 		return err
 	}
-	images, err := filepath.EvalSymlinks(l.config.Images.Folder) // as the sources of volumes are
+	images, err := filepath.EvalSymlinks(l.config.Images.Folder) // volume sources are resolved too
 	if err != nil {
 		return err
 	}
@@ -83,10 +82,10 @@ func (m *merged) isMachineRoot() bool { return m.owner == nil && m.trust != cont
 
 // confineVolumes keeps a container with InNamespace from gaining rights through its volumes.
 //
-// On an ID-mapped mount, the container's root acts as the machine's root, and can leave setuid programs. So a volume is
-// mapped only if it's the task's own, and lies below a folder that only root can enter. Containers mount such volumes
-// with nosuid. All other volumes keep the container's host IDs, which belong to no account. But whoever ran a setuid
-// program with those IDs could act as the team, so the container must not be able to leave such programs there either.
+// On an ID-mapped mount, the container's root acts as the machine's root, and can leave setuid programs. So a volume is mapped only
+// if it's the task's own, and lies below a folder that only root can enter. Containers mount such volumes with nosuid. In all other
+// volumes, files get the container's host IDs, which belong to no account. But whoever ran a setuid program with those IDs could act
+// as the team, so the container must not be able to leave such programs there either.
 func (m *merged) confineVolumes(c *Config, s *containerizer.Spec) error {
 	if m.trust != containerizer.InNamespace {
 		return nil

@@ -21,7 +21,8 @@ func (p *volumePlugin) copier() containerizer.VolumeCopier {
 	return nil
 }
 
-// findCopier returns a volume and the plugin that can copy it. The plugin serializes copies and mounts itself, so copies don't queue.
+// findCopier returns a volume and the plugin that can copy it. The plugin itself serializes copies with mounts, so
+// copies skip the agent's queue.
 func (l *Launcher) findCopier(ctx context.Context, ref containerizer.VolumeRef) (containerizer.VolumeCopier, volumeID, error) {
 	id, err := l.volumes.find(ref.Driver, ref.Name)
 	if err != nil {
@@ -39,7 +40,6 @@ func (l *Launcher) findCopier(ctx context.Context, ref containerizer.VolumeRef) 
 	return nil, id, sdk.Errorf(sdk.Unimplemented, "the plugin %q can't copy or rename volumes; volume-local can since 0.3.0", p.Name)
 }
 
-// named returns another volume of the same driver.
 func (v volumeID) named(name string) volumeID {
 	v.Name = name
 	return v
@@ -85,7 +85,6 @@ func (l *Launcher) ImportVolume(ctx context.Context, ref containerizer.VolumeRef
 	return c.Import(ctx, volume.Target{Volume: id.key(), SizeBytes: size, Principal: ref.Principal}, archive)
 }
 
-// countSnapshot notes that a snapshot of a volume begins or ends.
 func (v *volumes) countSnapshot(use *volumeUse, change int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -93,7 +92,7 @@ func (v *volumes) countSnapshot(use *volumeUse, change int) {
 	use.snapshotAt = time.Now()
 }
 
-// pausedSince returns the users of the volumes that a snapshot may have frozen at any time after `then`.
+// pausedSince returns the IDs of the containers that use the volumes that a snapshot may have frozen at any time after `then`.
 func (v *volumes) pausedSince(then time.Time) (users []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -105,7 +104,8 @@ func (v *volumes) pausedSince(then time.Time) (users []string) {
 	return users
 }
 
-// awaitSnapshots waits until no snapshot is being taken of a container's volumes. That can take much longer than the launch timeout.
+// awaitSnapshots waits until no snapshot is being taken of a container's volumes. A snapshot can take much longer than
+// the launch timeout.
 func (v *volumes) awaitSnapshots(ctx context.Context, c *container) error {
 	pause := backoff.Backoff{First: firstBackoff, Last: time.Second}
 	for slices.Contains(v.pausedSince(time.Now()), c.id) {
@@ -117,7 +117,8 @@ func (v *volumes) awaitSnapshots(ctx context.Context, c *container) error {
 	return nil
 }
 
-// wasPaused reports whether a snapshot may have made a container wait since then. The tasks of a group wait for each other, and end together.
+// wasPaused reports whether a snapshot may have blocked a container after since. That includes snapshots for other
+// tasks in its group, because they wait for each other and end together.
 func (l *Launcher) wasPaused(c *container, since time.Time) bool {
 	return slices.ContainsFunc(l.volumes.pausedSince(since), func(id string) bool {
 		user := l.find(id)

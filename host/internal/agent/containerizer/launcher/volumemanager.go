@@ -15,7 +15,7 @@ import (
 
 var _ containerizer.ManagedVolumes = (*Launcher)(nil)
 
-// changer is the prefix of the names under which requests count as a volume's users. Container IDs have no spaces, so none collides.
+// changer is the name prefix for API requests in a volume's list of users. Container IDs have no spaces, so the names can't collide.
 const changer = "request "
 
 // manager returns nil unless the plugin can list, grow and delete its volumes.
@@ -26,7 +26,6 @@ func (p *volumePlugin) manager() containerizer.VolumeManager {
 	return nil
 }
 
-// list returns the volumes of a plugin that has a manager.
 func (p *volumePlugin) list(ctx context.Context) (found []volume.Info, err error) {
 	err = callReady(ctx, p.ready, func(ctx context.Context) (err error) {
 		found, err = p.Volumes.(containerizer.VolumeManager).List(ctx)
