@@ -12,11 +12,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// A task borrows if it doesn't fit into the ordinary offers of its ACCEPT. The master marks it with a label, so agents
-// store the mark and a new leader learns it. Only marked tasks are ever taken back. If an executor ignores a kill, its
-// agent shuts it down with all its tasks. So executors are marked too, and never mix both kinds of tasks.
+// A task borrows if it doesn't fit into the ordinary offers of its ACCEPT. The master marks such a task with a label, so that agents
+// store the mark and a new leader learns it. Only marked tasks are ever preempted. If an executor ignores a kill, its agent shuts
+// down all of its tasks, so executors are marked too, and never mix borrowing and ordinary tasks.
 
-// labelValue returns the value of the first label with a key, and whether there is one.
 func labelValue(labels *mesos.Labels, key string) (value string, found bool) {
 	for _, l := range labels.GetLabels() {
 		if l.GetKey() == key {
@@ -26,7 +25,7 @@ func labelValue(labels *mesos.Labels, key string) (value string, found bool) {
 	return "", false
 }
 
-// borrowingOf returns what a framework says about borrowed offers.
+// borrowingOf returns whether a framework wants borrowed offers, according to its labels.
 func borrowingOf(info *mesos.FrameworkInfo) allocator.Borrowing {
 	switch value, found := labelValue(info.GetLabels(), lending.FrameworkLabel); {
 	case !found:
@@ -38,12 +37,12 @@ func borrowingOf(info *mesos.FrameworkInfo) allocator.Borrowing {
 	}
 }
 
-// withMark returns a copy of labels with the mark of a borrower.
+// withMark returns a copy of labels with lending.BorrowedLabel added.
 func withMark(labels *mesos.Labels) *mesos.Labels {
 	return &mesos.Labels{Labels: append(slices.Clip(labels.GetLabels()), &mesos.Label{Key: new(lending.BorrowedLabel), Value: new("true")})}
 }
 
-// hasMark reports whether an encoded message has the mark of a borrower in the given field of labels.
+// hasMark reports whether the given labels field of an encoded message has lending.BorrowedLabel.
 func hasMark(encoded []byte, field protofield.Number) bool {
 	labels := protofield.Find(encoded, field)
 	return bytes.Contains(labels, []byte(lending.BorrowedLabel)) && slices.ContainsFunc(appendLabels(nil, labels, math.MaxInt), func(l [2][]byte) bool {
@@ -51,7 +50,7 @@ func hasMark(encoded []byte, field protofield.Number) bool {
 	})
 }
 
-// checkUnmarked returns an error if a framework has marked a task or its executor itself.
+// checkUnmarked returns an error if a framework has set lending.BorrowedLabel on a task or its executor.
 func checkUnmarked(info *mesos.TaskInfo) error {
 	_, task := labelValue(info.GetLabels(), lending.BorrowedLabel)
 	if _, executor := labelValue(info.GetExecutor().GetLabels(), lending.BorrowedLabel); task || executor {
@@ -60,7 +59,6 @@ func checkUnmarked(info *mesos.TaskInfo) error {
 	return nil
 }
 
-// withBorrowedAttribute returns a copy of an agent's attributes for a borrowed offer.
 func withBorrowedAttribute(attributes []*mesos.Attribute) []*mesos.Attribute {
 	return append(slices.Clip(attributes), &mesos.Attribute{
 		Name: new(lending.BorrowedLabel), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")},
@@ -72,8 +70,8 @@ func (x *acceptance) fitsOrdinary(r resource.Resources) bool {
 	return x.borrowedLeft.IsEmpty() || x.left.Minus(x.borrowedLeft).Covers(r)
 }
 
-// borrowIfNeeded marks valid tasks and their executor if they have to borrow, or returns why they can't. e may be nil. total is what
-// they need, including l.executor.
+// borrowIfNeeded marks valid tasks and their executor e as borrowing if they need to, or returns why they can't borrow.
+// e may be nil. total is the resources that they need, including l.executor's.
 func (x *acceptance) borrowIfNeeded(l *launching, e *mesos.ExecutorInfo, total resource.Resources, tasks ...*mesos.TaskInfo) error {
 	id := e.GetExecutorId().GetValue()
 	var running *Executor

@@ -7,11 +7,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// useRef names a framework's Use on an agent.
+// useRef identifies a framework's Use on an agent.
 type useRef struct{ framework, agent string }
 
-// usedChanged notes that a framework's tasks on an agent occupy more or less than before. The allocator is told at the end of the
-// step, so an ACCEPT with many tasks causes only one update.
+// usedChanged records that a framework's resource usage on an agent has changed. The allocator is told at the end of
+// the step, so an ACCEPT with many tasks causes only one update.
 func (m *Master) usedChanged(framework, agent string) {
 	ref := useRef{framework, agent}
 	if n := len(m.changedUses); n == 0 || m.changedUses[n-1] != ref {
@@ -56,7 +56,7 @@ func (a *Agent) appendInUse(updates []allocator.Update) []allocator.Update {
 	return updates
 }
 
-// shortened returns used resources unchanged, or only their amounts by role if they're large. A tenant's volumes can
+// shortened returns used unchanged if it's small, and otherwise only its total amounts per role. A tenant's volumes can
 // take megabytes, which would be sent again whenever one of its tasks starts or ends.
 func shortened(used resource.Resources) resource.Resources {
 	if used.Size() <= largeUse {
@@ -72,6 +72,6 @@ func shortened(used resource.Resources) resource.Resources {
 		add(role, r.NonRevocable(), false)
 		add(role, r.Revocable(), true)
 	}
-	amounts, _ := resource.New(all...) // empty if an agent has reported amounts that no machine has
+	amounts, _ := resource.New(all...) // empty if an agent has reported impossible amounts
 	return amounts
 }

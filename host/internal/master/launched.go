@@ -30,18 +30,19 @@ func isLive(s mesos.TaskState) bool {
 
 // Entitles reports whether the executor gives its agent rights without a task. Only a custom executor does; others end with their tasks.
 func (e *Executor) Entitles() bool {
-	const commandField = 7 // only a custom executor has one
+	const commandField = 7 // only a custom executor has a command
 	return e.isLaunched() && protofield.Find(e.Encoded, commandField) != nil
 }
 
-// isLaunched reports whether a master has launched the executor. One that an agent has only reported is on the agent's account.
+// isLaunched reports whether a master has launched the executor. An executor that was only reported by an agent is
+// charged to that agent.
 func (e *Executor) isLaunched() bool { return e.proven || e.account.kind != anAgent }
 
-// graceOf returns the longer of the grace periods in a task's own kill policy and in another one, which may be nil.
+// graceOf returns the longer grace period of the task's own kill policy and other, which may be nil.
 func graceOf(t *Task, other *mesos.KillPolicy) time.Duration {
 	const policyField = 12
 	own := &mesos.KillPolicy{}
-	_ = proto.Unmarshal(protofield.Find(t.Encoded, policyField), own) // without one, there is only killSlack
+	_ = proto.Unmarshal(protofield.Find(t.Encoded, policyField), own) // without a policy, only killSlack applies
 	return time.Duration(max(0, own.GetGracePeriod().GetNanoseconds(), other.GetGracePeriod().GetNanoseconds()))
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
-// pings tracks whether a connected agent answers. It isn't part of the State, which thus doesn't change with each ping.
+// pings tracks whether a connected agent answers. It's kept out of State, so that State doesn't change with each ping.
 type pings struct {
 	// latest is the number of the latest ping, and missed the number of pings since the latest answer.
 	latest uint64
@@ -17,7 +17,7 @@ type pings struct {
 	successor ConnID
 }
 
-// leastOutage is the smallest number of missing agents that suggests a fault of the network instead of the machines.
+// leastOutage is the minimum number of missing agents that suggests a network failure rather than failed machines.
 const leastOutage = 3
 
 // ping sends a ping and counts it as missed until the answer comes.
@@ -60,7 +60,7 @@ func (m *Master) giveUp(id string) {
 	case m.pings[id].missed < m.cfg.MaxMissedPings:
 		m.ping(a)
 	case m.isOutage():
-		m.hangUp(a) // it gets as much time as the disconnected ones
+		m.hangUp(a) // give it as much time as a disconnected agent
 	default:
 		m.info("agent missed too many pings", slog.String("agent", id))
 		m.scheduleUnreachable(id)
@@ -76,8 +76,8 @@ func (m *Master) awaitAgent(id string) {
 	m.setTimer(TimerReregister, id, m.timeToReregister(id))
 }
 
-// timeToReregister returns how long an agent may stay away from now on, unless there is an outage. Without an ID, it's the time for the
-// agents that a new leader hasn't heard from.
+// timeToReregister returns how long an agent may stay away from now on, unless there is an outage. With an empty ID,
+// it's the timeout for agents that a new leader hasn't heard from.
 func (m *Master) timeToReregister(id string) time.Duration {
 	if m.cfg.PingsWhileDisconnected {
 		return min(m.cfg.ReregisterTimeout, m.pingTimeLeft(id))
@@ -85,8 +85,8 @@ func (m *Master) timeToReregister(id string) time.Duration {
 	return m.cfg.ReregisterTimeout
 }
 
-// pingTimeLeft returns how long an agent that has just disconnected may stay silent. In all, it has MaxMissedPings
-// intervals from the last ping that it answered, or from now if it has answered all. It counts pings instead of time,
+// pingTimeLeft returns how long an agent that has just disconnected may stay silent. The agent gets MaxMissedPings
+// intervals from the last ping that it answered, or from now if it has missed none. Pings are counted instead of time,
 // so a pause of the master doesn't count against the agent.
 func (m *Master) pingTimeLeft(id string) time.Duration {
 	p := m.pings[id]

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// loan is what the master can take back in one piece: a borrowing command task, or a borrowing executor with all its tasks. It never changes.
+// loan is the unit that the master takes back: a borrowing command task, or a borrowing executor with all its tasks. It's immutable.
 type loan struct {
 	agent, framework string
 	// name is the ID of the task, or executorPrefix and the ID of the executor.
@@ -23,7 +23,7 @@ type loan struct {
 	loanShare
 }
 
-// loanShare is a loan's tasks and executor, or some of them, and what they use. Tasks that have ended don't count.
+// loanShare counts some or all of a loan's tasks and executors, and their resources. Tasks that have ended don't count.
 type loanShare struct {
 	tasks, executors int
 	resources        resource.Resources
@@ -62,7 +62,7 @@ func (m *Master) lend(agent, framework, name string, since time.Time, more loanS
 	l := loan{agent: agent, framework: framework, name: name, since: since}
 	if old := m.loans.get(l.key()); old != nil {
 		l = *old
-		if since.Before(l.since) { // an agent reports the executor before the tasks that tell its age
+		if since.Before(l.since) { // an agent reports the executor before its tasks, which have the start time
 			l.since = since
 		}
 	} else {
@@ -130,7 +130,6 @@ func (m *Master) repayTask(t *Task) {
 	}
 }
 
-// repayExecutor is like repayTask, for an executor.
 func (m *Master) repayExecutor(e *Executor) {
 	if e.borrows {
 		m.repay(loanKey(e.Agent, e.Framework, executorPrefix+e.ID), loanShare{executors: 1, resources: e.Resources})
@@ -167,7 +166,6 @@ func (s *State) lendingSnapshot() (updates []allocator.Update) {
 	return updates
 }
 
-// borrowingTasks counts the tasks in all loans.
 func (s *State) borrowingTasks() (count int) {
 	for l := range s.loans.below("") {
 		count += l.tasks

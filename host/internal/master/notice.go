@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// notice is a reason for inverse offers that has a deadline, such as a drain. Only the leader knows it. It never changes.
+// notice is the cause of inverse offers with a deadline, such as a drain. It exists only on the leader, and is immutable.
 type notice struct {
 	cause lending.Cause
 	agent string
@@ -19,7 +19,7 @@ type notice struct {
 	// resources is what the framework should give back. It's empty if the framework should leave the agent.
 	resources resource.Resources
 
-	// loans are what the master takes back at the deadline: each loan's number, by its name. owner is the role that needs them.
+	// loans maps the name of each loan to take back at the deadline to its number. owner is the role that needs the resources.
 	loans map[string]uint64
 	owner string
 

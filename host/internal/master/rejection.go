@@ -15,12 +15,12 @@ import (
 const (
 	// maxRejectionPart limits the size of a Rejection's message and of its task, because they aren't charged to any account.
 	maxRejectionPart = 1024
-	// maxQuotedName limits the IDs and names of users that explanations quote.
+	// maxQuotedName limits the length of the IDs and user names that explanations quote.
 	maxQuotedName = 100
 )
 
-// Rejection describes the last task of a framework that this master has answered with TASK_ERROR. Such a task is never
-// in the master's state, and many frameworks don't show why it failed. A Rejection never changes.
+// Rejection describes a framework's most recent task that this master rejected with TASK_ERROR. Such a task is never in
+// the master's state, and many frameworks don't show why it failed. A Rejection is immutable.
 type Rejection struct {
 	// Count is how many tasks the master has rejected, including this one.
 	Count   int
@@ -31,7 +31,8 @@ type Rejection struct {
 	description []byte
 }
 
-// Info returns the task's ID, name, labels and user, by which policies decide who may see it. It's nil if they were too large to keep.
+// Info returns the task's ID, name, labels and user, which policies need to decide who may see the task. It's nil if
+// they were too large to keep.
 func (r *Rejection) Info() *mesos.TaskInfo {
 	if r.description == nil {
 		return nil

@@ -18,14 +18,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// pieceKey is the same for equal entries of a REQUEST call.
+// pieceKey groups equal entries of a REQUEST call.
 type pieceKey struct{ role, agent, amounts string }
 
 func (k pieceKey) compare(o pieceKey) int {
 	return cmp.Or(cmp.Compare(k.role, o.role), cmp.Compare(k.agent, o.agent), cmp.Compare(k.amounts, o.amounts))
 }
 
-// request replaces what a framework is waiting for. The call has no answer, so entries that make no sense are logged and left out.
+// request replaces the resources that a framework is waiting for. The call has no response, so invalid entries are
+// logged and skipped.
 func (m *Master) request(f *Framework, entries []*mesos.Request) {
 	m.count(countResourceRequest)
 	pieces := map[pieceKey]allocator.Piece{}
@@ -42,7 +43,7 @@ func (m *Master) request(f *Framework, entries []*mesos.Request) {
 		requests := m.requestsOf(f, pieces)
 		if err := m.checkMemory(f.Principal, requestsSize(requests)-requestsSize(f.requests)); err != nil {
 			m.ignoreRequest(f, err)
-			requests = nil // the earlier ones are out of date
+			requests = nil // the earlier requests are outdated
 		}
 		m.setRequests(f, requests)
 	})

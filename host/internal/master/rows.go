@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// rows are objects that are sorted by key. The tree has only each object's slot number, so it changes only when an object is
-// added or removed. Most changes replace an object, and then a snapshot copies three small blocks instead of a path in the tree.
+// rows is a collection of objects, sorted by key. The tree stores only slot numbers, so it changes only when an object is added or
+// removed. Most changes replace an object, which after a snapshot copies three small blocks instead of a path in the tree.
 type rows[T any] struct {
 	keys  tree[uint32]
 	slots []*block[*block[*block[*T]]]
@@ -25,7 +25,6 @@ func (r *rows[T]) at(slot uint32) *T {
 	return r.slots[slot/fanout/fanout/fanout].items[slot/fanout/fanout%fanout].items[slot/fanout%fanout].items[slot%fanout]
 }
 
-// get returns the object with a key, or nil.
 func (r *rows[T]) get(key string) *T {
 	if slot := r.keys.get(key); slot != 0 {
 		return r.at(slot)
@@ -35,7 +34,6 @@ func (r *rows[T]) get(key string) *T {
 
 func (r *rows[T]) len() int { return r.keys.len() }
 
-// below is like tree.below.
 func (r *rows[T]) below(prefix string) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		r.keys.below(prefix)(func(slot uint32) bool { return yield(r.at(slot)) })
@@ -51,7 +49,7 @@ func (r *rows[T]) next(prefix, after string) (key string, v *T, ok bool) {
 	return key, v, ok
 }
 
-// editedRows are the rows that the master changes. Unlike their snapshots, they find a key in a hash map.
+// editedRows is the mutable form of rows. Unlike its snapshots, it looks keys up in a hash map.
 type editedRows[T any] struct {
 	rows[T]
 
@@ -129,7 +127,7 @@ func writable[E any](at **block[E], generation uint64) *block[E] {
 	return *at
 }
 
-// view returns a copy that never changes.
+// view returns an immutable snapshot.
 func (r *editedRows[T]) view() *rows[T] {
 	if r.snapshot == nil {
 		r.snapshot = &rows[T]{keys: r.keys.view(), slots: r.slots}

@@ -45,7 +45,7 @@ func (ev Notices) handle(m *Master) {
 	})
 }
 
-// askBack gives a notice and starts its timer. If the notice has no loans, it only withdraws the earlier one.
+// askBack gives a notice and starts its timer. If the notice has no loans, it only withdraws the earlier notice.
 func (m *Master) askBack(n *notice) {
 	if len(n.loans) == 0 {
 		m.withdrawNotice(n.key())
@@ -63,7 +63,7 @@ func (n *notice) covers(l *loan) bool { return l != nil && n.loans[l.name] == l.
 
 // hasLoans reports whether any of a notice's loans still exists.
 func (m *Master) hasLoans(n *notice) bool {
-	const perLoan = 256 // bytes that take as long to copy as a loan takes to find
+	const perLoan = 256 // finding a loan costs about as much as copying this many bytes
 	m.budget.Weigh(perLoan * len(n.loans))
 	for name := range n.loans {
 		if n.covers(m.loans.tree.get(loanKey(n.agent, n.framework, name))) {
@@ -101,7 +101,7 @@ func (m *Master) takeBackTimer(key string) {
 		}
 	})
 	m.eachBorrower(n, func(t *Task) {
-		// If the framework is already killing enough other tasks, spare the named tasks, unless those kills take too long.
+		// If the framework is already killing enough other tasks, spare the notice's tasks, unless those kills take too long.
 		spared := t.kill == nil && !n.resources.IsEmpty() && ending.Covers(n.resources) && m.now.Mono-n.due < m.cfg.DrainGrace
 		if !spared && t.kill.GetKilledBy() != lender {
 			m.killIfOverdue(t)
@@ -152,7 +152,7 @@ func (m *Master) killIfOverdue(t *Task) {
 func (m *Master) shutDownBorrower(l *loan) {
 	id := strings.TrimPrefix(l.name, executorPrefix)
 	if t := m.tasks.get(taskKey(l.framework, id)); t != nil && t.Agent == l.agent && t.borrowing == notBorrowing && !t.freed {
-		return // on the agent, a command task is its own executor, so the order could hit that task instead
+		return // on the agent, a command task is its own executor, so the shutdown could hit that task
 	}
 	if a := m.agents.get(l.agent); a != nil && a.ready {
 		m.tell(a, &linkv1.ToAgent{Body: &linkv1.ToAgent_ShutdownExecutor{ShutdownExecutor: &linkv1.ShutdownExecutor{

@@ -14,7 +14,8 @@ import (
 // ErrFull means that the registry has no room for more documents.
 var ErrFull = errors.New("the registry has no room for more documents")
 
-// rememberedWrites is how many writes the registry recognizes when they're repeated. An older one fails with a conflict.
+// rememberedWrites is how many recent write IDs the registry keeps, to detect retries. Retrying an older write fails
+// with a conflict.
 const rememberedWrites = 256
 
 // Documents has the shared documents. It is zero until the first one is written.
@@ -23,7 +24,7 @@ type Documents struct {
 	Version uint64 `json:"version"`
 	// All has the documents by OWNER/NAME.
 	All map[string]document.Document `json:"all,omitempty"`
-	// Writes has the IDs of the latest writes. The last one made Version.
+	// Writes lists the IDs of the latest writes. The last one produced Version.
 	Writes []string `json:"writes,omitempty"`
 
 	size int // the part of State.Size that All takes
@@ -37,7 +38,7 @@ func (d Documents) clone() Documents {
 // List returns the documents in no particular order.
 func (d Documents) List() []document.Document { return slices.Collect(maps.Values(d.All)) }
 
-// Written returns the version that a recent write has made, or 0.
+// Written returns the version that the recent write with this ID produced, or 0.
 func (d Documents) Written(id string) uint64 {
 	i := slices.Index(d.Writes, id)
 	if i < 0 || id == "" {
@@ -56,7 +57,7 @@ func (d *Documents) SkipVersions(now time.Time) {
 	}
 }
 
-// WriteDocuments makes all of its changes or none. It fails with document.ErrConflict if a change expects another version.
+// WriteDocuments applies its changes atomically. It fails with document.ErrConflict if a change expects another version.
 type WriteDocuments struct {
 	// ID is random. It lets the registry distinguish a repeated write from somebody else's write with the same changes.
 	ID      string            `json:"id"`
@@ -84,7 +85,7 @@ func (o WriteDocuments) Validate() error {
 	return nil
 }
 
-// Check returns the error that the write would have in a state.
+// Check returns the error that applying the write to s would cause.
 func (o WriteDocuments) Check(s *State) error {
 	if s.Documents.Written(o.ID) > 0 {
 		return nil

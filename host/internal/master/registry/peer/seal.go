@@ -25,7 +25,7 @@ func backupCipher(secret string) (cipher.AEAD, error) {
 // Seal encrypts data for a backup with the first secret.
 func (k *Key) Seal(data []byte) []byte { return k.backups[0].Seal(nil, nil, data, nil) }
 
-// Unseal decrypts what Seal has returned for any of the secrets.
+// Unseal decrypts the output of Seal. It tries each of the secrets.
 func (k *Key) Unseal(sealed []byte) ([]byte, error) {
 	for _, c := range k.backups {
 		if data, err := c.Open(nil, nil, sealed, nil); err == nil {

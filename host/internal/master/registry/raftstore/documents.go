@@ -29,8 +29,8 @@ const (
 	// maxDocuments is how many bytes all documents may take in a snapshot. Agents can't write once half of that is used, so they can't
 	// keep an operator from changing logins or policies.
 	maxDocuments = 64 << 20
-	// leastVersionKey names a value next to the log: the version of the documents that the registry must reach before it
-	// fills the replica. So the replica never goes back in time while a master replays its log, or copies the leader's log.
+	// leastVersionKey is the key of a value stored beside the Raft log: the document version that the registry must reach before it
+	// updates the replica. So the replica never goes back in time while a master replays its log, or copies the leader's log.
 	leastVersionKey = "MezzoDocuments"
 	// RecoveryPrefix begins each recovery token.
 	RecoveryPrefix = "mezzo-recovery."
@@ -43,7 +43,7 @@ var ErrOldMembers = errors.New("shared documents need all masters to be upgraded
 var errEntryFirst = errors.New("an agent's entry can't be the cluster's first shared document; " +
 	"try again when an administrator or a master's plugin has stored one")
 
-// sharing is what the store has passed on from the registry.
+// sharing tracks what the store has copied from the registry to the replica.
 type sharing struct {
 	mu sync.Mutex
 	// generation is the fsm's generation that the replica has.
@@ -126,7 +126,7 @@ func (s *Store) checkAllRead(ctx context.Context, format int) error {
 	return nil
 }
 
-// keepSharing passes changes on to the replica. It has a goroutine of its own, so that Raft doesn't wait for the replica's files.
+// keepSharing copies changes to the replica. It runs in its own goroutine, so that Raft doesn't wait for the replica's disk writes.
 func (s *Store) keepSharing() {
 	for {
 		_ = s.share() // an error stops the master
@@ -181,7 +181,8 @@ func (f *folder) setLeastVersion(version uint64) error {
 	return f.db.write(func() error { return f.db.BoltStore.SetUint64([]byte(leastVersionKey), version) })
 }
 
-// saveRecoveryToken derives the token from the registry's secret and the cluster's ID. A backup lacks that ID, so it doesn't give away the token.
+// saveRecoveryToken derives the token from the registry's secret and the cluster's ID. A backup lacks that ID, so the
+// token can't be derived from a backup.
 func (s *Store) saveRecoveryToken(secret []byte) error {
 	if len(secret) == 0 || s.RecoveryToken() != "" {
 		return nil
@@ -208,7 +209,7 @@ func sealPrivate(all map[string]document.Document, key *peer.Key) (private regis
 		}
 	}
 	if key != nil && len(taken) > 0 {
-		data, _ := json.Marshal(taken) // every document can be encoded
+		data, _ := json.Marshal(taken) // can't fail
 		private.Sealed = key.Seal(data)
 	}
 	return private
