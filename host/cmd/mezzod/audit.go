@@ -56,7 +56,7 @@ Below the table, it says how far back each daemon's records go. The exit code is
 	})
 }
 
-// params returns the parameters of the daemons' routes.
+// params converts the flags to query parameters for the daemons' audit routes.
 func (f *auditFlags) params(now time.Time) (url.Values, error) {
 	params := url.Values{
 		"principal": {f.by}, "object": {f.object}, "action": {f.action}, "denied": {strconv.FormatBool(f.denied)}, "limit": {strconv.Itoa(f.limit)},
@@ -105,7 +105,7 @@ func (a *auditAnswer) rows() cli.Rows {
 	return r
 }
 
-// String says what the daemon has contributed.
+// String describes which records the daemon has, or why they're missing.
 func (s auditSource) String() string {
 	text := "The " + s.Kind + " " + s.Name
 	switch {

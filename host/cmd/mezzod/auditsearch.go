@@ -25,7 +25,7 @@ import (
 const (
 	// auditTimeout is how long a daemon may take to search its files.
 	auditTimeout = 30 * time.Second
-	// listTimeout is how long the masters may take to list the daemons. Without a leader they can't, but each can still be searched.
+	// listTimeout is the timeout for listing the daemons. Listing fails without a leader, but each daemon can still be searched.
 	listTimeout = 6 * time.Second
 )
 
@@ -40,7 +40,7 @@ type auditAnswer struct {
 	Warnings []string      `json:"warnings"`
 }
 
-// auditSource is a daemon that was asked. Its other fields are those of audit.Result.
+// auditSource is a daemon that was queried. Oldest, OldestOverflow and Lost are copied from audit.Result.
 type auditSource struct {
 	audit.Daemon
 
@@ -50,7 +50,7 @@ type auditSource struct {
 	Lost           int       `json:"lost,omitempty"`
 }
 
-// auditCall is the search at one daemon. Its Name is the address to ask.
+// auditCall is a search request to one daemon. Name is the daemon's address.
 type auditCall struct {
 	audit.Daemon
 
@@ -104,7 +104,7 @@ func (a *auditAnswer) add(call *auditCall) {
 	}
 }
 
-// isSameAs reports whether the daemon has already answered at another of its addresses.
+// isSameAs reports whether s is the same daemon as the call's, reached at another address.
 func (call *auditCall) isSameAs(s auditSource) bool {
 	return s.Error == "" && s.Daemon == call.result.Daemon && s.Oldest.Equal(call.result.Oldest)
 }
@@ -123,12 +123,12 @@ func (a *auditAnswer) findMasters(ctx context.Context, c *client.Client) (calls 
 	var members []raftstore.Member
 	if err := c.GetJSON(ctx, nil, "/masters", &members); err != nil {
 		a.mayMiss("Masters may be missing, because they can't be listed: %v", err)
-		named, _ := c.Client.Masters(ctx) // the warning covers that
+		named, _ := c.Client.Masters(ctx) // the warning above covers this error
 		for _, u := range named {
 			add(u.String())
 		}
 	}
-	if len(members) == 1 { // its own address may be of no use from here, as through an SSH tunnel
+	if len(members) == 1 { // its advertised address may be unreachable from here, as through an SSH tunnel
 		add(c.Last().String())
 		return calls
 	}
@@ -148,7 +148,7 @@ func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, name
 	if len(apis) == 0 {
 		listing, cancel := context.WithTimeout(ctx, listTimeout)
 		defer cancel()
-		apis, _ = schedulers.Listed(listing) // earlier masters have no list
+		apis, _ = schedulers.Listed(listing) // older masters have no list
 	}
 	guessed := len(apis) == 0
 	if guessed {
@@ -173,7 +173,7 @@ func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, name
 	return calls
 }
 
-// besideMasters returns the schedulers' default port on each master's machine.
+// besideMasters returns an address for each master's host, with the schedulers' default port.
 func besideMasters(c *client.Client, masters []*auditCall) (apis []string) {
 	for _, m := range masters {
 		if u, err := c.Parse(m.Name); err == nil {

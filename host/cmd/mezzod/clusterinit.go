@@ -65,7 +65,7 @@ func addSetUpFlags(cmd *cobra.Command, defaultPort string) *setUpFlags {
 	return s
 }
 
-// open checks the flags, and returns the machine. describe puts the result into words.
+// open checks the flags, and returns the machine. describe formats the result as text.
 func (s *setUpFlags) open(cmd *cobra.Command, o *cli.Options, describe func(machine.Result) string) (*machine.Machine, error) {
 	if err := s.check(); err != nil {
 		return nil, cli.UsageError{Err: err}
@@ -208,7 +208,7 @@ func (s *setUpFlags) describeTrial(found []doctor.Finding) string {
 	return ""
 }
 
-// forClients returns the address at which people reach a new cluster.
+// forClients returns the address that clients use to reach a new cluster.
 func forClients(r machine.Result) string { return cmp.Or(r.PublicMaster, r.Masters[0]) }
 
 // describeMember describes a machine that was set up earlier.

@@ -22,7 +22,6 @@ if the cluster is gone, or to end it on its last master.
 With NAME, an administrator removes another machine, such as a dead one. NAME is its host name, its address, or the ID of its agent. If
 that machine comes back, run 'mezzo cluster leave --yes' on it, too.`
 
-// errDryRun ends a dry run after the explanation.
 var errDryRun = errors.New("dry run")
 
 type leaveFlags struct {

@@ -18,7 +18,7 @@ import (
 // unlimitedUses is the value of --uses for a token that any number of agents can use.
 const unlimitedUses = "unlimited"
 
-// masterTokenTTL is short, because whoever uses a master's token controls the cluster.
+// masterTokenTTL is short, because whoever redeems a master's join token controls the cluster.
 const masterTokenTTL = time.Hour
 
 func newClusterToken(o *cli.Options) *cobra.Command {

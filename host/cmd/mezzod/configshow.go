@@ -52,7 +52,7 @@ A plugin's settings are described in the lock file. If they aren't, it starts th
 	return cmd
 }
 
-// settingsAt returns the files and the settings of any daemon's configuration.
+// settingsAt returns the files and effective settings of a master's, agent's or job scheduler's configuration.
 func settingsAt(cmd *cobra.Command, path string) (files []string, all []config.Effective, _ error) {
 	if jobsconfig.Is(path) {
 		report, err := jobsconfig.Inspect(cmd.Context(), path)

@@ -60,7 +60,7 @@ func newDoctor(o *cli.Options) *cobra.Command {
 	return cmd
 }
 
-// runTrial tries the machine with the user's login. A login that can't be loaded only limits what is tried.
+// runTrial tests the machine with the user's login. If the login can't be loaded, it skips the checks that need one.
 func runTrial(ctx context.Context, o *cli.Options, file string) []doctor.Finding {
 	c, err := o.Client()
 	if err != nil {
@@ -71,7 +71,7 @@ func runTrial(ctx context.Context, o *cli.Options, file string) []doctor.Finding
 	return doctor.Trial{File: file, Login: c}.Run(ctx)
 }
 
-// reportFindings prints the findings, and fails if one is an error. In JSON, it adds them to an object.
+// reportFindings prints the findings, and fails if any is an error. With -o json, it adds them to object and prints that.
 func reportFindings(cmd *cobra.Command, o *cli.Options, found []doctor.Finding, object map[string]any) (err error) {
 	failed := doctor.Failed(found)
 	if o.Output == "json" {

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// checkSecurity asks the cluster how it's set up, and returns what it lacks.
+// checkSecurity reads the cluster's setup, and returns the security findings.
 func checkSecurity(ctx context.Context, o *cli.Options) ([]doctor.Finding, error) {
 	c, err := o.Client()
 	if err != nil {
@@ -33,7 +33,7 @@ func checkSecurity(ctx context.Context, o *cli.Options) ([]doctor.Finding, error
 		return nil, err
 	}
 	schedulers := group.Client{Login: c.Client}
-	if apis, _ := schedulers.Listed(ctx); len(apis) > 0 { // a cluster needn't have any
+	if apis, _ := schedulers.Listed(ctx); len(apis) > 0 { // a cluster may have no schedulers
 		if cluster.Schedulers, err = schedulers.Members(ctx, apis...); err != nil {
 			return nil, fmt.Errorf("ask the job schedulers: %w", err)
 		}
@@ -41,7 +41,7 @@ func checkSecurity(ctx context.Context, o *cli.Options) ([]doctor.Finding, error
 	return doctor.Security(cluster), nil
 }
 
-// readRights adds the teams, their quotas and tasks, and the tokens for machines.
+// readRights fills in cluster's teams, their quotas and tasks, and the join tokens.
 func readRights(ctx context.Context, o *cli.Options, c *client.Client, cluster *doctor.Cluster) (err error) {
 	teams := teamCluster{documents: replica.Client{Masters: c.Client}, api: c}
 	if err := teams.read(ctx); err != nil {
@@ -69,7 +69,7 @@ func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, 
 	for i := range indexes {
 		indexes[i] = i
 	}
-	_ = inParallel(indexes, func(i int) error { // each has its own error
+	_ = inParallel(indexes, func(i int) error { // errors are stored per agent
 		a := listed[i]
 		if agents[i] = (doctor.Daemon{Name: a.Name, Err: a.err}); a.err == nil {
 			agents[i] = askSettings(ctx, c, a.Name, "/agents/"+url.PathEscape(a.ID))
@@ -79,7 +79,7 @@ func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, 
 	return agents, nil
 }
 
-// askSettings asks the daemon whose endpoints are below a prefix on the leading master.
+// askSettings reads a daemon's version, flags and plugins from the endpoints below prefix on the leading master.
 func askSettings(ctx context.Context, c *client.Client, name, prefix string) doctor.Daemon {
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
@@ -88,7 +88,7 @@ func askSettings(ctx context.Context, c *client.Client, name, prefix string) doc
 		Version *string            `json:"mezzo_version"`
 		Flags   *map[string]string `json:"flags"`
 	}{&d.Version, &d.Flags}
-	leader := &client.Agent{URL: c.Last()} // or the client would take an agent's 503 for an election, and wait
+	leader := &client.Agent{URL: c.Last()} // otherwise, the client would mistake an agent's 503 for an election, and wait
 	for path, into := range map[string]any{"/version": &about, "/flags": &about, "/plugins": &d.Plugins} {
 		if d.Err = c.GetJSON(ctx, leader, prefix+path, into); d.Err != nil {
 			break

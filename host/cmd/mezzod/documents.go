@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// forAdministrators makes a command and its subcommands say that they're for administrators when the policies deny a request.
+// forAdministrators wraps a command and its subcommands, so that a policy denial says that the command is for administrators.
 func forAdministrators(c *cobra.Command) *cobra.Command {
 	for _, sub := range c.Commands() {
 		forAdministrators(sub)
@@ -38,8 +38,8 @@ func forAdministrators(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// seedRegistry creates a cluster on a stopped master, with a registry that already has documents. The master's plugins have them at their
-// first start. If the master has a registry, the error is raftstore.ErrExists, and nothing changes.
+// seedRegistry creates a cluster on a stopped master, with a registry that already has documents. So the master's plugins see the
+// documents when they first start. If the master has a registry, the error is raftstore.ErrExists, and nothing changes.
 func seedRegistry(conf *config.Master, log *slog.Logger, changes ...document.Change) error {
 	state, write := registry.NewState(), registry.WriteDocuments{ID: rand.Text(), Changes: changes}
 	if err := write.Validate(); err != nil {

@@ -13,11 +13,11 @@ import (
 // comparison finds the daemons of one kind that differ from a reference in one respect.
 type comparison struct {
 	kind string
-	// revision returns what is compared.
+	// revision returns the value to compare.
 	revision func(clusteradmin.DaemonSetup) string
-	// optional is set if a daemon may have no such thing at all.
+	// optional is set if an empty revision is fine, and doesn't count as a difference.
 	optional bool
-	// message follows the names of the daemons.
+	// message is printed after the daemons' names.
 	message string
 }
 
@@ -82,7 +82,6 @@ func compareAll(daemons []clusteradmin.DaemonStatus, reference clusteradmin.Daem
 	return lines
 }
 
-// known reports whether a daemon has something to compare.
 func (c comparison) known(s clusteradmin.DaemonSetup) bool {
 	return s.Reported && c.revision(s) != replica.Unknown && (c.revision(s) != "" || !c.optional)
 }

@@ -20,14 +20,14 @@ import (
 const (
 	// agentsAtOnce is how many agents a command calls at the same time.
 	agentsAtOnce = 32
-	// agentTimeout is how long an agent may take to list its plugins, and surveyTimeout how long all of them may take.
+	// agentTimeout is the timeout for listing one agent's plugins. surveyTimeout is the timeout for all agents together.
 	agentTimeout  = 10 * time.Second
 	surveyTimeout = time.Minute
 )
 
 // daemonPlugins is an element of `mezzo plugin list --all -o json`.
 type daemonPlugins struct {
-	// Name is an agent's host name, with its port if that's needed to tell it from others. The master has the name "master", and no ID.
+	// Name is an agent's host name, plus its port if the host has several agents. The master has the name "master", and no ID.
 	Name    string          `json:"name"`
 	ID      string          `json:"agent_id,omitempty"`
 	Plugins []plugin.Status `json:"plugins"`
@@ -64,7 +64,7 @@ func survey(ctx context.Context, c *client.Client, patience time.Duration) ([]*d
 	leader := &client.Agent{URL: c.Last()}
 	all, cancel := context.WithTimeoutCause(ctx, surveyTimeout, errors.New("no time was left to ask it"))
 	defer cancel()
-	_ = inParallel(agents, func(a *daemonPlugins) error { // each has its own error
+	_ = inParallel(agents, func(a *daemonPlugins) error { // errors are stored per agent
 		one, cancel := context.WithTimeoutCause(all, patience, errNoAnswer)
 		defer cancel()
 		a.err = listPlugins(one, c, leader, "/agents/"+url.PathEscape(a.ID), &a.Plugins)

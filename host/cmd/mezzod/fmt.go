@@ -19,7 +19,7 @@ import (
 
 type formatter struct {
 	check, recursive bool
-	// changed are the files that weren't formatted.
+	// changed lists the files whose formatting had to change.
 	changed []string
 }
 
@@ -132,8 +132,8 @@ func format(name string, source []byte) ([]byte, error) {
 	return slices.Concat(source[:len(source)-len(text)], bytes.TrimRight(hclwrite.Format(text), " ")), nil
 }
 
-// rewrite writes into the file itself, so its owner, permissions and links stay. It truncates last: if the disk is full, the old text
-// still has its space, and is put back.
+// rewrite overwrites the file in place, which preserves its owner, permissions and links. It truncates last, so that if
+// the disk is full, there's still room to restore the old text.
 func rewrite(path string, old, text []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {

@@ -85,7 +85,7 @@ func fetchIdentityKeys(o *cli.Options, cmd *cobra.Command, change *identity.Chan
 	request := leader.Request{Method: http.MethodGet, Path: identity.KeysPath}
 	if change != nil {
 		request.Method, request.Header = http.MethodPost, http.Header{"Content-Type": {"application/json"}}
-		request.Body, _ = json.Marshal(change) // it has only text
+		request.Body, _ = json.Marshal(change) // can't fail: it has only strings
 	}
 	response, err := c.Client.Do(cmd.Context(), request)
 	if err != nil {

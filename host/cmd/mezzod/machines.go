@@ -20,24 +20,24 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// guessTimeout is how long status looks for job schedulers in a cluster that may have none. A firewall can drop the attempts.
+// guessTimeout is how long status looks for job schedulers in a cluster that may have none. A firewall may drop the packets.
 const guessTimeout = 4 * time.Second
 
-// readSchedulers returns the job schedulers, if the user may see them, and warnings about those that should answer but don't. It's a
-// problem if the cluster lists some and none answers, or if none of them can run jobs as the leader.
+// readSchedulers returns the job schedulers, if the user may see them, and warns about unresponsive ones. It reports a
+// problem if the cluster lists schedulers but none answers, or if there's no leader that can run jobs.
 func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradmin.DaemonStatus, problems, warnings []string) {
 	schedulers := group.Client{Login: c.Client}
 	apis := namedSchedulers()
 	named := len(apis) > 0
 	if !named {
-		apis, _ = schedulers.Listed(ctx) // earlier masters have no list
+		apis, _ = schedulers.Listed(ctx) // older masters have no list
 	}
 	expected := len(apis) > 0
 	if !expected {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, guessTimeout)
 		defer cancel()
-		apis, _ = schedulers.Find(ctx) // without any, Members fails
+		apis, _ = schedulers.Find(ctx) // if none is found, Members fails
 	}
 	found, err := schedulers.Members(ctx, apis...)
 	switch {
@@ -81,7 +81,6 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []clusteradm
 	return daemons, problems, warnings
 }
 
-// namedSchedulers returns the addresses in MEZZO_SCHEDULER.
 func namedSchedulers() []string {
 	return strings.Fields(strings.ReplaceAll(os.Getenv("MEZZO_SCHEDULER"), ",", " "))
 }
@@ -89,7 +88,6 @@ func namedSchedulers() []string {
 // noTeamsYet is the revision of a job scheduler that follows the shared teams, but has none.
 const noTeamsYet = "none"
 
-// maxAgentRows is how many rows of agents the table of daemons has at most.
 const maxAgentRows = 10
 
 // daemonTable returns a table with a row for each master and job scheduler. Agents that are set up alike share a row.
@@ -125,7 +123,7 @@ func daemonTable(daemons []clusteradmin.DaemonStatus) string {
 	return strings.TrimSuffix(text.String(), "\n")
 }
 
-// setupCells returns the version, and the beginnings of the revisions of policies, teams and logins.
+// setupCells returns the version, and the abbreviated revisions of the policies, teams and logins.
 func setupCells(s clusteradmin.DaemonSetup) []string {
 	version := fmt.Sprintf("%.40s", cmp.Or(s.Version, "?"))
 	if !s.Reported {

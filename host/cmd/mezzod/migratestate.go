@@ -17,7 +17,7 @@ import (
 )
 
 func newMigrateState(o *cli.Options) *cobra.Command {
-	var from leader.Login // never the login for Mezzo: its secret isn't for another cluster
+	var from leader.Login // separate from the Mezzo login, whose secret must not go to another cluster
 	var dryRun, overwrite bool
 	cmd := &cobra.Command{
 		Use: "state --from ADDRESS", Short: "Copy quotas, weights and the maintenance schedule from Mesos", Args: cli.Args(cobra.NoArgs),
@@ -64,7 +64,7 @@ A machine that is down in Mesos is only scheduled in Mezzo.`,
 	return cmd
 }
 
-// fromFlags corrects the advice in the errors of a login.
+// fromFlags rewrites the flag names in login errors to their --from forms.
 var fromFlags = strings.NewReplacer("--master", "--from", "--principal", "--from-principal", "--secret-file", "--from-secret-file",
 	"--token-file", "--from-token-file", "--ca-file", "--from-ca-file", "--cert-file", "--from-cert-file", "--key-file", "--from-key-file",
 	" (is MEZZO_PRINCIPAL or MEZZO_TOKEN_FILE set?)", "")

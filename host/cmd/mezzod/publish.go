@@ -100,7 +100,7 @@ func (p *publisher) publish(ctx context.Context, destination string, arguments [
 	return st, to.Publish(ctx, key, st, programs)
 }
 
-// statement starts a program, and returns its description.
+// statement starts a plugin program, and returns the plugin's description of itself.
 func (p *publisher) statement(ctx context.Context, program string) (*artifact.Statement, error) {
 	binary, err := filepath.Abs(program)
 	if err != nil {
@@ -186,7 +186,7 @@ func registryFlags(cmd *cobra.Command, r *artifact.Registry) {
 	cmd.Flags().StringSliceVar(&r.Insecure, "insecure-registries", nil, "`hosts` that may use plain HTTP, or a certificate that can't be verified")
 }
 
-// parseVersioned parses PLACE:VERSION. The place gets the user's own credentials.
+// parseVersioned parses PLACE:VERSION. The result uses the user's own registry credentials.
 func parseVersioned(argument string, r artifact.Registry) (artifact.Place, string, error) {
 	colon := strings.LastIndexByte(argument, ':')
 	if colon <= strings.LastIndexAny(argument, `/\`) {

@@ -26,7 +26,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// restoreFlags are the flags of `mezzo registry restore`.
 type restoreFlags struct {
 	compare             string
 	yes, withoutPrivate bool
@@ -57,8 +56,8 @@ func (f restoreFlags) restore(cmd *cobra.Command, file, path string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(conf.DataDir); err == nil { // a refused restore must not create it
-		if err := daemon.MakeDataDir(conf.DataDir); err != nil { // this checks its owner, before anything is read from it
+	if _, err := os.Stat(conf.DataDir); err == nil { // a refused restore must not create data_dir
+		if err := daemon.MakeDataDir(conf.DataDir); err != nil { // checks the folder's owner before anything is read
 			return err
 		}
 	}
@@ -94,7 +93,7 @@ func (f restoreFlags) restore(cmd *cobra.Command, file, path string) error {
 	return nil
 }
 
-// currentDocuments returns the documents that the master had last.
+// currentDocuments returns the master's last local copy of the shared documents.
 func (f restoreFlags) currentDocuments(conf *config.Master) ([]document.Document, error) {
 	if f.compare != "" {
 		if _, err := os.ReadDir(f.compare); err != nil {
@@ -134,8 +133,8 @@ func (f restoreFlags) addPrivate(out io.Writer, key *peer.Key, backup registry.S
 	return nil
 }
 
-// keepSchedulers replaces a backup's list of job schedulers with the current one, if there is one. Their Raft group
-// isn't restored, and with the old list it would drop the members that have joined since the backup.
+// keepSchedulers replaces a backup's list of job schedulers with the current list, if any. The schedulers' Raft group
+// isn't restored, and the old list would make it drop the members that joined after the backup.
 func keepSchedulers(restored *registry.Documents, current []document.Document) {
 	at := slices.IndexFunc(current, func(d document.Document) bool { return d.Key == replica.Schedulers })
 	if _, listed := restored.All[replica.Schedulers.String()]; listed && at >= 0 {

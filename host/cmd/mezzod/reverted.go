@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// reverted describes what changes if the restored documents replace the current ones, in a line for each change.
+// reverted returns one line for each change that replacing the current documents with the restored ones would make.
 func reverted(current, restored []document.Document) (lines []string) {
 	now, then := documentsByName(current), documentsByName(restored)
 	for _, name := range keysOfBoth(now, then) {
@@ -42,7 +42,7 @@ func keysOfBoth[T any](a, b map[string]T) []string {
 	return slices.Compact(keys)
 }
 
-// revertedDocument describes a document that differs. One of the two may be missing.
+// revertedDocument describes a document that differs. Either version may be missing.
 func revertedDocument(now, then document.Document) (lines []string) {
 	key := now.Key
 	if now.Version == 0 {
@@ -145,7 +145,6 @@ func revertedTokens(now, then join.Tokens) (lines []string) {
 	return lines
 }
 
-// revertedNames describes how a list of names changes.
 func revertedNames(list string, now, then []string) (lines []string) {
 	without := func(all, some []string) string {
 		return strings.Join(slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(some, name) }), ", ")

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// rollout changes the version of one plugin on all agents. It stores nothing: the agents know what is done.
+// rollout changes the version of one plugin on all agents. It stores nothing: each agent records its own version.
 type rollout struct {
 	canaries, batch      int
 	healthyFor, patience time.Duration
@@ -27,7 +27,8 @@ type rollout struct {
 	client     *client.Client
 	progress   io.Writer
 	kind, name string
-	// targets are the agents that get the plugin from a source. silent are the agents that didn't answer, and may have it too.
+	// targets are the agents that get the plugin from a source. silent are the agents that didn't answer, and may have
+	// the plugin too.
 	targets []*target
 	silent  []*daemonPlugins
 }
@@ -77,7 +78,7 @@ their cache, so the registry needn't be up. Running it again finishes the job, a
 	}
 }
 
-// run finds the agents, calls change, and prints which version each is left at.
+// run finds the agents, calls change, and prints each agent's final version.
 func (r *rollout) run(cmd *cobra.Command, o *cli.Options, args []string, change func(context.Context) error) (err error) {
 	if r.client, err = o.Client(); err != nil {
 		return err
@@ -165,8 +166,8 @@ func (r *rollout) forward(ctx context.Context, version string) error {
 	return errors.Join(fmt.Errorf("rollout of %s stopped: %w", version, err), r.putBack(ctx))
 }
 
-// upgrade changes the agents of a batch, and returns those that it hasn't skipped. An agent that has died before its turn says nothing
-// about the version.
+// upgrade upgrades a batch, and returns the agents that it didn't skip. It skips agents that are already down, because
+// their failure says nothing about the new version.
 func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) (upgraded []*target, err error) {
 	err = inParallel(batch, func(t *target) error {
 		now, err := t.status(ctx)
@@ -222,7 +223,7 @@ func (r *rollout) putBack(ctx context.Context) error {
 	return nil
 }
 
-// backward takes back the latest rollout, or finishes the latest rollback.
+// backward rolls back the latest rollout, or finishes an interrupted rollback.
 func (r *rollout) backward(ctx context.Context) error {
 	latest := slices.MaxFunc(r.targets, func(a, b *target) int { return a.before.Release.Time.Compare(b.before.Release.Time) }).before.Release
 	if latest.Previous == "" {

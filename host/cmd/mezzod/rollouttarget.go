@@ -18,7 +18,7 @@ import (
 const (
 	// changeTimeout is how long an agent may take to download and start a version.
 	changeTimeout = 10 * time.Minute
-	// failedCalls is how many calls of a method must fail, while none succeeds, for a version to be unhealthy.
+	// failedCalls is how many calls of a method must fail, with no success, before a version counts as unhealthy.
 	failedCalls = 3
 )
 
@@ -26,7 +26,7 @@ const (
 type target struct {
 	rollout *rollout
 	agent   *daemonPlugins
-	// before is the plugin's status before the rollout. since is the status that health checks compare with.
+	// before is the plugin's status before the rollout. since is the baseline for health checks.
 	before, since plugin.Status
 	// version is the version that the agent last reported. perhaps is a version that it may have now, because a call got no answer.
 	version, perhaps string
@@ -72,7 +72,7 @@ func refused(err error) bool {
 	return errors.As(err, &e) && e.Status/100 == 4 && e.Status != http.StatusTooManyRequests
 }
 
-// persist repeats a call while the agent doesn't answer, until the operator's timeout has passed.
+// persist retries call until it succeeds, the agent refuses it, or the operator's timeout expires.
 func (t *target) persist(ctx context.Context, call func() error) error {
 	pause := backoff.Backoff{First: 100 * time.Millisecond, Last: time.Second}
 	for end := time.Now().Add(t.rollout.patience); ; {
@@ -105,7 +105,7 @@ func (t *target) check(ctx context.Context, mustAnswer bool) error {
 	return nil
 }
 
-// wayBack returns the version to put the agent back to after a failure, or "" to leave it alone.
+// wayBack returns the version to roll the agent back to after a failure, or "" to leave the agent alone.
 func (t *target) wayBack() string {
 	switch old := t.before.Release; {
 	case t.version != old.Version || t.perhaps != "":
@@ -116,8 +116,8 @@ func (t *target) wayBack() string {
 	return ""
 }
 
-// newTrouble says what has gone wrong with a plugin between since and now, or returns "". before is its status with the old version.
-// Counters start again with the agent, so they can also be lower than they were.
+// newTrouble says what has gone wrong with a plugin between since and now, or returns "". before is its status with the
+// old version. Counters reset when the agent restarts, so they can decrease.
 func newTrouble(before, since, now plugin.Status) string {
 	switch {
 	case now.State != plugin.Ready && now.Error != "":

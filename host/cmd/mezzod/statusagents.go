@@ -27,7 +27,7 @@ func (s *clusterStatus) readInactive(ctx context.Context, c *client.Client) (err
 		agentTrouble{"recovering", "the agent hasn't come back since this master became the leader"},
 		agentTrouble{"unreachable", "the agent is unreachable; `mezzo agent gone` removes one that won't come back"},
 	)...)
-	if s.InactiveAgents == nil { // only their numbers are known
+	if s.InactiveAgents == nil { // only the counts are known
 		s.problem(s.Agents["disconnected"] > 0, "agents are disconnected (see `mezzo agents`)")
 		s.problem(s.Agents["unreachable"] > 0, "agents are unreachable; `mezzo agent gone` removes one that won't come back")
 	}
@@ -68,7 +68,7 @@ func (s *clusterStatus) noteSilent(agents []*daemonPlugins) {
 		}
 		s.SilentAgents = append(s.SilentAgents, a.Name)
 		switch {
-		case inactive[a.ID] == "disconnected" || inactive[a.ID] == "recovering": // it has its line
+		case inactive[a.ID] == "disconnected" || inactive[a.ID] == "recovering": // already reported
 		case errors.Is(a.err, errNoAnswer) || leader.IsStatus(a.err, http.StatusBadGateway):
 			frozen = append(frozen, a.Name)
 		default:

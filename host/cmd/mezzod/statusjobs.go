@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// schedulerHeadStart is how long status waits for one scheduler's lists of jobs before it also asks the next.
+	// schedulerHeadStart is how long status waits for one scheduler's job lists before it also asks the next scheduler.
 	schedulerHeadStart = 500 * time.Millisecond
 	// routeTime is how long a change of the routes may take to reach a front door.
 	routeTime = 2 * time.Second
@@ -35,7 +35,8 @@ type listedJob struct {
 	OldRoutes map[string]int `json:"old_routes"`
 }
 
-// isDown reports whether a job has worked before, and some of its clients get no answer now. Each machine's front door has its own clients.
+// isDown reports whether a job that used to work now fails for some clients. One missing front door is enough, because
+// each machine's front door has its own clients.
 func (j listedJob) isDown() bool {
 	if j.Stopped || j.Stable == 0 || j.Serving >= j.Wanted {
 		return false
@@ -43,8 +44,8 @@ func (j listedJob) isDown() bool {
 	return j.FrontDoor || j.Type == "service" && j.Serving == 0
 }
 
-// readServices adds the services that are down, and that the user may see. It takes the first whole answer, because a scheduler may be
-// frozen, or cut off from the leader. It says nothing if no scheduler answers at all, because readSchedulers reports that.
+// readServices adds the services that are down, and that the user may see. It takes the first complete answer, because a scheduler
+// may be frozen, or cut off from the leader. It says nothing if no scheduler answers at all, because readSchedulers reports that.
 func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -56,7 +57,7 @@ func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) erro
 	answers := make(chan outages, len(apis))
 	for n, api := range apis {
 		go func() {
-			_ = backoff.Sleep(ctx, time.Duration(n)*schedulerHeadStart) // if ctx has ended, the call says so
+			_ = backoff.Sleep(ctx, time.Duration(n)*schedulerHeadStart) // if ctx is canceled, the next call fails
 			answers <- askForOutages(ctx, schedulers, api)
 		}()
 	}
@@ -76,11 +77,11 @@ func (s *clusterStatus) readServices(ctx context.Context, c *client.Client) erro
 	return nil
 }
 
-// outages is what one scheduler says. The zero value means that it doesn't answer.
+// outages is one scheduler's report. The zero value means that the scheduler didn't answer.
 type outages struct {
-	// down names services, and stale the machines whose front door is stuck with old routes.
+	// down lists the services that are down. stale lists the machines whose front door is stuck with old routes.
 	down, stale []string
-	// whole is set if the scheduler has listed all jobs. failure is why it couldn't list them after it had listed the teams.
+	// whole is set if the scheduler listed all jobs. failure is the error if it listed the teams, but not their jobs.
 	whole   bool
 	failure error
 }
@@ -113,7 +114,7 @@ func staleDoors(ctx context.Context, schedulers group.Client, api, team string, 
 		return nil
 	}
 	var later listedJob
-	_ = schedulers.Get(ctx, api, "/v1/jobs/"+j.Name+"?team="+url.QueryEscape(team), &later) // without an answer, no door is blamed
+	_ = schedulers.Get(ctx, api, "/v1/jobs/"+j.Name+"?team="+url.QueryEscape(team), &later) // on error, no host is reported
 	for host, had := range j.OldRoutes {
 		if has, behind := later.OldRoutes[host]; behind && has == had {
 			hosts = append(hosts, host)

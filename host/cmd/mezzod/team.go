@@ -49,7 +49,7 @@ type teamCluster struct {
 	documents replica.Client
 	// api is nil with --recover, whose token is only valid for documents.
 	api *client.Client
-	// version is that of the teams' document.
+	// version is the version of the teams document.
 	version uint64
 }
 
@@ -84,7 +84,7 @@ func (c *teamCluster) read(ctx context.Context) error {
 	}
 	c.version = d.Version
 	var logins user.Logins
-	if d, err := c.documents.Get(ctx, replica.Logins); err == nil && json.Unmarshal(d.Data, &logins) == nil { // they are only for warnings
+	if d, err := c.documents.Get(ctx, replica.Logins); err == nil && json.Unmarshal(d.Data, &logins) == nil { // only needed for warnings
 		c.Users = slices.Sorted(maps.Keys(logins.Users))
 	}
 	if c.HasNetwork, err = c.hasNetwork(ctx); err != nil {
@@ -104,8 +104,8 @@ func (c *teamCluster) read(ctx context.Context) error {
 	return nil
 }
 
-// hasNetwork reports whether the masters have the cluster network. It returns false if there are agents and none has
-// the network, as happens without root, because no job of a new team could run then.
+// hasNetwork reports whether the masters have the cluster network. It returns false if agents exist but none has the
+// network (as when they run without root), because a new team's jobs couldn't run.
 func (c *teamCluster) hasNetwork(ctx context.Context) (bool, error) {
 	d, err := c.documents.Get(ctx, network.Key())
 	if published := network.RangeIn(d.Data).IsValid(); err != nil || !published || c.api == nil {
@@ -142,7 +142,7 @@ func scalarsOf(amounts teamfile.Amounts) map[string]*mesos.Value_Scalar {
 	return scalars
 }
 
-// setQuotas changes all of the quotas or none.
+// setQuotas updates the quotas atomically.
 func (c *teamCluster) setQuotas(ctx context.Context, quotas map[string]teamfile.Quota, force bool) error {
 	if len(quotas) == 0 {
 		return nil

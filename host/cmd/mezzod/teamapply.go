@@ -34,7 +34,7 @@ admin_groups and monitors change only if the file names them. Teams that the fil
 type teamChange struct {
 	o                  *cli.Options
 	yes, dryRun, force bool
-	// reusable has the names of removed teams that new teams may have.
+	// reusable lists the names of removed teams that new teams may reuse.
 	reusable []string
 }
 
@@ -117,7 +117,7 @@ type teamResult struct {
 	Applied bool `json:"applied"`
 }
 
-// run checks and shows a plan, asks, and carries it out.
+// run validates and prints a plan, asks for confirmation, and applies the plan.
 func (t *teamChange) run(cmd *cobra.Command, c *teamCluster, plan *teamfile.Plan) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	if t.o.Output == "json" {
@@ -139,7 +139,7 @@ func (t *teamChange) run(cmd *cobra.Command, c *teamCluster, plan *teamfile.Plan
 		if err := cli.ConfirmChange(cmd, false, "Apply these changes?"); err != nil {
 			return err
 		}
-		if err := t.checkRemovals(ctx, readers, plan); err != nil { // the question may have been open for long
+		if err := t.checkRemovals(ctx, readers, plan); err != nil { // the prompt may have been open for a while
 			return err
 		}
 	}
@@ -211,7 +211,7 @@ func (c *teamCluster) apply(ctx context.Context, plan *teamfile.Plan, force bool
 	for _, change := range plan.Changes {
 		titles = append(titles, change.Title())
 	}
-	data, _ := json.Marshal(plan.Teams) // it has only strings and bools
+	data, _ := json.Marshal(plan.Teams) // can't fail: only strings and bools
 	version, err := c.documents.Write(ctx, display.List(titles), document.Change{Key: replica.Teams, Replaces: c.version, Audience: document.Cluster, Data: data})
 	if errors.Is(err, document.ErrConflict) {
 		err = errors.New("somebody else has just changed them")

@@ -23,7 +23,7 @@ import (
 // teamSpreadTime is how long `mezzo team apply` waits for the authorizer, and then for the job schedulers, to get a change.
 const teamSpreadTime = 10 * time.Second
 
-// teamReaders are the authorizer and the job schedulers. The shared teams have no effect unless these read them.
+// teamReaders are the authorizer and the job schedulers. The shared teams have no effect unless these programs read them.
 type teamReaders struct {
 	// recovering is set with --recover, whose token the readers don't accept. The other fields are then empty.
 	recovering bool
@@ -44,7 +44,7 @@ func (c *teamCluster) findReaders(ctx context.Context) *teamReaders {
 	}
 	r := &teamReaders{master: c.api, schedulers: group.Client{Login: c.documents.Masters}}
 	var plugins []plugin.Status
-	_ = c.api.GetJSON(ctx, nil, "/plugins", &plugins) // it's only for a warning
+	_ = c.api.GetJSON(ctx, nil, "/plugins", &plugins) // only needed for a warning
 	if at := slices.IndexFunc(plugins, func(p plugin.Status) bool { return p.Policies != nil }); at >= 0 {
 		r.authorizer = &plugins[at]
 	}
@@ -93,7 +93,8 @@ func (r *teamReaders) dataOf(ctx context.Context, team string) (jobs, secrets []
 		if err = r.schedulers.Get(ctx, api, "/v1/jobs?team="+url.QueryEscape(team), &listed); err == nil {
 			err = r.schedulers.Get(ctx, api, "/v1/secrets?team="+url.QueryEscape(team), &secrets)
 		}
-		// The scheduler has accepted the caller as an administrator. So the team is unknown there, or the data is an earlier team's.
+		// The scheduler has accepted the caller as an administrator, so these errors mean that it doesn't know the
+		// team, or that the data belongs to an earlier team of that name.
 		if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusConflict) {
 			return nil, nil, nil
 		}
@@ -123,7 +124,8 @@ func (r *teamReaders) awaitAuthorizer(ctx context.Context) {
 	}
 }
 
-// await waits until the running schedulers have a revision of the teams, which the next command may need. It returns the late ones.
+// await waits until the running schedulers have the given revision of the teams, which the next command may depend on.
+// It returns the schedulers that are still behind.
 func (r *teamReaders) await(ctx context.Context, revision string) (late []string) {
 	if revision != "" {
 		r.awaitAuthorizer(ctx)

@@ -8,12 +8,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
 )
 
-// warnOfRunningTasks adds the running tasks that use a right which a plan takes away. They keep it until they end.
+// warnOfRunningTasks adds warnings about running tasks that use a right which the plan revokes. They keep the right until they end.
 func (c *teamCluster) warnOfRunningTasks(ctx context.Context, o *cli.Options, plan *teamfile.Plan) {
 	if c.api == nil || !plan.ChangesTeams() {
 		return
 	}
-	refused, _ := policy.RefusedTasks(ctx, o, c.documents, plan.Teams) // it's only for a warning
+	refused, _ := policy.RefusedTasks(ctx, o, c.documents, plan.Teams) // only needed for a warning
 	for _, text := range refused {
 		plan.Warnf("%s", text)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// configured are the commands that take a configuration as an argument.
+// configured lists the commands that take a configuration file as an argument.
 var configured = []string{
 	"local", "master", "master init", "master recover", "agent", "registry restore", "config validate", "config show", "doctor", "tls token", "plugin lock",
 }

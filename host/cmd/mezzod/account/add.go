@@ -66,7 +66,7 @@ func warnIfUnused(cmd *cobra.Command, d directory) {
 // imported is the result of `mezzo user import`.
 type imported struct {
 	Added []string `json:"added"`
-	// Kept are the users that existed already.
+	// Kept lists the users that already existed.
 	Kept []string `json:"kept"`
 }
 

@@ -25,7 +25,7 @@ import (
 // maxName is the longest name of a user or a group, in bytes.
 const maxName = 100
 
-// directory is a cluster's users, as a command reaches them.
+// directory is a client for a cluster's user database.
 type directory struct {
 	documents replica.Client
 	// caller is the principal who runs the command. It's empty with --recover.
@@ -34,7 +34,7 @@ type directory struct {
 
 func (d directory) client() *client.Client { return &client.Client{Client: d.documents.Masters} }
 
-// fetch returns the value of a document, which is the zero value if it doesn't exist.
+// fetch returns a decoded document, or the zero value if the document doesn't exist.
 func fetch[T any](ctx context.Context, d directory, key document.Key) (value T, _ error) {
 	found, err := d.documents.Get(ctx, key)
 	if err != nil || found.Version == 0 {
@@ -113,7 +113,7 @@ func (d directory) isUnused(ctx context.Context) bool {
 	return leader.IsStatus(err, http.StatusNotFound)
 }
 
-// hasCredentialsFile reports whether the leading master is known to accept the users in a file, too.
+// hasCredentialsFile reports whether the leading master is known to also accept users from a credentials file.
 func (d directory) hasCredentialsFile(ctx context.Context) bool {
 	var answer struct {
 		Flags map[string]string `json:"flags"`
@@ -133,7 +133,7 @@ func checkName(name string) error {
 	return nil
 }
 
-// cleanGroups returns groups in order and without repetitions, or an error if one is invalid.
+// cleanGroups returns groups sorted and deduplicated, or an error if one is invalid.
 func cleanGroups(groups []string) ([]string, error) {
 	for _, group := range groups {
 		if !isWord(group) || strings.HasPrefix(group, "group:") || strings.Contains(group, ",") {

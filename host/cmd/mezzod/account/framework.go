@@ -35,7 +35,7 @@ type frameworkLogin struct {
 	// Warnings say which rights the team lacks.
 	Warnings []string `json:"warnings"`
 
-	// ca is in PEM. It's empty without TLS, or if the machine's CAs vouch for the masters.
+	// ca is the PEM CA certificate. It's empty without TLS, or if the system's CAs trust the masters.
 	ca string
 }
 
@@ -101,7 +101,7 @@ func choose(allowed []string, preferred string) string {
 	return allowed[0]
 }
 
-// issue writes the folder. It gives the team's login a new secret, unless the folder has the current one.
+// issue writes the folder. It generates a new secret for the team's login, unless the folder already has the current secret.
 func (l *frameworkLogin) issue(ctx context.Context, d directory, replace bool) error {
 	logins, err := fetch[user.Logins](ctx, d, replica.Logins)
 	if err != nil {
@@ -124,7 +124,7 @@ func (l *frameworkLogin) issue(ctx context.Context, d directory, replace bool) e
 	case stored != "":
 		return fmt.Errorf("%s has a secret that this cluster doesn't know; choose another folder, or pass --new-secret", l.secretFile())
 	}
-	if err := l.writeSettings(); err != nil { // first, so that a folder that can't be written costs no secret
+	if err := l.writeSettings(); err != nil { // first, so that an unwritable folder doesn't lose the secret
 		return err
 	}
 	secret, hash := user.NewSecret()

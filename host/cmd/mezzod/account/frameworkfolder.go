@@ -77,7 +77,7 @@ func (l *frameworkLogin) writeSecret(secret string) error {
 	return nil
 }
 
-// writeSettings writes all files but the secret. It leaves alone the files that somebody else has written.
+// writeSettings writes all files but the secret. It refuses to overwrite files that it didn't create.
 func (l *frameworkLogin) writeSettings() error {
 	folder, err := filepath.Abs(l.Folder)
 	if err != nil {
@@ -129,7 +129,7 @@ func (l *frameworkLogin) script(folder string) string {
 
 var plainWord = regexp.MustCompile(`^[\w@%+:,./-]+$`)
 
-// shellWord quotes a text for a shell, if it needs that.
+// shellWord quotes text for a shell, if necessary.
 func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text

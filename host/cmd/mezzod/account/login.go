@@ -32,7 +32,6 @@ Logins are saved in your configuration folder, such as ~/.config/mezzo, or in ME
 
 const masterPort = "5050"
 
-// loginCommand is `mezzo login`.
 type loginCommand struct {
 	options                     *cli.Options
 	name, fingerprint, provider string
@@ -84,7 +83,7 @@ func (c *loginCommand) run(cmd *cobra.Command, args []string) error {
 	return c.options.Print(cmd.OutOrStdout(), cli.Rows{Notes: []string{done}, Value: describe(l, true)})
 }
 
-// target returns a login without credentials whose cluster is verified.
+// target verifies the cluster, and returns a login for it that has no credentials yet.
 func (c *loginCommand) target(ctx context.Context, args []string) (l savedlogin.Login, err error) {
 	if len(args) == 0 {
 		return c.savedTarget()
@@ -147,7 +146,7 @@ func (c *loginCommand) signIn(ctx context.Context, l *savedlogin.Login) error {
 	}
 	given := c.options.Login
 	switch name := cmp.Or(given.Principal, l.Principal); {
-	case !ways.Required || given.TokenFile+given.CertFile != "": // those files are renewed by other programs, so they stay flags
+	case !ways.Required || given.TokenFile+given.CertFile != "": // other programs renew these files, so they aren't saved
 		l.Principal = ""
 		return nil
 	case c.provider != "" || name+given.SecretFile == "" && len(ways.providers()) > 0:
@@ -216,7 +215,7 @@ func (c *loginCommand) chooseName(l savedlogin.Login) (string, error) {
 	return savedlogin.FreeName(strings.TrimSuffix(host, ":"+masterPort), ""), nil
 }
 
-// warnOfVariables names the variables that keep the next commands from using the current login.
+// warnOfVariables warns about environment variables that override the saved login.
 func warnOfVariables(cmd *cobra.Command) {
 	for _, name := range []string{"MEZZO_LOGIN", "MEZZO_MASTER", "MEZZO_PRINCIPAL", "MEZZO_SECRET_FILE", "MEZZO_TOKEN_FILE", "MEZZO_CERT_FILE"} {
 		if os.Getenv(name) != "" {

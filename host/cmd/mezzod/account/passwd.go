@@ -67,7 +67,7 @@ func (d directory) setHash(ctx context.Context, name string, hash user.Hash) err
 
 // setOwnHash changes the caller's own secret, which needs no permission to write the document.
 func (d directory) setOwnHash(ctx context.Context, hash user.Hash) error {
-	body, _ := json.Marshal(user.SecretChange{Hash: hash}) // it can be encoded
+	body, _ := json.Marshal(user.SecretChange{Hash: hash}) // can't fail
 	return d.client().Post(ctx, user.SecretPath, body)
 }
 

@@ -1,4 +1,4 @@
-// Package account has the commands that manage a cluster's users, and those that manage the caller's saved logins.
+// Package account has the commands that manage a cluster's users and the caller's saved logins.
 //
 // Only mezzod imports it.
 package account
@@ -38,7 +38,7 @@ func ask(ctx context.Context, question string) (string, error) {
 	}
 }
 
-// readLine reads one byte at a time, so that it takes nothing from the next answer.
+// readLine reads one byte at a time, so that it doesn't consume the next answer.
 func readLine() (string, error) {
 	var line []byte
 	for b := make([]byte, 1); ; line = append(line, b[0]) {

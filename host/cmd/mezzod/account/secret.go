@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
-// minSecret is the length of the shortest secret that somebody may choose, in characters.
+// minSecret is the minimum length of a user-chosen secret, in characters.
 const minSecret = 8
 
 // secretFlags say where a user's new secret comes from.
@@ -27,7 +27,6 @@ func (f *secretFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.file, "from-file", "", "read the new secret from this `FILE`; - is the standard input")
 }
 
-// newSecret is a secret that is about to be set.
 type newSecret struct {
 	text   string
 	hash   user.Hash

@@ -22,7 +22,7 @@ const signOnPrompt = `To sign in with %s, open this address in a browser, on any
 To use a name and a secret instead, press Ctrl-C and pass --principal NAME.
 Code that the browser shows: `
 
-// signInWays is what a master tells a client without credentials.
+// signInWays lists the login methods that a master offers to an anonymous client.
 type signInWays struct {
 	Required bool `json:"required"`
 	Methods  []struct {
@@ -52,7 +52,7 @@ func (c *loginCommand) signOn(ctx context.Context, masters *leader.Client, provi
 	case step.Provider < 0:
 		return nil, cli.UsageError{Err: fmt.Errorf("pass --provider with one of %q, or --principal to log in with a secret", providers)}
 	}
-	master := masters.Last() // the provider's code is only valid with the same callback, which has the master's address
+	master := masters.Last() // the provider's code is tied to the callback URL, which has this master's address
 	page, err := post(ctx, masters, master, user.SignOnPath, step)
 	if err != nil {
 		return nil, fmt.Errorf("begin the single sign-on: %w", err)
@@ -71,7 +71,7 @@ func (c *loginCommand) signOn(ctx context.Context, masters *leader.Client, provi
 }
 
 func post(ctx context.Context, masters *leader.Client, master *url.URL, path string, step user.SignOnRequest) ([]byte, error) {
-	body, _ := json.Marshal(step) // it can be encoded
+	body, _ := json.Marshal(step) // can't fail
 	resp, err := masters.Send(ctx, master, leader.Request{Method: http.MethodPost, Path: path, Body: body})
 	if err != nil {
 		return nil, err

@@ -16,10 +16,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
 )
 
-// handshakeTime is how long a master may take for a TLS handshake.
 const handshakeTime = 10 * time.Second
 
-// findCA returns the CA to trust for a master, in PEM, or "" if the machine's CAs vouch for the master. It sends no HTTP request.
+// findCA returns the CA to trust for a master, in PEM, or "" if the system's CAs trust the master. It sends no HTTP request.
 func (c *loginCommand) findCA(ctx context.Context, master *url.URL) (string, error) {
 	address := master.Host
 	if master.Port() == "" {
@@ -49,7 +48,7 @@ func (c *loginCommand) findCA(ctx context.Context, master *url.URL) (string, err
 	return "", nil
 }
 
-// handshake returns an error unless a server has a certificate from a CA. If ca is empty, the machine's CAs count.
+// handshake verifies a server's certificate against ca, or against the system's CAs if ca is empty.
 func handshake(ctx context.Context, address, ca string) error {
 	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: handshakeTime}, Config: &tls.Config{MinVersion: tls.VersionTLS12}}
 	if ca != "" {
@@ -73,7 +72,7 @@ func explainHandshake(address string, err error) error {
 	return fmt.Errorf("no master answers at %s (%w); check the address, or try another master", address, err)
 }
 
-// fetchCA returns the CA that a server names, if accept agrees.
+// fetchCA downloads a server's CA certificate, and returns it in PEM with the result of accept.
 func fetchCA(ctx context.Context, address string, accept func(*x509.Certificate) error) (string, error) {
 	ca, err := clusterca.Fetch(ctx, address)
 	if err != nil {

@@ -47,7 +47,7 @@ plugin "isolator" "cni" {
 
 // Cluster is the built-in cluster on this machine.
 type Cluster struct {
-	// Dir has all of its state.
+	// Dir holds all of the cluster's state.
 	Dir string
 
 	// programs is the folder with Mezzo's programs.
@@ -120,7 +120,7 @@ func (c *Cluster) Config(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	text, _ := configs.Files.ReadFile("local.hcl")
-	_, text, _ = bytes.Cut(bytes.ReplaceAll(text, []byte("\r"), nil), []byte("\n\n")) // its header is about a checkout
+	_, text, _ = bytes.Cut(bytes.ReplaceAll(text, []byte("\r"), nil), []byte("\n\n")) // drop the header, which is about a checkout
 	file, diags := hclwrite.ParseConfig(append([]byte(header), text...), "local.hcl", hcl.InitialPos)
 	if diags.HasErrors() {
 		return nil, diags
@@ -167,7 +167,7 @@ func (c *Cluster) fit(ctx context.Context, body *hclwrite.Body) {
 
 func (c *Cluster) path(name string) cty.Value { return cty.StringVal(filepath.Join(c.Dir, name)) }
 
-// has reports whether whyNot is empty. If it isn't, has prints whyNot as the reason for leaving the part out.
+// has reports whether whyNot is empty. Otherwise, it prints that part is left out, with whyNot as the reason.
 func (c *Cluster) has(part, whyNot string) bool {
 	if whyNot != "" {
 		fmt.Fprintf(c.out, "mezzo: leaving out %s: %s\n", part, whyNot)

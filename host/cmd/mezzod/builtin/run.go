@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// address is the default of the master's listen, and of the commands' --master.
+	// address is the default for the master's listen setting, and for the commands' --master.
 	address = "127.0.0.1:5050"
 	// stopTimeout is how long the job scheduler gets to stop.
 	stopTimeout = 10 * time.Second
 	poll        = 200 * time.Millisecond
 )
 
-// checkAddress keeps the job scheduler from joining another cluster.
+// checkAddress fails if the master's port is in use. Otherwise, the job scheduler could join another cluster.
 func checkAddress() error {
-	l, err := listener.Listen(address, "the master") // tasks that outlived a killed cluster keep others from the port
+	l, err := listener.Listen(address, "the master") // tasks that outlived a killed cluster can block the port
 	if err != nil {
 		return fmt.Errorf("%w; for another address, start from `mezzo local --print-config` and set listen", err)
 	}
@@ -69,7 +69,8 @@ func (c *Cluster) Run(ctx context.Context, masters []string, daemons func(contex
 	return err
 }
 
-// command prepares one of Mezzo's programs, without the variables and saved logins that point the user's commands to another cluster.
+// command prepares one of Mezzo's programs, without the environment variables and saved logins that point the user's
+// commands to another cluster.
 func (c *Cluster) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, config.Program(c.programs, program), args...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MEZZO_") })

@@ -31,7 +31,7 @@ type DaemonStatus struct {
 	DaemonSetup
 }
 
-// DaemonSetup is what a daemon runs and uses.
+// DaemonSetup is a daemon's version, and the revisions of its policies, teams and logins.
 type DaemonSetup struct {
 	Version string `json:"version"`
 	// Reported is false if the revisions are unknown, because the daemon doesn't answer or runs release 0.1.0.

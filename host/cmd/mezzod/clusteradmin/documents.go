@@ -19,8 +19,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// DocumentClient adds the flag --recover to a command. The command calls the returned function when it runs, and closes the
-// client's Masters.
+// DocumentClient adds the flag --recover to a command. When the command runs, it must call the returned function to
+// connect, and later close the client's Masters.
 func DocumentClient(o *cli.Options, cmd *cobra.Command) func() (replica.Client, error) {
 	path := cmd.Flags().String("recover", "",
 		"skip logins and policies, as root on a master's machine; `FILE` is that master's configuration")
@@ -58,8 +58,8 @@ func LoadMaster(path string) (*config.Master, error) {
 	return settings.Master, nil
 }
 
-// recoveryClient returns a client with the recovery token of a master on this machine. That master must be running,
-// and sends the client on to the leader.
+// recoveryClient returns a client with the recovery token of a master on this machine. That master must be running, and
+// redirects the client to the leader.
 func recoveryClient(conf *config.Master) (replica.Client, error) {
 	token, err := os.ReadFile(daemon.RecoveryFile(conf.DataDir))
 	switch {

@@ -28,7 +28,7 @@ type cniPlugin struct {
 // mesosPortMapper is a CNI plugin. isolator-cni runs portmap in its place, unless only mesosPortMapper is installed.
 const mesosPortMapper = "mesos-cni-port-mapper"
 
-// all returns the plugin and those that it runs.
+// all returns p and the plugins that p runs.
 func (p cniPlugin) all() (all []cniPlugin) {
 	if p.Type != "" {
 		all = append(all, p)
@@ -45,7 +45,8 @@ func (p cniPlugin) all() (all []cniPlugin) {
 	return all
 }
 
-// setAside matches hidden files, and copies such as web.conf.bak. isolator-cni skips them unless they have a configuration's suffix.
+// setAside matches hidden files, and copies such as web.conf.bak. isolator-cni skips them unless they end in .conflist,
+// .conf or .json.
 var setAside = regexp.MustCompile(`^\.|\.(conflist|conf|json)[^a-z]`)
 
 // checkCNI looks for the programs that the networks need. isolator-cni reports invalid files itself, in checkConfiguration.

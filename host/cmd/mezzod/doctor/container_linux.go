@@ -29,11 +29,11 @@ const (
 	roomTime = 5 * time.Second
 	// runTime is how long the trial's containers may run on a very busy machine. cleanupTime is how long removing them may take.
 	runTime, cleanupTime = 45 * time.Second, 20 * time.Second
-	// volumePath is where the container has its volume.
-	volumePath = "/data"
+	volumePath           = "/data"
 )
 
-// containerTrial runs the probe on this machine as a team's job, and an idle container on another machine for the probe to reach.
+// containerTrial runs the probe on this machine as a team's job. It also starts an idle container on another machine,
+// as the probe's peer.
 type containerTrial struct {
 	*trial
 
@@ -43,7 +43,7 @@ type containerTrial struct {
 	hasPeers bool
 }
 
-// prepareContainer finds what a container needs, or says why none can be tried.
+// prepareContainer finds this machine's agent and a job scheduler. The error says why no container can be tested.
 func (t *trial) prepareContainer(ctx context.Context) (*containerTrial, error) {
 	if t.Login == nil {
 		return nil, errNoLogin
@@ -93,7 +93,7 @@ func (c *containerTrial) jobName() string {
 
 func (c *containerTrial) peerName() string { return c.jobName() + "-peer" }
 
-// run tries the containers, and removes them even if ctx ends.
+// run tests the containers, and removes them even if ctx is canceled.
 func (c *containerTrial) run(ctx context.Context) []Finding {
 	if err := c.cleanUp(ctx); err != nil {
 		return notTried(fmt.Errorf("remove what an earlier check has left: %w", err))
@@ -118,7 +118,7 @@ func (c *containerTrial) cleanUp(ctx context.Context) error {
 	})
 }
 
-// repeat calls a function until it succeeds, or else returns its last error when ctx ends.
+// repeat retries try until it succeeds. If ctx ends first, it returns the last error.
 func repeat(ctx context.Context, try func() error) error {
 	for {
 		if err := try(); err == nil || pause(ctx) != nil {
@@ -162,7 +162,7 @@ func (c *containerTrial) runProbe(ctx context.Context, image string, plan probe.
 	case failed:
 		return named("container", []Finding{failure("mezzo logs "+ended.ID,
 			"a container of the team %s doesn't run here: %s\nThe task's output and the agent's log may say more.", c.api.team, ended.Message)})
-	case ended.State != mesos.TaskState_TASK_FINISHED.String(): // a policy has refused it, or somebody has killed it
+	case ended.State != mesos.TaskState_TASK_FINISHED.String(): // a policy refused it, or somebody killed it
 		return notTried(errors.New(ended.Message))
 	}
 	result, err := c.readResult(ctx, status.FrameworkID, ended)
@@ -172,7 +172,7 @@ func (c *containerTrial) runProbe(ctx context.Context, image string, plan probe.
 	return c.describe(plan, result, peerHost)
 }
 
-// plan returns the steps for which this machine has the features, except for the peer.
+// plan returns the probe steps that this machine supports. The caller adds the peer.
 func (c *containerTrial) plan(ctx context.Context) (plan probe.Plan) {
 	if slices.ContainsFunc(c.settings.Of("volume"), func(p config.Plugin) bool { return p.Name == "local" }) {
 		plan.Volume = volumePath
@@ -183,13 +183,13 @@ func (c *containerTrial) plan(ctx context.Context) (plan probe.Plan) {
 	plan.NameVariable = "MEZZO_NAME" // each instance of a service has its full name there
 	host, port, _ := net.SplitHostPort(c.api.address)
 	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
-	if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return !a.IsLoopback() }); i >= 0 { // containers can't reach the others
+	if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return !a.IsLoopback() }); i >= 0 { // containers can't reach loopback
 		plan.Scheduler = net.JoinHostPort(addresses[i].Unmap().String(), port)
 	}
 	return plan
 }
 
-// job returns the probe's job. It's a service that runs once, because only services have volumes that go with their job.
+// job returns the probe's job. It's a service that runs once, because only a service's volumes are deleted with the job.
 func (c *containerTrial) job(image string, plan probe.Plan) object {
 	task := object{"image": image, "cpus": 0.01, "mem": 64, "env": object{probe.PlanVariable: string(encode(plan))},
 		"networks": []string{"host"}}

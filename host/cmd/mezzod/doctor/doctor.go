@@ -1,5 +1,5 @@
-// Package doctor checks whether a machine can run a configuration, and whether a cluster keeps its teams apart. It says how to fix
-// what's wrong. Only a Trial changes anything, and it undoes that. Only the command line imports it.
+// Package doctor checks whether a machine can run a configuration, and whether a cluster keeps its teams apart. It says
+// how to fix what's wrong. Only a Trial changes anything, and it cleans up afterward. Only the command line imports it.
 package doctor
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
-// State says how bad a finding is.
+// State is a finding's severity.
 type State string
 
 // The states. With a warning, the daemon runs, but something is slower, less safe or unavailable.
@@ -37,8 +37,8 @@ type Finding struct {
 	Fix string `json:"fix,omitempty"`
 }
 
-// Run checks this machine with the configuration in a file. It contacts only the masters and registries that the configuration
-// names, and the registries in more.
+// Run checks this machine against a configuration file. It contacts only the masters and registries that the file
+// names, and the extra registries in more.
 func Run(ctx context.Context, file string, more []string) []Finding {
 	if jobsconfig.Is(file) {
 		return append(named("configuration", checkScheduler(ctx, file)), checkMachine(ctx, file, &config.Settings{})...)
@@ -125,7 +125,7 @@ func named(check string, found []Finding) []Finding {
 	return found
 }
 
-// orOK returns the findings, or one that says that all is well if there are none.
+// orOK returns found, or a single OK finding if found is empty.
 func orOK(found []Finding, format string, args ...any) []Finding {
 	if len(found) > 0 {
 		return found
@@ -147,7 +147,6 @@ func failure(fix, format string, args ...any) Finding {
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
-// quote makes a text one word for the shell.
 func quote(s string) string {
 	if plainWord.MatchString(s) {
 		return s

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// The ports of WireGuard and of the job scheduler, unless a configuration has others.
+// The default ports of WireGuard and the job scheduler.
 const defaultTunnelPort, defaultJobsPort = 5054, 5055
 
 // checkDaemonPorts checks that other machines can connect to the master or the job scheduler that a file configures.
@@ -20,7 +20,7 @@ func checkDaemonPorts(ctx context.Context, file string, s *config.Settings) []Fi
 	var needs network.Needs
 	listens := func(address string, ports *[]int) {
 		host, text, _ := net.SplitHostPort(address)
-		port, _ := strconv.Atoi(text) // a Unix socket has none
+		port, _ := strconv.Atoi(text) // a Unix socket has no port
 		if own := network.AddressOf(ctx, host); port > 0 && !own.IsLoopback() {
 			needs.Address, *ports = own, append(*ports, port)
 		}
@@ -47,7 +47,7 @@ func checkDaemonPorts(ctx context.Context, file string, s *config.Settings) []Fi
 	return checkFirewalls(ctx, "", needs)
 }
 
-// checkClusterPorts checks that the machine's firewalls let the network cluster work.
+// checkClusterPorts checks that the machine's firewalls don't block the cluster network.
 func checkClusterPorts(ctx context.Context, s *config.Settings, c *clusterSettings) []Finding {
 	host, text, err := net.SplitHostPort(c.Endpoint)
 	if err != nil {

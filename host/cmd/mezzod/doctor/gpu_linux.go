@@ -61,7 +61,7 @@ func (m machine) checkNVML(root, module string) []Finding {
 	return nil
 }
 
-// checkDeviceFiles looks for the files that nvidia-modprobe makes. Most machines lack some of them after a boot.
+// checkDeviceFiles looks for the device files that nvidia-modprobe makes. Some are usually missing after a reboot.
 func (m machine) checkDeviceFiles(root string) (found []Finding) {
 	state, remedy := Warning, "isolator-gpu will create it"
 	if !machine(m.path(root)).hasProgram("nvidia-modprobe", usualPath...) {

@@ -22,10 +22,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
 
-// imageName follows the registry's address in the name of the trial's image.
 const imageName = "/mezzo-doctor"
 
-// serveImage makes an image that runs the probe, and serves it at a loopback address, where agents accept a registry without TLS.
+// serveImage builds an image that runs the probe, and serves it on loopback, where agents accept a registry without TLS.
 func serveImage(ctx context.Context) (name string, stop func() error, _ error) {
 	layer, err := layerWith(program("mezzo-fetch"))
 	if err != nil {
@@ -37,7 +36,7 @@ func serveImage(ctx context.Context) (name string, stop func() error, _ error) {
 	}
 	registry, digest := registryWith(layer)
 	server := &http.Server{Handler: registry, ReadHeaderTimeout: patience}
-	go func() { _ = server.Serve(listener) }() // if it fails, so does the pull
+	go func() { _ = server.Serve(listener) }() // if Serve fails, the pull fails too
 	// A job can outlive this process, and another program can then take the port. The digest keeps that program from swapping the image.
 	return listener.Addr().String() + imageName + "@" + digest, server.Close, nil
 }
@@ -60,7 +59,7 @@ func layerWith(path string) ([]byte, error) {
 	return layer.Bytes(), err
 }
 
-// registryWith answers a pull of the image with one layer, as the OCI Distribution Specification describes. digest is its manifest's.
+// registryWith returns an OCI registry that serves one single-layer image, and the digest of the image's manifest.
 func registryWith(layer []byte) (_ http.Handler, digest string) {
 	mux := http.NewServeMux()
 	serve := func(path, mediaType string, content []byte) {
@@ -87,8 +86,8 @@ func registryWith(layer []byte) (_ http.Handler, digest string) {
 
 func digestOf(content []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(content)) }
 
-// removeImages has this machine's agent remove the images of trials, and fails while any are left. The agent's API removes
-// all unused images except those that the caller names, so removeImages reads the other images' names from the store.
+// removeImages asks this machine's agent to remove the trial images, and fails while any are left. The agent's API
+// prunes all unused images except a given list, so removeImages reads the names of the other images from the store.
 func removeImages(ctx context.Context, c *client.Client, at *client.Agent, workDir string) error {
 	ofTrials, others := storedImages(workDir)
 	if len(ofTrials) == 0 {

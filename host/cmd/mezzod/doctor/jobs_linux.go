@@ -19,7 +19,7 @@ import (
 type object = map[string]any
 
 func encode(v any) []byte {
-	text, _ := json.Marshal(v) // the callers have only plain values
+	text, _ := json.Marshal(v) // can't fail: callers pass plain values
 	return text
 }
 
@@ -31,7 +31,7 @@ type jobsAPI struct {
 	team    string
 }
 
-// findScheduler returns a scheduler that answers, for the team default, or else for the first one.
+// findScheduler returns a client for a responsive scheduler. It acts for the team "default", or else for the first team.
 func findScheduler(ctx context.Context, login *leader.Client) (jobsAPI, error) {
 	addresses, err := group.Client{Login: login}.Find(ctx)
 	if err != nil {
@@ -56,7 +56,7 @@ func findScheduler(ctx context.Context, login *leader.Client) (jobsAPI, error) {
 	return api, nil
 }
 
-// call posts a body, or reads the path if the body is nil. It waits while the schedulers have no leader.
+// call POSTs body to path, or GETs path if body is nil. It retries while the schedulers have no leader.
 func (a jobsAPI) call(ctx context.Context, path string, body object, into any) error {
 	u, err := a.login.Parse(a.address)
 	if err != nil {
@@ -116,7 +116,7 @@ func (a jobsAPI) run(ctx context.Context, job object, wanted func(instance) bool
 		case len(status.Instances) == 0 && status.Waiting != "" && time.Since(began) > roomTime:
 			return status, instance{}, fmt.Errorf("its job has to wait: %s", status.Waiting)
 		}
-		_ = pause(ctx) // if ctx has ended, the next call says so
+		_ = pause(ctx) // if ctx is canceled, the next call fails
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// kernelNeeds are the versions of Linux that features need, oldest first.
+// kernelNeeds lists the minimum Linux version for each feature, oldest first.
 var kernelNeeds = []struct {
 	version []int
 	feature string
@@ -51,7 +51,7 @@ func (m machine) checkKernel(userNamespaces bool) (found []Finding) {
 	return orOK(found, "Linux %s", release)
 }
 
-// sysctl returns the command that changes the kernel's settings, also after a reboot.
+// sysctl returns a shell command that changes kernel settings persistently.
 func sysctl(settings ...string) string {
 	const file = "/etc/sysctl.d/90-mezzo.conf"
 	return fmt.Sprintf(`printf '%%s\n' %s >>%s && sysctl -p %[2]s`, strings.Join(settings, " "), file)
@@ -114,7 +114,7 @@ func (m machine) checkWritable(folder string) []Finding {
 	return nil
 }
 
-// remount returns the command that changes an option of the mount that has a folder.
+// remount returns a shell command that remounts folder's file system with option.
 func remount(option, folder string) string {
 	return fmt.Sprintf(`mount -o remount,%s "$(findmnt -no TARGET -T %s | tail -n 1)"`, option, quote(folder))
 }
@@ -181,10 +181,9 @@ func (m machine) newerKernel() string {
 	return "dnf upgrade kernel && reboot"
 }
 
-// overlayError says why an overlay couldn't be mounted.
 type overlayError struct{ error }
 
-// tryOverlay has mezzo-fetch mount an overlay in a folder, as the store of images does. kind is "overlay" or "mapped-overlay".
+// tryOverlay has mezzo-fetch mount an overlay in a folder, as the image store does. kind is "overlay" or "mapped-overlay".
 func tryOverlay(ctx context.Context, folder, kind string) error {
 	self, err := os.Executable()
 	if err != nil {

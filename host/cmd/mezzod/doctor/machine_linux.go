@@ -15,15 +15,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
-// syncClock is the command that keeps the clock right.
+// syncClock is the command that turns on time synchronization.
 const syncClock = "timedatectl set-ntp true"
 
-// machine is the folder with a machine's /proc, /sys, /dev and /etc: the root, except in tests.
+// machine is the path that contains /proc, /sys, /dev and /etc. It's "/" except in tests.
 type machine string
 
 func (m machine) path(name string) string { return filepath.Join(string(m), name) }
 
-// read returns a file's text without the space around it, or nothing.
+// read returns a file's trimmed text, or "" on error.
 func (m machine) read(name string) string {
 	text, _ := os.ReadFile(m.path(name))
 	return strings.TrimSpace(string(text))
@@ -45,7 +45,7 @@ func (m machine) hasProgram(name string, folders ...string) bool {
 // usualPath is where the plugins look for the machine's programs.
 var usualPath = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
 
-// install returns the command that installs a package that has the same name in Debian and Fedora.
+// install returns the command that installs a package. The package must have the same name in Debian and Fedora.
 func (m machine) install(name string) string {
 	if m.has("/etc/debian_version") {
 		return "apt-get install " + name
@@ -75,8 +75,8 @@ func checkMachine(ctx context.Context, file string, s *config.Settings) []Findin
 		always)
 }
 
-// isolatorsOf returns the settings of the configured isolators, with their defaults, by the names that the plugins give themselves.
-// The settings are empty if the plugin or its block has errors, which checkConfiguration reports.
+// isolatorsOf returns each configured isolator's settings, including defaults, keyed by the name that the plugin
+// reports. The settings are empty if the plugin or its block has errors, which checkConfiguration reports.
 func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMessage {
 	all := map[string]json.RawMessage{}
 	specs, _ := admin.AllSpecs(s)
@@ -94,8 +94,8 @@ func isolatorsOf(ctx context.Context, s *config.Settings) map[string]json.RawMes
 	return all
 }
 
-// withSettings runs a check with a plugin's settings, or with nil if the plugin isn't configured. It says so if the settings
-// are unknown.
+// withSettings runs a check with a plugin's settings, or with nil if the plugin isn't configured. It warns if the
+// settings are unknown.
 func withSettings[T any](text json.RawMessage, check func(*T) []Finding) []Finding {
 	if text == nil {
 		return check(nil)

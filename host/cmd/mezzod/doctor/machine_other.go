@@ -11,8 +11,8 @@ import (
 // syncClock is the command that sets the clock.
 const syncClock = "w32tm /resync"
 
-// checkMachine checks nothing: its checks are about Linux.
+// checkMachine does nothing, because the machine checks are specific to Linux.
 func checkMachine(context.Context, string, *config.Settings) []Finding { return nil }
 
-// Run tries nothing: its containers need Linux.
+// Run does nothing, because the trial's containers need Linux.
 func (Trial) Run(context.Context) []Finding { return nil }

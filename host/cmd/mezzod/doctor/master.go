@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// patience is how long a master or a registry may take to answer.
+	// patience is the timeout for a master's or registry's response.
 	patience = 10 * time.Second
 	// maxSkew is how far the clock may be from a master's. The Date header counts whole seconds, and the answer takes time.
 	maxSkew = 15 * time.Second
 )
 
-// each runs a check of several addresses at the same time, and returns the findings in their order.
+// each checks the addresses concurrently, and returns the findings in the addresses' order.
 func each(ctx context.Context, addresses []string, check func(context.Context, string) []Finding) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -59,7 +59,7 @@ func unreachable(address string, err error, start string) Finding {
 		return failure("getent hosts "+quote(dns.Name), "%s: %v; correct the name, or add it to DNS or /etc/hosts", address, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		refused := address
-		if errors.As(err, &dial) && dial.Addr != nil { // a master may have sent the agent to another port
+		if errors.As(err, &dial) && dial.Addr != nil { // a master may have redirected the agent to another port
 			refused = dial.Addr.String()
 		}
 		return failure(start, "nothing answers at %s (connection refused)", refused)

@@ -54,7 +54,7 @@ func lastRange(workDir string) (netip.Prefix, error) {
 	return network.RangeIn(documents.Get(network.Key()).Data), nil
 }
 
-// checkRange compares the machine's routes with the range.
+// checkRange checks that none of the machine's routes overlaps the containers' address range.
 func checkRange(workDir string) []Finding {
 	addresses, err := lastRange(workDir)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-// soon is how long before a registry's certificate expires the warning starts.
+// soon is how long before a registry's certificate expires the doctor starts to warn.
 const soon = 7 * 24 * time.Hour
 
 func checkRegistries(ctx context.Context, i *config.Images, more []string) []Finding {
@@ -29,11 +29,12 @@ func checkRegistries(ctx context.Context, i *config.Images, more []string) []Fin
 	return orOK(found, "the configuration names none; check one with --registry HOST")
 }
 
-// registriesOf returns the registries in the settings and in more. It skips Docker Hub as the default, since many sites never use it.
+// registriesOf returns the registries in the settings and in more. It skips Docker Hub if that's only the default,
+// since many sites never use it.
 func registriesOf(i *config.Images, more []string) []string {
 	names := slices.Concat(more, slices.Collect(maps.Values(i.Mirrors)), slices.Collect(maps.Keys(i.AllowedRedirects)))
 	for _, name := range append([]string{i.Registry}, i.InsecureRegistries...) {
-		if name != endpoint.DockerHub && !strings.ContainsAny(name, `/\`) { // ranges and folders have slashes
+		if name != endpoint.DockerHub && !strings.ContainsAny(name, `/\`) { // skip CIDR ranges and folders
 			names = append(names, name)
 		}
 	}
@@ -48,7 +49,7 @@ func registriesOf(i *config.Images, more []string) []string {
 		text, _ = os.ReadFile(string(text))
 	}
 	var logins struct{ Auths, CredHelpers map[string]any }
-	_ = json.Unmarshal(text, &logins) // a pull says what is wrong with the file
+	_ = json.Unmarshal(text, &logins) // a pull reports an invalid file
 	names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(logins.Auths)), maps.Keys(logins.CredHelpers))
 	for n, name := range names {
 		names[n], _, _ = strings.Cut(endpoint.Canonical(name), "/")
@@ -102,7 +103,6 @@ func checkRegistry(ctx context.Context, s endpoint.Settings, registry string) Fi
 	return fine("the certificate of %s is valid until %s", registry, end.Format(time.DateOnly))
 }
 
-// ping asks for the root of a registry's API.
 func ping(ctx context.Context, t http.RoundTripper, base string) (status int, connection *tls.ConnectionState, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/v2/", nil)
 	if err != nil {

@@ -16,17 +16,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// Cluster is what the checks of security look at.
+// Cluster is the input of the security checks.
 type Cluster struct {
 	// Master is the leading master.
 	Master     Daemon
 	Agents     []Daemon
 	Schedulers []group.Member
-	// Teams are the shared teams. Limited has the roles whose quota has a limit.
+	// Teams are the shared teams. Limited lists the roles whose quota has a limit.
 	Teams   team.Document
 	Limited []string
 	Tokens  []bootstrap.TokenStatus
-	// RefusedTasks describes the running tasks that the policies wouldn't allow now. TasksErr says why those are unknown.
+	// RefusedTasks describes the running tasks that the policies wouldn't allow now. TasksErr is set if the tasks
+	// couldn't be checked.
 	RefusedTasks []string
 	TasksErr     error
 }
@@ -35,10 +36,10 @@ type Cluster struct {
 type Daemon struct {
 	Name    string
 	Version string
-	// Flags are its settings, as /flags has them.
+	// Flags holds the daemon's settings, as reported by /flags.
 	Flags   map[string]string
 	Plugins []plugin.Status
-	// Err says why the other fields are unknown.
+	// Err is set if the daemon couldn't be queried.
 	Err error
 }
 
@@ -103,7 +104,8 @@ func checkLogins(c Cluster) (found []Finding) {
 	return orOK(found, "the master and the agents use TLS, and ask for a login")
 }
 
-// pushShipped replaces the shipped rules among a cluster's shared policies, and shows what would change before it asks.
+// pushShipped is the shell command that updates the shipped rules in a cluster's shared policies. It shows the changes,
+// and asks first.
 const pushShipped = "mezzo policy pull policies && cp /usr/share/mezzo/configs/policies/*.rego policies && mezzo policy push policies"
 
 func checkPolicies(c Cluster) (found []Finding) {
@@ -145,7 +147,7 @@ func checkSecrets(c Cluster) (found []Finding) {
 	return orOK(found, "stored secrets are encrypted, and no token for machines is valid for long")
 }
 
-// namesOf returns the names of the daemons that have answered, and for which a condition holds.
+// namesOf returns the names of the daemons that answered and that satisfy holds.
 func namesOf(daemons []Daemon, holds func(Daemon) bool) (names []string) {
 	for _, d := range daemons {
 		if d.Err == nil && holds(d) {
@@ -155,7 +157,6 @@ func namesOf(daemons []Daemon, holds func(Daemon) bool) (names []string) {
 	return names
 }
 
-// list returns the first names, and how many more there are.
 func list(names []string) string {
 	const most = 10
 	if len(names) > most {

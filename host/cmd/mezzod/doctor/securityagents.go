@@ -16,13 +16,13 @@ const (
 // protection is something that `mezzo cluster init` and `mezzo cluster join` turn on for an agent.
 type protection struct {
 	lacks func(Daemon) bool
-	// effect says what tasks can do without it.
+	// effect describes what tasks can do if the protection is off.
 	effect string
 	// change says what to write into the agent's file, and fix is the command that applies the change.
 	change, fix string
 }
 
-// agentSetting is a line in the block agent.
+// agentSetting returns a protection that is enabled by a line in the agent block.
 func agentSetting(line, effect string) protection {
 	name, _, _ := strings.Cut(line, " ")
 	return protection{
@@ -31,7 +31,7 @@ func agentSetting(line, effect string) protection {
 	}
 }
 
-// isolator is the block of an isolator plugin.
+// isolator returns a protection that is enabled by adding an isolator plugin.
 func isolator(name, effect string, lines ...string) protection {
 	block := fmt.Sprintf("plugin \"isolator\" %q {\n  config {\n    %s\n  }\n}", name, strings.Join(lines, "\n    "))
 	return protection{
@@ -40,7 +40,7 @@ func isolator(name, effect string, lines ...string) protection {
 	}
 }
 
-// pluginSetting is a line in the config block of a plugin. An agent without that plugin doesn't need it.
+// pluginSetting returns a protection that is enabled by a line in a plugin's config block. Agents without the plugin don't need it.
 func pluginSetting(kind, name, line, effect string) protection {
 	setting, _, _ := strings.Cut(line, " ")
 	return protection{

@@ -10,7 +10,7 @@ import (
 
 const applyTeams = "mezzo team apply teams.hcl"
 
-// right is a key of a team that lets its tasks affect other teams.
+// right is a team setting that lets the team's tasks affect other teams.
 type right struct {
 	has func(team.Team) bool
 	// state is Error if a team can have this right without anybody choosing to grant it.

@@ -37,7 +37,7 @@ func (o Trial) Run(ctx context.Context) []Finding {
 		return nil
 	}
 	t := &trial{Trial: o, settings: s}
-	t.hostname, _ = inventory.Hostname(s.Agent.Hostname) // if that fails, the agent doesn't start
+	t.hostname, _ = inventory.Hostname(s.Agent.Hostname) // if this fails, the agent can't start either
 	found := named("namespaces", t.tryNamespaces(ctx))
 	runsImages := found[0].State == OK
 	if o.New {
@@ -90,11 +90,11 @@ func (t *trial) kernelLacks(ctx context.Context) []Finding {
 	return found
 }
 
-// tryContainer runs the container if it can. Trials on one machine share their jobs' names, so they take turns.
+// tryContainer runs the test container if possible. Trials on one machine use the same job names, so a file lock serializes them.
 func (t *trial) tryContainer(ctx context.Context) []Finding {
 	c, err := t.prepareContainer(ctx)
 	if err != nil && t.Login == nil {
-		return nil // the caller knows
+		return nil // the caller knows that it has no login
 	} else if err != nil {
 		return notTried(err)
 	}
@@ -111,8 +111,8 @@ func (t *trial) tryContainer(ctx context.Context) []Finding {
 	return c.run(ctx)
 }
 
-// tryScheduler connects to the schedulers' port, at which agents ask for the names of jobs. A refusal means that the cluster has no scheduler
-// there, or that it's restarting.
+// tryScheduler connects to the schedulers' port, where agents resolve job names. A refused connection means that no
+// scheduler runs there, or that it's restarting.
 func (t *trial) tryScheduler(ctx context.Context) []Finding {
 	if len(t.Schedulers) == 0 {
 		return nil
@@ -173,11 +173,10 @@ func firstToAnswer(ctx context.Context, addresses []string) (string, error) {
 	return "", err
 }
 
-// pause sleeps between two polls.
 func pause(ctx context.Context) error { return backoff.Sleep(ctx, 50*time.Millisecond) }
 
 // program returns the path of one of Mezzo's programs, which are all in one folder.
 func program(name string) string {
-	self, _ := os.Executable() // running the program fails without it
+	self, _ := os.Executable() // on error, running the program fails later
 	return config.Program(filepath.Dir(self), name)
 }

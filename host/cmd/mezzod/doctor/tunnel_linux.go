@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	// sessionLifetime is how long WireGuard uses a handshake.
+	// sessionLifetime is how long a WireGuard handshake stays valid.
 	sessionLifetime = 3 * time.Minute
-	// maxPeers is how many other machines a trial contacts or quotes.
+	// maxPeers is the maximum number of other machines that a trial contacts or reports on.
 	maxPeers = 5
 )
 
-// entry is what the network's plugin on an agent has told the masters. All agents have copies.
+// entry is the state that an agent's network plugin publishes through the masters. Every agent has a copy of all entries.
 type entry struct {
 	Hostname  string         `json:"hostname"`
 	PublicKey string         `json:"public_key"`
@@ -38,13 +38,12 @@ func (e entry) lacksWireGuard() bool {
 	return slices.ContainsFunc(e.Problems, func(p string) bool { return strings.Contains(p, "kernel has no WireGuard") })
 }
 
-// documents returns the agent's copies of the shared documents, as they are now.
 func (t *trial) documents() *replica.Replica {
-	documents, _ := replica.Open(daemon.DocumentDir(t.settings.Agent.WorkDir)) // it has those that could be read
+	documents, _ := replica.Open(daemon.DocumentDir(t.settings.Agent.WorkDir)) // on error, it still has the readable documents
 	return documents
 }
 
-// entries returns this machine's entry, which is empty until the masters have it, and those of the other machines.
+// entries returns the entries of this machine and of all others. own is empty until the masters have received it.
 func (t *trial) entries() (own entry, others []entry) {
 	for _, d := range t.documents().All() {
 		var e entry
@@ -64,7 +63,7 @@ func (t *trial) entries() (own entry, others []entry) {
 func (t *trial) reports(failed bool) (found []Finding) {
 	own, others := t.entries()
 	for _, text := range slices.Concat(own.Problems, own.Warnings) {
-		if f := reported(text); f.Fix == "" || t.New { // the function Run has just read the firewalls
+		if f := reported(text); f.Fix == "" || t.New { // unless New is set, Run has already checked the firewalls
 			found = append(found, f)
 		}
 	}
@@ -115,8 +114,8 @@ func (t *trial) tryTunnel(ctx context.Context) []Finding {
 		asked[0].Hostname, asked[0].Endpoint, t.tunnelAdvice(asked[0]))}
 }
 
-// handshake returns a machine with which this one has a session, or else the machines that it's waiting for. WireGuard
-// is silent while it has nothing to send, so handshake turns on its keepalives. The plugin turns them off again.
+// handshake returns a peer with a live WireGuard session, or else the peers that it's waiting for. WireGuard sends
+// nothing while idle, so handshake turns on keepalives. The plugin turns them off again.
 func handshake(own entry, others []entry) (answered *entry, waiting []entry) {
 	wireguard, err := wgctrl.New()
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package jobsconfig lets `mezzo config` and `mezzo doctor` take the job scheduler's file. It runs mezzo-jobs, because the host doesn't
-// import the scheduler. Only the command line imports it.
+// Package jobsconfig lets `mezzo config` and `mezzo doctor` accept the job scheduler's configuration file. It runs
+// mezzo-jobs, because the host doesn't import the scheduler. Only the command line imports it.
 package jobsconfig
 
 import (
@@ -46,7 +46,7 @@ type Report struct {
 	Unusable []string           `json:"unusable"`
 }
 
-// Err says which of the files that the configuration names can't be used on this machine.
+// Err returns an error that lists the files which the configuration names, but which are unusable on this machine.
 func (r Report) Err() error {
 	if len(r.Unusable) == 0 {
 		return nil

@@ -35,7 +35,7 @@ func (m *Machine) chooseAddress(ctx context.Context, r *record) {
 	}
 }
 
-// lookUp returns the IP addresses that a host stands for on this machine, if any.
+// lookUp resolves host on this machine. It returns nil on error.
 func lookUp(ctx context.Context, host string) []netip.Addr {
 	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // checkAddress reports an unknown name
 	for n := range found {
@@ -53,19 +53,18 @@ func isLocalName(host string, found []netip.Addr, hostname string) bool {
 	return slices.ContainsFunc(found, netip.Addr.IsLoopback) || len(found) == 0 && strings.EqualFold(host, hostname)
 }
 
-// isTranslated reports whether addresses are public, and not this machine's own. Clouds forward such addresses with
-// NAT. A private address that the machine doesn't have is more likely a mistake.
+// isTranslated reports whether the addresses are public but not on this machine, as with a cloud's NAT. A private
+// address that the machine doesn't have is more likely a mistake.
 func isTranslated(found []netip.Addr) bool {
 	return len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return a.IsPrivate() || !a.IsGlobalUnicast() || isOwn(a) })
 }
 
-// isOwn reports whether this machine can listen at an address.
 func isOwn(a netip.Addr) bool {
 	l, err := net.Listen("tcp", netip.AddrPortFrom(a, 0).String())
 	return err == nil && l.Close() == nil
 }
 
-// findAddress sets the address to one of this machine's, if possible a preferred one. It returns the reason for the choice.
+// findAddress sets r.Address to one of this machine's addresses, from preferred if possible. It returns the reason for the choice.
 func (r *record) findAddress(preferred []netip.Addr) (why string) {
 	for _, a := range preferred {
 		if a.IsGlobalUnicast() && isOwn(a) {
@@ -96,7 +95,7 @@ func addressToward(masters []string) string {
 
 // mainAddress prefers the interface with the default route, and IPv4.
 func mainAddress() (address, why string) {
-	interfaces, _ := net.Interfaces() // loopback remains
+	interfaces, _ := net.Interfaces() // on error, fall back to loopback
 	preferred := defaultInterface()
 	address, why = "127.0.0.1", "because this machine has no other, so no other machine can join"
 	best := 0

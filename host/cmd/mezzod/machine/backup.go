@@ -26,12 +26,13 @@ import (
 // Saved describes a backup of a cluster.
 type Saved struct {
 	File string `json:"file"`
-	// Uploads is how many uploads the file has. LostUploads has the TEAM/DIGEST of those that jobs use, but no scheduler has.
+	// Uploads is the number of uploads in the file. LostUploads lists, as TEAM/DIGEST, the uploads that jobs use but no
+	// scheduler has.
 	Uploads     int      `json:"uploads"`
 	LostUploads []string `json:"lost_uploads,omitempty"`
 }
 
-// Backup saves a running cluster to a file, which it replaces only once the new one is complete. The client must be an administrator's.
+// Backup saves a running cluster to a file, which it replaces atomically. The client must be logged in as an administrator.
 func Backup(ctx context.Context, c *client.Client, path string) (Saved, error) {
 	saved := Saved{File: path}
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
@@ -48,7 +49,7 @@ func Backup(ctx context.Context, c *client.Client, path string) (Saved, error) {
 	return saved, atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// createPartial returns a new, locked file next to a backup. It removes those of earlier commands that were killed.
+// createPartial returns a new, locked temporary file next to path. It removes the temporary files that killed commands left behind.
 func createPartial(path string) (*os.File, error) {
 	dir, prefix := filepath.Dir(path), "."+filepath.Base(path)+".partial-"
 	entries, _ := os.ReadDir(dir) // CreateTemp says what is wrong with the folder
@@ -72,7 +73,7 @@ func removeUnlocked(path string) {
 	unused := tryLock(file)
 	_ = file.Close()
 	if unused {
-		_ = os.Remove(path) // it only wastes room
+		_ = os.Remove(path) // a leftover only wastes space
 	}
 }
 

@@ -2,7 +2,8 @@ package machine
 
 import "syscall"
 
-// childAttributes keep Ctrl-C from reaching a daemon, so that daemons stop in order. They also stop it if its supervisor is killed.
+// childAttributes keeps Ctrl-C from reaching a daemon, so that daemons stop in order. The daemon also dies if its
+// supervisor is killed.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -4,5 +4,5 @@ package machine
 
 import "syscall"
 
-// childAttributes leave a daemon in its supervisor's process group, because nothing here would stop it if the supervisor is killed.
+// childAttributes leaves a daemon in its supervisor's process group, because nothing else would stop it if the supervisor is killed.
 func childAttributes() *syscall.SysProcAttr { return nil }

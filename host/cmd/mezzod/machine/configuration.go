@@ -18,10 +18,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
-// authorizer is the name of the authorizer in the files below, which owns the shared policies.
+// authorizer is the name of the authorizer plugin in the templates below. It owns the shared policies.
 const authorizer = "opa"
 
-// In these files, each $NAME stands for a value in HCL.
+// In these templates, each $NAME is replaced with an HCL value.
 const (
 	masterFile = `# This machine's master. You can edit this file; then restart the master.
 # $RESTART
@@ -114,7 +114,6 @@ encryption_key_file = $KEY
 `
 )
 
-// hasContainers reports whether the agent will run tasks in containers.
 func hasContainers() bool { return runtime.GOOS == "linux" && isRoot() }
 
 // render returns a daemon's configuration.

@@ -10,11 +10,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// delegate runs the daemons of a machine whose supervisor is in another process. It asks that supervisor to start them,
-// so that stopping one command still stops all daemons.
+// delegate controls the daemons when their supervisor runs in another process. It asks that supervisor to start them,
+// so that stopping the supervisor's command still stops all daemons.
 type delegate struct{ *supervisor }
 
-// requestFile exists while a delegate waits for the supervisor to start a daemon.
+// requestFile returns the path of the file that exists while a delegate waits for the supervisor to start d.
 func (s *supervisor) requestFile(d daemon) string {
 	return filepath.Join(s.machine.data, string(d)+".start")
 }
@@ -61,6 +61,6 @@ func (m *Machine) startStopped(ctx context.Context, o Options, p procedure, r *r
 		return m.resultOf(r), nil
 	}
 	m.say("Another process runs this machine. Asking it to start the daemons that have stopped.")
-	o.Foreground = false // giving up stops no daemon
+	o.Foreground = false // a timeout here stops no daemon
 	return m.bringUp(ctx, o, p, r, unlock)
 }

@@ -1,6 +1,6 @@
 package machine
 
-// diskBlocks are the plugins that look after a new agent's disk.
+// diskBlocks configures the plugins that manage a new agent's disk.
 const diskBlocks = `
 # Ends a task that writes more than its disk.
 plugin "isolator" "disk" {
@@ -24,5 +24,4 @@ plugin "volume" "local" {
 }
 `
 
-// diskPrograms are the programs of those plugins.
 var diskPrograms = []string{"isolator-disk", "volume-local"}

@@ -54,7 +54,7 @@ func (m *Machine) switchCluster(ctx context.Context, address string, o Options) 
 		return err
 	}
 	if slices.Contains(masters, r.at(masterPort)) && r.State != following {
-		return nil // its master is one of them already
+		return nil // this machine's master is already one of the restored masters
 	}
 	return m.switchMasters(ctx, r, masters, o.Foreground)
 }
@@ -85,7 +85,7 @@ func (m *Machine) planFollow(ctx context.Context, r *record, address string, o O
 	return cluster.Masters, m.checkAbandoned(ctx, r, cluster.Masters)
 }
 
-// hasLeader reports whether a master of this machine's cluster answers, and has a leader for agents to connect to.
+// hasLeader reports whether the given master belongs to this machine's cluster, and knows a leader that agents can connect to.
 func (m *Machine) hasLeader(ctx context.Context, master string) bool {
 	return bootstrap.Serves(ctx, m.dataDir(agent), master, transport.ListenerPath)
 }
@@ -149,7 +149,7 @@ func (m *Machine) switchMasters(ctx context.Context, r *record, masters []string
 	return m.advance(r, starting)
 }
 
-// resetMaster empties the master and the job scheduler, so that the restored ones can add them to their Raft groups.
+// resetMaster empties the master and the job scheduler, so that they can join the restored cluster's Raft groups.
 func (m *Machine) resetMaster(r *record) error {
 	folders, err := setAside(m.dataDir(master), m.dataDir(scheduler))
 	if len(folders) > 0 {
@@ -161,7 +161,7 @@ func (m *Machine) resetMaster(r *record) error {
 	return setMasters(m.configFile(scheduler), r.Masters)
 }
 
-// redirectAgent replaces the masters that the agent is configured with, and those that it has learned of.
+// redirectAgent replaces the masters in the agent's configuration, and deletes the list of masters that the agent has learned.
 func (m *Machine) redirectAgent(r *record) error {
 	if err := setMasters(m.configFile(agent), r.Masters); err != nil {
 		return err
@@ -173,7 +173,7 @@ func (m *Machine) redirectAgent(r *record) error {
 	return documents.Apply(document.Update{Removed: []document.Key{transport.MastersKey}})
 }
 
-// setMasters changes the setting masters of an agent or a job scheduler, and keeps the rest of its file.
+// setMasters rewrites the masters setting in an agent's or job scheduler's file, and keeps the rest of the file.
 func setMasters(path string, masters []string) error {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -30,7 +30,7 @@ type InitOptions struct {
 
 	// Name is the name of the caller's saved login. By default, it's the address.
 	Name string
-	// Seed creates the registry of a stopped master, with documents.
+	// Seed creates a stopped master's registry, with the given documents in it.
 	Seed func(conf *config.Master, log *slog.Logger, changes ...document.Change) error
 }
 
@@ -40,7 +40,6 @@ func (m *Machine) Init(ctx context.Context, o InitOptions) error {
 	return m.setUp(ctx, o.Options, founding{m, o})
 }
 
-// founding is the procedure of Init.
 type founding struct {
 	*Machine
 	InitOptions
@@ -112,7 +111,7 @@ func (f founding) firstDocuments(r *record) ([]document.Change, error) {
 }
 
 func inJSON(key document.Key, audience document.Audience, value any) document.Change {
-	data, _ := json.Marshal(value) // all of these documents can be encoded
+	data, _ := json.Marshal(value) // can't fail for these documents
 	return document.Change{Key: key, Audience: audience, Data: data}
 }
 

@@ -24,7 +24,7 @@ import (
 // maxMasterSkew is how far a new master's clock may be from the leader's. The leader checks too, but only after using up the token.
 const maxMasterSkew = time.Minute
 
-// ErrNoToken means that a machine can't join without a token.
+// ErrNoToken is returned by Join if the machine needs a token and has none.
 var ErrNoToken = errors.New("this machine needs a token to join; get one with `mezzo cluster token`")
 
 // Join adds this machine to the cluster that a token is for. On a machine that already belongs to that cluster, it only starts the
@@ -33,7 +33,6 @@ func (m *Machine) Join(ctx context.Context, token *bootstrap.Token, o Options) e
 	return m.setUp(ctx, o, joining{m, token})
 }
 
-// joining is the procedure of Join.
 type joining struct {
 	*Machine
 
@@ -70,7 +69,7 @@ func (j joining) plan(ctx context.Context, r *record) error {
 	return checkNewMaster(ctx, r, cluster)
 }
 
-// checkNewMaster returns the reasons for which the leader would refuse this machine's master.
+// checkNewMaster returns an error if the leader would refuse this machine's master.
 func checkNewMaster(ctx context.Context, r *record, cluster bootstrap.Joined) error {
 	switch {
 	case slices.Contains(cluster.Masters, r.at(masterPort)):
@@ -86,8 +85,8 @@ func checkNewMaster(ctx context.Context, r *record, cluster bootstrap.Joined) er
 	return cmp.Or(err, checkSamePorts(r, cluster.Masters))
 }
 
-// checkSamePorts returns an error if a new master's ports differ from those of the other masters. The masters wouldn't
-// mind, but a job scheduler tells tasks to send DNS queries to all schedulers at its own port number.
+// checkSamePorts returns an error if a new master's ports differ from the other masters'. The masters wouldn't mind,
+// but a job scheduler tells tasks to send DNS queries to all schedulers on one port number, its own.
 func checkSamePorts(r *record, masters []string) error {
 	var theirs string
 	for _, address := range masters {
@@ -161,8 +160,8 @@ func (j joining) finish(ctx context.Context, r *record, result *Result) error {
 	return ctx.Err()
 }
 
-// withFirewallAdvice adds to an error the commands that open the masters' ports to this machine. Only a master's own machine can tell
-// which firewall it has.
+// withFirewallAdvice appends to err the commands that open the masters' ports. It covers both ufw and firewalld,
+// because we can't tell from here which firewall a master has.
 func withFirewallAdvice(err error, r *record) error {
 	tcp, udp := []port{masterPort, linkPort, jobsPort}, []port{tunnelPort, jobsPort}
 	if r.Kind == MasterKind {

@@ -30,15 +30,15 @@ type LeaveOptions struct {
 type Departure struct {
 	// Changed is false if the machine belonged to no cluster.
 	Changed bool `json:"changed"`
-	// Folders have the machine's former configuration and data. They're set only if the machine that left is this one.
+	// Folders lists where the machine's configuration and data were moved. It's set only if the local machine left.
 	Folders []string `json:"folders,omitempty"`
-	// Volumes are the names of the machine's local volumes. They're set only if the machine that left is this one.
+	// Volumes lists the machine's local volumes. It's set only if the local machine left.
 	Volumes []string `json:"volumes,omitempty"`
 }
 
-// IsNamed reports whether this machine belongs to a cluster, under a host name or an address.
+// IsNamed reports whether this machine belongs to a cluster and has the given host name or address.
 func (m *Machine) IsNamed(name string) bool {
-	r, _ := m.load() // then it's none of this machine's names
+	r, _ := m.load() // on error, no name matches
 	return r != nil && (name == r.Hostname || name == r.Address || name != "" && name == r.Alias)
 }
 
@@ -73,7 +73,7 @@ func (m *Machine) Leave(ctx context.Context, o LeaveOptions) (_ Departure, err e
 	return m.clear(ctx, r)
 }
 
-// checkNotManual returns an error if a machine without a record has a configuration that somebody has written.
+// checkNotManual returns an error if the machine has no record, but has a handwritten configuration.
 func (m *Machine) checkNotManual() error {
 	for _, d := range allDaemons() {
 		if text, err := os.ReadFile(m.configFile(d)); err == nil && !isShipped(d, text) {
@@ -109,7 +109,7 @@ func (m *Machine) majorityAdvice(r *record) string {
 	return " If the other masters need this one for a majority, start it with " + m.command("join") + ", and leave without --force."
 }
 
-// askCluster returns what happens in the cluster, and notes where the masters are now.
+// askCluster describes the effect of leaving on the cluster, and updates r.Masters.
 func (m *Machine) askCluster(ctx context.Context, r *record) (effect []string, _ error) {
 	c, err := m.leavingClient(r)
 	if err != nil {
@@ -118,7 +118,7 @@ func (m *Machine) askCluster(ctx context.Context, r *record) (effect []string, _
 	defer c.Close()
 	var cluster join.Cluster
 	if err := c.GetJSON(ctx, nil, join.ClusterPath, &cluster); err != nil {
-		if unreachable, ok := errors.AsType[*leader.UnreachableError](err); ok { // its advice is about flags
+		if unreachable, ok := errors.AsType[*leader.UnreachableError](err); ok { // drop its advice about flags
 			err = fmt.Errorf("no master answers at %s (%w)", strings.Join(unreachable.Masters, ", "), unreachable.Err)
 		}
 		return nil, err
@@ -204,7 +204,7 @@ func (m *Machine) deregister(ctx context.Context, r *record) error {
 	return removeMaster(ctx, c, r.at(raftPort))
 }
 
-// clear stops the daemons of a machine that has left, removes its network, and sets its files aside. The record goes last.
+// clear stops the daemons of a machine that has left, removes its network, and sets its files aside. It removes the record last.
 func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 	if err := stopAll(ctx, m.services); err != nil {
 		return Departure{}, err
@@ -229,5 +229,5 @@ func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 	return Departure{Changed: true, Folders: folders, Volumes: volumes}, err
 }
 
-// isGone reports whether the masters have answered that they don't know a master.
+// isGone reports whether err means that the master to remove isn't a member.
 func isGone(err error) bool { return leader.IsStatus(err, http.StatusNotFound) }

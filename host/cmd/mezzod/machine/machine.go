@@ -1,9 +1,9 @@
 // Package machine makes this machine a member of a cluster, and takes machines out again. It implements `mezzo cluster
 // init`, `join` and `leave`. It also backs a cluster up, restores it, and reconnects the machines that have survived.
 //
-// Each command may be killed at any moment, and then run again. So a command first makes all checks that change
-// nothing, then notes its intent in the machine's record, and then takes steps that do no harm if they're taken twice.
-// Whatever is in the way is renamed, never deleted.
+// Each command may be killed at any moment, and then run again. So a command first runs all read-only checks, then
+// saves its intent in the machine's record, and then takes idempotent steps. Whatever is in the way is renamed, never
+// deleted.
 //
 // Only mezzod's commands import the package.
 package machine
@@ -29,11 +29,11 @@ const (
 
 // Machine is the machine that this program runs on.
 type Machine struct {
-	// config has the configuration and the keys, and data has a folder for each daemon. With --dir, they're the same.
+	// config is the folder for configuration and keys, and data has a subfolder for each daemon. With --dir, they're the same.
 	config, data string
 	// programs is the folder with Mezzo's programs.
 	programs string
-	// log gets the messages about what is happening.
+	// log receives progress messages.
 	log      io.Writer
 	services services
 }
@@ -61,8 +61,8 @@ func Open(dir string, log io.Writer) (*Machine, error) {
 	return m, nil
 }
 
-// SchedulerBeside returns the configuration file of the job scheduler that init or join has set up with a master, given that master's
-// file. It returns "" for a master that was set up by hand.
+// SchedulerBeside returns the path of the job scheduler's configuration that init or join wrote next to masterFile. It
+// returns "" for a master that was set up by hand.
 func SchedulerBeside(masterFile string) string {
 	m := Machine{config: filepath.Dir(masterFile)}
 	if !exists(m.recordFile()) {
@@ -81,7 +81,7 @@ func (m *Machine) dataDir(d daemon) string    { return filepath.Join(m.data, str
 func (m *Machine) keyFile() string            { return filepath.Join(m.config, "cluster.key") }
 func (m *Machine) secretFile() string         { return filepath.Join(m.config, "admin-secret") }
 
-// tlsDir isn't with the configuration, because the master renews its files, and its unit makes /etc read-only.
+// tlsDir is in the data folder, because the master renews its certificates, and its systemd unit makes /etc read-only.
 func (m *Machine) tlsDir() string { return filepath.Join(m.data, "tls") }
 
 // identity says where the machine keeps its certificates, and which names they're for.
@@ -120,7 +120,7 @@ func (m *Machine) makeFolders() error {
 		if !isNew {
 			continue
 		}
-		if err := os.Chmod(dir, 0o755); err != nil { // whatever the umask is
+		if err := os.Chmod(dir, 0o755); err != nil { // override the umask
 			return fmt.Errorf("create the machine's folder: %w", err)
 		}
 	}
@@ -145,7 +145,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// writeFile replaces a file completely, or not at all.
+// writeFile replaces a file atomically.
 func writeFile(path string, data []byte, mode os.FileMode) error {
 	if err := atomicfile.Write(path, data, mode); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// NoNetwork is the NetworkRange of a cluster without the network cluster.
+// NoNetwork is the NetworkRange value that turns the cluster network off.
 const NoNetwork = "none"
 
 // What the network adds to the daemons' configurations.
@@ -56,7 +56,6 @@ default_network = "cluster"
 `
 )
 
-// hasNetwork reports whether the machine's cluster has the network.
 func (r *record) hasNetwork() bool { return r.NetworkRange != "" && r.NetworkRange != NoNetwork }
 
 // networkPart returns what the network adds to a daemon's configuration.
@@ -91,7 +90,7 @@ func checkOfferedPorts(r *record) error {
 	return nil
 }
 
-// foundNetwork chooses or checks the range of a new cluster.
+// foundNetwork chooses or validates the containers' address range for a new cluster.
 func (m *Machine) foundNetwork(ctx context.Context, r *record) error {
 	if r.NetworkRange == NoNetwork {
 		return nil
@@ -110,7 +109,7 @@ func (m *Machine) foundNetwork(ctx context.Context, r *record) error {
 		return err
 	}
 	if hasContainers() && !r.AgentOnNetwork {
-		r.NetworkRange = NoNetwork // as the default, it would keep all jobs with an image waiting
+		r.NetworkRange = NoNetwork // as the default network, it would leave all jobs with an image waiting
 		m.say("So the cluster doesn't get that network, and containers use their machines' own. docs/networks.md says how to add it later.")
 		return nil
 	}

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// A new machine offers the ports between the privileged ones and those that Linux gives to outgoing connections.
+// A new machine offers the ports between the privileged range and Linux's ephemeral range.
 const firstOffered, lastOffered = 1024, 32767
 
 // socketTables is the folder in which Linux lists the sockets.
 const socketTables = "/proc/net"
 
-// choosePorts notes the ports that a new machine offers, unless the operator has named some. Where it can't see which ones are in use,
-// the agent keeps its default.
+// choosePorts sets the ports that a new machine offers, unless the operator has named some. If it can't tell which
+// ports are in use, the agent keeps its default.
 func choosePorts(r *record, tables string) {
 	used, known := portsInUse(tables)
 	if !known || namesPorts(r.Resources) {
@@ -43,7 +43,7 @@ type portRange struct {
 	End   int `json:"end"`
 }
 
-// portsInUse returns the ports on which programs wait for clients, at any address.
+// portsInUse returns the TCP and UDP ports that have a listener, on any address.
 func portsInUse(tables string) (used map[int]bool, known bool) {
 	const listening, unconnected = "0A", "07"
 	used = map[int]bool{}
@@ -74,14 +74,14 @@ func namesPorts(resources string) bool {
 	})
 }
 
-// resources returns the agent's setting: what the operator has passed, with the OfferedPorts in the same notation.
+// resources returns the agent's resources setting: the operator's value plus OfferedPorts, in the same notation.
 func (r *record) resources() string {
 	if len(r.OfferedPorts) == 0 {
 		return r.Resources
 	}
 	var list []json.RawMessage
 	if json.Unmarshal([]byte(r.Resources), &list) == nil {
-		ranges, _ := json.Marshal(r.OfferedPorts) // they are only numbers
+		ranges, _ := json.Marshal(r.OfferedPorts) // can't fail: only numbers
 		list = append(list, fmt.Appendf(nil, `{"name":"ports","type":"RANGES","ranges":{"range":%s}}`, ranges))
 		text, _ := json.Marshal(list) // all parts are valid
 		return string(text)

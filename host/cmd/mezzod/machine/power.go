@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// syncFolders puts the names of a new machine's files and folders on disk. Their writers have synced their content, but a power loss
-// could still drop a new folder, and nothing is written again once the record has left the state preparing.
+// syncFolders fsyncs a new machine's folders. The files' contents are already synced, but a power loss could still drop
+// a new folder, and nothing is rewritten once the record is past the preparing state.
 func (m *Machine) syncFolders() error {
 	err := errors.Join(atomicfile.SyncDir(m.config), atomicfile.SyncDir(m.data))
 	for _, dir := range m.dataDirs() {
@@ -32,7 +32,7 @@ func (m *Machine) syncFolders() error {
 	return nil
 }
 
-// syncTree syncs a folder and its subfolders. It skips the entries of a freshly formatted disk, and anything that was set aside.
+// syncTree syncs a folder and its subfolders. It skips lost+found, and anything that was set aside.
 func syncTree(dir string) error {
 	return fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
 		switch {

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// asideMark is in the name of whatever has been set aside.
+// asideMark is the name prefix of the folders that setAside creates.
 const asideMark = "old-"
 
 // isShipped reports whether a configuration is unchanged since a package installed it. Upgrades keep the files of earlier releases.
@@ -76,7 +76,7 @@ func (m *Machine) checkIdle(ctx context.Context) error {
 	return nil
 }
 
-// hasJobs reports whether the shipped scheduler is running and has jobs, such as cron jobs that have no task right now.
+// hasJobs reports whether the package's default scheduler is running and has jobs, such as cron jobs without a current task.
 func (m *Machine) hasJobs(ctx context.Context) bool {
 	if !m.runsUnit(ctx, scheduler) {
 		return false
@@ -96,7 +96,7 @@ func (m *Machine) hasJobs(ctx context.Context) bool {
 // hasTasks reports whether a task of this machine's agent is running, even if the agent itself has stopped.
 func (m *Machine) hasTasks() bool { return hasTasksIn(m.dataDir(agent)) }
 
-// hasTasksIn is like hasTasks, for an agent's folder. The first process of each container has the files for the task's output open.
+// hasTasksIn is like hasTasks, for any agent folder. It looks for open stdout files, which each container's first process holds.
 func hasTasksIn(agentDir string) bool {
 	sandboxes, err := filepath.EvalSymlinks(filepath.Join(agentDir, "slaves"))
 	if err != nil {
@@ -109,7 +109,7 @@ func hasTasksIn(agentDir string) bool {
 	})
 }
 
-// sameFile tells this machine's files from those that have the same path in another mount namespace.
+// sameFile distinguishes this machine's files from files with the same path in another mount namespace.
 func sameFile(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {
@@ -139,7 +139,7 @@ func hasData(path string) bool {
 	return len(entries) > 0 || err != nil && exists(path)
 }
 
-// dataIn returns a folder's entries. It skips the entries of a freshly formatted disk, and anything that was set aside.
+// dataIn returns a folder's entries. It skips lost+found, and anything that was set aside.
 func dataIn(dir string) ([]os.DirEntry, error) {
 	entries, err := os.ReadDir(dir)
 	return slices.DeleteFunc(entries, func(e os.DirEntry) bool {
@@ -147,7 +147,7 @@ func dataIn(dir string) ([]os.DirEntry, error) {
 	}), err
 }
 
-// setAside moves the files and folders that have data into a private folder next to each, and returns those folders.
+// setAside moves each path that has data into a new private folder next to that path, and returns the new folders.
 func setAside(paths ...string) (folders []string, _ error) {
 	name := asideMark + time.Now().UTC().Format("20060102-150405.000")
 	for _, path := range paths {
@@ -156,12 +156,12 @@ func setAside(paths ...string) (folders []string, _ error) {
 		}
 		folder := filepath.Join(filepath.Dir(path), name)
 		err := moveInto(folder, path)
-		if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) { // it's a disk of its own
-			_ = os.Remove(folder) // unless something else is in it
+		if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) { // path is a mount point, or links to another disk
+			_ = os.Remove(folder) // fails if the folder isn't empty
 			folder = filepath.Join(path, name)
 			err = moveContent(folder, path)
 		}
-		if err == nil { // or a power cut could undo the move, but not the removal of the record from another disk
+		if err == nil { // otherwise, a power loss could undo the move, but not the record's removal on another disk
 			err = errors.Join(atomicfile.SyncDir(folder), atomicfile.SyncDir(filepath.Dir(folder)))
 		}
 		if err != nil {
@@ -197,7 +197,6 @@ func moveContent(folder, dir string) error {
 	return err
 }
 
-// dataDirs returns the folders with what the daemons have stored.
 func (m *Machine) dataDirs() []string {
 	return []string{m.dataDir(master), m.dataDir(scheduler), m.dataDir(agent), m.tlsDir()}
 }

@@ -27,13 +27,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// patience is how long a command waits before it says what it's waiting for, and the limit for one check.
+// patience is how long a command waits before it says what it's waiting for. It's also the timeout for one check.
 const patience = 15 * time.Second
 
 // errGaveUp means that a step still failed at the timeout.
 var errGaveUp = errors.New("gave up waiting")
 
-// step is something that fails until the cluster is ready for it. It's idempotent.
+// step is an idempotent action that is retried until the cluster is ready for it.
 type step struct {
 	// goal completes the phrase "wait for" in messages.
 	goal string
@@ -56,7 +56,7 @@ func (m *Machine) await(ctx context.Context, r *record, timeout time.Duration, s
 	return nil
 }
 
-// watch returns when one of the machine's daemons has ended, or ctx has.
+// watch blocks until one of the machine's daemons exits or ctx ends.
 func (m *Machine) watch(ctx context.Context, r *record) error {
 	for backoff.Sleep(ctx, time.Second) == nil {
 		for _, d := range r.Kind.daemons() {
@@ -92,7 +92,8 @@ func (m *Machine) repeat(ctx context.Context, s step) error {
 	return fmt.Errorf("%w for %s: %w", errGaveUp, s.goal, last)
 }
 
-// groupSteps add a master's machine to both Raft groups. They run only during setup, so a machine that was removed stays out.
+// groupSteps returns the steps that add a master's machine to both Raft groups. They run only during setup, so a
+// removed machine stays out.
 func (m *Machine) groupSteps(r *record) []step {
 	if r.Kind != MasterKind {
 		return nil
@@ -167,7 +168,7 @@ func (m *Machine) healthChecks(r *record) (steps []step) {
 	return steps
 }
 
-// checkHealth returns the problems of a daemon on this machine.
+// checkHealth returns a local daemon's health problems as an error.
 func checkHealth(ctx context.Context, address string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/health", nil)
 	if err != nil {
@@ -207,7 +208,7 @@ func (m *Machine) keyClient(r *record) (*client.Client, error) {
 	return m.newClient(r, team.Scheduler, team.Secret([]byte(keys[0]), team.Scheduler))
 }
 
-// knownMasters returns the addresses of the masters that the agent has last heard of, and then those that the machine began with.
+// knownMasters returns the master addresses that the agent last learned, followed by the addresses from setup.
 func (m *Machine) knownMasters(r *record) []string {
 	var learned transport.Masters
 	if documents, err := replica.Open(daemons.DocumentDir(m.dataDir(agent))); err == nil {

@@ -33,13 +33,14 @@ func (k Kind) daemons() []daemon {
 	return []daemon{agent}
 }
 
-// state says how far a machine's setup has come. States advance in this order, except that `following` goes back to `starting`.
+// state is the progress of a machine's setup. States advance in this order, except that `following` goes back to `starting`.
 type state string
 
 const (
 	// preparing means that the machine is getting its keys and files. No daemon has started with them. Joining still needs the token.
 	preparing state = "preparing"
-	// starting means that all files are written, and are now the operator's. The cluster may not have accepted all daemons yet.
+	// starting means that all files are written, and the operator may now edit them. The cluster may not have accepted
+	// all daemons yet.
 	starting state = "starting"
 	// member means that all daemons have been ready at least once.
 	member state = "member"
@@ -59,7 +60,7 @@ const (
 	byJoin origin = "join"
 )
 
-// DefaultPort is the first of a machine's ports, that of the master's API.
+// DefaultPort is the first of a machine's ports, where the master serves its API.
 const DefaultPort = 5050
 
 // port is the offset of a port from the machine's first port.
@@ -73,7 +74,7 @@ const (
 	tunnelPort port = 4
 	jobsPort   port = 5
 	groupPort  port = 6
-	dnsPort    port = 7 // the job scheduler's, once the operator sets dns_listen
+	dnsPort    port = 7 // used by the job scheduler if dns_listen is set
 
 	lastPort = dnsPort
 )
@@ -86,21 +87,20 @@ type record struct {
 	Kind     Kind   `json:"kind"`
 	Origin   origin `json:"origin"`
 	Hostname string `json:"hostname"`
-	// Alias is what the operator has passed as the address, if the daemons can't listen there.
+	// Alias is the operator's --address, if the daemons can't listen on it.
 	Alias string `json:"alias,omitempty"`
 	// Masters are the addresses of the masters when the machine was set up.
 	Masters []string `json:"masters"`
 	// Fingerprint is the fingerprint of the cluster's CA. It's empty until init has created the CA.
 	Fingerprint string `json:"fingerprint"`
-	// AgentOnNetwork is set if the agent has the network cluster.
+	// AgentOnNetwork is set if the agent is on the cluster network.
 	AgentOnNetwork bool `json:"agent_on_network,omitempty"`
 	// OfferedPorts are chosen once, because an agent that loses resources can't keep its tasks. They are empty if Resources names ports.
 	OfferedPorts []portRange `json:"offered_ports,omitempty"`
-	// Restored is the time of the backup that init has started the cluster from, if any.
+	// Restored is the time of the backup that init restored the cluster from, if any.
 	Restored time.Time `json:"restored,omitzero"`
 }
 
-// at returns the host:port of one of the machine's listeners.
 func (r *record) at(p port) string { return net.JoinHostPort(r.Address, strconv.Itoa(r.Port+int(p))) }
 
 // portOf returns the port of a host:port, or 0.
@@ -110,7 +110,7 @@ func portOf(address string) int {
 	return number
 }
 
-// hosts returns the names in a master's certificate. It leaves out a host name that no certificate can have.
+// hosts returns the names in a master's certificate. It skips host names that aren't valid in a certificate.
 func (r *record) hosts() []string {
 	hosts := []string{r.Address}
 	for _, host := range []string{r.Hostname, r.Alias, r.PublicAddress} {
@@ -148,9 +148,8 @@ func (m *Machine) load() (*record, error) {
 	return r, nil
 }
 
-// advance saves the record with a new state.
 func (m *Machine) advance(r *record, to state) error {
 	r.State = to
-	data, _ := json.MarshalIndent(r, "", "  ") // all records can be encoded
+	data, _ := json.MarshalIndent(r, "", "  ") // can't fail
 	return writeFile(m.recordFile(), append(data, '\n'), 0o644)
 }

@@ -27,13 +27,13 @@ type formerAgent struct {
 
 // formerAgents returns the agent's folders that have been set aside, the newest first.
 func (m *Machine) formerAgents() (all []formerAgent) {
-	// An agent's folder that is a disk of its own can't move, so its content is set aside within it.
+	// If the agent's folder is a mount point, it can't move, so its content is set aside inside it.
 	for parent, below := range map[string]string{m.data: string(agent), m.dataDir(agent): ""} {
 		entries, _ := os.ReadDir(parent) // both have just been written to
 		for _, e := range entries {
 			date, aside := strings.CutPrefix(e.Name(), asideMark)
 			if dir := filepath.Join(parent, e.Name(), below); aside && exists(dir) {
-				cas, _ := tlsconfig.ReadCAs(bootstrap.AgentCAFile(dir)) // without them, it counts as another cluster's
+				cas, _ := tlsconfig.ReadCAs(bootstrap.AgentCAFile(dir)) // without CAs, it counts as another cluster's
 				all = append(all, formerAgent{dir: dir, date: date, cas: cas})
 			}
 		}
@@ -52,8 +52,9 @@ func (f formerAgent) belongedTo(fingerprint string) bool {
 	return slices.ContainsFunc(f.cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, fingerprint) })
 }
 
-// returnVolumes gives the agent the local volumes that it had in the same cluster. Those from other clusters stay aside, because a team
-// here could have the same name as their owner. Volumes are only renamed, so they keep the extended attributes that have their IDs.
+// returnVolumes gives the agent the local volumes that it had in the same cluster. Volumes from other clusters stay
+// aside, because a team here could have the same name as their owner. Volumes are only renamed, so they keep the
+// extended attributes that store their IDs.
 func (m *Machine) returnVolumes(r *record) error {
 	for _, former := range m.formerAgents() {
 		folder := volumeFolder(former.dir)
@@ -114,7 +115,7 @@ func (m *Machine) mergeVolumes(former formerAgent) error {
 	return nil
 }
 
-// renameDurably never replaces anything.
+// renameDurably renames a file and syncs both folders. It fails if the destination exists.
 func renameDurably(from, to string) error {
 	if exists(to) {
 		return fmt.Errorf("%s is in the way", to)

@@ -31,8 +31,8 @@ type target struct {
 	agents     []members.Holder
 }
 
-// Remove takes another machine out of the cluster, whether it's running or not. The name is its host name, its address, or the ID of its
-// agent. The client must be an administrator's.
+// Remove takes another machine out of the cluster, whether it's running or not. The name is its host name, its address,
+// or the ID of its agent. The client must be logged in as an administrator.
 func Remove(ctx context.Context, c *client.Client, name string, o LeaveOptions) (Departure, error) {
 	all, err := survey(ctx, c)
 	if err != nil {
@@ -86,7 +86,7 @@ func hostOf(address string) string {
 	return host
 }
 
-// find returns the part of a cluster that belongs to the machine with a name.
+// find returns the daemons that belong to the named machine.
 func (t target) find(name string) (found target, _ error) {
 	for _, m := range t.masters {
 		if name != "" && (m.Hostname == name || hostOf(m.Raft) == name) {
@@ -226,7 +226,8 @@ func removeMaster(ctx context.Context, c *client.Client, raft string) error {
 	return nil
 }
 
-// removeScheduler takes the job scheduler with a Raft address out of the schedulers' group. It may be stopped only afterward.
+// removeScheduler takes the job scheduler with a Raft address out of the schedulers' group. Don't stop the scheduler
+// before this returns.
 func removeScheduler(ctx context.Context, c *client.Client, raft string) error {
 	remaining, err := editSchedulers(ctx, c, "remove scheduler "+raft, func(listed []team.Address) []team.Address {
 		return slices.DeleteFunc(listed, func(a team.Address) bool { return a.Raft == raft && len(listed) > 1 })

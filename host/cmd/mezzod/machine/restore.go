@@ -36,7 +36,7 @@ type RestoreOptions struct {
 	Create func(conf *config.Master, log *slog.Logger, content registry.Snapshot) error
 }
 
-// Restore is like Init, but the cluster is the one in a backup, with this machine as its only master.
+// Restore is like Init, but recreates the cluster from a backup, with this machine as its only master.
 func (m *Machine) Restore(ctx context.Context, o RestoreOptions) error {
 	backup, err := o.open()
 	if err != nil {
@@ -49,7 +49,6 @@ func (m *Machine) Restore(ctx context.Context, o RestoreOptions) error {
 	return m.setUp(ctx, o.Options, restoring{m, o, backup})
 }
 
-// restoring is the procedure of Restore.
 type restoring struct {
 	*Machine
 	RestoreOptions
@@ -159,7 +158,7 @@ func (s restoring) retireFormerAgents(r *record) error {
 // runProgram runs another of Mezzo's programs, and returns that program's error message as the error.
 func (m *Machine) runProgram(ctx context.Context, name string, arguments ...string) error {
 	cmd := exec.CommandContext(ctx, config.Program(m.programs, name), arguments...)
-	cmd.Env, cmd.SysProcAttr = withoutLogin(os.Environ()), childAttributes() // it ends if this process is killed
+	cmd.Env, cmd.SysProcAttr = withoutLogin(os.Environ()), childAttributes() // dies if this process is killed
 	out, err := cmd.CombinedOutput()
 	if err == nil || len(out) == 0 {
 		return err
@@ -167,7 +166,7 @@ func (m *Machine) runProgram(ctx context.Context, name string, arguments ...stri
 	return errors.New(strings.TrimSuffix(cmp.Or(lastError(out), string(bytes.TrimSpace(out))), "; "))
 }
 
-// finish names the machines in the backup. It signs the caller in if the operator has put the administrator's secret back.
+// finish lists the backup's agents in result. It signs the caller in if the operator has restored the administrator's secret file.
 func (s restoring) finish(ctx context.Context, r *record, result *Result) error {
 	result.Restored, result.Agents = r.Restored, s.backup.hostnames()
 	if secret, err := readLine(s.secretFile()); err == nil {

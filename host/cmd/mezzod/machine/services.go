@@ -9,7 +9,6 @@ import (
 	"time"
 )
 
-// poll is the interval between checks while a command waits.
 const poll = 200 * time.Millisecond
 
 // daemon is the name of a daemon's configuration file, folder and unit, without prefix or suffix.
@@ -21,7 +20,6 @@ const (
 	agent     daemon = "agent"
 )
 
-// allDaemons returns the daemons in the order in which they start.
 func allDaemons() []daemon { return []daemon{master, scheduler, agent} }
 
 func (d daemon) title() string {
@@ -35,7 +33,7 @@ func (d daemon) ports() []port {
 	return map[daemon][]port{master: {masterPort, linkPort, raftPort}, scheduler: {jobsPort, groupPort}, agent: {agentPort}}[d]
 }
 
-// services runs the daemons, and starts one again if it fails. All methods are idempotent.
+// services runs the daemons, and restarts any that fail. All methods are idempotent.
 type services interface {
 	start(ctx context.Context, d daemon) error
 	// stop stops a daemon, and keeps it from starting again. An agent's tasks keep running.
@@ -95,7 +93,7 @@ func (systemd) dismissAgent(ctx context.Context) {
 }
 
 func (systemd) whyEnded(ctx context.Context, d daemon) string {
-	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // the hint remains
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", d.unit(), "--lines", "20", "--output", "cat").Output() // the hint is enough
 	return lastError(out) + "see `journalctl -u " + d.unit() + "`"
 }
 

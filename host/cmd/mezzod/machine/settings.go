@@ -24,14 +24,14 @@ type Settings struct {
 	// Resources and Attributes are the agent's settings of the same names.
 	Resources  string            `json:"resources,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`
-	// NetworkRange has the addresses of the network cluster, or is NoNetwork. A machine that joins takes it from the cluster.
+	// NetworkRange is the cluster network's address range, or NoNetwork. A joining machine gets it from the cluster.
 	NetworkRange string `json:"network_range,omitempty"`
 }
 
 // maxPort is the highest first port that leaves room for the others.
 const maxPort = 65535 - int(lastPort)
 
-// Validate returns an error if no machine can have the settings.
+// Validate returns an error if the settings are invalid for any machine.
 func (s Settings) Validate() error {
 	ip := net.ParseIP(s.Address)
 	switch {
@@ -91,7 +91,7 @@ func checkPort(address string, p port) error {
 	if err == nil {
 		err = l.Close()
 	}
-	if err == nil && p == jobsPort { // agents ask for the names of jobs over UDP
+	if err == nil && p == jobsPort { // agents resolve job names over UDP
 		var packets net.PacketConn
 		if packets, err = net.ListenPacket("udp", address); err == nil {
 			err = packets.Close()

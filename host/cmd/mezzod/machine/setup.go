@@ -24,7 +24,7 @@ type Options struct {
 	// Report is called once the machine is ready.
 	Report func(Result) error
 
-	// brought has the files that the operator may have put on a new machine.
+	// brought lists the files that the operator may have copied to a new machine.
 	brought []string
 }
 
@@ -45,14 +45,16 @@ type Result struct {
 	TokenExpires time.Time `json:"token_expires,omitzero"`
 	// SecretFile has the secret of Admin. Only the call of Init that creates the cluster sets it.
 	SecretFile string `json:"secret_file,omitempty"`
-	// Restored is the time of the backup, and Agents has the host names in it. Only the Restore that creates the cluster sets them.
+	// Restored is the backup's time, and Agents lists its agents' host names. Only the call of Restore that creates the
+	// cluster sets them.
 	Restored time.Time `json:"restored,omitzero"`
 	Agents   []string  `json:"agents,omitempty"`
-	// Findings are the results of the trial on a machine that has just joined or created a cluster. An error doesn't stop the machine.
+	// Findings are the results of the trial on a machine that has just joined or created a cluster. The daemons keep
+	// running even if a finding is an error.
 	Findings []doctor.Finding `json:"findings,omitempty"`
 }
 
-// procedure has the steps in which Init, Restore and Join differ.
+// procedure holds the steps in which Init, Restore and Join differ.
 type procedure interface {
 	// plan completes the record of a new machine. It changes nothing, here or in the cluster.
 	plan(ctx context.Context, r *record) error
@@ -60,7 +62,7 @@ type procedure interface {
 	resume(r *record) error
 	// prepare creates the machine's keys, data and configuration.
 	prepare(ctx context.Context, r *record) error
-	// finish runs once, when the daemons first serve.
+	// finish runs once, when the daemons first become ready.
 	finish(ctx context.Context, r *record, result *Result) error
 }
 
@@ -221,7 +223,7 @@ func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record
 			return Result{}, err
 		}
 	}
-	if r.State == starting { // now the machine's cluster is settled
+	if r.State == starting { // the machine's cluster can no longer change
 		if err := m.returnVolumes(r); err != nil {
 			return Result{}, err
 		}
@@ -243,7 +245,6 @@ func (m *Machine) bringUp(ctx context.Context, o Options, p procedure, r *record
 	return result, m.await(ctx, r, o.Timeout, m.healthChecks(r)...)
 }
 
-// stopped returns the machine's daemons that aren't running.
 func (m *Machine) stopped(ctx context.Context, r *record) []daemon {
 	return slices.DeleteFunc(r.Kind.daemons(), func(d daemon) bool { return m.services.running(ctx, d) })
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
-// signIn saves the administrator's login for this process's user. Under sudo, it also does so for the user who has typed the command,
-// because the next command may be typed without sudo. The cluster works without either, so failures are only reported.
+// signIn saves the administrator's login for this process's user. Under sudo, it also saves one for the invoking user,
+// who may run the next command without sudo. The cluster works without these logins, so failures are only reported.
 func (m *Machine) signIn(ctx context.Context, r *record, name, secret string) {
 	caller := os.Getenv("SUDO_USER")
 	inRootsFolder := os.Getenv(savedlogin.FolderVariable) != "" && ownsLogins() // the caller has chosen where the login goes
@@ -78,7 +78,7 @@ func (m *Machine) signInAs(ctx context.Context, account string, r *record, name,
 		cmd.Args = append(cmd.Args, "--name", name)
 	}
 	cmd.Stdin, cmd.Dir, cmd.Env = input, "/", []string{"HOME=" + who.HomeDir}
-	if !ownsLogins() { // these are the caller's
+	if !ownsLogins() { // these variables come from the invoking user
 		cmd.Env = append(cmd.Env, "XDG_CONFIG_HOME="+os.Getenv("XDG_CONFIG_HOME"), savedlogin.FolderVariable+"="+os.Getenv(savedlogin.FolderVariable))
 	}
 	runAs(cmd, uint32(uid), uint32(gid))
@@ -88,7 +88,7 @@ func (m *Machine) signInAs(ctx context.Context, account string, r *record, name,
 	return nil
 }
 
-// pipeFor returns a pipe with a short text in it, which a user may open again as /dev/stdin.
+// pipeFor returns a pipe that contains a short text, and that the user uid can reopen as /dev/stdin.
 func pipeFor(uid int, text string) (*os.File, error) {
 	out, in, err := os.Pipe()
 	if err != nil {

@@ -33,7 +33,7 @@ type Source struct {
 	KeyFile string
 }
 
-// errWrongKey means that a backup is whole, but can't be decrypted.
+// errWrongKey means that a backup is intact, but can't be decrypted.
 var errWrongKey = errors.New("the key doesn't fit: it must be the cluster.key that the masters had at the time of the backup")
 
 // ReadRegistry returns the registry in a file from `mezzo cluster backup` or `mezzo registry backup`. Only a cluster
@@ -165,7 +165,7 @@ func (o *opened) moveTo(r *record, now time.Time) {
 	delete(documents.All, transport.MastersKey.String()) // the leader writes it again
 	clear(o.State.Members)
 	for id, f := range o.State.Frameworks {
-		f.Deadline = 0 // it may have passed, although the framework was back long before
+		f.Deadline = 0 // the deadline may have passed, even though the framework reconnected in time
 		o.State.Frameworks[id] = f
 	}
 }
@@ -181,7 +181,7 @@ func Equip(masterFile string, backup registry.Snapshot) error {
 	if dir != installedConfig {
 		m.config, m.data = dir, dir
 	}
-	r, _ := m.load() // a damaged one is for `mezzo cluster` to report
+	r, _ := m.load() // `mezzo cluster` reports a damaged record
 	ca, err := caIn(backup)
 	if r == nil || r.Kind != MasterKind || err != nil || bootstrap.HasCertificate(m.dataDir(agent)) {
 		return nil //nolint:nilerr // without a CA, there is nothing to sign with

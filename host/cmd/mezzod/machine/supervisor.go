@@ -30,14 +30,14 @@ const (
 // supervisor runs the daemons as children of this process, for --foreground. Like systemd, it restarts daemons that
 // fail. A daemon that somebody has stopped stays down until another init or join asks for it.
 //
-// While a daemon runs, its supervisor locks a file with the daemon's process ID. So the supervisor in another command,
-// such as `leave`, can find and stop it, and never signals a process that has only inherited the ID.
+// While a daemon runs, its supervisor holds a lock on the daemon's pid file. That lets another command, such as
+// `leave`, find and stop the daemon, without ever signaling a process that reuses the ID.
 type supervisor struct {
 	machine  *Machine
 	children sync.WaitGroup
-	// kept has the daemons that are running, or about to be restarted.
+	// kept is the set of daemons that are running, or about to be restarted.
 	kept sync.Map
-	// closed ends the restarts.
+	// Once this channel is closed, no daemon is restarted.
 	closed chan struct{}
 }
 
@@ -137,9 +137,9 @@ func (s *supervisor) launch(d daemon, log *lumberjack.Logger) (wait func() error
 	}, nil
 }
 
-// claim returns a daemon's empty pid file, locked.
+// claim creates a daemon's empty pid file, and returns it locked.
 func (s *supervisor) claim(d daemon) (*os.File, error) {
-	_ = os.Remove(s.pidFile(d)) // others lock an old file for a moment when they look at it
+	_ = os.Remove(s.pidFile(d)) // other processes briefly lock an old file to check it
 	file, err := os.OpenFile(s.pidFile(d), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (s *supervisor) dismissAgent(ctx context.Context) { s.signal(ctx, agent, le
 
 func (s *supervisor) whyEnded(_ context.Context, d daemon) string {
 	const tail = 4 << 10
-	log, _ := os.ReadFile(s.logFile(d)) // the hint remains
+	log, _ := os.ReadFile(s.logFile(d)) // on error, still return the hint
 	return lastError(log[max(0, len(log)-tail):]) + "see " + s.logFile(d)
 }
 
@@ -222,7 +222,6 @@ func (s *supervisor) close(ctx context.Context) (err error) {
 	return err
 }
 
-// anyRunning reports whether a supervisor runs one of the machine's daemons.
 func (s *supervisor) anyRunning(ctx context.Context) bool {
 	return s.running(ctx, master) || s.running(ctx, scheduler) || s.running(ctx, agent)
 }

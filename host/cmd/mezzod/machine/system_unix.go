@@ -14,17 +14,16 @@ const leaveSignal = syscall.SIGUSR1
 
 func checkSystem() error { return nil }
 
-// tryLock locks a file until it's closed. It returns false if somebody else has a lock on it.
+// tryLock takes an exclusive lock that lasts until f is closed. It returns false if the file is already locked.
 func tryLock(f *os.File) bool {
 	return !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
-// tryShare is like tryLock, but several callers can have the lock together.
+// tryShare is like tryLock, but takes a shared lock.
 func tryShare(f *os.File) bool {
 	return !errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
-// runAs makes a command run with the rights of another user.
 func runAs(cmd *exec.Cmd, uid, gid uint32) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: gid}}
 }

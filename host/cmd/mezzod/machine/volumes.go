@@ -18,16 +18,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// listingTime keeps a dead agent from holding up its removal.
+// listingTime is the timeout for listing volumes, so that a dead agent doesn't delay its own removal.
 const listingTime = 5 * time.Second
 
-// volumePlugin returns the folder of the plugin volume-local in an agent's folder.
 func volumePlugin(agentDir string) string { return filepath.Join(agentDir, "plugins", "volume-local") }
 
-// volumeFolder returns the folder in which that plugin keeps the volumes by default.
+// volumeFolder returns the folder in which volume-local keeps the volumes by default.
 func volumeFolder(agentDir string) string { return filepath.Join(volumePlugin(agentDir), "volumes") }
 
-// volumeFiles returns the names of the files and folders that are volumes, without those that the plugin hasn't finished.
+// volumeFiles returns the names of the volumes' files and folders. It skips the plugin's unfinished ones.
 func volumeFiles(folder string) (files []string) {
 	entries, _ := os.ReadDir(folder) // most machines have none
 	for _, e := range entries {
@@ -70,8 +69,8 @@ func (m *Machine) configuredVolumeFolder() string {
 	return volumeFolder(m.dataDir(agent))
 }
 
-// linkVolumeFolder makes the default folder for volumes lead to the configured one. The next join writes a new configuration, and the
-// link is how its agent finds the volumes.
+// linkVolumeFolder symlinks the default volume folder to the configured folder. The next join writes a new
+// configuration, so the new agent needs the link to find the volumes.
 func (m *Machine) linkVolumeFolder() error {
 	configured, link := m.configuredVolumeFolder(), volumeFolder(m.dataDir(agent))
 	if len(volumeFiles(configured)) == 0 || sameFile(configured, link) || !exists(filepath.Dir(link)) {

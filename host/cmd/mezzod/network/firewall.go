@@ -14,7 +14,7 @@ type Needs struct {
 	Address netip.Addr `json:"address"`
 	TCP     []int      `json:"tcp"`
 	UDP     []int      `json:"udp"`
-	// Range has the containers' addresses, if the machine has containers. They connect to the machine's TCP ports in Services.
+	// Range is the containers' address range, if the machine has containers. They connect to the machine's TCP ports in Services.
 	Range    netip.Prefix `json:"range"`
 	Services []int        `json:"services"`
 }
@@ -23,13 +23,13 @@ type Needs struct {
 type Blockage struct {
 	// Problem names the firewall, and what it blocks.
 	Problem string `json:"problem"`
-	// Command is a line of shell for root that opens the firewall, now and after a reboot.
+	// Command is a shell command, to be run as root, that opens the firewall persistently.
 	Command string `json:"command"`
 }
 
 // FindBlockages reads this machine's firewalls. It needs root on Linux, and changes nothing. programs is the folder with Mezzo's programs.
 func FindBlockages(ctx context.Context, programs string, needs Needs) (found []Blockage, _ error) {
-	argument, _ := json.Marshal(needs) // it has only numbers and addresses
+	argument, _ := json.Marshal(needs) // can't fail: only numbers and addresses
 	out, err := runIsolator(ctx, programs, "firewall", string(argument))
 	if err == nil {
 		err = json.Unmarshal(out, &found)
@@ -40,7 +40,7 @@ func FindBlockages(ctx context.Context, programs string, needs Needs) (found []B
 	return found, nil
 }
 
-// AddressOf returns the IPv4 address at which other machines reach a daemon that listens at a host, or the zero value.
+// AddressOf returns the IPv4 address at which other machines reach a daemon listening on host, or the zero value.
 func AddressOf(ctx context.Context, host string) netip.Addr {
 	if host != "" && !net.ParseIP(host).IsUnspecified() {
 		if found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip4", host); len(found) > 0 && found[0].Unmap() != ownName {

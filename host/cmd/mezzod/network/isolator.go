@@ -19,14 +19,14 @@ const (
 	IsolatorProgram = "isolator-" + clusternet.Name
 )
 
-// MetadataRanges has, in HCL, the addresses at which clouds give out a machine's credentials.
+// MetadataRanges is an HCL list of the clouds' metadata addresses, which serve a machine's credentials.
 const MetadataRanges = `["169.254.0.0/16", "100.100.100.200/32", "168.63.129.16/32"]`
 
-// Lacks says what a machine lacks for the network. A field is empty if the machine has that part.
+// Lacks describes what a machine is missing for the network. Each field explains a problem, or is empty if there is none.
 type Lacks struct {
-	// NFTables keeps teams apart. Without it, no container can join the network.
+	// NFTables keeps teams apart. Without nftables, no container can join the network.
 	NFTables string `json:"nftables"`
-	// WireGuard connects machines. Without it, containers reach only those on their own machine.
+	// WireGuard connects machines. Without WireGuard, containers reach only containers on the same machine.
 	WireGuard string `json:"wireguard"`
 }
 

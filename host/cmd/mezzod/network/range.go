@@ -1,5 +1,5 @@
-// Package network fits the network cluster to this machine, for the commands that set a cluster up or check it. It
-// chooses the range of addresses. It leaves all work with the kernel to the program isolator-cluster.
+// Package network adapts the cluster network to this machine, for the commands that set up or check a cluster. It
+// chooses the address range, and leaves all kernel work to the program isolator-cluster.
 //
 // Only mezzod's commands import the package.
 package network
@@ -23,8 +23,9 @@ const (
 	smallestRange = 24
 )
 
-// candidates are the ranges to choose from, best first. They avoid the bridge's range, and the defaults of clouds and of Kubernetes.
-// They also avoid those of Podman (from 10.88.0.0) and Tailscale (100.64.0.0/10), which a machine can get after it has joined.
+// candidates are the ranges to choose from, best first. They avoid the bridge's range, and the defaults of clouds and
+// of Kubernetes. They also avoid Podman's (from 10.88.0.0) and Tailscale's (100.64.0.0/10), since either can be
+// installed after a machine has joined.
 const candidates = "10.64.0.0/12 10.48.0.0/12 10.80.0.0/13 198.18.0.0/15"
 
 // ParseRange parses a range of addresses for containers.
@@ -69,7 +70,7 @@ type Routes []Route
 
 // ReadRoutes returns this machine's routes, including those to its own addresses and their subnets.
 func ReadRoutes() (all Routes) {
-	interfaces, _ := net.Interfaces() // the routes remain
+	interfaces, _ := net.Interfaces() // on error, use only the routes
 	for _, i := range interfaces {
 		addresses, _ := i.Addrs()
 		for _, a := range addresses {
@@ -81,17 +82,17 @@ func ReadRoutes() (all Routes) {
 	return append(all, kernelRoutes()...)
 }
 
-// Foreign returns the routes without those that an agent's network has added.
+// Foreign returns the routes that the agent's network didn't add.
 func (rs Routes) Foreign() (foreign Routes) {
 	for _, r := range rs {
-		if !strings.HasPrefix(r.Interface, "mz") && r.Interface != nowhere { // an agent has such a route for the range
+		if !strings.HasPrefix(r.Interface, "mz") && r.Interface != nowhere { // the agent adds a blackhole route for the range
 			foreign = append(foreign, r)
 		}
 	}
 	return foreign
 }
 
-// Check returns an error if one of the routes leads into a range. A wider route, such as to all of 10.0.0.0/8, is fine,
+// Check returns an error if a route's destination lies within p. A wider route, such as to all of 10.0.0.0/8, is fine,
 // because the operator may have set the range aside.
 func (rs Routes) Check(p netip.Prefix) error {
 	for _, r := range rs {

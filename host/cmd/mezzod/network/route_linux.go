@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// kernelRoutes returns the IPv4 routes of all tables. VPNs such as Tailscale keep theirs out of the main one.
+// kernelRoutes returns the IPv4 routes of all tables. VPNs such as Tailscale don't use the main table.
 func kernelRoutes() (all Routes) {
-	dump, _ := syscall.NetlinkRIB(syscall.RTM_GETROUTE, syscall.AF_INET) // the interfaces' subnets remain
+	dump, _ := syscall.NetlinkRIB(syscall.RTM_GETROUTE, syscall.AF_INET) // on error, the caller still has the interfaces' subnets
 	messages, _ := syscall.ParseNetlinkMessage(dump)
 	names := map[int]string{}
 	interfaces, _ := net.Interfaces()

@@ -62,7 +62,7 @@ func (x *push) awaitLeader(ctx context.Context) error {
 	return cli.ExitError(exitIncomplete)
 }
 
-// surveyMachines counts the daemons of each kind that use the revision, and notes the others.
+// surveyMachines counts the daemons of each kind that use the revision, and lists the others in result.Behind.
 func (x *push) surveyMachines(ctx context.Context) (using map[string]int, _ error) {
 	daemons, err := clusteradmin.ReadMachines(ctx, x.cluster.client())
 	using, x.result.Behind = map[string]int{}, nil

@@ -19,14 +19,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// policyCluster is a cluster with shared policies, as a command has found it.
+// policyCluster is a snapshot of a cluster's shared policies, with a client to change them.
 type policyCluster struct {
 	policystore.State
 
 	documents replica.Client
 	// recovering is set with --recover, whose token is only valid for documents.
 	recovering bool
-	// config is the file that has the authorizer for the tools. It's empty for authorizer-opa.
+	// config is the configuration file that names the authorizer for the tools. Empty means authorizer-opa.
 	config string
 }
 

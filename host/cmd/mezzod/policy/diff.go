@@ -19,13 +19,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// The exit codes of `mezzo policy diff`, besides those of all commands.
+// The exit codes of `mezzo policy diff`, besides the codes that all commands share.
 const (
 	exitChanged    = 3
 	exitIncomplete = 4
 )
 
-// mostListed is how many lines a part of the report has without -o wide.
+// mostListed is the maximum number of lines in a section of the report, without -o wide.
 const mostListed = 20
 
 const policyDiffHelp = `Lists what the policies in the folder NEW would change, and for whom. It replays decision logs, and checks whether the
@@ -166,7 +166,7 @@ func (p *policies) groups(title, change string, c policydiff.Changes) []string {
 	return p.section(title, items, len(items))
 }
 
-// section returns the lines of a part of the report, which has total items.
+// section formats one section of the report. total is the number of items before truncation.
 func (p *policies) section(title string, items []string, total int) []string {
 	if total == 0 {
 		return nil

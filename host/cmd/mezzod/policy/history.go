@@ -87,7 +87,7 @@ func newPolicyPull(p *policies) *cobra.Command {
 	})
 }
 
-// filesAt returns the files of a revision, or those in force if it's empty.
+// filesAt returns the files of a revision, or the current files if revision is empty.
 func (c *policyCluster) filesAt(ctx context.Context, revision string) (policyset.Set, error) {
 	if revision == "" && c.Files != nil {
 		return c.Files, nil

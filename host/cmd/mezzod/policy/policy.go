@@ -45,8 +45,8 @@ policies of an existing configuration. In a cluster with shared policies, push a
 	return cmd
 }
 
-// use starts the authorizer and calls f with its tools and the absolute paths. If it takes longer than a second, use
-// prints what it is doing.
+// use starts the authorizer, and calls f with its tools and the absolute paths. After a second, it prints doing as a
+// progress message.
 func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(ctx context.Context, t *policytools.Tools, paths []string) error) error {
 	if p.config == "" && len(paths) == 0 && !p.shared {
 		return cli.UsageError{Err: fmt.Errorf("no policies given: pass a file or folder, --shared, or --config FILE")}
@@ -70,7 +70,7 @@ func (p *policies) use(cmd *cobra.Command, paths []string, doing string, f func(
 
 var toolsFolder = regexp.MustCompile(`/\S*/` + policyset.ToolsFolder + `/`)
 
-// short makes the paths in a text relative to the current folder, or to that of the pushed policies.
+// short makes the paths in text relative to the current folder, or to the folder of the pushed policies.
 func short(text string) string {
 	text = toolsFolder.ReplaceAllString(text, "")
 	dir, err := os.Getwd()
@@ -80,7 +80,6 @@ func short(text string) string {
 	return strings.ReplaceAll(text, dir+"/", "")
 }
 
-// indented writes a text with each line indented, and an empty line after it.
 func indented(w io.Writer, text string) {
 	for line := range strings.Lines(short(text)) {
 		fmt.Fprintf(w, "    %s", line)

@@ -62,7 +62,7 @@ type pushedJSON struct {
 	Files    []policystore.FileChange `json:"files"`
 	Warnings []string                 `json:"warnings,omitempty"`
 	Diff     *policydiff.Report       `json:"diff,omitempty"`
-	// Behind has the connected daemons that don't use the revision.
+	// Behind lists the connected daemons that don't use the revision yet.
 	Behind []clusteradmin.DaemonStatus `json:"behind,omitempty"`
 }
 
@@ -118,7 +118,7 @@ func readPolicyFolder(folder string) (policyset.Set, error) {
 	return nil, fmt.Errorf("no .rego file in %s", folder)
 }
 
-// run reviews files, and puts them in force.
+// run reviews the policy files, and applies them.
 func (x *push) run(ctx context.Context, c *policyCluster, files policyset.Set) error {
 	x.cluster, x.files = c, files
 	x.result = pushedJSON{Revision: files.Revision(), Files: policystore.Compare(c.Files, files)}
@@ -149,7 +149,7 @@ func (x *push) run(ctx context.Context, c *policyCluster, files policyset.Set) e
 	return x.finish(ctx)
 }
 
-// prepare returns the changes of the documents if the policies pass their review.
+// prepare reviews the policies, and returns the document changes that store them.
 func (x *push) prepare(ctx context.Context) (changes []document.Change, err error) {
 	by := "root with --recover"
 	if !x.cluster.recovering {
@@ -175,7 +175,7 @@ func (x *push) finish(ctx context.Context) (err error) {
 	return err
 }
 
-// text returns where the lines for people go.
+// text returns the writer for human-readable output.
 func (x *push) text() io.Writer {
 	if x.Output == "json" {
 		return x.cmd.ErrOrStderr()

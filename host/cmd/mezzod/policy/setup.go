@@ -22,7 +22,7 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// toolSetup returns the authorizer for the tools, and its shared documents. With --shared, they come from the cluster, and
+// toolSetup returns the authorizer for the tools, and its shared documents. With --shared, the documents come from the cluster, and
 // otherwise from the local copy of the daemon in --config. The authorizer's configuration says whether it uses them.
 func (p *policies) toolSetup(cmd *cobra.Command, paths []string) (plugin.Spec, []document.Document, error) {
 	spec, settings, err := toolsOf(p.config, p.shared)
@@ -67,13 +67,13 @@ func toolsOf(file string, shared bool) (_ plugin.Spec, settings *config.Settings
 	return plugin.Spec{}, nil, fmt.Errorf("%s has no authorizer", file)
 }
 
-// sharedSetting is the configuration shared = true.
+// sharedSetting is a plugin configuration that only sets shared = true.
 type sharedSetting struct{ plugin.Values }
 
 // JSON implements plugin.Config.
 func (sharedSetting) JSON(*pluginv1.Block) ([]byte, error) { return []byte(`{"shared":true}`), nil }
 
-// daemonDocuments returns the documents that the daemon of a configuration has on this machine.
+// daemonDocuments returns the local copy of the shared documents that belongs to the daemon configured by s.
 func daemonDocuments(s *config.Settings) ([]document.Document, error) {
 	dir := ""
 	if s.Master != nil {
@@ -85,7 +85,7 @@ func daemonDocuments(s *config.Settings) ([]document.Document, error) {
 	return stored.All(), err
 }
 
-// clusterDocuments returns the cluster's teams and, without paths, its pushed policies, as far as its authorizer uses them.
+// clusterDocuments returns the cluster's teams. If paths is empty and the authorizer uses pushed policies, it returns those too.
 func (p *policies) clusterDocuments(ctx context.Context, tools plugin.Spec, paths []string) ([]document.Document, error) {
 	c, err := p.Client()
 	if err != nil {
@@ -126,7 +126,8 @@ func (p *policies) hasSharedTeams(cmd *cobra.Command) bool {
 	return true
 }
 
-// ClusterAuthorizer returns the name of the leading master's authorizer, and what it uses. The name is empty if there is none.
+// ClusterAuthorizer returns the name of the leading master's authorizer, and which shared documents it uses. The name
+// is empty without an authorizer.
 func ClusterAuthorizer(ctx context.Context, c *client.Client) (name policystore.Authorizer, uses plugin.Policies, _ error) {
 	var plugins []plugin.Status
 	if err := c.GetJSON(ctx, nil, "/plugins", &plugins); err != nil {
@@ -152,7 +153,6 @@ func notShared(name policystore.Authorizer) error {
 		"plugin \"authorizer\" %q, remove a bundle block if it has one, and reload the plugin", name)
 }
 
-// existing leaves out the documents that don't exist.
 func existing(documents ...document.Document) []document.Document {
 	return slices.DeleteFunc(documents, func(d document.Document) bool { return d.Version == 0 })
 }

@@ -21,7 +21,7 @@ func RefusedTasks(ctx context.Context, o *cli.Options, documents replica.Client,
 	if err := shared.load(ctx); err != nil || shared.Files == nil {
 		return nil, err
 	}
-	data, _ := json.Marshal(teams) // it has only strings and bools
+	data, _ := json.Marshal(teams) // can't fail: only strings and bools
 	var report policydiff.Report
 	err := shared.withTools(ctx, shared.Files, data, func(t *policytools.Tools) error {
 		diff, err := policydiff.New(ctx, t, nil)

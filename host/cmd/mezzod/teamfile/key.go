@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
-// keys yields the fields of a team by their keys, which are the same in the file and in the document. The values can be set.
+// keys yields a team's settable fields with their keys. The keys are the same in the file and in the document.
 func keys(t *team.Team) iter.Seq2[string, reflect.Value] {
 	return func(yield func(string, reflect.Value) bool) {
 		for field, value := range reflect.ValueOf(t).Elem().Fields() {

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// anyNetwork stands for all networks in a file. In the document, it becomes no list, which all versions of the policies understand.
+	// anyNetwork stands for all networks in a file. In the document, it becomes a nil list, which all versions of the
+	// policies understand.
 	anyNetwork = "*"
 	// hostNetwork is the network of the machine itself.
 	hostNetwork = "host"
@@ -39,7 +40,7 @@ func (f *File) withNetworks(name string, c Cluster) (team.Team, error) {
 	switch {
 	case t.LowPorts == nil:
 		t.LowPorts = before.LowPorts
-	case *t.LowPorts: // as for networks, the document has only the limit
+	case *t.LowPorts: // as with networks, the document stores only a restriction
 		t.LowPorts = nil
 	}
 	if !f.namesDefaultNetwork[name] {
@@ -82,12 +83,12 @@ func mayUse(t team.Team, network string) bool {
 
 func mayUseLowPorts(t team.Team) bool { return t.LowPorts == nil || *t.LowPorts }
 
-// writeNetworks writes the keys about networks that a new team would need to be like t.
+// writeNetworks writes the network keys in which t differs from a new team.
 func (c Cluster) writeNetworks(b *bytes.Buffer, name string, t team.Team) {
 	switch usual := c.newTeam(name).Networks; {
 	case t.Networks == nil && usual != nil:
 		writeAttribute(b, "networks", list([]string{anyNetwork}))
-	case t.Networks != nil: // also the usual list, or the file would give more in a cluster without the network
+	case t.Networks != nil: // write even the default list, or the file would grant more in a cluster without the network
 		writeAttribute(b, "networks", list(t.Networks))
 	}
 	if may, usual := mayUseLowPorts(t), mayUseLowPorts(c.newTeam(name)); may != usual {

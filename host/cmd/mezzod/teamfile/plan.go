@@ -14,14 +14,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
-// Cluster is what a cluster has now.
+// Cluster is a cluster's current state.
 type Cluster struct {
 	Teams team.Document
-	// Quotas has the quotas by role. It's nil if they can't be read or changed.
+	// Quotas maps roles to quotas. It's nil if quotas can't be read or changed.
 	Quotas map[string]Quota
-	// Users has the names of the shared logins. It's nil if the cluster has none.
+	// Users lists the shared logins. It's nil if the cluster has none.
 	Users []string
-	// HasNetwork is set if jobs can run on the network cluster.
+	// HasNetwork is set if jobs can run on the cluster network.
 	HasNetwork bool
 }
 
@@ -35,7 +35,7 @@ const (
 	Remove Action = "remove"
 )
 
-// Change is what happens to one thing.
+// Change describes one planned change to a team, a quota or the cluster's lists.
 type Change struct {
 	Action Action `json:"action"`
 	// Kind is team, quota or cluster. Name is the team's name, or the quota's role.
@@ -54,18 +54,18 @@ type Key struct {
 // Plan says what applying a file does.
 type Plan struct {
 	Changes []Change `json:"changes"`
-	// Unnamed has the teams that stay although the file doesn't name them.
+	// Unnamed lists the teams that stay although the file doesn't name them.
 	Unnamed  []string `json:"unnamed"`
 	Warnings []string `json:"warnings"`
-	// Teams is the next document, and Quotas has the quotas that change, by role.
+	// Teams is the new teams document. Quotas maps roles to the quotas that change.
 	Teams  team.Document    `json:"-"`
 	Quotas map[string]Quota `json:"-"`
 
-	// reused has the new teams that have the names of removed ones.
+	// reused lists the new teams that reuse a removed team's name.
 	reused []string
 }
 
-// Plan returns what changes if the file is applied to a cluster, and some teams that it doesn't name are removed.
+// Plan returns the changes that applying the file to c would make. remove lists the teams to delete.
 func (f *File) Plan(c Cluster, remove []string) (*Plan, error) {
 	p := &Plan{Changes: []Change{}, Unnamed: []string{}, Warnings: append([]string{}, f.Warnings...), Teams: c.Teams, Quotas: map[string]Quota{}}
 	p.Teams.Teams, p.Teams.Removed = map[string]team.Team{}, slices.Clone(c.Teams.Removed)
@@ -97,7 +97,6 @@ func (f *File) Plan(c Cluster, remove []string) (*Plan, error) {
 	return p, nil
 }
 
-// listsOf yields the lists at the top of a document, by their keys.
 func listsOf(d *team.Document) iter.Seq2[string, *[]string] {
 	return func(yield func(string, *[]string) bool) {
 		_ = yield("admins", &d.Admins) && yield("admin_groups", &d.AdminGroups) && yield("monitors", &d.Monitors)
@@ -215,7 +214,7 @@ func (p *Plan) Removed() (names []string) {
 }
 
 // CheckReuse returns an error if a new team has the name of a removed one, unless that name is allowed. It refuses even if no volume
-// seems to be left: agents can be away, other drivers can't list their volumes, and sandboxes go by the name, too.
+// seems to be left: agents can be offline, other drivers can't list their volumes, and access to sandboxes also depends on the name.
 func (p *Plan) CheckReuse(allowed []string) error {
 	var refusals []error
 	for _, name := range added(allowed, p.reused) {

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Quota is a role's quota. The zero Quota is that of a role without one.
+// Quota is a role's quota. The zero value means no quota.
 type Quota struct {
 	Guarantee Amounts `json:"guarantee,omitempty"`
 	Limit     Amounts `json:"limit,omitempty"`
@@ -28,7 +28,7 @@ func (q Quota) equal(o Quota) bool {
 	return maps.Equal(q.Guarantee, o.Guarantee) && maps.Equal(q.Limit, o.Limit)
 }
 
-// Amounts has amounts by the names of resources. mem and disk are in MB.
+// Amounts maps resource names to amounts. mem and disk are in MB.
 type Amounts map[string]float64
 
 // String returns the amounts in HCL, or "" if there are none.

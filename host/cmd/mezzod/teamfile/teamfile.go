@@ -22,12 +22,12 @@ type File struct {
 	Admins, AdminGroups, Monitors []string
 	// Teams have their defaults filled in, but an ID only if the file names one. Plan adds their networks, which depend on the cluster.
 	Teams map[string]team.Team
-	// Quotas has the quota blocks, by the roles of their teams.
+	// Quotas maps each team's role to its quota block.
 	Quotas map[string]Quota
 	// Warnings are about variables.
 	Warnings []string
 
-	// namesDefaultNetwork has the teams whose blocks have the key default_network, which can be empty.
+	// namesDefaultNetwork is the set of teams whose blocks set default_network, even to "".
 	namesDefaultNetwork map[string]bool
 }
 

@@ -17,7 +17,7 @@ func (p *Plan) Warnf(format string, args ...any) {
 	}
 }
 
-// warn notes what the file allows, but its author may not mean.
+// warn adds warnings about things that are valid, but probably unintended.
 func (p *Plan) warn(f *File, c Cluster) {
 	p.warnOfLogins(slices.Concat(f.Admins, f.Monitors), c.Users)
 	for _, name := range slices.Sorted(maps.Keys(f.Teams)) {
