@@ -14,14 +14,14 @@ import (
 // oldestRotated is the highest number that rotation gives to a file, as in stdout.100.
 const oldestRotated = 100
 
-// cursor is a place in a file that may be rotated. Agents don't say which file a name stands for, so the cursor recognizes its file by the
-// last bytes that it has read.
+// cursor is a position in a file that may be rotated. Agents don't expose a file's identity, so the cursor recognizes
+// its file by the last bytes that it read.
 type cursor struct {
 	sandbox *Sandbox
 	name    string
-	age     int // the number that rotation has given to the file, or 0
+	age     int // the file's rotation number, or 0 for the current file
 	offset  int64
-	last    []byte // what comes just before offset
+	last    []byte // the bytes just before offset
 	rewind  bool   // begin with the oldest rotated file
 }
 
@@ -73,7 +73,7 @@ func (c *cursor) next(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// read returns the data after the cursor's offset in the file with rotation number age, and whether that file is the cursor's.
+// read reads from the cursor's offset in the file with rotation number age. here reports whether that is the cursor's file.
 func (c *cursor) read(ctx context.Context, age int) (data []byte, here bool, err error) {
 	data, size, err := c.sandbox.Read(ctx, c.numbered(age), c.offset-int64(len(c.last)))
 	if age > 0 && leader.IsStatus(err, http.StatusNotFound) {
@@ -102,7 +102,8 @@ func (c *cursor) search(ctx context.Context) error {
 	return err
 }
 
-// advance moves from the end of a rotated file to the next newer file, if that file has data. here is false after another rotation.
+// advance moves from the end of a rotated file to the next newer file, if that file has data. here is false if the
+// files were rotated again in the meantime.
 func (c *cursor) advance(ctx context.Context) (data []byte, here bool, err error) {
 	data, _, err = c.sandbox.Read(ctx, c.numbered(c.age-1), 0)
 	if err != nil && !leader.IsStatus(err, http.StatusNotFound) {

@@ -28,7 +28,7 @@ const connectTimeout = 30 * time.Second
 // ErrCantForward means that a daemon is too old to forward ports.
 var ErrCantForward = errors.New("the master or the task's agent runs release 0.2.0 or older, which can't forward ports; upgrade both")
 
-// PortOf returns the number that a TCP port has inside a task, given that number or the port's name. Get the task from FindReadyTask.
+// PortOf resolves a TCP port's name or number to the port number inside the task. Get the task from FindReadyTask.
 func PortOf(task *mesos.Task, port string) (uint16, error) {
 	var names []string
 	for _, p := range task.GetDiscovery().GetPorts().GetPorts() {
@@ -40,7 +40,7 @@ func PortOf(task *mesos.Task, port string) (uint16, error) {
 			names = append(names, ShellWord(p.GetName()))
 		}
 	}
-	if n, err := strconv.ParseUint(port, 10, 16); err == nil && n != 0 { // after the names, which can be numbers, too
+	if n, err := strconv.ParseUint(port, 10, 16); err == nil && n != 0 { // names come first, because a name can be a number
 		return uint16(n), nil
 	}
 	if len(names) == 0 {
@@ -53,7 +53,7 @@ func isTCP(protocol string) bool {
 	return protocol == "" || strings.Contains(strings.ToLower(protocol), "tcp")
 }
 
-// addGroupNetworks adds its executor's networks to a task that has named ports.
+// addGroupNetworks copies the executor's networks into a task that has named ports.
 func (c *Client) addGroupNetworks(ctx context.Context, task *mesos.Task) error {
 	if task.GetExecutorId() == nil || task.GetDiscovery() == nil {
 		return nil
@@ -130,13 +130,13 @@ func (c *Container) forward(ctx context.Context, port uint16, onlyCheck bool, re
 	req.Header = http.Header{"Content-Type": {"application/recordio"}}
 	resp, err := c.post(ctx, req)
 	if status, ok := errors.AsType[*leader.StatusError](err); ok && strings.HasPrefix(status.Text, "404 Not Found") {
-		return nil, ErrCantForward // a missing agent or container has another text
+		return nil, ErrCantForward // the 404 for a missing agent or container has a different text
 	}
 	return resp, err
 }
 
-// Relay joins the tunnel to a connection, and closes both at the end. It passes on half-closes. If either side breaks, it resets the
-// other, and returns why.
+// Relay copies data both ways between the tunnel and conn, and then closes both. It passes on half-closes. If either
+// side fails, Relay resets the other side and returns the error.
 func (t *Tunnel) Relay(ctx context.Context, conn net.Conn) error {
 	defer conn.Close()
 	defer t.in.Close()
@@ -149,11 +149,12 @@ func (t *Tunnel) Relay(ctx context.Context, conn net.Conn) error {
 	return nil
 }
 
-// Forwarder connects to whichever task has a name now, and so follows a job to its next instance. It is safe for concurrent use.
+// Forwarder connects to the task that currently has a given name, so it follows a job across instances. It's safe for
+// concurrent use.
 type Forwarder struct {
 	client *Client
 	find   func(context.Context) (*mesos.Task, error)
-	// turn is held while task is read or looked up, so that a burst of connections asks the master only once.
+	// turn is a lock on task. It's held during a lookup, so that a burst of connections asks the master only once.
 	turn chan struct{}
 	task *mesos.Task
 }

@@ -11,9 +11,9 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// FindNewestTask is like FindTask. But if ref names several tasks of one principal, it returns the newest running task.
-// Without one, it returns the newest task that is starting, or else the newest task that has ended. among is how many
-// tasks it chose from. Tasks that have ended count only if all of the tasks have ended.
+// FindNewestTask is like FindTask, but accepts a ref that names several tasks of one principal. It returns the newest
+// running task, or else the newest starting task, or else the newest ended task. among is the number of candidates,
+// which include ended tasks only if all of the tasks have ended.
 func (c *Client) FindNewestTask(ctx context.Context, ref, owner string) (task *mesos.Task, among int, err error) {
 	task, s, among, err := c.findNewest(ctx, ref, owner, liveness)
 	if err != nil {
@@ -31,8 +31,8 @@ func (c *Client) FindNewestContainer(ctx context.Context, ref, owner string) (bo
 	return box, task, among, err
 }
 
-// FindReadyTask is like FindNewestTask, but prefers the running tasks that pass their checks. A task in a group gets its executor's
-// networks, as PortOf needs it.
+// FindReadyTask is like FindNewestTask, but prefers the running tasks that pass their checks. A task in a group gets
+// its executor's networks, which PortOf needs.
 func (c *Client) FindReadyTask(ctx context.Context, ref, owner string) (*mesos.Task, error) {
 	task, s, _, err := c.findNewest(ctx, ref, owner, readiness)
 	if err != nil {
@@ -76,8 +76,8 @@ func (c *Client) findNewest(ctx context.Context, ref, owner string, rank func(*m
 	}), s, len(found), nil
 }
 
-// namesakes reports whether all tasks have the name ref and the same principal. Any tenant can copy the name of another's task, so a framework
-// whose principal is unknown counts as another tenant's.
+// namesakes reports whether all tasks have the name ref and the same principal. Tenants can copy each other's task
+// names, so an unknown principal counts as a different tenant.
 func namesakes(ref string, tasks []*mesos.Task, principals map[string]string) bool {
 	first := tasks[0].GetFrameworkId().GetValue()
 	_, firstKnown := principals[first]

@@ -14,17 +14,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// Port is a port of the agent that a task gets. If the task has networks, the port is forwarded to its first network.
+// Port is an agent port that is assigned to a task. If the task has networks, the port is forwarded to its first network.
 type Port struct {
-	// Agent is the number on the agent. 0 means any free one.
+	// Agent is the port number on the agent. 0 means any free port.
 	Agent uint16
-	// Container is the number in the task's own network. 0 means the same as on the agent.
+	// Container is the port number in the task's own network. 0 means the same as Agent.
 	Container uint16
 	// Protocol is tcp or udp. Empty means tcp.
 	Protocol string
 }
 
-// usablePorts returns the resources of an offer that have ports for its role.
+// usablePorts returns an offer's port resources that its role may use.
 func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	for _, r := range o.GetResources() {
 		owner := cmp.Or(r.GetRole(), resource.DefaultRole) //nolint:staticcheck // frameworks without RESERVATION_REFINEMENT get it
@@ -38,14 +38,14 @@ func usablePorts(o *framework.Offer) (all []*mesos.Resource) {
 	return all
 }
 
-// unnumberedPorts are the ranges to pick an unnumbered port from, best first. The order saves ports that tasks may ask for by number.
+// unnumberedPorts are the ranges to pick a free port from, best first. The order spares ports that tasks may ask for by number.
 var unnumberedPorts = []func(uint16) bool{
 	func(n uint16) bool { return n >= 31000 && n <= 32000 },
 	func(n uint16) bool { return n >= 1024 },
 	func(uint16) bool { return true },
 }
 
-// bindPorts chooses the numbers of ports from an offer, and returns their resources. It reports whether the offer has them all.
+// bindPorts picks port numbers from an offer, and returns their resources. ok is false if the offer lacks a wanted port.
 func bindPorts(o *framework.Offer, want []Port) (bound []Port, used []*mesos.Resource, ok bool) {
 	offered, taken := usablePorts(o), map[uint16]bool{}
 	take := func(suits func(uint16) bool) uint16 {
@@ -82,7 +82,7 @@ func bindPorts(o *framework.Offer, want []Port) (bound []Port, used []*mesos.Res
 	return bound, used, true
 }
 
-// withPorts returns a copy of a task with its port mappings, and with the port variables that a job gets. Its own variables win.
+// withPorts returns a copy of task with port mappings and the PORT variables that jobs get. The task's own variables win.
 func withPorts(task *mesos.TaskInfo, ports []Port) *mesos.TaskInfo {
 	task = proto.CloneOf(task)
 	if len(ports) == 0 {
@@ -112,7 +112,7 @@ func withPorts(task *mesos.TaskInfo, ports []Port) *mesos.TaskInfo {
 	return task
 }
 
-// missingPorts says that an agent doesn't have the ports that a task wants, and which it has.
+// missingPorts returns the message for a task whose ports no agent offers. It lists the ports that m does offer.
 func missingPorts(m machine, role string) string {
 	var spans []string
 	for _, r := range usablePorts(m.offer(role)) {

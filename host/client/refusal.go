@@ -11,12 +11,12 @@ import (
 type RefusingAgent struct {
 	ID       string `json:"id"`
 	Hostname string `json:"hostname"`
-	// Refusal says why, for people.
+	// Refusal is the human-readable reason.
 	Refusal string `json:"refusal"`
 }
 
-// RefusingAgents returns the agents that refuse new tasks. Mesos's operator API has no field for that, so it reads /slaves. It returns none
-// if that endpoint is disabled, or if the master is too old to know.
+// RefusingAgents returns the agents that refuse new tasks. Mesos's operator API has no field for that, so it reads
+// /slaves. The list is empty if that endpoint is disabled, or if the master is too old.
 func (c *Client) RefusingAgents(ctx context.Context) ([]RefusingAgent, error) {
 	var listed struct {
 		Agents []RefusingAgent `json:"slaves"`

@@ -24,7 +24,7 @@ func (j Job) Request(agent string) *mesos.Request {
 	if agent != "" {
 		r.AgentId = &mesos.AgentID{Value: &agent}
 	}
-	if n := uint64(len(j.Ports)); n > 0 { // only their number matters
+	if n := uint64(len(j.Ports)); n > 0 { // only the number of ports matters
 		r.Resources = append(r.Resources, &mesos.Resource{
 			Name: new("ports"), Type: mesos.Value_RANGES.Enum(), Ranges: &mesos.Value_Ranges{Range: []*mesos.Value_Range{{Begin: new(uint64(1)), End: &n}}},
 		})
@@ -37,7 +37,7 @@ func (j Job) Request(agent string) *mesos.Request {
 
 // Vacancy is an agent that could run a job if it were idle.
 type Vacancy struct {
-	// Whole is an offer of all that the agent has.
+	// Whole is an offer of all the agent's resources.
 	Whole *framework.Offer
 	// Free is how many times the job fits into the agent's unused resources, such as 0.5.
 	Free float64

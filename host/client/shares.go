@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// Shares says who waits, who lends and who borrows.
+// Shares reports which roles are waiting for resources, lending them or borrowing them.
 type Shares struct {
 	// Allocator is the allocator's name in the masters' configuration. It's also the owner of the allocator's shared documents.
 	Allocator string            `json:"allocator"`

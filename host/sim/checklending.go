@@ -16,9 +16,9 @@ import (
 // loanCheck checks what a leader and its allocator take back, and when.
 type loanCheck struct {
 	l *leader
-	// generation is the one whose notices the leader accepts, or 0.
+	// generation is the allocator generation whose notices the leader accepts, or 0.
 	generation uint64
-	// first has the time of the allocator's first notice to each borrower.
+	// first maps each borrower to the time of its first notice from the allocator.
 	first map[borrower]time.Time
 	// deadlines has the deadline of each loan that a notice has named, by the loan's name. Deadlines stay after they have passed.
 	deadlines map[borrower]map[string]time.Time
@@ -35,12 +35,12 @@ func hasLabel(labels *mesos.Labels, key string) bool {
 	return slices.ContainsFunc(labels.GetLabels(), func(l *mesos.Label) bool { return l.GetKey() == key })
 }
 
-// allowBorrowing records which tasks of an ACCEPT the framework has exposed to being taken back.
+// allowBorrowing records which tasks of an ACCEPT the master may mark as borrowing.
 func (f *framework) allowBorrowing(offers []*mesos.Offer, infos []*mesos.TaskInfo) {
 	borrowed := slices.ContainsFunc(offers, lending.IsBorrowed)
 	for _, info := range infos {
 		t := f.byID[info.GetTaskId().GetValue()]
-		inExecutor := t.executor != t.id // which may borrow already
+		inExecutor := t.executor != t.id // the executor may already borrow
 		interruptible := f.c.part == unawareBorrower || hasLabel(info.GetLabels(), lending.PreemptibleLabel)
 		t.mayBorrow = (borrowed || inExecutor) && interruptible
 	}
@@ -159,8 +159,8 @@ func (w *world) borrowedResources(s *master.State) map[string]resource.Resources
 	return borrowed
 }
 
-// compareLoans checks that the master's loans and the allocator's both match the tasks that borrow.
-// The allocator must be informed.
+// compareLoans checks that the master's loans and the allocator's both match the tasks that borrow. The allocator must
+// be up to date.
 func (c *channel) compareLoans(s *master.State) {
 	var tasks, masters, allocators resource.Scalar
 	for _, r := range c.w.borrowedResources(s) {

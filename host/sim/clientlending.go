@@ -35,9 +35,9 @@ type demand struct {
 	piece resource.Scalar
 	// unused makes the owner decline what it has asked for.
 	unused bool
-	// tasks have the cpus of each task that was launched for the demand.
+	// tasks maps each task that was launched for the demand to its cpus.
 	tasks map[*task]resource.Scalar
-	// announced is what the master knows to be missing, or -1.
+	// announced is the shortfall that the master was last told about, or -1.
 	announced resource.Scalar
 }
 
@@ -52,7 +52,6 @@ func (d *demand) missing() resource.Scalar {
 	return max(missing, 0)
 }
 
-// choosePart gives a client its part in a run that lends.
 func (s *client) choosePart() {
 	if s.n == 0 {
 		s.part = []part{requestingOwner, requestingOwner, silentOwner}[s.w.rng.IntN(3)]
@@ -95,7 +94,6 @@ func (s *client) changeDemand() {
 	s.announce()
 }
 
-// want replaces an owner's demand.
 func (s *client) want(cpus resource.Scalar) {
 	s.demand = demand{cpus: cpus, piece: pieceCPUs, tasks: map[*task]resource.Scalar{}, announced: -1}
 }
@@ -124,7 +122,7 @@ func (s *client) revive() {
 	s.call(&scheduler.Call{Type: scheduler.Call_REVIVE.Enum(), Revive: &scheduler.Call_Revive{}})
 }
 
-// request says that the client waits for some pieces. With none, it withdraws its request.
+// request sends a REQUEST call for the given number of pieces. Zero pieces withdraws the request.
 func (s *client) request(pieces int, cpus resource.Scalar) {
 	need := cpusAndMemory(cpus).Allocate(s.roles()[0])
 	one := &mesos.Request{Resources: wire.ToMesos(need, wire.Format{AllocationInfo: true})}
@@ -135,13 +133,12 @@ func (s *client) request(pieces int, cpus resource.Scalar) {
 	s.call(&scheduler.Call{Type: scheduler.Call_REQUEST.Enum(), Request: request})
 }
 
-// cpusAndMemory returns the resources for a task with that many cpus.
 func cpusAndMemory(cpus resource.Scalar) resource.Resources {
 	memory := resource.Resource{Name: "mem", Scalar: 32_000}
 	return sum(resource.Resources{}, resource.Resource{Name: "cpus", Scalar: cpus}, memory)
 }
 
-// playPart answers some offers of one agent as the client's part demands. It returns false to leave them to chance.
+// playPart answers some offers of one agent as the client's part demands. It returns false if the caller should answer at random.
 func (s *client) playPart(group []*mesos.Offer) bool {
 	if s.part == noPart {
 		return false
@@ -231,7 +228,7 @@ func (s *client) launchService(group []*mesos.Offer, cpus resource.Scalar) *task
 	return t
 }
 
-// answerNotice gives back a task of the borrower's choice, only answers, or misses the notice.
+// answerNotice does one of three things at random: it kills some borrowing tasks and answers, only answers, or ignores the notice.
 func (s *client) answerNotice(o *mesos.InverseOffer) {
 	switch n := s.w.rng.IntN(3); {
 	case s.part == unawareBorrower || n == 0:

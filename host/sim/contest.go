@@ -38,7 +38,7 @@ func (w *world) contest() {
 }
 
 // checkNoStarving requests room for a task of twice the rival's size, which is within the fair share. The rival's tasks
-// end one at a time, so that much is never free by chance.
+// end one at a time, so enough room never becomes free by chance.
 func (w *world) checkNoStarving(requester, rival *client) {
 	if !hasNeighbors(rival.services()) {
 		return // reservations have taken the room
@@ -100,7 +100,7 @@ func (w *world) disturb() {
 	}
 }
 
-// await lets time pass until done returns true. If that takes too long, the problem is a violation.
+// await advances time until done returns true. After timeout, it reports problem as a violation.
 func (w *world) await(timeout time.Duration, problem string, done func() bool) {
 	for end := w.now + timeout; w.broken == nil && !done(); w.runFor(checkEvery) {
 		if w.now > end {
@@ -123,7 +123,7 @@ func (w *world) killAndWait(s *client, tasks []*task) {
 	})
 }
 
-// isFull reports whether all agents are registered, and tasks leave no room for another one of the rival.
+// isFull reports whether all agents are registered, and none has room for another of the rival's tasks.
 func (w *world) isFull() bool {
 	if w.leader == nil {
 		return false
@@ -160,7 +160,6 @@ func (w *world) waiter() allocator.Waiter {
 	return allocator.Waiter{}
 }
 
-// services returns the client's running tasks, oldest first.
 func (s *client) services() (running []*task) {
 	for _, t := range s.owner.open() {
 		if t.state == mesos.TaskState_TASK_RUNNING {

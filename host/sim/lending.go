@@ -22,7 +22,6 @@ const (
 	ownerRole             = "b"
 )
 
-// borrowerRoles are the roles that borrowers may subscribe to.
 var borrowerRoles = [][]string{{"*"}, {"a"}, {"a/x", "*"}}
 
 // lendingFaults are the additional faults of runs that lend.
@@ -34,14 +33,14 @@ var lendingFaults = []fault{
 
 // lendingRun is the state of a run that lends.
 type lendingRun struct {
-	guarantee float64 // the owner's cpus at the start and at the end
+	guarantee float64 // the owner's guaranteed cpus at the start and the end
 	terms     lending.Terms
 	// shortestNotice is the shortest notice period that the terms have had so far.
 	shortestNotice time.Duration
 	stage          stage
 }
 
-// stage is how far a run that lends has come.
+// stage is the phase of a run that lends.
 type stage uint8
 
 const (
@@ -65,13 +64,12 @@ func (w *world) planLending() {
 	w.setTerms(w.lending.guarantee, true)
 }
 
-// changeTerms lets an operator lend another amount, which may be nothing.
 func (w *world) changeTerms() bool {
 	w.setTerms(max(w.lending.guarantee-float64(w.rng.IntN(4)), 0), w.chance(0.8))
 	return true
 }
 
-// setTerms lends some cpus with a random notice. With marked, frameworks that know nothing of lending borrow, too.
+// setTerms lends cpus with a random notice period. If marked is set, frameworks that are unaware of lending borrow too.
 func (w *world) setTerms(cpus float64, marked bool) {
 	owner := lending.RoleTerms{Lend: map[string]float64{"cpus": cpus}, NoticeSeconds: new(float64(1+w.rng.IntN(5)) / 2)}
 	w.lending.terms.Roles = map[string]lending.RoleTerms{
@@ -110,7 +108,6 @@ func (c *channel) sendTerms() {
 	})
 }
 
-// takeBack passes on the allocator's notices.
 func (c *channel) takeBack() {
 	batch, _ := c.a.TakeBack(background(), allocator.TakeBackRequest{Now: c.time(), Max: 1000}) // it can't fail
 	if len(batch) == 0 {

@@ -31,7 +31,7 @@ func (w *world) reclaim() {
 		owner.announce()
 		w.runFor(checkEvery)
 		why := w.waiter().Text
-		if strings.Contains(why, "nothing is taken back for another") { // it has left room unused earlier
+		if strings.Contains(why, "nothing is taken back for another") { // it's backing off, because it left resources unused
 			end = min(w.now+reclaimTimeout, latest)
 		}
 		if w.now > end {
@@ -44,7 +44,6 @@ func (w *world) reclaim() {
 	}
 }
 
-// runFor lets some time pass.
 func (w *world) runFor(d time.Duration) {
 	over := false
 	w.after(d, func() { over = true })

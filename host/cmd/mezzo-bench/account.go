@@ -27,12 +27,11 @@ func (m *masters) authenticate(dir string) (string, error) {
 	return fmt.Sprintf("authentication \"basic\" {\n credentials_file = %q\n}\n", file), os.WriteFile(file, text, 0o600)
 }
 
-// authorization returns a principal's header.
 func (m *masters) authorization(principal string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(principal+":"+m.secret))
 }
 
-// teamFramework describes a framework that the shipped policies allow the team.
+// teamFramework returns a framework that the shipped policies let the team run.
 func teamFramework() *mesos.FrameworkInfo {
 	return &mesos.FrameworkInfo{
 		User: proto.String("nobody"), Name: proto.String("bench"), Principal: proto.String(team), Roles: []string{teamRole},

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// runBatch submits a batch job, and returns how many seconds it takes until its status is as wanted.
+// runBatch submits a batch job, and returns the seconds until reached returns true for the job's status.
 func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec, every time.Duration, reached func(*api.Status) bool) (float64, error) {
 	began := time.Now()
 	spec.Name, spec.Type = cmp.Or(spec.Name, "bench"), job.Batch

@@ -66,7 +66,7 @@ func besideDocker(ctx context.Context, c *cluster, docker *peer, containers int)
 	}
 	networks := []string{clusternet.Name, bridgeName, "docker"}
 	starts, ends := map[string][]float64{}, map[string][]float64{}
-	for range containers + 1 { // the first unpacks the image, and makes what a network's containers share
+	for range containers + 1 { // round 0 unpacks the image and sets up each network
 		for _, network := range networks {
 			run := exec.CommandContext(ctx, filepath.Join(c.bin, "mezzo"),
 				"run", "--master", c.master, "--quiet", "--network", network, "--image", imageName, "--")
@@ -88,8 +88,8 @@ func besideDocker(ctx context.Context, c *cluster, docker *peer, containers int)
 	return figures, nil
 }
 
-// timeContainer makes a command's container print its address. It returns the milliseconds until the address arrives,
-// and until the command exits.
+// timeContainer runs a container that prints its IP address. It returns the milliseconds until that output, and until
+// run exits.
 func timeContainer(run *exec.Cmd) (output, exit float64, err error) {
 	run.Args, run.Stderr = append(run.Args, busybox, "ip", "-4", "-o", "address", "show", "eth0"), os.Stderr
 	stdout, err := run.StdoutPipe()
@@ -105,7 +105,7 @@ func timeContainer(run *exec.Cmd) (output, exit float64, err error) {
 	return output, milliseconds(time.Since(began)), nil
 }
 
-// withNetworks runs a cluster that has the network cluster and a CNI bridge while something is measured.
+// withNetworks calls measure with a running cluster that has the cluster network and a CNI bridge.
 func withNetworks(ctx context.Context, bin string, containers int, measure func(*cluster) error) (err error) {
 	dir, err := os.MkdirTemp("", "mezzo-bench-cni-")
 	if err != nil {

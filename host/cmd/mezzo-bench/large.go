@@ -20,7 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// large is one principal that uses a whole cluster. Any lost task, refused call or closed stream fails it.
+// large benchmarks one principal that uses a whole cluster. Any lost task, refused call or closed stream is a failure.
 type large struct {
 	masters
 
@@ -43,7 +43,7 @@ const (
 	stateSpeedup = 10
 )
 
-// tally counts the tasks that something has happened to, each once.
+// tally counts the distinct tasks for which an event was seen.
 type tally struct {
 	seen  []atomic.Bool
 	count atomic.Int64
@@ -256,7 +256,7 @@ func (b *large) checkState(ctx context.Context) error {
 	return nil
 }
 
-// kill kills each task with a call of its own, and waits until the agents have the acknowledgements.
+// kill sends one KILL call per task, and waits until the agents have received the acknowledgements.
 func (b *large) kill(ctx context.Context) error {
 	var calls errgroup.Group
 	var next atomic.Int64
@@ -278,7 +278,7 @@ func (b *large) kill(ctx context.Context) error {
 	return until(ctx, func() bool { return b.crowd.Tasks() == 0 })
 }
 
-// slowReader reads rate bytes a second, or at full speed while that is 0.
+// slowReader reads rate bytes per second. A rate of 0 means no limit.
 type slowReader struct {
 	io.Reader
 

@@ -26,7 +26,7 @@ type peer struct {
 }
 
 // isolate moves the benchmark into namespaces from which a peer can't reach any network, and whose cgroups and files
-// are removed afterward. It runs the program again, so call it first.
+// are removed afterward. It re-executes the program, so call it first.
 func isolate() error {
 	leak.OwnNetwork()
 	interfaces, err := net.Interfaces()
@@ -41,8 +41,8 @@ func isolate() error {
 	return err
 }
 
-// startPeer runs the script that starts a peer's daemons, with an empty /run and in a PID namespace of their own.
-// program is the path of the peer's client among what scripts/deps installs. Call isolate before.
+// startPeer runs the script that starts a peer's daemons, in a new PID namespace with an empty /run. program is the
+// path of the peer's client, relative to the folder that scripts/deps fills. Call isolate first.
 func (c *cluster) startPeer(program, script string, args ...string) (*peer, error) {
 	cache, err := os.UserCacheDir()
 	p := &peer{program: filepath.Join(cache, "mezzo-test", program), dir: filepath.Join(c.dir, "peer")}
@@ -61,7 +61,7 @@ func (c *cluster) startPeer(program, script string, args ...string) (*peer, erro
 	return p, p.daemon.Start()
 }
 
-// stop ends all of the peer's processes, and with them its mounts. It adds the end of the peer's log to a failure.
+// stop kills the peer's processes, which also removes its mounts. If failure isn't nil, stop appends the end of the peer's log.
 func (p *peer) stop(failure error) error {
 	_, _ = p.daemon.Process.Kill(), p.daemon.Wait()
 	if failure == nil {
@@ -77,7 +77,7 @@ func (p *peer) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// await repeats a command of the peer's client until it succeeds and prints something, and returns that.
+// await retries a command of the peer's client until it succeeds and prints something. It returns the output.
 func (p *peer) await(ctx context.Context, args ...string) (string, error) {
 	for began := time.Now(); ; {
 		out, err := p.command(ctx, args...).CombinedOutput()

@@ -30,8 +30,8 @@ func serveDoctor(args []string) {
 	os.Exit(0)
 }
 
-// tryNamespaces starts a process in the namespaces of a team's container, and maps a folder's IDs as for its sandbox and its volumes.
-// The mount is never attached, so nothing outlives this process.
+// tryNamespaces starts a process in the kinds of namespaces that a team's container gets, and makes an ID-mapped mount
+// of folder, as for a sandbox or volume. The mount is never attached, so nothing outlives this process.
 func tryNamespaces(folder string) error {
 	self, err := os.Open("/proc/self/exe")
 	if err != nil {

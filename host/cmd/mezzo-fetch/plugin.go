@@ -22,7 +22,7 @@ import (
 // The user nobody won't do, because tasks can run as nobody, and could then kill a download.
 const unprivileged = 65533
 
-// servePlugin does one artifact.Job, and returns the exit status.
+// servePlugin runs one artifact.Job, and returns the exit status.
 func servePlugin() int {
 	err := workOnPlugin(context.Background())
 	switch {
@@ -46,7 +46,7 @@ func workOnPlugin(ctx context.Context) error {
 	}
 	go endWithAgent()
 	r := j.Registry
-	job := image.Job{Name: j.Repository + ":" + strings.ReplaceAll(j.Version, "+", "_"), Sources: image.Sources{ // a tag can't have a plus
+	job := image.Job{Name: j.Repository + ":" + strings.ReplaceAll(j.Version, "+", "_"), Sources: image.Sources{ // tags can't contain "+"
 		Mirrors: r.Mirrors, Insecure: r.Insecure, CertsDir: r.CertsDir, Redirects: r.Redirects, Attempts: r.Attempts,
 		DockerConfig: r.DockerConfig, StallTimeout: time.Minute,
 	}}
@@ -56,7 +56,7 @@ func workOnPlugin(ctx context.Context) error {
 		return err
 	}
 	if j.Push != "" {
-		job.Sources.StallTimeout = time.Hour // a registry says nothing during an upload
+		job.Sources.StallTimeout = time.Hour // a registry sends nothing during an upload
 	}
 	tag, err := pull.OpenArtifact(ctx, job)
 	if err == nil && os.Geteuid() == 0 {
@@ -75,7 +75,7 @@ func workOnPlugin(ctx context.Context) error {
 	return err
 }
 
-// readFiles returns the content of a folder's files by their names, or nothing if dir is empty.
+// readFiles returns the contents of dir's files by name. The map is empty if dir is "".
 func readFiles(dir string) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	if dir == "" {

@@ -13,8 +13,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
 )
 
-// uploadTransport fetches jobs' uploads. It trusts the cluster's CA besides the machine's, and uses no proxy, because
-// the schedulers are part of the cluster. ownNetwork is set if access uses the task's own network.
+// uploadTransport fetches jobs' uploads. It trusts the cluster's CA as well as the system's CAs, and uses no proxy,
+// because the schedulers are part of the cluster. ownNetwork is set if access uses the task's own network.
 func uploadTransport(ca []byte, access fetcher.Access, ownNetwork bool) http.RoundTripper {
 	s := schedulers{usual: sync.OnceValue(func() *http.Transport {
 		roots, err := x509.SystemCertPool()
@@ -43,8 +43,8 @@ func trusting(roots *x509.CertPool, ca []byte, access fetcher.Access) *http.Tran
 type schedulers struct {
 	// usual is created lazily, so that tasks without uploads don't spend time and memory on reading the machine's certificates.
 	usual func() *http.Transport
-	// proven is for a scheduler that the task's own network doesn't reach, such as one on loopback. It uses the machine's network, so it
-	// talks only to servers with a certificate of the cluster. It may be nil.
+	// proven is the fallback for a scheduler that the task's network can't reach, such as one on loopback. It uses the
+	// machine's network, so it trusts only certificates from the cluster's CA. It may be nil.
 	proven *http.Transport
 }
 
@@ -54,7 +54,7 @@ func (s schedulers) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err == nil || s.proven == nil || r.URL.Scheme != "https" {
 		return response, err
 	}
-	if response, hidden := s.proven.RoundTrip(r); hidden == nil { // its error would tell the task which ports are open
+	if response, hidden := s.proven.RoundTrip(r); hidden == nil { // this error would reveal open ports to the task
 		return response, nil
 	}
 	return nil, err

@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/private"
 )
 
-// enterView returns the access that the job's task has. Call it after confine, and before become.
+// enterView returns an Access that is limited to what the job's task can see. Call it after confine, and before become.
 func enterView(job *fetcher.Job) (fetcher.Access, error) {
 	hidden := job.View.Hidden
 	if job.View.OwnFolders {
@@ -46,7 +46,7 @@ func enterView(job *fetcher.Job) (fetcher.Access, error) {
 	return own, <-entered
 }
 
-// visibleFiles is the access of a task that must not see some folders. The folders aren't covered with mounts, because
+// visibleFiles is a fetcher.Access that hides some folders from a task. The folders aren't covered with mounts, because
 // the site's programs and the CA files may need them.
 type visibleFiles struct {
 	fetcher.Machine
@@ -82,8 +82,8 @@ func (v visibleFiles) check(path string) error {
 	return nil
 }
 
-// ownNetwork is the access of a task with its own network. Only one thread is in that network, and makes the sockets and
-// processes. The other threads stay in the machine's network, where they can reach a resolver or a proxy at a loopback address.
+// ownNetwork is the fetcher.Access of a task with its own network namespace. Only one thread enters the namespace, and creates the
+// sockets and processes. The others stay in the machine's network, where they can reach a resolver or proxy on loopback.
 type ownNetwork struct {
 	visibleFiles
 
@@ -103,7 +103,7 @@ func enterNetwork(job *fetcher.Job) error {
 	if len(job.Config.Programs) == 0 || job.View.Resolver == "" || !job.Private {
 		return nil
 	}
-	// The site's programs look up names themselves, so they need servers that the task can reach.
+	// The site's programs look up names themselves, so they need DNS servers that the task can reach.
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return err
 	}
@@ -113,7 +113,6 @@ func enterNetwork(job *fetcher.Job) error {
 	return nil
 }
 
-// inside calls f in the task's network.
 func (n ownNetwork) inside(f func() error) error {
 	done := make(chan error)
 	n.calls <- func() { done <- f() }
@@ -145,7 +144,8 @@ func (n ownNetwork) moveInside(family, _ string, socket syscall.RawConn) error {
 	})
 }
 
-// renew replaces an unconnected TCP socket with a new socket in this thread's network. A dialer can't be given a socket otherwise.
+// renew replaces an unconnected TCP socket with a new one in this thread's network namespace. There's no other way to
+// give a net.Dialer a socket.
 func renew(fd int, family string) error {
 	domain := unix.AF_INET
 	if family == "tcp6" {

@@ -4,5 +4,5 @@ package main
 
 import "github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 
-// enterView returns the machine's access: tasks have no network of their own on this system.
+// enterView returns unrestricted access: on this system, tasks don't have their own network.
 func enterView(*fetcher.Job) (fetcher.Access, error) { return fetcher.Machine{}, nil }

@@ -20,7 +20,6 @@ import (
 // open, and nobody is served meanwhile. The requests are canceled first, so they only have to send their answers.
 const answerTime = 200 * time.Millisecond
 
-// isLoopback reports whether only this machine can reach a listener.
 func isLoopback(l net.Listener) bool {
 	a, ok := l.Addr().(*net.TCPAddr)
 	return ok && a.IP.IsLoopback()

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Registry says how to reach registries. The fields are those of an agent's images block.
+// Registry says how to reach registries. The fields match an agent's images block.
 type Registry struct {
 	Mirrors      map[string]string
 	Insecure     []string
@@ -24,7 +24,8 @@ type Registry struct {
 	DockerConfig string
 }
 
-// Job is what `mezzo-fetch plugin` reads as JSON from its standard input. It exits when the input closes. Errors go to standard error.
+// Job is what `mezzo-fetch plugin` reads as JSON from its standard input. The program exits when its input closes.
+// Errors go to standard error.
 type Job struct {
 	Repository, Version string
 	Registry            Registry

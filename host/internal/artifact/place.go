@@ -25,7 +25,7 @@ const (
 // ErrNotFound means that a place doesn't have a version.
 var ErrNotFound = errors.New("there is no such version")
 
-// Place has the versions of one plugin. It's a folder, or a repository in a registry.
+// Place stores the versions of one plugin. It's a folder, or a repository in a registry.
 type Place struct {
 	Address  string
 	Registry Registry
@@ -50,7 +50,6 @@ func ParsePlace(address string) (Place, error) {
 	return Place{Address: address}, nil
 }
 
-// about adds the place and a version to an error, if there is one.
 func (p Place) about(version string, err error) error {
 	if err == nil {
 		return nil
@@ -104,7 +103,6 @@ func (p Place) readProgram(ctx context.Context, st *Statement, platform string, 
 	return nil
 }
 
-// program returns where a folder has a platform's program.
 func (p Place) program(st *Statement, platform string) Program {
 	return Program{Path: filepath.Join(p.Address, st.Version, ProgramFile(platform)), SHA256: st.Platforms[platform]}
 }

@@ -20,7 +20,7 @@ import (
 // ErrExists means that a place has a version with other content.
 var ErrExists = errors.New("this version exists with other content or another signature; publish a new version")
 
-// Publish adds the checksums of the programs, which are keyed by platform, to a statement. It then signs it and stores the version.
+// Publish adds the programs' checksums to st, signs st, and stores the version. programs is keyed by platform.
 func (p Place) Publish(ctx context.Context, key minisign.PrivateKey, st *Statement, programs map[string][]byte) error {
 	st.Format, st.Platforms = Format, map[string]string{}
 	for platform, content := range programs {
@@ -39,7 +39,7 @@ func (p Place) Publish(ctx context.Context, key minisign.PrivateKey, st *Stateme
 	if _, err := io.Copy(io.Discard, hashed); err != nil {
 		return err
 	}
-	// The comments have no time in them, so publishing the same version again changes nothing.
+	// The signature's comments have no timestamp, so publishing the same version again changes nothing.
 	signature := hashed.SignWithComments(key, fmt.Sprintf("Mezzo plugin %q %s", st.Name, st.Version), "signature from mezzo plugin publish")
 	return p.about(st.Version, p.put(ctx, signed{text, signature}, st, func(platform string, w io.Writer) error {
 		_, err := w.Write(programs[platform])

@@ -24,7 +24,7 @@ type Source struct {
 	// Version is the block's version. Pins are its checksums in the lock file, by platform, or nil.
 	Version string
 	Pins    map[string]string
-	// Caches are more caches to look in. They aren't changed.
+	// Caches are additional, read-only caches to look in.
 	Caches []string
 }
 
@@ -56,7 +56,7 @@ func (s *Source) Get(ctx context.Context, cache, version string) (Program, error
 	return program, s.about(version, err)
 }
 
-// Prune removes the plugin's versions from a cache, except the block's and those in keep.
+// Prune removes the plugin's versions from a cache, except s.Version and the versions in keep.
 func (s *Source) Prune(cache string, keep ...string) error {
 	dir := s.in(cache).Address
 	entries, err := os.ReadDir(dir)
@@ -71,7 +71,6 @@ func (s *Source) Prune(cache string, keep ...string) error {
 	return err
 }
 
-// in returns the plugin's folder in a cache.
 func (s *Source) in(cache string) Place {
 	return Place{Address: filepath.Join(cache, s.Kind+"-"+s.Name), folder: true}
 }
@@ -88,7 +87,7 @@ func (s *Source) verified(ctx context.Context, from Place, version string) (sign
 	if err != nil {
 		return files, nil, err
 	}
-	// One plugin can have several blocks, so the source may name it instead.
+	// One plugin can have several blocks, so its name may match the end of the source address instead of the block's name.
 	last := path.Base(filepath.ToSlash(s.Address))
 	if !slices.Contains(st.Kinds, s.Kind) || !slices.Contains([]string{s.Kind + "-" + s.Name, s.Kind + "-" + last, last}, s.Kind+"-"+st.Name) {
 		return files, nil, fmt.Errorf("it's another plugin: %q, of the kinds %q; the block's name or the last part of its source must be that name", st.Name, st.Kinds)

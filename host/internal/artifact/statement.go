@@ -23,7 +23,7 @@ const (
 	SignatureFile = StatementFile + ".minisig"
 )
 
-// Any is the platform of scripts. Others look like linux/amd64.
+// Any is the platform of scripts. Other platforms look like linux/amd64.
 const Any = "any"
 
 // Format marks a Statement, so that nothing else that a vendor has signed can be mistaken for a statement.
@@ -44,7 +44,7 @@ type Statement struct {
 	Schema json.RawMessage `json:"schema"`
 }
 
-// Callers check the lengths: a pattern with a count takes a kilobyte of memory for each character.
+// Callers check the lengths, because a counted repetition in a regexp costs a kilobyte of memory per character.
 var (
 	versionPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.+-]*$`)
 	platformPattern = regexp.MustCompile(`^(any|[a-z0-9]+/[a-z0-9]+)$`)
@@ -84,7 +84,7 @@ func ProgramFile(platform string) string {
 
 // ParseKey parses a public key: the content of minisign's file, or its second line.
 func ParseKey(text string) (key minisign.PublicKey, err error) {
-	if key.UnmarshalText([]byte(strings.TrimSpace(text))) != nil { // don't quote it: it may be the secret key
+	if key.UnmarshalText([]byte(strings.TrimSpace(text))) != nil { // don't echo it: it may be the secret key
 		return key, errors.New(`a trusted key must be a public key of minisign: the line that begins with "RW" in the vendor's .pub file`)
 	}
 	return key, nil

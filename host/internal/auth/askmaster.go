@@ -27,7 +27,7 @@ func (a AskMaster) Authenticate(r *http.Request) (Principal, error) {
 	if credentials == "" {
 		return Anonymous, ErrNoCredentials
 	}
-	admit.From(r.Context()).Pause() // the checker takes a stranger's seat itself if it has to ask
+	admit.From(r.Context()).Pause() // the checker does its own admission if it has to ask the masters
 	who, err := a.identify(r.Context(), remote, credentials)
 	if err != nil {
 		return Anonymous, err
@@ -38,7 +38,7 @@ func (a AskMaster) Authenticate(r *http.Request) (Principal, error) {
 	}}, nil
 }
 
-// identify returns an error that is ErrCantAuthenticate unless the masters have refused the credentials.
+// identify asks the masters who a caller is. Any error other than a refusal of the credentials wraps ErrCantAuthenticate.
 func (a AskMaster) identify(ctx context.Context, remote, credentials string) (remoteauth.Identity, error) {
 	who, err := a.checker.Identify(ctx, remote, credentials)
 	refusal, refused := errors.AsType[server.Error](err)

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// mostUsers limits the users that are tried, because each takes a decision about the whole task.
+// mostUsers limits how many users are tried, because each needs a policy decision on the whole task.
 const mostUsers = 32
 
 // Choices returns the roles and the users that a principal may use for a task and its framework. If the task's role is allowed, Choices
@@ -34,7 +34,8 @@ func (c *Control) Choices(ctx context.Context, who Principal, t Task) (roles, us
 	return roles, users, q.err
 }
 
-// CannotReserve returns why a framework may not reserve disk space for its first role, or "" if it may. Policies see no agent.
+// CannotReserve returns why a framework may not reserve disk space for its first role, or "" if it may. The policy
+// input has no agent.
 func (c *Control) CannotReserve(ctx context.Context, who Principal, f *Framework) (string, error) {
 	disk := resource.Resource{Name: "disk", Reservations: []resource.Reservation{
 		{Type: resource.Dynamic, Role: f.Roles[0], Principal: f.Principal, HasPrincipal: f.Principal != ""},
@@ -47,7 +48,7 @@ func (c *Control) CannotReserve(ctx context.Context, who Principal, f *Framework
 	return "", err
 }
 
-// chooser asks the questions of Choices. After the first error, it finds nothing.
+// chooser makes the policy queries for Choices. After the first error, all queries return nothing.
 type chooser struct {
 	control *Control
 	who     Principal
@@ -80,7 +81,7 @@ func (q *chooser) users(ctx context.Context, own string) []string {
 		return nil // the framework's user may be allowed on the agent that the task gets
 	}
 	others := slices.Concat(named["user"], named["framework.user"], q.constants(ctx, authorizer.RegisterFramework)["user"])
-	if len(others) == 0 { // the authorizer names no constants, so try the usual ones
+	if len(others) == 0 { // the policies name no users, so try the usual ones
 		others = []string{q.who.Name, "nobody"}
 	}
 	return q.allowed(ctx, authorizer.RunTask, mayRegister(firstUsers(others)...), q.launch)

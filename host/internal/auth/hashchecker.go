@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/turn"
 )
 
-// hashChecker compares secrets with their hashes, and keeps slow hashes from taking the master's CPUs. Once it has seen
-// a user's correct secret, it compares all later secrets, right or wrong, with a quick hash that is only in memory.
-// Until then, it computes one slow hash at a time, and none for a client that has to wait after wrong secrets.
+// hashChecker compares secrets with their hashes, and keeps slow hashes from exhausting the master's CPUs. Once a user
+// has sent the correct secret, it caches a quick hash in memory, and checks all later secrets against that. Until then,
+// it computes one slow hash at a time, and none for a client that is throttled after wrong secrets.
 type hashChecker struct {
 	guesses *guesses
 	lines   turn.Lines
-	quick   sync.Map // a learned hash for each user's name
+	quick   sync.Map // user name to learned
 }
 
 // learned pairs the sum of a slow hash with a quick hash of the same secret.
@@ -52,7 +52,7 @@ func (c *hashChecker) matches(ctx context.Context, who guesser, hash user.Hash, 
 	return right, nil
 }
 
-// quickest returns the quickest hash that is known for the same secret as a user's stored one.
+// quickest returns the cached quick hash for a user's stored hash, or else the stored hash.
 func (c *hashChecker) quickest(name string, stored user.Hash) user.Hash {
 	value, _ := c.quick.Load(name)
 	if known, ok := value.(learned); ok && known.sum == string(stored.Sum) {

@@ -5,7 +5,7 @@ import "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 // TaskTokenUse is the claim token_use in the identity tokens of tasks. Such a token is never a login, even if a daemon trusts its key.
 const TaskTokenUse = "mezzo-task"
 
-// Identity is a token that a task asks for, for policies. Team and Job are empty unless the task belongs to a job.
+// Identity is the policy object for a token that a task asks for. Team and Job are empty unless the task belongs to a job.
 type Identity struct {
 	Audience, Team, Job string
 	Task                *Task

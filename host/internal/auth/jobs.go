@@ -15,7 +15,8 @@ import (
 type Ruling struct {
 	Verdict
 
-	// Filter says which objects are allowed, if the question named no objects. It's nil if each object needs its own question.
+	// Filter says which objects are allowed, if the question named no objects. It's nil if each object must be asked
+	// about separately.
 	Filter *authorizer.Predicate
 	// Jobs says to what extent the deciding policies govern jobs.
 	Jobs authorizer.JobRules
@@ -29,11 +30,11 @@ func Described(kind authorizer.Kind, fields map[string]any) Object {
 // Fields returns an object as the authorizer gets it.
 func Fields(o Object) map[string]any { return fieldMap(o) }
 
-// revisionLag is how long after a revision's first answer the notification of that revision may arrive.
+// revisionLag is how long the notification of a new revision may lag behind the first answer that uses it.
 const revisionLag = 100 * time.Millisecond
 
-// Rule decides about an action that the authorizer may be too old to know. Without objects, it returns a filter. The error is an
-// *UnavailableError or ctx's.
+// Rule authorizes an action that the authorizer may be too old to know. Without objects, it returns a filter. The error
+// is an *UnavailableError or ctx's.
 func (c *Control) Rule(ctx context.Context, who Principal, action authorizer.Action, objects []Object) (Ruling, error) {
 	for range 2 {
 		// An answer's meaning depends on whether the policies govern jobs, so both facts must come from the same revision.
@@ -53,7 +54,7 @@ func (c *Control) ruleAt(ctx context.Context, at authorizer.Revision, who Princi
 	switch old := at.Jobs == authorizer.JobsUnknown && action != authorizer.IssueIdentity; {
 	case !c.Enabled():
 		return uniform(Verdict{}, authorizer.Decision{Allowed: true}, len(objects)), nil
-	case old && (c.IsOPA == nil || !c.IsOPA()): // there's no telling its deny rules from a lack of allow rules
+	case old && (c.IsOPA == nil || !c.IsOPA()): // we can't tell its deny rules from missing allow rules
 		return uniform(Verdict{Revision: at.ID}, authorizer.Decision{Allowed: true}, len(objects)), nil
 	case old:
 		reason, v, err := c.ban(ctx, who, action.Access(""))
@@ -90,9 +91,9 @@ func uniform(v Verdict, d authorizer.Decision, objects int) Ruling {
 	return Ruling{Verdict: v, Filter: &authorizer.Predicate{Op: authorizer.False}}
 }
 
-// ban returns the deny rules with which authorizer-opa 0.1.0 keeps a principal from all reads, or from all changes.
-// That version refuses actions that it doesn't know, so ban asks about two unrelated actions. A reason that appears in
-// both decisions must be about the principal.
+// ban returns the reasons why authorizer-opa 0.1.0 denies a principal all reads or all changes, if it does. That
+// version refuses actions that it doesn't know, so ban asks about two unrelated actions. A reason that appears in both
+// decisions must be about the principal.
 func (c *Control) ban(ctx context.Context, who Principal, access authorizer.Access) (reason string, _ Verdict, _ error) {
 	const noAllowRule, separator = "no rule in package ", "; "
 	onCluster, onTask := authorizer.PruneImages, authorizer.RunTask

@@ -8,10 +8,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Launches are the only changes that come by the thousand, so the host caches decisions only for launches. It does so only if the
-// authorizer is up, and has said which fields a decision depends on. An authorizer that logs its decisions doesn't say.
+// Launches are the only changes that come by the thousand, so they're the only changes whose decisions the host caches.
+// It caches only while the authorizer is up, and has listed the fields that a decision depends on. An authorizer that
+// logs its decisions lists none.
 
-// launchKey is the same for launches that are equal in their principal and in all fields that the decision depends on.
+// launchKey is a cache key: a hash of a launch's principal and of the fields that the decision depends on.
 type launchKey [sha256.Size]byte
 
 type launch struct {
@@ -38,7 +39,7 @@ func (c *Control) Disconnected() {
 	c.cache.launches, c.cache.dependsOn = nil, nil
 }
 
-// repeat returns the decisions about some launches if all of them are cached.
+// repeat returns the cached decisions for the launches. It returns false unless all of them are cached.
 func (c *cache) repeat(who Principal, objects []Object) (Verdict, bool) {
 	c.mu.Lock()
 	fields := c.dependsOn
@@ -60,7 +61,7 @@ func (c *cache) repeat(who Principal, objects []Object) (Verdict, bool) {
 	return v, true
 }
 
-// putLaunches caches an answer about the first objects, if the authorizer allows that.
+// putLaunches caches the decisions in answer, which may cover only the first objects, if the authorizer allows caching.
 func (c *cache) putLaunches(asked uint64, who Principal, objects []Object, answer authorizer.Answer) {
 	if len(answer.DependsOn) == 0 || len(objects) > many {
 		return

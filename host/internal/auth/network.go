@@ -9,10 +9,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// labelActions has the network labels that need an action of their own. Policies that don't know a label would allow it with run_task.
+// labelActions maps network labels to the extra actions that they need. Policies that don't know a label would allow it
+// with run_task.
 var labelActions = map[string]authorizer.Action{"mezzo.expose": authorizer.ExposePort, "mezzo.front_door": authorizer.RunFrontDoor}
 
-// withLabelActions denies the tasks that a verdict about run_task allows, unless the actions of their network labels are allowed too.
+// withLabelActions amends a run_task verdict: it denies each task whose network labels need an action that isn't allowed.
 func (c *Control) withLabelActions(ctx context.Context, who Principal, v Verdict, tasks []Object) (Verdict, error) {
 	places, asked := map[authorizer.Action][]int{}, map[authorizer.Action][]Object{}
 	for n, task := range tasks {

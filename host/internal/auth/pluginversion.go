@@ -2,7 +2,7 @@ package auth
 
 import "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 
-// PluginVersion is a version of a plugin that an agent is asked to run, for policies.
+// PluginVersion is the policy object for a plugin version that an agent is asked to run.
 type PluginVersion struct{ PluginKind, Name, Version, Agent string }
 
 // Kind returns PluginKind.

@@ -22,8 +22,8 @@ var Anonymous = Principal{}
 // as authenticated, because older policies allow everything for unauthenticated requests. No credentials can have this name.
 const GuestName = "mezzo:anonymous"
 
-// Limits on a principal, in bytes. It's copied into every question to the authorizer, and into a header of each request that
-// the master passes to an agent. Microsoft Entra ID sends up to 200 groups, which take 7,800 bytes without a prefix.
+// Limits on a principal, in bytes. The principal is copied into every question to the authorizer, and into a header of each request
+// that the master passes to an agent. Microsoft Entra ID sends up to 200 groups, which take 7,800 bytes without a prefix.
 const (
 	maxName      = 255
 	maxPrincipal = 16 << 10

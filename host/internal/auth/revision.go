@@ -33,7 +33,7 @@ func LoginRevisions(a Authenticator, key []byte) (logins, secrets string) {
 	return strings.Join(allLogins, "+"), strings.Join(allSecrets, "+")
 }
 
-// revisions don't depend on the layout of the file, or on the order of its entries.
+// revisions hashes the logins and the secrets. The results don't depend on the file's layout or the order of its entries.
 func (b *Basic) revisions(key []byte) (logins, secrets string) {
 	all, names, mac := b.secrets.Get(), sha256.New(), hmac.New(sha256.New, key)
 	_, _ = fmt.Fprintln(mac, "mezzo revision of secrets") // the key has other uses, too

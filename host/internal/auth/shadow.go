@@ -6,7 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Shadow reports where the authorizer's shadow policies decide differently, if it has any. It names the objects of all principals.
+// Shadow reports where the authorizer's shadow policies decide differently, if it has any. The report includes all
+// principals' objects.
 func (c *Control) Shadow(ctx context.Context) (authorizer.ShadowReport, error) {
 	s, ok := c.auth.(authorizer.Shadower)
 	if !ok {

@@ -97,7 +97,7 @@ func (s *Shared) user(name string) (user.User, bool) {
 	return u, found
 }
 
-// isDerived reports whether a secret is the one with which a job scheduler signs in as a principal.
+// isDerived reports whether given is the secret that a job scheduler derives from its key to sign in as name.
 func (s *Shared) isDerived(name, given string) bool {
 	return s.isSchedulers(name) && slices.ContainsFunc(s.schedulerKeys(), func(key string) bool {
 		return hmac.Equal([]byte(team.Secret([]byte(key), name)), []byte(given))
@@ -116,8 +116,8 @@ func (s *Shared) lists(name string) bool {
 	return isUser || s.isSchedulers(name)
 }
 
-// ReplaceSecret gives the user who has sent a request another secret. It checks the request's credentials itself: a session or a
-// token for the same name isn't enough. The error is document.ErrConflict if somebody else was changing the logins.
+// ReplaceSecret changes the secret of the user who sent r. It verifies the current secret itself: a session or a token
+// for the same name isn't enough. The error is document.ErrConflict if the logins changed concurrently.
 func (s *Shared) ReplaceSecret(r *http.Request, next user.Hash) error {
 	name, _, _ := r.BasicAuth()
 	u, err := s.checkUser(r)
@@ -137,7 +137,7 @@ func (s *Shared) ReplaceSecret(r *http.Request, next user.Hash) error {
 	}
 	logins.Users = maps.Clone(logins.Users)
 	logins.Users[name] = user.User{Hash: next, Groups: logins.Users[name].Groups}
-	data, _ := json.Marshal(logins) // all logins can be encoded
+	data, _ := json.Marshal(logins) // can't fail
 	_, err = s.documents.Write(r.Context(), document.Change{Key: replica.Logins, Replaces: stored.Version, Audience: document.Masters, Data: data})
 	return err
 }

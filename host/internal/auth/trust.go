@@ -10,14 +10,15 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// With returns a copy of the task that asks about another way to run it.
+// With returns a copy of the task with another trust level.
 func (t *Task) With(trust containerizer.Trust) *Task {
 	other := *t
 	other.Trust = trust
 	return &other
 }
 
-// Allowed returns the ways in which a task may run, given a decision for each of asked. If there are none, reason says why.
+// Allowed returns the trust levels at which a task may run, given one decision per level in asked. If there are none,
+// reason says why.
 func Allowed(asked runas.Trusts, info *mesos.TaskInfo, decisions []authorizer.Decision) (allowed runas.Trusts, reason string) {
 	allowed = asked
 	for trust := range asked.All {
@@ -31,7 +32,7 @@ func Allowed(asked runas.Trusts, info *mesos.TaskInfo, decisions []authorizer.De
 			reason = d.Reason
 		case trust != containerizer.InNamespace || d.Reason == "":
 		case !slices.ContainsFunc(strings.Split(d.Reason, "; "), func(part string) bool { return !strings.Contains(reason, part) }):
-			reason = d.Reason // the other reasons were about the user, and a namespace would settle those
+			reason = d.Reason // the earlier reasons were about the user, which a namespace would solve
 		default:
 			reason += ". In a user namespace: " + d.Reason
 		}

@@ -2,7 +2,7 @@ package auth
 
 import "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 
-// LocalVolume is a volume that a plugin keeps on an agent's machine, for policies.
+// LocalVolume is the policy object for a volume that a plugin keeps on an agent's machine.
 type LocalVolume struct{ Driver, Name, Agent string }
 
 // Kind returns LocalVolumeKind.

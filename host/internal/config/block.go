@@ -4,9 +4,9 @@ import "github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 
 // Block is a kind of block that a configuration can have.
 type Block struct {
-	// Name is the block's type, followed by its scheme if it has one.
+	// Name is the block's type, followed by its scheme if the block has one.
 	Name string
-	// Defaults points to the struct that the block fills, as it is before any attribute is read.
+	// Defaults points to the block's struct, filled with its default values.
 	Defaults   any
 	Attributes []Attribute
 }
@@ -17,7 +17,7 @@ type Attribute struct {
 	Required bool
 	// Value points to a field of the block's Defaults.
 	Value any
-	// Kind says what is accepted, such as "path". It's empty if the type of Value says that.
+	// Kind describes the accepted values, such as "path". It's empty if the type of Value is enough.
 	Kind string
 }
 

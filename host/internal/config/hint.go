@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// hintAtConfig adds advice to the errors about names that a plugin block doesn't have.
+// hintAtConfig adds a hint to the errors about unknown names in a plugin block: they may belong in its config block.
 func hintAtConfig(block *hcl.Block, diags hcl.Diagnostics) hcl.Diagnostics {
 	body := block.Body.(*hclsyntax.Body)
 	hint := func(at hcl.Range, example string) {
@@ -51,7 +51,7 @@ func resourceWarnings(resources string, at hcl.Range) (warnings []string) {
 	return warnings
 }
 
-// resourceNames returns the names in valid resources, as text or JSON. resource.Parse would leave out those with an amount of 0.
+// resourceNames returns the names in a valid resources setting, in text or JSON form. resource.Parse would drop zero amounts.
 func resourceNames(resources string) (names []string) {
 	var list []struct{ Name string }
 	if json.Unmarshal([]byte(resources), &list) == nil {

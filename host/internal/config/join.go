@@ -26,7 +26,7 @@ var (
 )
 
 func (m *Master) joinFields() []field {
-	// An entry with a typo would revoke nothing. Errors don't repeat it, because it may be a whole token.
+	// An entry with a typo would revoke nothing. Errors don't echo the entry, because it may be a whole token.
 	list := func(name string, to *[]string, format *regexp.Regexp, what string) field {
 		return texts(name, to).and(func() error {
 			for i, entry := range *to {
@@ -64,7 +64,7 @@ func (m *Master) checkJoin(content *hcl.BodyContent) hcl.Diagnostics {
 	return nil
 }
 
-// setJoinTLS gives an enrolled agent, or one with a join token, the tls block for the files that it will store.
+// setJoinTLS sets the tls block of an agent that is enrolled or has a join token, so that it names the files stored on joining.
 func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) hcl.Diagnostics {
 	at, file := content.Attributes["join_token"], content.Attributes["join_token_file"]
 	if at == nil {
@@ -81,18 +81,18 @@ func (a *Agent) setJoinTLS(content *hcl.BodyContent, sources map[string][]byte) 
 		return hcl.Diagnostics{mistake(at.NameRange, "Conflicting settings", "Use only one of join_token, join_token_file and a tls block.")}
 	}
 	a.TLS = JoinedTLS(a.WorkDir)
-	a.TLS.where = where{at: content.Attributes["work_dir"].Range, sources: sources} // an error at the token would quote it
+	a.TLS.where = where{at: content.Attributes["work_dir"].Range, sources: sources} // pointing at the token would print it in errors
 	return nil
 }
 
-// JoinedTLS returns the files in which an agent keeps what it gets for a token.
+// JoinedTLS returns a tls block that names the files which an agent stores when it joins.
 func JoinedTLS(workDir string) *TLS {
 	own := filepath.Join(workDir, "joined.pem")
 	return &TLS{CertFile: own, KeyFile: own, CAFile: filepath.Join(workDir, "joined-ca.pem"), joined: true}
 }
 
-// Renews reports whether a master writes the files itself, so that they may be missing or expired. t may be nil.
+// Renews reports whether the master renews the certificate files itself, in which case they may be missing or expired. t may be nil.
 func (t *TLS) Renews() bool { return t != nil && t.Renew }
 
-// Joined reports whether the files are those that an agent gets for a join token, and may not exist yet. t may be nil.
+// Joined reports whether the agent gets the files by joining, in which case they may not exist yet. t may be nil.
 func (t *TLS) Joined() bool { return t != nil && t.joined }

@@ -4,5 +4,5 @@ package config
 // other principals, agents and garbage.
 func masterQuota(usable int64) int64 { return max(64, usable/4>>20) << 20 }
 
-// agentQuota is masterQuota for an agent. Its share is small, because the machine's memory is for the tasks themselves.
+// agentQuota is like masterQuota, for an agent. Its share is small, because the machine's memory is for the tasks.
 func agentQuota(usable int64) int64 { return max(48, usable/256>>20) << 20 }

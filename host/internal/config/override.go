@@ -19,11 +19,11 @@ func blockName(kind string, labels []string) string {
 	return kind
 }
 
-// override merges the blocks that have the same name, but are in different files. The result takes the first block's position,
-// and each attribute comes from the last block that sets it. Nested blocks are only collected, so call override on them, too.
+// override merges the blocks that have the same name, but are in different files. The result takes the first block's position, and
+// each attribute comes from the last block that sets it. Nested blocks are only collected, so call override on them, too.
 //
 // A second block in one file stays a block of its own, for the decoder to accept or reject. If isList says that the blocks are a
-// list, those of the last file replace all others.
+// list, the last file's blocks replace all others.
 func override(blocks hclsyntax.Blocks, isList func(group hclsyntax.Blocks) bool) (out hclsyntax.Blocks) {
 	groups := map[string]hclsyntax.Blocks{}
 	for _, b := range blocks {
@@ -72,7 +72,7 @@ func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
 
 // overrideAll applies override at every depth, except in the config blocks of plugins, which need a schema for that.
 func overrideAll(body *hclsyntax.Body) {
-	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // hclfile merges those
+	isLocals := func(b *hclsyntax.Block) bool { return b.Type == "locals" } // package hclfile merges locals
 	locals := slices.DeleteFunc(slices.Clone(body.Blocks), func(b *hclsyntax.Block) bool { return !isLocals(b) })
 	body.Blocks = append(locals, override(slices.DeleteFunc(body.Blocks, isLocals), func(group hclsyntax.Blocks) bool {
 		// A scheme can have several authentication blocks, and then it's unclear which of them a later block overrides.

@@ -11,8 +11,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// defaultCertsDir isn't Docker's folder, whose client certificates would open registries to every task. Windows has no
-// default, because any user can create folders in ProgramData.
+// defaultCertsDir isn't Docker's folder, whose client certificates would give every task access to their registries.
+// Windows has no default, because any user can create folders in ProgramData.
 func defaultCertsDir() string {
 	if runtime.GOOS == "windows" {
 		return ""
@@ -36,7 +36,7 @@ func (i *Images) checkInsecure() error {
 	return nil
 }
 
-// redirects is a map from registries to lists of addresses and ranges.
+// redirects returns the field for a map from registries to lists of addresses and ranges.
 func redirects(name string, to *map[string][]string) field {
 	return field{name: name, to: to, kind: "map of lists of strings", set: func(v cty.Value) error {
 		if !v.Type().IsObjectType() && !v.Type().IsMapType() {
@@ -58,7 +58,7 @@ func redirects(name string, to *map[string][]string) field {
 	}}
 }
 
-// redirectTargets returns a list of addresses and ranges in their usual spelling.
+// redirectTargets parses a list of addresses and ranges, and returns them in canonical form.
 func redirectTargets(v cty.Value) ([]string, error) {
 	var targets []string
 	if v.IsNull() {

@@ -27,7 +27,7 @@ type Settings struct {
 	// Warnings should be logged at every start. An example is a listener that `insecure` leaves unprotected.
 	Warnings []string
 
-	// body has the blocks of all files, with overrides applied. scope has the variables and locals.
+	// body holds the blocks of all files, with overrides applied. scope holds the variables and locals.
 	body  *hclsyntax.Body
 	scope *hclfile.Scope
 	// lock is empty without a lock file. lockFile is its path, and lockCommand the command that writes it.

@@ -21,9 +21,9 @@ import (
 
 const hidden = "(hidden)"
 
-// Effective is the value of a setting, and where it comes from.
+// Effective is a setting's effective value, and its source.
 type Effective struct {
-	// Name has the blocks around the setting and its own name, with dots, as in agent.images.registry.
+	// Name is the setting's dotted path, as in agent.images.registry.
 	Name string `json:"name"`
 	// Value is nil for a setting that isn't set and has no fixed default. Durations and sizes are as in a file. A secret is "(hidden)".
 	Value any `json:"value"`
@@ -57,9 +57,9 @@ func (e Effective) Origin() string {
 	return text
 }
 
-// Effective lists all settings. pluginDir is the default of plugin_dir, and schemas has the plugins' schemas, by
-// LockKey. Without a plugin's schema, any value in its config block could be a secret, so all are hidden. The error is
-// about the first invalid config block.
+// Effective lists all settings. pluginDir is the default of plugin_dir, and schemas maps each LockKey to a plugin's
+// schema. Without a plugin's schema, any value in its config block could be a secret, so all are hidden. The error
+// describes the first invalid config block.
 func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Block) ([]Effective, error) {
 	l := &listing{scope: s.scope}
 	if s.Master != nil {
@@ -67,7 +67,7 @@ func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Bloc
 	} else {
 		pluginDir = cmp.Or(s.Agent.PluginDir, pluginDir)
 	}
-	hostname, _ := os.Hostname() // without one, it isn't set
+	hostname, _ := os.Hostname() // on error, it shows as unset
 	if s.Master != nil {
 		m, body := *s.Master, inner(s.body, "master")
 		m.Hostname, m.Advertise, m.RaftAdvertise, m.PluginDir = cmp.Or(m.Hostname, hostname), m.ClientAddress(), m.RaftAddress(), pluginDir
@@ -113,7 +113,7 @@ type listing struct {
 // urlPassword matches a URL up to the end of its credentials.
 var urlPassword = regexp.MustCompile(`(://)[^/@\s"]+@`)
 
-// add takes any value that has a JSON form. a is nil for a default.
+// add appends a setting. value must be encodable as JSON. a is nil for a default.
 func (l *listing) add(name string, value any, a *hclsyntax.Attribute) {
 	e := Effective{Name: name, Value: value, Source: "default"}
 	if a != nil {
@@ -122,7 +122,8 @@ func (l *listing) add(name string, value any, a *hclsyntax.Attribute) {
 	l.all = append(l.all, e.Masked())
 }
 
-// Masked returns the setting with its value in JSON's types, and without passwords in URLs and values of sensitive variables.
+// Masked returns the setting with its value converted to JSON types. It hides passwords in URLs, and values from
+// sensitive variables.
 func (e Effective) Masked() Effective {
 	text, _ := json.Marshal(e.Value) // settings are plain data
 	e.Value = nil
@@ -213,7 +214,7 @@ func (l *listing) plugin(s *Settings, p Plugin, dir string, schema *pluginv1.Blo
 	return err
 }
 
-// unknown lists what a block without a schema sets.
+// unknown lists the attributes of a block that has no schema, with their values hidden.
 func (l *listing) unknown(name string, body *hclsyntax.Body) {
 	start := len(l.all)
 	for key, a := range body.Attributes {
@@ -225,7 +226,7 @@ func (l *listing) unknown(name string, body *hclsyntax.Body) {
 	}
 }
 
-// config lists a valid config block, or a block in it. values are what the plugin gets.
+// config lists the settings of a valid config block, or of a block nested in it. values is the JSON that the plugin receives.
 func (l *listing) config(name string, body *hclsyntax.Body, schema *pluginv1.Block, values map[string]any) {
 	for _, a := range schema.GetAttributes() {
 		l.add(name+"."+a.GetName(), plain(a.GetType(), a.GetSensitive(), values[a.GetName()]), body.Attributes[a.GetName()])

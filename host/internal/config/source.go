@@ -26,14 +26,13 @@ func (p *Plugin) sourceFields() []field {
 	}
 }
 
-// registryFields are the settings of an images block that a plugin's registry block has, too.
+// registryFields returns the fields that a plugin's registry block shares with the images block.
 func (i *Images) registryFields() []field {
 	return slices.DeleteFunc(i.fields(), func(f field) bool {
 		return !slices.Contains([]string{"mirrors", "insecure_registries", "certs_dir", "allowed_redirects", "download_attempts", "docker_config"}, f.name)
 	})
 }
 
-// registry reads a plugin's registry block.
 func (p *Plugin) registry(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnostics {
 	p.Registry = new(newImages())
 	_, diags := decode(block.Body, eval, p.Registry.registryFields())

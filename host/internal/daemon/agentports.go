@@ -41,8 +41,8 @@ func (l agentLink) Welcomed(conn, master string, epoch uint64, w *linkv1.Welcome
 	l.daemon.loop.Post(agent.MasterConnected{Conn: agent.ConnID(conn), Epoch: epoch, Address: master, Local: local, Welcome: w})
 }
 
-// likelyIP returns the address that the agent is going to advertise instead of a loopback address, according to the routes. Checks
-// of recovered tasks need it before a master answers. Connecting a UDP socket sends nothing.
+// likelyIP predicts, from the routing table, the address that the agent will advertise in place of a loopback address.
+// Recovered tasks' checks need it before a master answers. Connecting a UDP socket sends nothing.
 func (a *agentDaemon) likelyIP(configured string) string {
 	if configured != "localhost" && !net.ParseIP(configured).IsLoopback() {
 		return configured
@@ -58,7 +58,7 @@ func (a *agentDaemon) likelyIP(configured string) string {
 	return configured
 }
 
-// notingSource returns a Dial that also stores the address of the agent's end.
+// notingSource wraps dial so that it stores each connection's local address in a.source.
 func (a *agentDaemon) notingSource(dial link.Dial) link.Dial {
 	return func(ctx context.Context, master string) (net.Conn, error) {
 		conn, err := dial(ctx, master)
@@ -85,7 +85,6 @@ func (l agentLink) Gone(conn string) {
 	l.daemon.loop.Post(agent.MasterGone{Conn: agent.ConnID(conn)})
 }
 
-// masterPort sends to the master.
 type masterPort struct{ daemon *agentDaemon }
 
 func (p masterPort) Send(conn agent.ConnID, msg *linkv1.ToMaster) {
@@ -94,7 +93,6 @@ func (p masterPort) Send(conn agent.ConnID, msg *linkv1.ToMaster) {
 }
 func (p masterPort) Redial(conn agent.ConnID) { p.daemon.client.Redial(string(conn)) }
 
-// identityPause is the pause between attempts to write the agent's identity to a full disk.
 const identityPause = 10 * time.Second
 
 // durablePort writes state that must survive a crash of the machine.
@@ -133,7 +131,6 @@ func (a *agentDaemon) fail(err error) {
 	}
 }
 
-// processPort ends the daemon.
 type processPort struct{ daemon *agentDaemon }
 
 func (p processPort) Exit(e agent.Exit) {
@@ -143,8 +140,8 @@ func (p processPort) Exit(e agent.Exit) {
 	}
 }
 
-// sendDecorated sends a message to the master once the hooks have changed it. Answers to pings never wait, nor do the messages of executors,
-// which could pile up.
+// sendDecorated passes a message through the hooks, and sends it to the master. Pongs skip the hooks so that they never
+// wait, and so do executors' messages, which could pile up.
 func (a *agentDaemon) sendDecorated(conn string, msg *linkv1.ToMaster) {
 	if len(a.hooks) == 0 || msg.GetPong() != nil || msg.GetMessage() != nil {
 		a.client.Send(conn, msg)
@@ -153,11 +150,10 @@ func (a *agentDaemon) sendDecorated(conn string, msg *linkv1.ToMaster) {
 	a.outbox.Add(msg, func(msg *linkv1.ToMaster) { a.client.Send(conn, msg) })
 }
 
-// fullPause is the pause between attempts to write to a full run store.
 const fullPause = time.Second
 
-// runsPort writes to the run store. If even its spare folder is full, it waits: the agent must not
-// do anything that isn't saved.
+// runsPort writes to the run store. If even the spare folder is full, it blocks: the agent must not do anything that
+// isn't saved.
 type runsPort struct {
 	daemon *agentDaemon
 	ctx    context.Context //nolint:containedctx // ends with the agent

@@ -12,7 +12,7 @@ import (
 // identityToken is the agent's containerizer.TokenSource.
 func (a *agentDaemon) identityToken(ctx context.Context, r containerizer.TokenRequest) (containerizer.Token, error) {
 	select {
-	case <-a.ready: // recovered containers ask before there is a client
+	case <-a.ready: // recovered containers can ask before the link's client exists
 	case <-ctx.Done():
 		return containerizer.Token{}, ctx.Err()
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// askingMasters is an agent's `authentication "master"`. It also tries the masters that the agent has heard of since it started.
+// askingMasters implements an agent's `authentication "master"`. It also tries the masters that the agent has learned
+// of since it started.
 type askingMasters struct {
 	auth.AskMaster
 

@@ -22,10 +22,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 )
 
-// minSchedulerKey is the shortest key for job schedulers, in characters.
 const minSchedulerKey = 32
 
-// signInTypes are what the sign-in page offers for each scheme.
+// signInTypes maps each authentication scheme to the login methods that the sign-in page offers.
 var signInTypes = map[string][]string{
 	"basic": {"basic"}, "jwt": {"token"}, "certificate": {"certificate"}, "plugin": {"basic", "token"}, "shared": {"basic"},
 }
@@ -37,8 +36,8 @@ type authSources struct {
 	askMaster func() (auth.Authenticator, error)
 }
 
-// authentication returns the ways to sign in that the blocks describe. It reads their files, but connects to nothing. It leaves
-// out the blocks whose source is missing.
+// authentication builds the sign-in configuration from the authentication blocks. It reads their files, but opens no
+// connections. It skips blocks that need a nil field of from.
 func authentication(blocks []*config.Authentication, from authSources, log *slog.Logger) (signin.Config, error) {
 	ways := signin.Config{Authenticator: auth.NoAuthentication{}}
 	var chain auth.Chain
@@ -89,7 +88,8 @@ func authenticator(c *config.Authentication, from authSources, log *slog.Logger)
 	return basic, c.At("credentials_file", err)
 }
 
-// schedulerKeys follows the file with the keys from which job schedulers derive their secrets. Without a file, there are none.
+// schedulerKeys returns a function for the current keys from which job schedulers derive their secrets. Without a path,
+// there are no keys.
 func schedulerKeys(path string, log *slog.Logger) (func() []string, error) {
 	if path == "" {
 		return func() []string { return nil }, nil

@@ -19,7 +19,8 @@ import (
 // enrollmentPoll is how often the leader looks for agents that have been revoked, and for changes among the masters.
 const enrollmentPoll = 500 * time.Millisecond
 
-// openEnrollment connects what concerns certificates with the shared documents. Call it before the listeners read the certificate.
+// openEnrollment gives the shared documents to the join authority and the certificate renewer. Call it before the
+// listeners read the certificate.
 func (m *masterDaemon) openEnrollment() error {
 	if m.joined != nil {
 		m.joined.Follow(m.documents)
@@ -61,8 +62,8 @@ func (m *masterDaemon) runEnrollment(ctx context.Context) {
 	}
 }
 
-// dropRevoked ends the connections of all agents that a revoked certificate has registered, and marks those agents as gone. They can never
-// return, and as unreachable agents they would keep their tasks and their place on the network.
+// dropRevoked disconnects all agents that registered with a now revoked certificate, and marks them as gone. They can
+// never return, and as unreachable agents they would keep their tasks and their place on the network.
 func (m *masterDaemon) dropRevoked() {
 	e := m.epoch.Load()
 	if e == nil || m.documents.Get(join.RevokedKey).Version == 0 {
@@ -93,7 +94,7 @@ func (m *masterDaemon) publishMasters(ctx context.Context) {
 	for _, member := range m.store.Addresses() {
 		masters.HTTP, masters.Agents = append(masters.HTTP, member.HTTP), append(masters.Agents, member.Agents)
 	}
-	data, _ := json.Marshal(masters) // it has only text
+	data, _ := json.Marshal(masters) // can't fail: only strings
 	old := m.documents.Get(transport.MastersKey)
 	if len(masters.HTTP) == 0 || slices.Equal(data, old.Data) {
 		return
@@ -104,8 +105,8 @@ func (m *masterDaemon) publishMasters(ctx context.Context) {
 	}
 }
 
-// learnedMasters returns the masters that the agent has last heard of, if any.
+// learnedMasters returns the masters in the agent's copy of the shared documents, if any.
 func (a *agentDaemon) learnedMasters() (masters transport.Masters) {
-	_ = json.Unmarshal(a.documents.Get(transport.MastersKey).Data, &masters) // without them, the configured ones remain
+	_ = json.Unmarshal(a.documents.Get(transport.MastersKey).Data, &masters) // on error, use the configured masters
 	return masters
 }

@@ -32,7 +32,7 @@ func (a *agentDaemon) Post(e agent.Event) { a.recovered.Load().Post(e) }
 func (a *agentDaemon) executorRoute() endpoint.Route {
 	return a.executors.api.Route(func() bool {
 		guarded, known := a.Authenticates()
-		if !known { // executors must be able to return while no master is there
+		if !known { // executors must be able to reconnect without a master
 			guarded = a.durable.Guarded()
 		}
 		return guarded && a.conf.AuthenticateHTTPExecutors
@@ -44,8 +44,8 @@ func (a *agentDaemon) AwaitRoom(ctx context.Context) error {
 	return a.client.AwaitRoom(ctx)
 }
 
-// listenForExecutors serves the executor API on Unix sockets. Containers that can't reach the agent's port can connect to them, so
-// they always need a token.
+// listenForExecutors serves the executor API on Unix sockets. Even containers that can't reach the agent's port can
+// connect to the sockets, so the sockets always require a token.
 func (a *agentDaemon) listenForExecutors() (err error) {
 	a.executors.calls = endpoint.NewCalls()
 	a.executors.api = executorapi.New(a, a.executors.calls, a.conf.ExecutorHeartbeatInterval)

@@ -17,7 +17,7 @@ func hangupSignal() chan os.Signal {
 }
 
 // reloadOnHangup reads the configuration again and restarts all plugins on each SIGHUP, until ctx ends. If a new
-// process fails, the old one continues, and the reason is logged.
+// process fails, the old process keeps running, and the reason is logged.
 func reloadOnHangup(ctx context.Context, hangups chan os.Signal, o Options, h *plugin.Host, dir string, kinds []string) {
 	go func() {
 		defer signal.Stop(hangups)

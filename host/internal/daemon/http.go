@@ -21,14 +21,13 @@ import (
 // drainTime is how long a stopping daemon waits for its last messages and traces to be sent.
 const drainTime = 2 * time.Second
 
-// newGate returns the gate of a daemon. Each of the daemon's listeners must allow at least this many HTTP connections.
+// newGate returns a daemon's admission gate. connections must not exceed the connection limit of any of the daemon's listeners.
 func newGate(connections int) *admit.Gate {
 	c := admit.Defaults()
 	c.Open = listener.Requests(connections)
 	return admit.New(c)
 }
 
-// serveHTTP starts an HTTP server with a daemon's settings for TLS.
 func serveHTTP(l net.Listener, handler http.Handler, d tlsconfig.Daemon, connections int, log *slog.Logger) (*api.Server, error) {
 	secure, err := tlsconfig.ForHTTP(d.TLS, d.Auth, log)
 	if err != nil {
@@ -37,7 +36,6 @@ func serveHTTP(l net.Listener, handler http.Handler, d tlsconfig.Daemon, connect
 	return api.Serve(l, handler, secure, connections, log), nil
 }
 
-// prometheusRegistry returns the registry for metrics that Mesos doesn't have.
 func prometheusRegistry(h *plugin.Host, web *metrics.HTTP) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(

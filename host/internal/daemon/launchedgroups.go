@@ -15,8 +15,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// An address on the cluster network gives access to a team's containers, so an agent can't get or keep one just by asking. Only
-// the leader knows what it has authorized and launched, and it tells the network's plugin here. See docs/design/network.md.
+// An address on the cluster network gives access to a team's containers, so an agent can't get or keep one just by asking. Only the
+// leader knows what it has authorized and launched, so this file passes that on to the network's plugin. See docs/design/network.md.
 const (
 	// clusterNetwork is the name of the network, and of its plugins.
 	clusterNetwork = "cluster"
@@ -27,14 +27,14 @@ const (
 	checkInterval, mostMisses = 10 * time.Second, 4
 )
 
-// launchedGroups has the form of lease.Launched.
+// launchedGroups has the same JSON form as lease.Launched.
 type launchedGroups struct {
 	Containers []string       `json:"containers"`
 	FrontDoors []string       `json:"front_doors"`
 	Misses     map[string]int `json:"misses"`
 }
 
-// Witness implements link.EntryHandler. With an agent's entry for the network, it writes the document launched/AGENT-ID.
+// Witness implements link.EntryHandler. When an agent writes its network entry, Witness updates launched/AGENT-ID in the same write.
 func (h linkHandler) Witness(agent string, entry document.Change) []document.Change {
 	s := h.epoch.loop.State()
 	if a := s.Agent(agent); a == nil || a.Joining() || entry.Owner != clusterNetwork || entry.Delete {
@@ -46,7 +46,7 @@ func (h linkHandler) Witness(agent string, entry document.Change) []document.Cha
 // checkGroups keeps the documents launched/AGENT-ID current until the epoch ends, whether or not the agents write their entries.
 func (e *epoch) checkGroups() {
 	for backoff.Sleep(e.ctx, checkInterval) == nil {
-		// An agent of an earlier release may have started a container in a block just as the block was taken away.
+		// An agent of an earlier release may have started a container in an address block just as that block was taken away.
 		if e.vouchForAll(1) && backoff.Sleep(e.ctx, time.Second) == nil {
 			e.vouchForAll(0)
 		}
@@ -74,7 +74,7 @@ func (e *epoch) vouchForAll(miss int) bool {
 	return len(changes) > 0
 }
 
-// vouch returns the change of launched/AGENT-ID, if one is needed. For each group that wasn't found, it adds miss to the group's count.
+// vouch returns the change of launched/AGENT-ID, if one is needed. It adds miss to the miss count of each group that isn't in found.
 func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.Change {
 	key := document.Key{Owner: clusterNetwork, Name: "launched/" + agent}
 	current := e.daemon.documents.Get(key)
@@ -101,14 +101,14 @@ func (e *epoch) vouch(agent string, found map[string]bool, miss int) []document.
 	return []document.Change{{Key: key, Replaces: current.Version, Audience: document.Masters, Data: data}}
 }
 
-// groupSets has a set of groups for each agent.
+// groupSets maps each agent ID to a set of groups.
 type groupSets map[string]map[string]bool
 
 // groupsOnNetwork returns the groups that have a task or an executor on the network. If only is set, it looks at that agent alone.
 func groupsOnNetwork(s *master.State, only string) groupSets {
 	found, now := groupSets{}, time.Now()
 	for f := range s.Frameworks() {
-		worthDecoding := func(agent string, encoded []byte) bool { // few are
+		worthDecoding := func(agent string, encoded []byte) bool { // most tasks can be skipped
 			return (only == "" || agent == only) && bytes.Contains(encoded, []byte(clusterNetwork)) &&
 				(!found[agent][containersOf+f.Principal] || bytes.Contains(encoded, []byte(frontDoorLabel)))
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
-// RegistryOptions returns the settings of a master's registry, without what only a running master has.
+// RegistryOptions returns the options for a master's registry, except the fields that need a running master.
 func RegistryOptions(c *config.Master, log *slog.Logger) (o raftstore.Options, err error) {
 	o = raftstore.Options{
 		Dir: registryDir(c.DataDir), Log: log, Address: c.RaftAddress(), ElectionTimeout: c.ElectionTimeout, StoreTimeout: c.RegistryStoreTimeout,

@@ -12,12 +12,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// subscribe connects the agent's copy of the documents to its link, and follows what its plugins read until ctx ends. Call it before the
-// link's client runs.
+// subscribe connects the agent's copy of the documents to its link, and keeps the subscription in line with what the
+// plugins read, until ctx ends. Call it before the link's client runs.
 func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 	if a.besideMaster {
 		s := a.client.Subscribe(nil)
-		a.plugins.SendEntriesTo(s) // the leader must see them, and may be another master; see Witness
+		a.plugins.SendEntriesTo(s) // the leader, which may be another master, must see them; see Witness
 		return s
 	}
 	s := a.client.Subscribe(a.documents)
@@ -43,7 +43,6 @@ func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 	return s
 }
 
-// sweepInterval is how often the leader looks for the entries of agents that have left.
 const sweepInterval = 2 * time.Second
 
 // sweepEntries deletes the entries of agents that the registry no longer has, until the epoch ends. Unreachable agents keep theirs. It

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
-// decorator returns what lets the hooks change tasks, or nil without hooks.
+// decorator returns the function that lets the hooks modify tasks, or nil if there are no hooks.
 func (m *masterDaemon) decorator() scheduler.Decorator {
 	if len(m.hooks) == 0 {
 		return nil

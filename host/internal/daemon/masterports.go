@@ -39,7 +39,6 @@ func (p registryPort) Commit(id uint64, op registry.Op) {
 	})
 }
 
-// allocatorPort sends updates and answers to the allocator.
 type allocatorPort struct{ epoch *epoch }
 
 func (p allocatorPort) Update(seq uint64, u allocator.Update) {
@@ -115,7 +114,7 @@ func (h linkHandler) Settle() { _ = h.epoch.loop.Settle(h.epoch.ctx) } // as in 
 
 func (h linkHandler) Gone(conn string) { h.enqueue(master.AgentGone{Conn: master.ConnID(conn)}) }
 
-// considered waits until the allocator has considered all changes so far, or ctx ends.
+// considered waits until the allocator has processed all changes so far, or ctx ends.
 func (m *masterDaemon) considered(ctx context.Context) {
 	if e := m.epoch.Load(); e != nil && e.driver != nil {
 		e.driver.Considered(ctx, e.loop.State().Sequence())
@@ -132,7 +131,6 @@ func (m *masterDaemon) filters(framework, role string) int {
 	return 0
 }
 
-// addAllocator adds the allocator's metrics.
 func (e *epoch) addAllocator(into map[string]float64) {
 	if e.driver == nil {
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// policyRevision returns the field Policies of replica.Revisions.
+// policyRevision returns the value for replica.Revisions.Policies.
 func policyRevision(c *auth.Control) string {
 	if !c.Enabled() {
 		return ""
@@ -21,7 +21,7 @@ func policyRevision(c *auth.Control) string {
 	return cmp.Or(c.Revision().ID, replica.Unknown)
 }
 
-// revisions returns what this master uses, or nil while it's starting. key is the secret that all masters share.
+// revisions returns the revisions that this master uses, or nil while it's starting. key is the secret that all masters share.
 func (m *masterDaemon) revisions(key []byte) *replica.Revisions {
 	authenticator := m.authenticator.Load()
 	if authenticator == nil {
@@ -41,10 +41,10 @@ func (m *masterDaemon) agentRevisions(a *master.Agent) *replica.Revisions {
 	return &replica.Revisions{Policies: r.GetPolicies(), Teams: r.GetTeams(), Logins: r.GetLogins()}
 }
 
-// revisionPoll is how often an agent looks at its revisions. Nothing announces that a credentials file has changed.
+// revisionPoll is how often an agent checks its revisions. It has to poll, because nothing signals a change of a credentials file.
 const revisionPoll = time.Second
 
-// reportRevisions tells the master what the agent uses, until ctx ends.
+// reportRevisions reports the agent's revisions of policies, teams and logins to the master, until ctx ends.
 func (a *agentDaemon) reportRevisions(ctx context.Context, s *link.Subscriber) {
 	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, revisionPoll) {
 		r := &linkv1.Revisions{Policies: policyRevision(a.control)}

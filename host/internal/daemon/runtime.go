@@ -17,12 +17,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// usesLinux reports whether an agent with this setting for its launcher runs Linux containers.
+// usesLinux reports whether an agent with this launcher setting runs Linux containers.
 func usesLinux(launcher string) bool {
 	return runtime.GOOS == "linux" && isRoot() && (launcher == "linux" || launcher == "")
 }
 
-// loadsRuntime reports whether an agent with this setting for its launcher has a plugin as its runtime.
+// loadsRuntime reports whether an agent with this launcher setting loads a runtime plugin.
 func loadsRuntime(launcher string) bool { return usesLinux(launcher) || runtime.GOOS == "windows" }
 
 // runtimeProgram returns the path of the runtime's plugin: in the folder of mezzod, or else in plugin_dir.
@@ -34,8 +34,8 @@ func runtimeProgram(folder string, conf *config.Agent) string {
 	return config.Program(folder, name)
 }
 
-// CheckRuntime returns an error if an agent that this user starts on this machine would lack a program to run tasks with. It accepts
-// a configuration without an agent, or with the launcher of another system.
+// CheckRuntime returns an error if a program that the agent needs to run tasks is missing, for this user and machine.
+// It returns nil if the configuration has no agent, or names another operating system's launcher.
 func CheckRuntime(s *config.Settings) error {
 	if s.Agent == nil || !slices.Contains([]string{"", "posix", runtime.GOOS}, s.Agent.Launcher) {
 		return nil

@@ -11,7 +11,6 @@ func agentSocket(dataDir string) string {
 	return filepath.Join(masterSockets(dataDir)+".agents", "socket")
 }
 
-// masterSockets returns the folder for the sockets of a master's plugins.
 func masterSockets(dataDir string) string {
 	return filepath.Join(runtimeRoot(), "master-"+shortName(dataDir))
 }

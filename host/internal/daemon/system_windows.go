@@ -12,7 +12,7 @@ import (
 
 func runtimeRoot() string { return filepath.Join(os.TempDir(), "mezzo") }
 
-// isRoot reports whether this process is an administrator or the system. Policies then see its tasks as those of root.
+// isRoot reports whether this process is elevated: an administrator or SYSTEM. Policies then treat its tasks as root's.
 func isRoot() bool { return windows.GetCurrentProcessToken().IsElevated() }
 
 func newLauncher(name string, c launcher.Config) (*launcher.Launcher, error) {

@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// shortMessage is the longest message that is read before it's admitted. Longer messages wait in the kernel and in the agent.
+	// shortMessage is the size limit for messages that are read before admission. Longer messages wait in the kernel
+	// and in the agent.
 	shortMessage = 8 << 10
-	// slowMessage is how long a message may take to arrive before it gives up its seats.
+	// slowMessage is how long a message may take to arrive before it gives up its seats at the gate.
 	slowMessage = time.Second
 )
 

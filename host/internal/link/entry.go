@@ -23,13 +23,13 @@ const (
 	writeInterval = 200 * time.Millisecond
 )
 
-// EntryHandler is a Handler that adds what the master knows to what an agent says.
+// EntryHandler is a Handler that adds the master's own changes to an agent's writes.
 type EntryHandler interface {
-	// Witness returns the changes to make together with an agent's change of its entry. Calls are concurrent.
+	// Witness returns extra changes to commit together with an agent's change to its entry. It's called concurrently.
 	Witness(agent string, entry document.Change) []document.Change
 }
 
-// write makes an agent's changes in the background, and answers. It returns false if the previous write hasn't been answered.
+// write commits an agent's changes in the background, and sends the result. It returns false if the previous write is still pending.
 func (c *conn) write(s *Server, h Handler, w *linkv1.WriteDocuments) bool {
 	if c.writing.Swap(true) {
 		return false
@@ -111,7 +111,6 @@ func checkCount(source *replica.Replica, changes []document.Change) error {
 	return nil
 }
 
-// deleteAtOnce is how many entries DeleteEntries deletes in one write.
 const deleteAtOnce = 100
 
 // DeleteEntries deletes the entries of the agents that aren't in the cluster. members returns a function that reports whether an agent

@@ -13,8 +13,8 @@ import (
 // maxOwners and maxRevisions limit a subscription's owners and its Revisions, in bytes, because the master keeps both in memory.
 const maxOwners, maxRevisions = 4 << 10, 4 << 10
 
-// feed is the master's end of a connection's subscription to documents. It has no queue: it holds one update, and asks for the next when
-// that has been sent. So a slow agent skips versions.
+// feed is the master's end of a connection's subscription to documents. It has no queue: it holds one update, and
+// fetches the next only after that one is sent. So a slow agent skips versions.
 type feed struct {
 	// wake tells the connection's sender that there are pieces.
 	wake func()
@@ -22,7 +22,7 @@ type feed struct {
 	mu sync.Mutex
 	// agent is the ID under which the master has accepted the agent. While it's empty, the agent gets nothing.
 	agent string
-	// at is the agent's position once it has received pieces. It's zero without a subscription.
+	// at is the position that the agent will reach once it has received pieces. It's zero without a subscription.
 	at     position
 	pieces []*linkv1.ToAgent
 	// revisions is the agent's last report, or nil.
@@ -131,7 +131,6 @@ func (s *Server) Revisions(id string) *linkv1.Revisions {
 	return c.feed.revisions
 }
 
-// connections returns the connections of the current term.
 func (s *Server) connections() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,8 @@ type publisher struct {
 	source *replica.Replica
 
 	mu sync.Mutex
-	// visible has the documents that agents may get. copied is the source's mark at the last copy, and latest is visible's own mark.
+	// visible holds the documents that agents may read. copied is the source's mark at the last copy, and latest is
+	// visible's own mark.
 	visible        *replica.Replica
 	copied, latest replica.Mark
 	// revisions has the revision of each visible document, so that it isn't hashed again for each agent.
@@ -83,7 +84,7 @@ func (p *publisher) refresh() <-chan struct{} {
 	for _, key := range u.Removed {
 		delete(p.revisions, key)
 	}
-	_ = p.visible.Apply(u) // only a disk can fail
+	_ = p.visible.Apply(u) // can't fail: visible is only in memory
 	_, p.latest, _ = p.visible.Since(p.latest, noDocument)
 	p.copied, p.updates = copied, map[position][]*linkv1.ToAgent{}
 	return changed
@@ -114,7 +115,7 @@ func (p *publisher) answer(r *linkv1.ReadDocuments) ([]*linkv1.ToAgent, position
 	return pieces, at
 }
 
-// since returns the update from a position to the latest one, or nil if the agent needs none. Callers must not modify it.
+// since returns the update that brings at up to date, or nil if there are no changes, and the new position. Don't modify the update.
 func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,8 +130,8 @@ func (p *publisher) since(at position) ([]*linkv1.ToAgent, position) {
 }
 
 const (
-	// documentPiece limits the data in a part, and roughly the size of a DocumentUpdate before its last part. So each
-	// piece fits into the sender's buffer, and no connection needs a copy of a large document.
+	// documentPiece limits the data in one DocumentPart, and roughly the size of a DocumentUpdate before its last part.
+	// So each piece fits into the sender's buffer, and no connection needs a copy of a large document.
 	documentPiece = 12 << 10
 	// partOverhead is about the size of a part without its key and its data.
 	partOverhead = 24

@@ -2,7 +2,7 @@ package link
 
 import "context"
 
-// slots matches answers with requests, and limits how many requests wait. Each request has a slot, which its answer names.
+// slots matches answers to requests, and limits the requests in flight. Each request takes a slot, whose number its answer carries.
 type slots[A any] struct {
 	free    chan uint32
 	answers []chan A
@@ -17,12 +17,13 @@ func newSlots[A any](n uint32) *slots[A] {
 	return s
 }
 
-// ask waits for a free slot, calls send, and returns the answer, or lost once over is closed. It returns an error only if ctx ends first.
+// ask waits for a free slot, calls send, and returns the answer. If over is closed first, it returns lost. It fails
+// only if ctx ends.
 func (s *slots[A]) ask(ctx context.Context, over <-chan struct{}, lost A, send func(slot uint32)) (A, error) {
 	result := make(chan A, 1)
 	select {
 	case slot := <-s.free:
-		go func() { // the slot is taken until the answer is here, even if nobody waits for it
+		go func() { // hold the slot until the answer arrives, even if the caller has left
 			send(slot)
 			select {
 			case got := <-s.answers[slot]:

@@ -15,34 +15,35 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// maxKnown is how many documents a subscription can list within linkv1.MaxMessage. An agent with more gets all of them again.
+// maxKnown is how many documents a subscription can list within linkv1.MaxMessage. An agent with more documents
+// downloads them all again.
 const maxKnown = 30_000
 
-// Subscriber keeps an agent's copy of the documents up to date, sends its writes to the master, and reports its revisions. While the
-// master has no documents, it leaves the copy alone. Its methods are safe for concurrent use.
+// Subscriber keeps an agent's copy of the documents up to date, sends its writes to the master, and reports its revisions. If the
+// master doesn't support documents, it leaves the copy alone. Its methods are safe for concurrent use.
 type Subscriber struct {
 	documents *replica.Replica
 	log       *slog.Logger
 	// due wakes run, which does all the work that waits for the disk. So the disk never delays the connection's other messages.
 	due chan struct{}
-	// writing holds a token from the start of a write until its answer arrives.
+	// writing is a semaphore that is held from the start of a write until its answer arrives.
 	writing chan struct{}
 
 	mu        sync.Mutex
 	owners    []string
 	revisions *linkv1.Revisions
-	// conn is the connection on which a master with documents has registered the agent, or nil.
+	// conn is the connection on which the agent is registered, if that master supports documents. Otherwise, it's nil.
 	conn *connection
 	// wanted, sent and answered are subscription numbers: the latest subscription, the last one that was sent, and the
 	// last one that the master has begun to answer.
 	wanted, sent, answered uint64
 	// arriving collects the pieces of an update until the last piece arrives.
 	arriving document.Update
-	// unsaved is the sum of the updates that run hasn't applied.
+	// unsaved merges the updates that run hasn't applied yet.
 	unsaved document.Update
 }
 
-// merge combines two updates into one. It takes over their slices, and usually copies nothing, because older is usually empty.
+// merge combines two updates into one. It reuses their slices, and usually copies nothing, because older is usually empty.
 func merge(older, newer document.Update) document.Update {
 	if older.Empty() || newer.Complete {
 		return newer
@@ -66,7 +67,7 @@ func (c *Client) Subscribe(documents *replica.Replica) *Subscriber {
 	return c.subscriber
 }
 
-// Read says which documents the agent needs; see linkv1.ReadDocuments. All others are deleted from the copy.
+// Read sets which documents the agent needs; see linkv1.ReadDocuments. All others are deleted from the copy.
 func (s *Subscriber) Read(owners []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +77,7 @@ func (s *Subscriber) Read(owners []string) {
 	}
 }
 
-// Report tells this master and later ones what the agent uses, if that has changed.
+// Report sends the agent's revisions to the master if they have changed. They're sent again to each later master.
 func (s *Subscriber) Report(r *linkv1.Revisions) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,14 +87,15 @@ func (s *Subscriber) Report(r *linkv1.Revisions) {
 	}
 }
 
-// report needs s.mu.
+// report sends the revisions. The caller must hold s.mu.
 func (s *Subscriber) report() {
 	if s.conn != nil && s.revisions != nil {
 		s.conn.push(&linkv1.ToMaster{Body: &linkv1.ToMaster_Revisions{Revisions: s.revisions}})
 	}
 }
 
-// resubscribe needs s.mu. The agent then drops pieces until the master answers, so that its copy still matches its subscription.
+// resubscribe starts a new subscription. Pieces are dropped until the master answers it, so that the copy still matches
+// the subscription. The caller must hold s.mu.
 func (s *Subscriber) resubscribe() {
 	s.wanted++
 	s.arriving = document.Update{}
@@ -116,7 +118,7 @@ func (s *Subscriber) use(conn *connection) {
 	s.report()
 }
 
-// receive looks at each message from a master with documents, and reports whether it was only for the Subscriber.
+// receive sees each message from a master that supports documents. It reports whether it consumed the message.
 func (s *Subscriber) receive(conn *connection, msg *linkv1.ToAgent) bool {
 	switch body := msg.Body.(type) {
 	case *linkv1.ToAgent_Registered:
@@ -127,7 +129,7 @@ func (s *Subscriber) receive(conn *connection, msg *linkv1.ToAgent) bool {
 	case *linkv1.ToAgent_DocumentsWritten:
 		select {
 		case conn.written <- body.DocumentsWritten:
-		default: // nobody has asked
+		default: // no write is waiting
 		}
 		return true
 	}
@@ -218,7 +220,6 @@ func writeRequest(changes []document.Change) (*linkv1.ToMaster, error) {
 	return &linkv1.ToMaster{Body: &linkv1.ToMaster_WriteDocuments{WriteDocuments: w}}, nil
 }
 
-// exchange sends a write, and returns the answer.
 func (s *Subscriber) exchange(request *linkv1.ToMaster) *linkv1.DocumentsWritten {
 	s.mu.Lock()
 	conn := s.conn

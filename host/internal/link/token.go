@@ -14,9 +14,9 @@ import (
 
 // These limits keep a compromised agent from taking the master's memory and time.
 const (
-	// maxTokenRequests is how many requests for tokens can wait on a connection, and maxTokenRequest is the size of one in bytes.
+	// maxTokenRequests limits the pending token requests on a connection, and maxTokenRequest limits a request's size in bytes.
 	maxTokenRequests, maxTokenRequest = 8, 8 << 10
-	// tokenRate is how many requests a connection gets answered in a second, after the first tokenBurst.
+	// tokenRate and tokenBurst are a connection's rate limit, in requests per second, and its burst size.
 	tokenRate, tokenBurst = 100, 1000
 )
 
@@ -31,14 +31,14 @@ var (
 // TokenRequest says who needs an identity token, and for which audience.
 type TokenRequest struct {
 	Framework string
-	// If Task is empty, the token is for Executor, which is a custom executor or that of a task group.
+	// If Task is empty, the token is for Executor, which is a custom executor or a task group's executor.
 	Task, Executor string
 	Audience       string
 }
 
-// Token is an identity token. Its times are by the local clock.
+// Token is an identity token. Its times use the local clock.
 type Token struct {
-	// JWT is a secret. It belongs in no log and no checkpoint.
+	// JWT is a secret. Never log or checkpoint it.
 	JWT string
 	// Renew is when to ask for the next token, so that the task still has a valid one after a long time without a master.
 	Renew, Expires time.Time
@@ -82,7 +82,7 @@ func (c *Client) Token(ctx context.Context, r TokenRequest) (Token, error) {
 	return Token{JWT: answer.GetToken(), Renew: asked.Add(renew), Expires: asked.Add(lifetime)}, nil
 }
 
-// refusal is an ErrTokenRefused in the master's words.
+// refusal is an ErrTokenRefused with the master's message.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }

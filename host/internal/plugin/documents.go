@@ -35,7 +35,8 @@ func newDocumentFeed(o Options, s Spec, i *instance) *documentFeed {
 	return &documentFeed{options: o, process: i, owner: s.Name, kind: k}
 }
 
-// catchUp updates a process before it becomes the current one. It gets no rights yet, because the old process may still be writing.
+// catchUp sends the documents to a new process before that process takes over. It grants no write rights yet, because
+// the old process may still be writing.
 func (f *documentFeed) catchUp(ctx context.Context) error {
 	if f == nil {
 		return nil
@@ -46,7 +47,7 @@ func (f *documentFeed) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// update sends what has changed, if anything has. The channel is closed at the next change of a document.
+// update sends any changed documents and rights to the process. The returned channel is closed when a document next changes.
 func (f *documentFeed) update(ctx context.Context, rights document.Rights) (<-chan struct{}, error) {
 	u, mark, changed := f.options.Documents.Since(f.mark, f.reads)
 	if !f.kind.Master {
@@ -67,7 +68,7 @@ func (f *documentFeed) reads(key document.Key) bool {
 	return key.Owner == f.owner || f.kind.Name == kind.Authorizer && (key == document.Teams() || key.Name == document.MonthlyUsage)
 }
 
-// forAgents hides the documents that stay on the masters. An agent's copy has them only if it's shared with a master.
+// forAgents filters out the documents that must stay on the masters. An agent's copy has them only if a master shares that copy.
 func forAgents(u document.Update) document.Update {
 	visible := document.Update{Complete: u.Complete, Removed: u.Removed}
 	for _, d := range u.Put {

@@ -11,25 +11,25 @@ import (
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
-// lastGood is the program and the configuration with which a plugin last became ready. It doesn't outlive the host.
+// lastGood is the program and the configuration with which a plugin last became ready. It's lost when the host exits.
 type lastGood struct {
 	program *process.Kept
 	config  []byte
 	schema  *pluginv1.Block
 }
 
-// keptProgram is a link's program, until the plugin takes it over or the link ends.
+// keptProgram holds a new process's program, until the plugin adopts the program or the process ends.
 type keptProgram struct{ atomic.Pointer[process.Kept] }
 
-// release gives up the program, if there is one.
 func (k *keptProgram) release() {
 	if program := k.Swap(nil); program != nil {
 		program.Release()
 	}
 }
 
-// outdated reports whether starting s would use another program or configuration. The configuration can depend on files. Operators keep a
-// plugin from running by removing its program and killing it, so a removed program counts only after a refused reload.
+// outdated reports whether starting s would use another program or configuration. The configuration can depend on
+// files. Operators keep a plugin from running by removing its program and killing it, so a removed program counts as
+// outdated only after a refused reload.
 func (g *lastGood) outdated(s Spec, refused bool) bool {
 	err := g.program.CheckOriginal()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -44,7 +44,7 @@ func (g *lastGood) outdated(s Spec, refused bool) bool {
 }
 
 // start starts the first or the next process. If what is on disk has changed and doesn't work, it starts the last good program. The
-// machine must be in state Starting. After an error the caller must call ended, unless the host is stopping.
+// lifecycle must be in state Starting. After an error the caller must call ended, unless the host is stopping.
 func (p *Plugin) start(ctx context.Context) error {
 	p.mu.Lock()
 	spec, good, refused := p.spec, p.good, p.refused != nil
@@ -92,7 +92,6 @@ func (p *Plugin) keep(i *instance) {
 	}
 }
 
-// openBinary opens and verifies the program to start.
 func (s Spec) openBinary() (*process.Binary, error) {
 	if s.good == nil {
 		return process.OpenBinary(s.Binary, s.SHA256)
@@ -100,7 +99,6 @@ func (s Spec) openBinary() (*process.Binary, error) {
 	return s.good.program.Open()
 }
 
-// configJSON returns the configuration to start with.
 func (s Spec) configJSON(schema *pluginv1.Block) ([]byte, error) {
 	switch {
 	case s.good != nil:

@@ -20,7 +20,7 @@ const (
 	BackingOff State = "backing_off"
 	// Failed means that the process keeps ending. It's still started again from time to time.
 	Failed State = "failed"
-	// Stopping means that the plugin is being stopped for good.
+	// Stopping means that the plugin is being stopped permanently.
 	Stopping State = "stopping"
 )
 
@@ -42,7 +42,7 @@ const (
 	// eventEnded means that the process ended, didn't start, rejected its configuration, or was killed because it didn't
 	// answer.
 	eventEnded
-	// eventWaited means that the time of the last action's Wait has passed.
+	// eventWaited means that the last action's Wait has elapsed.
 	eventWaited
 	// eventReplaced means that another process, which is ready, has replaced the current one.
 	eventReplaced
@@ -54,7 +54,7 @@ const (
 type lifeAction struct {
 	// Start means: start the process.
 	Start bool
-	// Wait is how long to wait until the event eventWaited. Zero means no such event; it cancels an earlier one.
+	// Wait is the delay before eventWaited. Zero means no such event, and cancels a pending one.
 	Wait time.Duration
 	// Alarm means that the plugin has just become Failed.
 	Alarm bool
@@ -66,12 +66,12 @@ type lifeAction struct {
 type lifecycle struct {
 	state    State
 	restarts int
-	ends     int // failures in a row, since the plugin was last ready for long enough
+	ends     int // consecutive failures, since the plugin last stayed ready for settledAfter
 	readyAt  time.Time
 	random   *rand.Rand
 }
 
-// newLifecycle returns a machine in state Starting. The caller must start the first process.
+// newLifecycle returns a lifecycle in state Starting. The caller must start the first process.
 func newLifecycle(random *rand.Rand) *lifecycle { return &lifecycle{state: Starting, random: random} }
 
 // State returns the current state.
@@ -134,5 +134,5 @@ func (m *lifecycle) ended(now time.Time) lifeAction {
 	return action
 }
 
-// firstFailed is the number of failures in a row at which the back-off reaches mostBackoff: leastBackoff<<9 is longer.
+// firstFailed is the number of consecutive failures at which the back-off reaches mostBackoff, since leastBackoff<<9 exceeds it.
 const firstFailed = 10

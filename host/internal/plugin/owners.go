@@ -10,15 +10,15 @@ import (
 // documentService is the optional service of plugins that read shared documents.
 const documentService = "mezzo.document.v1.DocumentService"
 
-// DocumentOwners returns the sorted owners of the documents that the plugins read, and a channel that is closed when they may have
-// changed. The owner document.Host stands for document.Teams alone.
+// DocumentOwners returns the sorted owners of the documents that the plugins read, and a channel that is closed when
+// they may have changed. In the result, document.Host means only the document.Teams document.
 func (h *Host) DocumentOwners() (owners []string, changed <-chan struct{}) {
 	changed = h.options.sharing.next()
 	for _, p := range h.all() {
 		s, d := p.Spec(), p.Description()
 		switch {
 		case s.Name == document.Host:
-		case s.Kind == kind.Authorizer: // even if this program reads none: the next one must have them before its first decision
+		case s.Kind == kind.Authorizer: // even if this program reads none: its successor needs them for its first decision
 			owners = append(owners, s.Name, document.Host)
 		case d == nil || slices.Contains(d.Services, documentService): // the copy must be kept for a plugin that hasn't started yet
 			owners = append(owners, s.Name)

@@ -21,7 +21,7 @@ func (h *Host) SetAgentID(id string) {
 	}
 }
 
-// SendEntriesTo makes the agent's plugins write to w instead of Options.Documents. Use it if the agent shares those with a master.
+// SendEntriesTo makes the agent's plugins write to w instead of Options.Documents. Use it if a master shares Options.Documents.
 func (h *Host) SendEntriesTo(w document.Writer) { h.options.sharing.entries.Store(&w) }
 
 // sharing holds the rights that a daemon has to the shared documents, and announces changes of the rights and of the readers.
@@ -47,7 +47,7 @@ func (s *sharing) change(edit func(*document.Rights)) {
 	s.changed = make(chan struct{})
 }
 
-// announce wakes those who wait for a change, because a plugin has a new process.
+// announce wakes the goroutines that wait on next, because a plugin has a new process.
 func (s *sharing) announce() { s.change(func(*document.Rights) {}) }
 
 // rightsOf returns the rights of a kind of plugin. They differ between kinds if a master and an agent share the host.

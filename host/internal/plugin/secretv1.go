@@ -22,7 +22,7 @@ func NewSecretResolver(p *Plugin) *SecretResolver {
 
 // Audience returns the audience of the identity tokens that the plugin wants, or "" if it wants none.
 func (s *SecretResolver) Audience(ctx context.Context) (string, error) {
-	_, release := s.plugin.Pin(ctx) // only a plugin that is up can say; if it stays down, Resolve reports that
+	_, release := s.plugin.Pin(ctx) // wait for the plugin to start; if it stays down, Resolve reports that
 	release()
 	if d := s.plugin.Description(); d == nil || !slices.Contains(d.Services, secretv1.AudienceService_ServiceDesc.ServiceName) {
 		return "", nil

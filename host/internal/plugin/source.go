@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 )
 
-// Cache returns the folder in which a host with this Options.DataDir keeps the programs of plugins with a source.
+// Cache returns the folder in dataDir (Options.DataDir) that caches the programs downloaded from plugins' sources.
 func Cache(dataDir string) string { return filepath.Join(dataDir, ".programs") }
 
-// fetch returns a spec with the Binary and SHA256 of the verified program for s.Version. It downloads the program unless it's cached.
-// A spec that has a Binary comes back unchanged. Starting a plugin does this, too.
+// fetch returns a spec with the Binary and SHA256 of the verified program for s.Version. It downloads the program
+// unless it's cached. A spec that has a Binary comes back unchanged. Starting a plugin also calls fetch.
 func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	switch {
 	case s.Source == nil || s.Binary != "":
@@ -33,7 +33,7 @@ func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	return s, nil
 }
 
-// prune removes a plugin's cached programs, except those of the configured version and of the versions in keep.
+// prune removes a plugin's cached programs, except the configured version and the versions in keep.
 func (o Options) prune(s Spec, keep ...string) error {
 	if s.Source == nil {
 		return nil

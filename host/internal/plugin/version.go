@@ -16,7 +16,7 @@ import (
 type Reason string
 
 const (
-	// Rollout makes the current version the previous one.
+	// Rollout records the current version as the previous one.
 	Rollout Reason = "rollout"
 	// Rollback also remembers which version was abandoned, so that a second rollback finishes the first instead of going further back.
 	Rollback Reason = "rollback"
@@ -29,7 +29,7 @@ type Choice struct {
 	Version string `json:"version"`
 	// Time is zero for the configured version.
 	Time time.Time `json:"time,omitzero"`
-	// RolledBackFrom is the version that a rollback has given up for this one.
+	// RolledBackFrom is the version that a rollback replaced with this one.
 	RolledBackFrom string `json:"rolled_back_from,omitempty"`
 }
 
@@ -51,7 +51,7 @@ type history struct {
 
 const maxChoices = 3
 
-// then returns the history after a change.
+// then returns the history that results from changing to version.
 func (h history) then(version string, why Reason, now time.Time) history {
 	if why == Undo && len(h.Choices) > 1 && h.Choices[1].Version == version {
 		return history{h.Configured, h.Choices[1:]}
@@ -82,7 +82,7 @@ func (o Options) histories() checkpoint.Store[history] {
 	return checkpoint.Store[history]{Dir: o.DataDir}
 }
 
-// rolledOut returns a spec from the configuration with the version that rollouts have chosen.
+// rolledOut returns s, a spec from the configuration, with its version replaced by the one that rollouts have chosen.
 func (o Options) rolledOut(s Spec) (Spec, error) {
 	if s.Source == nil || o.DataDir == "" {
 		return s, nil
@@ -120,8 +120,9 @@ func (p *Plugin) tidy() {
 	}
 }
 
-// RunVersion replaces the plugin's process by another version from its source, with the same configuration and trusted keys. The choice
-// outlives the host, until the configured version changes. After an error, the plugin has the same version as before.
+// RunVersion replaces the plugin's process with another version from its source, with the same configuration and
+// trusted keys. The choice survives restarts of the host, until the configured version changes. After an error, the
+// plugin has the same version as before.
 func (p *Plugin) RunVersion(ctx context.Context, version string, why Reason) error {
 	p.changing.Lock()
 	defer p.changing.Unlock()

@@ -31,7 +31,7 @@ type Report struct {
 	Revision  string  `json:"revision"`
 	Decisions Changes `json:"decisions"`
 	Tasks     Changes `json:"tasks"`
-	// TasksError says why the running tasks weren't audited, or not all of them.
+	// TasksError says why some or all running tasks weren't audited.
 	TasksError  string `json:"tasks_error,omitempty"`
 	BrokenCount int    `json:"broken_count"`
 	Broken      []Line `json:"broken"`
@@ -81,13 +81,13 @@ type Diff struct {
 	paths    []string
 	report   Report
 	err      error
-	// entries wait for the next call to the authorizer. The functions in waiting get the results.
+	// entries are queued for the next call to the authorizer. The callbacks in waiting get the results.
 	entries [][]byte
 	size    int
 	waiting []func([]authorizer.Difference)
 	// finishCall waits for the latest call, and hands out its differences.
 	finishCall func()
-	last       Line // the last broken one
+	last       Line // the last broken line
 }
 
 // New returns a Diff for the policies at paths, or an error if they don't compile.
@@ -98,7 +98,7 @@ func New(ctx context.Context, r authorizer.Replayer, paths []string) (*Diff, err
 	return d, d.err
 }
 
-// ask calls then with a Difference for each of the entries, now or later. The calls keep their order.
+// ask queues entries, and later calls then with one Difference per entry. Callbacks run in order.
 func (d *Diff) ask(ctx context.Context, then func([]authorizer.Difference), entries ...[]byte) {
 	first := len(d.entries)
 	d.waiting = append(d.waiting, func(all []authorizer.Difference) { then(all[first : first+len(entries)]) })
@@ -164,7 +164,7 @@ func (d *Diff) broken(l Line) {
 	}
 }
 
-// Tasks audits the running tasks. open returns the master's answer for scheduler.LaunchesPath. If that fails, the report says so.
+// Tasks audits the running tasks. open returns the master's response for scheduler.LaunchesPath. Errors go into Report.TasksError.
 func (d *Diff) Tasks(ctx context.Context, open func() (io.ReadCloser, error)) {
 	body, err := open()
 	if err == nil {
@@ -194,8 +194,8 @@ func (d *Diff) launch(ctx context.Context, l scheduler.Launch) {
 	}, entries...)
 }
 
-// verdict returns the difference that decides a launch, and its index. It takes the worst difference of each way to run the
-// task, and then the best of those. In a tie, the shortest reason wins, because it names the least that must be fixed.
+// verdict returns the difference that decides a launch, and its index. It takes the worst difference at each of the task's trust
+// levels, and then the best level. In a tie, the shortest reason wins, because it names the least that must be fixed.
 func verdict(ways [][]int, found []authorizer.Difference) (authorizer.Difference, int) {
 	order := []string{"", authorizer.Uncertain, authorizer.Broken, authorizer.NewlyDenied}
 	compare := func(a, b int) int {

@@ -16,11 +16,11 @@ type splitter struct {
 	// found is called with each entry, which may be invalid, or with the reason why a line has no entry.
 	found func(line int, entry []byte, problem string)
 
-	line, start  int // the current line, and the first one of entry
+	line, start  int // the current line, and the line where entry began
 	array        int // the line where the open array began, or 0
 	entry        []byte
 	depth        int
-	quoted, skip bool // within a string; after its backslash
+	quoted, skip bool // inside a string; right after a backslash
 }
 
 // split reads a log, which may be gzipped, until it ends or stop returns an error.

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// Kept is how many pushes the history has at most.
+// Kept is the maximum number of pushes in the history.
 const Kept = 20
 
 // Authorizer is the name of an authorizer in the configuration, which owns its documents.
@@ -25,12 +25,10 @@ func (a Authorizer) Key() document.Key {
 	return document.Key{Owner: string(a), Name: policyset.Document}
 }
 
-// historyKey identifies the list of pushes.
 func (a Authorizer) historyKey() document.Key {
 	return document.Key{Owner: string(a), Name: "history/index"}
 }
 
-// filesKey identifies the files of one push.
 func (a Authorizer) filesKey(p Push) document.Key {
 	return document.Key{Owner: string(a), Name: fmt.Sprintf("history/%d", p.Number)}
 }
@@ -50,7 +48,7 @@ type history struct {
 	Pushes []Push `json:"pushes"`
 }
 
-// State is what the masters had at one moment. For a cluster without shared policies, only Authorizer is set.
+// State is a snapshot of the shared policies and their history. For a cluster without shared policies, only Authorizer is set.
 type State struct {
 	Authorizer Authorizer
 	// Files are the policies in force. It's nil if none have been pushed.
@@ -62,8 +60,8 @@ type State struct {
 	versions map[document.Key]uint64
 }
 
-// Changes returns the changes that put files in force, record the push, and forget the oldest pushes. They conflict with any push
-// that the State doesn't know. Changes fills in the push's number and revision.
+// Changes returns the changes that put files in force, record the push, and forget the oldest pushes. They conflict
+// with any push made after s was loaded. Changes fills in the push's number and revision.
 func (s State) Changes(files policyset.Set, p Push) ([]document.Change, error) {
 	data, err := files.Encode()
 	if err != nil {

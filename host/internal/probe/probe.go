@@ -6,17 +6,17 @@ package probe
 
 import "time"
 
-// PlanVariable has the Plan, in JSON.
+// PlanVariable is the environment variable that holds the Plan, in JSON.
 const PlanVariable = "PROBE_PLAN"
 
-// Patience is how long a step is repeated before it counts as failed. WireGuard repeats a lost handshake after 5 and 10 seconds.
+// Patience is how long a step is retried before it counts as failed. WireGuard resends a lost handshake after 5 and 10 seconds.
 const Patience = 12 * time.Second
 
 // Plan says what to try. The probe leaves out a step whose field is empty.
 type Plan struct {
 	// Volume is a folder to write to.
 	Volume string `json:"volume,omitempty"`
-	// NameVariable is the variable with a name to resolve.
+	// NameVariable is the environment variable that holds a name to resolve.
 	NameVariable string `json:"name_variable,omitempty"`
 	// Scheduler is an IP address and a port to connect to.
 	Scheduler string `json:"scheduler,omitempty"`

@@ -35,7 +35,7 @@ func Run(ctx context.Context, out io.Writer) error {
 	return json.NewEncoder(out).Encode(result)
 }
 
-// repeat tries a step until it succeeds, or else returns its last error's message.
+// repeat retries a step for up to Patience. It returns the last error's message, or "" on success.
 func repeat(ctx context.Context, step func(context.Context, string) error, target string) string {
 	if target == "" {
 		return ""
@@ -62,7 +62,7 @@ func write(_ context.Context, folder string) error {
 	return os.WriteFile(filepath.Join(folder, "probe"), []byte("written\n"), 0o600)
 }
 
-// resolve ends the name with a dot, or the machine's search domains would take the query out of the cluster.
+// resolve appends a dot to the name. Otherwise, the machine's search domains would send the query out of the cluster.
 func resolve(ctx context.Context, variable string) error {
 	_, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", os.Getenv(variable)+".")
 	return err
@@ -76,8 +76,8 @@ func connect(ctx context.Context, address string) error {
 	return conn.Close()
 }
 
-// reachPeer needs only the answers of the peer's kernel, so the peer's machine can have any release. Some firewalls let only
-// pings through, and others refuse connections just as the peer does. So it needs both a ping and a refused connection.
+// reachPeer needs only replies from the peer's kernel, so the peer's machine can run any release. It requires both a ping and a
+// refused connection, because some firewalls let only pings through, and others refuse connections just as the peer does.
 func reachPeer(ctx context.Context, address string) error {
 	if err := ping(ctx, address); err != nil {
 		return fmt.Errorf("ping %s: %w", address, err)
@@ -88,7 +88,7 @@ func reachPeer(ctx context.Context, address string) error {
 	return nil
 }
 
-// ping uses the kind of socket that needs no privileges. The kernel fills in the ID and the checksum, and passes on only replies.
+// ping uses an unprivileged ICMP socket. The kernel fills in the ID and the checksum, and delivers only replies.
 func ping(ctx context.Context, address string) error {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, syscall.IPPROTO_ICMP)
 	if err != nil {

@@ -24,7 +24,7 @@ var untraced trace.Span = noop.Span{}
 // Traced reports whether ctx belongs to a trace.
 func Traced(ctx context.Context) bool { return trace.SpanContextFromContext(ctx).IsSampled() }
 
-// StartSpan starts a span below the one in ctx. Without one, it allocates nothing.
+// StartSpan starts a child of the span in ctx. If ctx isn't traced, it allocates nothing.
 func StartSpan(ctx context.Context, name string) (context.Context, trace.Span) {
 	if !Traced(ctx) {
 		return ctx, untraced
@@ -32,7 +32,7 @@ func StartSpan(ctx context.Context, name string) (context.Context, trace.Span) {
 	return trace.SpanFromContext(ctx).TracerProvider().Tracer(scope).Start(ctx, name)
 }
 
-// EndSpan ends a span, as a failure unless err is nil.
+// EndSpan ends a span, and marks it as failed if err isn't nil.
 func EndSpan(span trace.Span, err error) {
 	if err != nil && span.IsRecording() {
 		span.SetStatus(codes.Error, fmt.Sprintf("%.500v", err))

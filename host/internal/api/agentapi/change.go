@@ -9,7 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// checkRoute returns an error if the request would get around the master's authentication or policies, because this agent lacks its own.
+// checkRoute returns an error if the request would bypass the master's authentication or policies, because this agent
+// has none of its own.
 func (e *Endpoints) checkRoute(r *http.Request, who auth.Principal, action authorizer.Action) error {
 	guarded, known := e.Agent.Authenticates()
 	if !known || e.Agent.State() == nil {
@@ -39,7 +40,6 @@ func Guard(a Agent, c *auth.Control) func(*http.Request, auth.Principal, authori
 	}
 }
 
-// need is something that the policies must allow.
 type need struct {
 	action authorizer.Action
 	object auth.Object

@@ -17,12 +17,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/recordio"
 )
 
-// forwardMemory is what the buffers of a forwarded connection take.
+// forwardMemory is the memory that a forwarded connection's buffers use.
 const forwardMemory = 3*recordio.MaxRelayed + endpoint.TunnelWindow
 
-// forward answers /forward?container=NAME&port=NUMBER with one TCP connection, in the form of recordio.Relay. With
-// check=true, it only checks permission. A session could make the same connection, so the policies are asked about a
-// session, and all their rules about exec apply.
+// forward serves /forward?container=NAME&port=NUMBER, which relays one TCP connection with recordio.Relay. With
+// check=true, it only checks permission. An exec session could make the same connection, so it's authorized as a
+// session, and all rules about exec apply.
 func (e *Endpoints) forward(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	query := r.URL.Query()
 	port, err := strconv.ParseUint(query.Get("port"), 10, 16)

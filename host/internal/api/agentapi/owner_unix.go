@@ -25,7 +25,7 @@ func (o *owners) describe(info fs.FileInfo) file {
 	}
 }
 
-// ownersPatience is how long a listing waits for the names of all its owners together. After that, it shows numbers.
+// ownersPatience is the total time that a file listing spends on looking up owners' names. After that, it shows numeric IDs.
 const ownersPatience = 2 * time.Second
 
 func (o *owners) name(kind string, id uint32) string {

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// archiveMemory is how much of an archive can wait between the agent and a plugin. It's gRPC's window.
+// archiveMemory is how many bytes of an archive can be buffered between the agent and a plugin. It equals gRPC's window size.
 const archiveMemory = 4 << 20
 
 func (e *Endpoints) snapshotVolume(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
@@ -51,7 +51,7 @@ func (e *Endpoints) exportVolume(w http.ResponseWriter, r *http.Request, who aut
 	err = v.all.ExportVolume(r.Context(), v.ref, idle, archive)
 	if err != nil && archive.bytes > 0 {
 		e.Log.Info("export of a volume aborted", "volume", v.ref.Name, "error", err)
-		panic(http.ErrAbortHandler) // so that the client doesn't take a part for the whole
+		panic(http.ErrAbortHandler) // so that the client sees that the archive is truncated
 	}
 	return volumeError(err)
 }
@@ -84,7 +84,7 @@ func (e *Endpoints) importVolume(w http.ResponseWriter, r *http.Request, who aut
 	return answerVolume(w, r, map[string]any{"id": made.ID, "sha256": made.Sha256}, err)
 }
 
-// answerVolume responds with a JSON object, unless the call that has made it has failed.
+// answerVolume responds with answer as JSON, or with an error if err isn't nil.
 func answerVolume(w http.ResponseWriter, r *http.Request, answer map[string]any, err error) error {
 	if err != nil {
 		return volumeError(err)

@@ -92,14 +92,15 @@ func answerEmpty(w http.ResponseWriter, err error) error {
 	return volumeError(err)
 }
 
-// permittedVolume is the volume that a request is about, and who keeps it.
+// permittedVolume is the volume that a request is about, and the manager of the agent's volumes.
 type permittedVolume struct {
 	all containerizer.ManagedVolumes
 	ref containerizer.VolumeRef
 }
 
-// permitVolume returns the volume that the query names, if the caller may do the action with it. parameters name volumes, and the
-// caller must be allowed to write all but the first. The request then gives up its seat, because the plugin does the work.
+// permitVolume returns the volume that the query names, if the caller may perform action on it. parameters lists the
+// query parameters that name volumes; all but the first need write permission. The request then gives up its admission
+// seat, because the plugin does the work.
 func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action authorizer.Action, parameters ...string) (v permittedVolume, _ error) {
 	query := r.URL.Query()
 	v.ref = containerizer.VolumeRef{Driver: query.Get("driver"), Name: query.Get("name"), ID: query.Get("id"), Principal: who.Name}
@@ -128,7 +129,7 @@ func (e *Endpoints) permitVolume(r *http.Request, who auth.Principal, action aut
 	return v, nil
 }
 
-// explainOldPolicies adds advice when an action is denied that the policies of earlier releases don't allow for any team.
+// explainOldPolicies adds upgrade advice to a denial, for the actions that earlier releases' policies deny to all teams.
 func explainOldPolicies(err error, action authorizer.Action) error {
 	refusal, ok := errors.AsType[*endpoint.Error](err)
 	if !ok || refusal.Status != http.StatusForbidden || action != authorizer.ReadLocalVolume && action != authorizer.WriteLocalVolume {

@@ -20,7 +20,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 )
 
-// maxBody is the maximum length of a request body.
 const maxBody = server.MaxBody
 
 // ReadBody reads a request body that isn't a call.
@@ -45,7 +44,7 @@ func readBody(r *http.Request) ([]byte, error) {
 	}
 }
 
-// spareRoom is for older endpoints, which put the rest of a call around their bodies.
+// spareRoom is extra capacity for the older endpoints, which wrap their bodies in the rest of a call.
 const spareRoom = 128
 
 func readError(err error) error {
@@ -66,14 +65,14 @@ func tooLong(err *http.MaxBytesError) error {
 // maxDecoded limits the memory that one decoded call takes, in bytes.
 const maxDecoded = 64 << 20
 
-// Calls reads the calls of clients. It checks their size and shape, and books their memory on the request's ticket.
+// Calls reads clients' API calls. It checks their size and shape, and charges their memory to the request's admission ticket.
 type Calls struct{}
 
 // NewCalls returns a reader of calls.
 func NewCalls() *Calls { return &Calls{} }
 
-// Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. done takes the body and the call
-// off the ledger before the request ends, which matters for streams. It may be called more than once.
+// Read reads a request body into call, a `Call` message of one of the v1 APIs. Errors use Mesos's wording. Call done to
+// release the memory charge before the request ends, which matters for streams. done is idempotent.
 func (c *Calls) Read(r *http.Request, who auth.Principal, call proto.Message) (done func(), err error) {
 	_, done, err = c.ReadSized(r, who, call)
 	return done, err
@@ -89,7 +88,7 @@ func (c *Calls) ReadSized(r *http.Request, _ auth.Principal, call proto.Message)
 	if err != nil {
 		return 0, nil, err
 	}
-	if t := admit.From(r.Context()); r.ContentLength < 0 && len(body) < 32*shortBody { // it has the seats of the longest body
+	if t := admit.From(r.Context()); r.ContentLength < 0 && len(body) < 32*shortBody { // it was admitted at the cost of the longest body
 		class, _ := t.Seated()
 		if err := t.Resume(class); err != nil {
 			return 0, nil, err
@@ -98,7 +97,7 @@ func (c *Calls) ReadSized(r *http.Request, _ auth.Principal, call proto.Message)
 	return decodeHeld(r.Context(), media, body, call, bodyCost(r))
 }
 
-// ReadJSON reads a body of at most limit bytes into a struct, and books its memory as Calls.Read does.
+// ReadJSON reads a body of at most limit bytes into a struct, and charges its memory as Calls.Read does.
 func ReadJSON(r *http.Request, limit int64, into any) (done func(), err error) {
 	if r.ContentLength > limit {
 		return nil, tooLong(&http.MaxBytesError{Limit: limit})
@@ -119,13 +118,13 @@ func ReadJSON(r *http.Request, limit int64, into any) (done func(), err error) {
 	return done, nil
 }
 
-// Decode decodes a body into call. The results are those of Read.
+// Decode decodes body into call. Its results are the same as Read's.
 func (c *Calls) Decode(ctx context.Context, _ auth.Principal, media Media, body []byte, call proto.Message) (done func(), err error) {
 	_, done, err = decodeHeld(ctx, media, body, call, 0)
 	return done, err
 }
 
-// decodeHeld decodes a body. The decoded call takes the place of what was booked for the body.
+// decodeHeld decodes a body. The decoded call's memory charge replaces booked, the charge for the body.
 func decodeHeld(ctx context.Context, media Media, body []byte, call proto.Message, booked int64) (size int64, done func(), err error) {
 	if size, err = decodedSize(media, body, call); err != nil {
 		return 0, nil, err
@@ -140,7 +139,7 @@ func decodeHeld(ctx context.Context, media Media, body []byte, call proto.Messag
 	return size, done, nil
 }
 
-// holdDecoded books the size of a decoded call in place of bytes that are booked already.
+// holdDecoded changes the request's memory charge from booked bytes to size bytes. done releases the charge.
 func holdDecoded(ctx context.Context, size, booked int64) (done func(), err error) {
 	if size > maxDecoded {
 		return nil, Errorf(http.StatusRequestEntityTooLarge, "The request needs more than %d bytes of memory, the limit for each call", maxDecoded)
@@ -152,7 +151,7 @@ func holdDecoded(ctx context.Context, size, booked int64) (done func(), err erro
 	var released atomic.Bool
 	return func() {
 		if !released.Swap(true) {
-			_ = ticket.Hold(-size) // it frees memory
+			_ = ticket.Hold(-size) // releasing memory can't fail
 		}
 	}, nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 )
 
-// SessionChallenge is the challenge for requests from a page's scripts. With the challenge of basic authentication, the
-// browser would open its own dialog.
+// SessionChallenge is the WWW-Authenticate challenge for requests from a page's scripts. A Basic challenge would make
+// the browser open its own login dialog.
 const SessionChallenge = "Session"
 
 var bearerChallenge = regexp.MustCompile(`Bearer realm="[^"]*"`)
@@ -42,7 +42,6 @@ func Unauthorized(r *http.Request, challenge string, err error) *Error {
 // watchAfter is how long a request is open before its credentials are watched. Most requests end sooner.
 const watchAfter = 100 * time.Millisecond
 
-// rightKey is the key of a request's lostRight.
 type rightKey struct{}
 
 // lostRight holds a function that reports whether the caller has lost the right to an open request.
@@ -55,7 +54,8 @@ func EndWhen(r *http.Request, lost func(context.Context) bool) {
 	}
 }
 
-// whileValid returns a context that ends with the principal's credentials, or as EndWhen says. Call stop when the handler has returned.
+// whileValid returns a context that is canceled when the principal's credentials become invalid, or when the EndWhen
+// function returns true. Call stop after the handler returns.
 func whileValid(ctx context.Context, who auth.Principal) (_ context.Context, stop func()) {
 	right := &lostRight{}
 	ctx, cancel := context.WithCancel(context.WithValue(ctx, rightKey{}, right))

@@ -48,7 +48,8 @@ func (route *Route) class(r *http.Request) admit.Class {
 
 func isRecords(r *http.Request) bool { return r.Header.Get("Content-Type") == TypeRecordIO }
 
-// bodyCost returns how many bytes the gate books for a request's body. A stream of records costs 0: its reader books each record.
+// bodyCost returns how many bytes the gate charges for a request's body. A stream of records costs 0: its reader
+// charges each record.
 func bodyCost(r *http.Request) int64 {
 	switch {
 	case r.ContentLength == 0, isRecords(r):
@@ -59,7 +60,7 @@ func bodyCost(r *http.Request) int64 {
 	return r.ContentLength
 }
 
-// findLength sets the length of a body that has none, if the body is short enough to read at once. Some clients never send a length.
+// findLength sets r.ContentLength if it's unknown and the body is short enough to read at once. Some clients never send a length.
 func findLength(r *http.Request) error {
 	if r.ContentLength >= 0 || isRecords(r) {
 		return nil

@@ -9,22 +9,22 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// LargeObject is the size, in bytes, above which a piece of a response must have come from one large object.
+// LargeObject is a size in bytes. A piece of a response is only this large if it holds one large object.
 const LargeObject = 256 << 10
 
 // maxStall is how long a client may take to read a piece of a response, plus a millisecond for each byte.
 const maxStall = 5 * time.Minute
 
-// longResponse is a response that is created piece by piece. It books the memory that it holds while it waits. It may
-// keep an old state in memory, so it ends if the client stops reading.
+// longResponse is a response that is built piece by piece. It charges its buffers to the request's ticket. It may keep
+// an old state in memory, so it's aborted if the client stops reading.
 type longResponse struct {
 	http.ResponseWriter
 	ctx     context.Context //nolint:containedctx // the request's
 	begun   bool            // some of the body has been sent
 	written int
-	largest int // of the pieces
+	largest int // size of the largest piece
 	held    int
-	// borrowed counts the pieces that the response holds. own counts those of them that are booked.
+	// borrowed is the number of pieces that the response holds. own is how many of them are charged to its ticket.
 	borrowed, own int
 }
 
@@ -65,14 +65,14 @@ func (l *longResponse) setDeadline(t time.Time) {
 	}
 }
 
-// hold books memory until the response is done.
+// hold charges memory to the request's ticket until the response is done.
 func (l *longResponse) hold(bytes int) error {
 	l.held += bytes
 	return admit.From(l.ctx).Hold(int64(bytes))
 }
 
-// created books the buffers that have held a piece, because buffers never shrink. A large object is decoded and encoded
-// as a whole, which takes several times its size.
+// created charges for the buffers that held a piece of this size, because buffers never shrink. A large object is
+// decoded and encoded as a whole, which takes several times its size.
 func (l *longResponse) created(piece int) error {
 	if piece <= l.largest {
 		return nil
@@ -83,7 +83,7 @@ func (l *longResponse) created(piece int) error {
 	return l.hold(more)
 }
 
-// measured books a piece that was created but not written. As after a write, it then lets other reads go first.
+// measured charges for a piece that was built but not written. Then it yields to other reads, as a write does.
 func (l *longResponse) measured(piece int) error {
 	if err := l.created(piece); err != nil {
 		return err
@@ -95,9 +95,9 @@ func (l *longResponse) measured(piece int) error {
 	return nil
 }
 
-// done gives back the memory, and removes the deadline: a stream may follow.
+// done releases the memory, and clears the write deadline, because a stream may follow.
 func (l *longResponse) done() {
-	_ = l.hold(-l.held) // it frees memory
+	_ = l.hold(-l.held) // releasing can't fail
 	lentPieces.Add(-int64(l.borrowed))
 	if l.written > server.Buffered {
 		l.setDeadline(time.Time{})

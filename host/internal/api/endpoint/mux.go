@@ -38,10 +38,11 @@ type Route struct {
 	Exact bool
 	// Body says whether the body of a request may be a stream.
 	Body Body
-	// Class returns the class of a request at the gate; see In and ByType. If it's nil, requests with GET or HEAD are reads, and so are all
-	// requests if Methods is empty. Others are changes. Requests to a route without a Realm are always from strangers.
+	// Class returns the class of a request at the gate; see In and ByType. If it's nil, requests with GET or HEAD are
+	// reads, and so are all requests if Methods is empty. Other requests are changes. Requests to a route without a
+	// Realm are always in the Strangers class.
 	Class func(*http.Request) admit.Class
-	// Apart is appended to the principal's name at the gate, so that this route's requests don't wait behind its other requests.
+	// Apart is appended to the principal's name at the gate, so that this route's requests don't wait behind the principal's others.
 	Apart string
 	// Exempt lets requests bypass the gate. It's for handlers that take less time than a refusal, or that pass the request to another Mux.
 	Exempt  bool
@@ -56,9 +57,9 @@ type Route struct {
 type Mux struct {
 	// Gate admits requests; nil admits all. Set it before the Mux serves requests.
 	Gate *admit.Gate
-	// GuestRealms are the realms in which clients without credentials are the principal auth.GuestName. Set it with Gate.
+	// GuestRealms are the realms in which clients without credentials act as auth.GuestName. Set it before the Mux serves requests.
 	GuestRealms []string
-	// Audit records the refusals that handlers don't record themselves. It may be nil. Set it with Gate.
+	// Audit records the refusals that handlers don't record themselves. It may be nil. Set it before the Mux serves requests.
 	Audit *auth.Auditor
 
 	aliases []string
@@ -119,7 +120,8 @@ func explainCancel(ctx context.Context, err error) error {
 	}
 }
 
-// serve answers a request. It closes the connection of a stranger after each request, so that strangers can't keep idle connections.
+// serve answers a request. It closes an unauthenticated client's connection after each request, so that such clients
+// can't hold idle connections.
 func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	r = server.AllowHalfClose(r, m.isPlain)
 	route, who, err := m.identify(w, r)
@@ -150,7 +152,6 @@ func (m *Mux) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	})
 }
 
-// forbiddenText returns the text of an error that is a 403, or "".
 func forbiddenText(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusForbidden {
 		return e.Text
@@ -177,7 +178,7 @@ func (m *Mux) identify(w http.ResponseWriter, r *http.Request) (route Route, who
 	case origin.Foreign(w, r):
 		return route, who, Errorf(http.StatusForbidden, origin.Refusal)
 	}
-	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, server.Address(r.RemoteAddr), 0) // until its credentials have been checked
+	stranger, err := m.Gate.Admit(r.Context(), admit.Strangers, server.Address(r.RemoteAddr), 0) // a stranger until it's authenticated
 	if err != nil {
 		return route, who, err
 	}
@@ -207,7 +208,7 @@ func (m *Mux) authenticate(r *http.Request, route Route) (auth.Principal, error)
 		}
 	}
 	who, err := m.auth.Authenticate(r)
-	// Credentials of a kind that nobody checks are wrong, not missing.
+	// Credentials of an unsupported kind count as wrong, not missing.
 	missing := errors.Is(err, auth.ErrNoCredentials) && r.Header.Get("Authorization") == ""
 	if missing && !route.NoGuests && slices.Contains(m.GuestRealms, route.Realm) {
 		return auth.Principal{Name: auth.GuestName}, nil

@@ -5,14 +5,14 @@ import (
 	"sync/atomic"
 )
 
-// piece holds a part of an encoded list between measuring and writing it.
+// piece buffers part of an encoded list between measuring the list and writing it.
 type piece [pieceSize]byte
 
 const (
 	// maxPieces limits the pieces of all responses to 64 MiB, which is enough for about 130,000 tasks. Pieces only save
-	// time, so they aren't booked, and no reader is shed because of them.
+	// time, so they aren't charged to a ticket, and no reader is shed because of them.
 	maxPieces = 64 << 20 / pieceSize
-	// ownPieces is how many pieces a response can always have, however many other responses hold. These pieces are booked.
+	// ownPieces is how many pieces a response can always get, even if maxPieces is reached. They're charged to its ticket.
 	ownPieces = 8
 )
 

@@ -19,8 +19,7 @@ func DefaultLimits() Limits { return server.DefaultLimits() }
 // refuses cross-origin requests that could change something. On loopback, it also refuses unknown hosts in the Host
 // header: a web page could otherwise reach a daemon on the machine of the person who reads it.
 //
-// loopback says whether the listener is on loopback. hosts are the names that clients may use besides those of
-// loopback.
+// loopback says whether the listener is on loopback. hosts are extra names that clients may use.
 func Guard(next http.Handler, limits Limits, loopback bool, hosts ...string) http.Handler {
 	cross := http.NewCrossOriginProtection()
 	cross.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -34,7 +33,6 @@ func Guard(next http.Handler, limits Limits, loopback bool, hosts ...string) htt
 	return server.Limit(next, limits, func(w http.ResponseWriter, text string, status int) { refuse(w, status, "%s", text) })
 }
 
-// refuse responds with an error, and closes the connection, as Mux does for strangers.
 func refuse(w http.ResponseWriter, status int, format string, args ...any) {
 	w.Header().Set("Connection", "close")
 	Fail(w, Errorf(status, format, args...))

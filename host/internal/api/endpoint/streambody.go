@@ -11,14 +11,15 @@ import (
 // TypeRecordIO is the media type of a stream of messages.
 const TypeRecordIO = "application/recordio"
 
-// Body says what the body of a route's requests is.
+// Body is the kind of request body that a route accepts.
 type Body int
 
 const (
 	// OneMessage is a body that has to arrive within the listener's limits on length and time.
 	OneMessage Body = iota
-	// MessageOrStream is like OneMessage, unless the request is authenticated, and is a PUT or has the type TypeRecordIO. Then the
-	// body may be endless, and the handler may respond before its end. The handler has to limit and book what it keeps.
+	// MessageOrStream is like OneMessage, unless the request is authenticated, and is a PUT or has the type
+	// TypeRecordIO. Then the body may be endless, and the handler may respond before its end. The handler has to limit
+	// what it buffers, and charge that to the ticket.
 	MessageOrStream
 )
 
@@ -46,7 +47,7 @@ func (b Body) admit(w http.ResponseWriter, r *http.Request) (done func()) {
 	return func() { _ = control.SetReadDeadline(time.Now().Add(time.Second)) }
 }
 
-// Flushing returns a writer for a response that sends everything at once.
+// Flushing returns a writer that flushes the response after each write.
 func Flushing(w http.ResponseWriter) io.Writer { return flushing{w, http.NewResponseController(w)} }
 
 type flushing struct {
@@ -63,7 +64,7 @@ func (f flushing) Write(p []byte) (int, error) {
 	return n, f.control.Flush()
 }
 
-// WaitStatusTrailer follows the output of a session, and says how its command ended.
+// WaitStatusTrailer is the HTTP trailer that holds the wait status of a session's command.
 const WaitStatusTrailer = "Mezzo-Wait-Status"
 
 // TunnelWindow is how many unread bytes of a body HTTP/2 buffers. Only the master's tunnels to agents use HTTP/2.

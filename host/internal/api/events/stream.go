@@ -1,5 +1,5 @@
-// Package events answers the operator's SUBSCRIBE: a snapshot, and then an event for each change in a feed. A subscriber keeps
-// up with the feed however slowly its client reads: the events that it may see wait in a stream, on the request's ticket.
+// Package events answers the operator's SUBSCRIBE: a snapshot, and then an event for each change in a feed. A subscriber keeps up
+// with the feed however slowly its client reads: its events are queued in a stream, and charged to the request's ticket.
 //
 // It imports host/internal/auth, host/internal/api/endpoint, feed and stream, and internal/server/admit.
 package events
@@ -35,7 +35,7 @@ type Pending struct {
 // Source is a daemon's state S and its changes C, as one subscriber may see them.
 type Source[S any, C feed.Change] struct {
 	Feed *feed.Feed[S, C]
-	// Snapshot returns the field get_state. failed reports whether parts of it were missing when it was written.
+	// Snapshot returns the get_state field. After part is written, failed returns an error if anything was left out.
 	Snapshot func(ctx context.Context, state *S) (part endpoint.Part, failed func() error, err error)
 	// Select asks the authorizer which of the changes are visible now. The result must not keep the state in memory.
 	Select func(ctx context.Context, state *S, changes []C) ([]Pending, error)
@@ -89,7 +89,7 @@ func (s *follower[S, C]) begin(ctx context.Context, w http.ResponseWriter, media
 }
 
 // start fills the stream on another goroutine, and closes the subscription if that fails. stop waits for the goroutine.
-// It passes on a panic, which then ends only this response.
+// If the goroutine panicked, stop panics too, which ends only this response.
 func (s *follower[S, C]) start(ctx context.Context, sub *feed.Subscription[S, C]) (stop func()) {
 	ended := make(chan error, 1)
 	go func() {

@@ -32,7 +32,7 @@ type subscriber struct {
 	end       context.CancelCauseFunc
 }
 
-// NewSubscribers returns Subscribers with room for `most` subscribers. They wait at the gate to create their events.
+// NewSubscribers returns a set of at most `most` subscribers. They pass through gate whenever they create events.
 func NewSubscribers(most int, gate *admit.Gate, log *slog.Logger) *Subscribers {
 	return &Subscribers{most: most, gate: gate, log: log}
 }

@@ -13,9 +13,9 @@ import (
 // smallUpdate is the size up to which an update doesn't wait for the link, so that ordinary updates never wait.
 const smallUpdate = 4 << 10
 
-// awaitRoom is the executors' end of the link's flow control. It delays a call with a message or a large update for as long as the link is
-// behind. Call leave once the agent has handled it. A principal's calls go one at a time. Otherwise, all waiting calls would proceed at once,
-// and the link would drop messages.
+// awaitRoom applies the link's flow control to executors. It blocks a call that carries a message or a large update
+// while the link is backed up. Call leave once the agent has handled the call. Each principal's calls proceed one at a
+// time; otherwise, all waiting calls would proceed at once, and the link would drop messages.
 func (x *API) awaitRoom(ctx context.Context, principal string, call *executorv1.Call) (leave func(), err error) {
 	hasData := call.GetType() == executorv1.Call_MESSAGE || isLarge(call.GetUpdate()) ||
 		slices.ContainsFunc(call.GetSubscribe().GetUnacknowledgedUpdates(), isLarge)

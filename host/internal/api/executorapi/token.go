@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// claimContainer is the claim with the container that a caller's token speaks for.
+// claimContainer is the claim that names the container which a caller's token belongs to.
 const claimContainer = "cid"
 
 // authenticate returns the principal of an executor's framework. The error is an *endpoint.Error.
@@ -36,7 +36,7 @@ func (x *API) authenticate(r *http.Request, required func() bool) (auth.Principa
 	return auth.Principal{Name: e.Principal, Claims: map[string]string{claimContainer: e.Container}}, nil
 }
 
-// awaitRecovery reports whether the agent has recovered. It waits for a while, so that executors are back as soon as the agent is.
+// awaitRecovery reports whether the agent has recovered. It waits briefly, so that executors reconnect as soon as recovery ends.
 func (x *API) awaitRecovery(ctx context.Context) bool {
 	if x.agent.State() != nil {
 		return true

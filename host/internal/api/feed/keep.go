@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// keepGrace is how long a reader isn't charged for other principals' changes. Otherwise, they could get its request shed.
+// keepGrace is how long a reader isn't charged for other principals' changes. Otherwise, those principals could get its
+// request shed.
 const keepGrace = 30 * time.Second
 
 // reader is a request that keeps a state in memory.
@@ -17,7 +18,7 @@ type reader struct {
 	began  time.Time
 	// all is the size of all changes since the reader began. own is the size of the changes to its principal's objects.
 	all, own int64
-	held     int64 // on its ticket
+	held     int64 // bytes charged to ticket
 }
 
 // Keep tracks a request that reads the current state, and so keeps objects in memory that later changes replace. A
@@ -72,7 +73,7 @@ func (f *Feed[S, C]) charge(changes []C, all int64) {
 
 func (r *reader) pay(bytes int64) {
 	if bytes != r.held {
-		_ = r.ticket.Hold(bytes - r.held) // a refusal ends its context
+		_ = r.ticket.Hold(bytes - r.held) // if the gate refuses, it cancels the request
 		r.held = bytes
 	}
 }

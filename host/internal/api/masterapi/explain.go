@@ -16,7 +16,6 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// explainAnswer is the response of /explain.
 type explainAnswer struct {
 	Framework string          `json:"framework"`
 	Reasons   []explainReason `json:"reasons"`
@@ -29,7 +28,7 @@ type explainReason struct {
 	Agent  string    `json:"agent,omitempty"`
 	Agents int       `json:"agents,omitempty"`
 	Until  time.Time `json:"until,omitzero"`
-	// Examples are some of the agents.
+	// Examples is a sample of the agents that the reason applies to.
 	Examples []explainAgent `json:"examples,omitempty"`
 }
 
@@ -47,7 +46,8 @@ func explainAgents(s *master.State, ids []string) (agents []explainAgent) {
 	return agents
 }
 
-// explainRejection describes a framework's last rejected task. Only those who could see that task learn its ID and the reason.
+// explainRejection describes a framework's last rejected task. It includes the task's ID and the reason only if the
+// caller may see that task.
 func explainRejection(ctx context.Context, who auth.Principal, control *auth.Control, f *master.Framework) (string, error) {
 	r := f.Rejection
 	text := fmt.Sprintf("Tasks that the master has refused: %d, the last at %s.", r.Count, r.Time.UTC().Format(time.RFC3339))
@@ -68,8 +68,8 @@ func explainRejection(ctx context.Context, who auth.Principal, control *auth.Con
 	return text, viewer.Err()
 }
 
-// Explain responds with the reasons why a framework's tasks were refused, and why it gets no more offers. The parameter framework has its
-// ID. ask is nil without an allocator.
+// Explain responds with the reasons why a framework's tasks were refused, and why it gets no more offers. The query
+// parameter "framework" is the framework's ID. ask is nil without an allocator.
 func Explain(w http.ResponseWriter, r *http.Request, who auth.Principal, control *auth.Control, state func() *master.State,
 	ask func(ctx context.Context, framework string) (allocator.Explanation, error),
 ) error {

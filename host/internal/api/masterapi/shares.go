@@ -55,7 +55,7 @@ func Usage(w http.ResponseWriter, r *http.Request, v *view.Viewer, from Reporter
 	return writeReport(w, v, usage)
 }
 
-// hidden stands for the principals and frameworks that a caller may not see.
+// hidden replaces the names of principals and frameworks that a caller may not see.
 const hidden = "(hidden)"
 
 // visibleUsage returns the records of the roles that the caller may see. The records of hidden frameworks are added up
@@ -122,7 +122,7 @@ func timeParameter(query url.Values, name string, otherwise time.Time) (time.Tim
 	return t, nil
 }
 
-// reportError converts the allocator's error. unable is the text for an allocator that lacks the ability.
+// reportError converts the allocator's error to a response. unable is the message if the allocator doesn't implement the call.
 func reportError(err error, unable string) error {
 	switch sdk.CodeOf(err) {
 	case sdk.Unimplemented:

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 )
 
-// NotMember says what to do about a master that belongs to no cluster.
+// NotMember returns the advice for a master that belongs to no cluster.
 func NotMember(c *config.Master) string {
 	if c.TLS.Renews() { // its certificate is from a cluster that exists
 		return fmt.Sprintf("this master is waiting to be added to its cluster: `mezzo cluster join` does that for a new machine; after a restore, "+
@@ -31,10 +31,10 @@ func (a *API) Problems() []string {
 	return nil
 }
 
-// mastersHeader has the addresses of all masters, if there are several. With them, clients find the next leader.
+// mastersHeader lists all masters' addresses, if there are several, so that clients can find the next leader.
 const mastersHeader = "Mezzo-Masters"
 
-// Announce sets a header to one address of each master.
+// Announce sets header to the masters' addresses, if there are several. address picks which address to use for each master.
 func (a *API) Announce(w http.ResponseWriter, header string, address func(registry.Member) string) {
 	var all []string
 	for _, member := range a.Store.Addresses() {

@@ -40,7 +40,7 @@ func (m Machines) Routes() []endpoint.Route {
 	}
 }
 
-// AgentRevisions says what a connected agent runs and uses.
+// AgentRevisions is a connected agent's version, and the revisions of the shared documents that it uses.
 type AgentRevisions struct {
 	ID       string `json:"id"`
 	Hostname string `json:"hostname"`
@@ -89,7 +89,8 @@ func (m Machines) targets(context.Context, auth.Principal) (any, error) {
 		return groups, err
 	}
 	addAgent := func(id, hostname string, port int32) {
-		// Prometheus keeps the last list of a master that is down. The label via keeps those targets apart from the next leader's.
+		// Prometheus keeps the last list of a master that is down. The "via" label distinguishes those targets from the
+		// next leader's.
 		add(m.Advertised, map[string]string{
 			"daemon": "agent", "instance": net.JoinHostPort(hostname, strconv.Itoa(int(port))), "via": m.Advertised,
 			"__metrics_path__": "/agents/" + url.PathEscape(id) + "/metrics",

@@ -22,15 +22,16 @@ import (
 )
 
 const (
-	// reportsHeader is in the responses of an agent that reports its audit records. Agents of release 0.1.0 don't report them.
+	// reportsHeader is set in the responses of agents that report their audit records. Agents of release 0.1.0 don't.
 	reportsHeader = "Mezzo-Reports"
-	// reportTime is how long a report may take. The master waits that long after a client hangs up, so that hanging up hides nothing.
+	// reportTime is the timeout for a report. The master waits this long after a client disconnects, so that
+	// disconnecting can't hide a record.
 	reportTime = 5 * time.Second
 	// maxReport is the length of the longest report, in bytes.
 	maxReport = 64 << 10
 )
 
-// report is the agent's part of a record. The master knows who has asked, from where, when, and which agent.
+// report is the part of an audit record that the agent supplies. The master adds the caller, address, time and agent.
 type report struct {
 	Action   string `json:"action"`
 	Object   string `json:"object"`
@@ -39,12 +40,12 @@ type report struct {
 	Revision string `json:"revision"`
 }
 
-// reporter is the agent's end. It sends a request's record as a question, and so waits until the master has it.
+// reporter returns the agent's audit.Reporter. It sends a request's record to the master with ask, and waits for the reply.
 func reporter(ask Ask, name string, log *slog.Logger) audit.Reporter {
 	return func(ctx context.Context, r audit.Record) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTime)
 		defer cancel()
-		encoded, _ := json.Marshal(report{r.Action, r.Object, r.Command, r.Reason, r.Revision}) // it has only texts
+		encoded, _ := json.Marshal(report{r.Action, r.Object, r.Command, r.Reason, r.Revision}) // can't fail: only strings
 		if _, err := ask(ctx, name, encoded); err != nil {
 			log.Warn("audit record may not have reached the master", "action", r.Action, "principal", r.Principal, "error", err)
 		}
@@ -56,13 +57,13 @@ type pendingRecord struct {
 	// name is random, and only the request's agent learns it.
 	name  string
 	agent audit.Daemon
-	// posted is set if the request may be a change.
+	// posted is set if the request may change something.
 	posted bool
 
 	mu sync.Mutex
-	// entry is what the master knows by itself.
+	// entry holds what the master knows without the agent's report.
 	entry auth.Entry
-	// asked is set once the agent has asked about a change, which entry then describes.
+	// asked is set once the agent has asked the master to authorize a change. entry then describes that change.
 	asked bool
 }
 
@@ -107,8 +108,8 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	case resp.StatusCode == http.StatusForbidden:
 		e.Denied = cmp.Or(e.Denied, "refused by the agent")
 	case resp.Header.Get(reportsHeader) != "":
-		changes = changes && resp.StatusCode < http.StatusBadRequest // otherwise it has failed before the agent could decide
-	case !p.config.Control.Enabled(): // there are no questions then, and the master can't tell the POST of a read from a change
+		changes = changes && resp.StatusCode < http.StatusBadRequest // an error means that it failed before authorization
+	case !p.config.Control.Enabled(): // the agent asks nothing then, so any POST may be a change
 		changes = pending.posted && resp.StatusCode < http.StatusBadRequest
 	}
 	if changes || e.Denied != "" {
@@ -140,7 +141,7 @@ func isChange(q auth.Question) bool {
 	return q.Object != nil && !slices.Contains([]string{"view", "get", "access", "wait"}, verb)
 }
 
-// describe lists the texts in an object for policies, and the IDs of the objects in it.
+// describe summarizes a policy object: its string fields, and the IDs of its nested objects.
 func describe(object map[string]any) string {
 	var parts []string
 	for _, field := range slices.Sorted(maps.Keys(object)) {

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// detachedBody is a client's body whose reads return once it's closed. Otherwise, a client that withholds its body would keep a stream of
-// the tunnel after its request has ended. The underlying read continues until the connection's read deadline.
+// detachedBody wraps a client's body so that Close interrupts a blocked Read. Otherwise, a client that withholds its body would hold
+// a tunnel stream open after its request has ended. The underlying read continues until the connection's read deadline.
 type detachedBody struct {
 	from   io.Reader
 	buffer []byte // an abandoned read must not write to the caller's buffer
-	// reading holds a token during each underlying read. interrupt adds a token that is never removed.
+	// reading is a semaphore that is held during each underlying read. interrupt takes it for good.
 	reading chan struct{}
 	closed  chan struct{}
 	close   func()

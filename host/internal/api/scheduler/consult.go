@@ -36,7 +36,7 @@ func (e *Endpoint) Consult(w http.ResponseWriter, r *http.Request, who auth.Prin
 		return endpoint.Errorf(http.StatusForbidden, "Only a job scheduler can ask about another subject")
 	}
 	ruling, err := e.consult(r.Context(), *cmp.Or(q.Subject, &who), &q)
-	if down, ok := errors.AsType[*auth.UnavailableError](err); ok { // after a 503, clients would look for another leader for ten seconds
+	if down, ok := errors.AsType[*auth.UnavailableError](err); ok { // a 503 would make clients look for another leader for ten seconds
 		return endpoint.Errorf(http.StatusFailedDependency, "%s", down)
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (e *Endpoint) consult(ctx context.Context, who auth.Principal, q *remoteaut
 		return auth.Ruling{}, endpoint.BadRequest("Only run_task takes 'tasks', and issue_identity takes one besides its 'objects'")
 	}
 	if q.Action == authorizer.IssueIdentity {
-		who = auth.Principal{Name: who.Name} // when it signs, the master knows no more of a framework
+		who = auth.Principal{Name: who.Name} // when it signs a token, the master knows only the principal's name
 	}
 	objects := make([]auth.Object, len(q.Objects))
 	for i, fields := range q.Objects {
@@ -90,7 +90,8 @@ func (e *Endpoint) consult(ctx context.Context, who auth.Principal, q *remoteaut
 	return e.Control.Rule(ctx, who, q.Action, objects)
 }
 
-// maxNesting limits the levels of an object. With thousands, the authorizer couldn't decode the request, and would seem to be down.
+// maxNesting limits an object's depth. With thousands of levels, the authorizer couldn't decode the request, and would
+// seem to be down.
 const maxNesting = 16
 
 func deeperThan(levels int, value any) bool {
@@ -101,7 +102,7 @@ func deeperThan(levels int, value any) bool {
 	return levels < 0 || slices.ContainsFunc(inner, func(v any) bool { return deeperThan(levels-1, v) })
 }
 
-// couldLaunch decides about a question's tasks as an ACCEPT would.
+// couldLaunch authorizes a question's tasks as an ACCEPT call would.
 func (e *Endpoint) couldLaunch(ctx context.Context, who auth.Principal, q *remoteauth.EncodedQuestion) (auth.Ruling, error) {
 	tasks, err := intended(who, q)
 	if err != nil {

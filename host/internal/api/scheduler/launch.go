@@ -73,7 +73,7 @@ func launches(describe func(*mesos.TaskInfo) *auth.Task, accept *scheduler.Call_
 	return parts
 }
 
-// objects returns an object for each way in which each part could run.
+// objects returns one policy object for each part at each of its possible trust levels.
 func (parts launchParts) objects() (objects []auth.Object) {
 	for _, p := range parts {
 		for trust := range p.possible.All {
@@ -83,7 +83,7 @@ func (parts launchParts) objects() (objects []auth.Object) {
 	return objects
 }
 
-// judge adds the decisions about objects to the event.
+// judge stores the results in event. decisions has one entry for each element of objects().
 func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Call) {
 	event.Trusted = map[*mesos.TaskInfo]runas.Trusts{}
 	explained := -1 // the last group whose Denial has a reason
@@ -92,7 +92,7 @@ func (parts launchParts) judge(decisions []authorizer.Decision, event *master.Ca
 		allowed, reason := auth.Allowed(p.possible, p.info, decisions[:n])
 		decisions = decisions[n:]
 		if p.possible != runas.OnlyAsUser {
-			if p.isExecutor { // the task runs in it, so they need a way in common
+			if p.isExecutor { // the task runs in its executor, so both need the same trust level
 				allowed &= event.Trusted[p.info]
 			}
 			event.Trusted[p.info] = allowed
@@ -117,13 +117,13 @@ func (p *launchPart) refusal() string {
 	return fmt.Sprintf("Not authorized to launch %s '%.255s' as user '%.64s'", what, task.ID, runas.Task(task.Info(), task.Framework.User, task.AgentUser))
 }
 
-// launchCache has the description of the launchPart that was read last. Keeping all descriptions could double the call's memory.
+// launchCache caches the description of the most recently read launchPart. Keeping all descriptions could double the call's memory.
 type launchCache struct {
 	describe func(*mesos.TaskInfo) *auth.Task
 	last     *launchPart
 	task     *auth.Task
 	accept   *scheduler.Call_Accept
-	group    taskinfo.Amounts // of last's group, or nil
+	group    taskinfo.Amounts // total for the group of last, or nil
 }
 
 func (p *launchPart) task() *auth.Task {
@@ -143,7 +143,7 @@ func (p *launchPart) task() *auth.Task {
 	return p.cache.task
 }
 
-// launchObject is one way to run a launchPart, as policies see it.
+// launchObject is a launchPart at one trust level, as policies see it.
 type launchObject struct {
 	part  *launchPart
 	trust containerizer.Trust
@@ -164,7 +164,7 @@ func (o *launchObject) Field(name string) authorizer.Value { return o.task().Fie
 // Each implements authorizer.FieldSource.
 func (o *launchObject) Each(yield func(string, authorizer.Value) bool) { o.task().Each(yield) }
 
-// inGroup returns a task with the executor of its task group. group is nil if there is none. The result shares its parts with info.
+// inGroup returns a shallow copy of info with its task group's executor filled in. If group is nil, it returns info.
 func inGroup(info *mesos.TaskInfo, group *mesos.ExecutorInfo) *mesos.TaskInfo {
 	if group == nil || info.GetExecutor() != nil {
 		return info

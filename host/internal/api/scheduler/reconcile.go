@@ -14,12 +14,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// pageSize is how many tasks of a reconciliation the state machine gets at a time.
+// pageSize is how many tasks of a reconciliation are sent to the state machine at a time.
 const pageSize = 200
 
 // reconciler answers the large RECONCILE calls of one subscription, a page at a time, as fast as the framework reads.
-// The calls are accepted at once, because a framework might not read events before that. Its other calls don't wait for
-// the pages. It is safe for concurrent use.
+// The calls are accepted at once, because a framework might not read events until its call returns. The framework's
+// other calls don't wait for the pages. It is safe for concurrent use.
 type reconciler struct {
 	endpoint *Endpoint
 	ctx      context.Context //nolint:containedctx // the subscription's, with its ticket
@@ -27,7 +27,7 @@ type reconciler struct {
 	who      auth.Principal
 
 	mu      sync.Mutex
-	waiting []master.Reconcile // one without tasks stands for all tasks
+	waiting []master.Reconcile // a call without tasks means all tasks
 	running bool
 }
 
@@ -72,7 +72,7 @@ func (r *reconciler) add(state *master.State, call master.Reconcile, tasks []*sc
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if call.Tasks == nil && slices.ContainsFunc(r.waiting, func(other master.Reconcile) bool { return other.Tasks == nil }) {
-		return // the one that hasn't begun answers both
+		return // a queued call that hasn't begun will answer this one too
 	}
 	if r.hold(call.Tasks, 1) != nil {
 		return
@@ -83,7 +83,7 @@ func (r *reconciler) add(state *master.State, call master.Reconcile, tasks []*sc
 	}
 }
 
-// hold adds the memory of tasks to the subscription's ticket. With a sign of -1, it gives the memory back.
+// hold charges the tasks' memory to the subscription's ticket. A sign of -1 releases it.
 func (r *reconciler) hold(tasks []master.Asked, sign int) error {
 	const overhead = 64
 	size := 0
@@ -93,7 +93,7 @@ func (r *reconciler) hold(tasks []master.Asked, sign int) error {
 	return admit.From(r.ctx).Hold(int64(sign * size))
 }
 
-// run answers the waiting calls. It stops for good if the subscription ends.
+// run answers the waiting calls. It stops permanently if the subscription ends.
 func (r *reconciler) run() {
 	for {
 		r.mu.Lock()

@@ -20,13 +20,14 @@ import (
 // LaunchesPath is the path of Launches.
 const LaunchesPath = "/auth/launches"
 
-// Launch has what the master would ask its authorizer if a running task were launched again. It's empty for a task that the caller may not see.
+// Launch holds the authorization requests that relaunching a running task would cause. It's empty if the caller may not
+// see the task.
 type Launch struct {
 	Framework string `json:"framework_id,omitempty"`
 	Task      string `json:"task_id,omitempty"`
-	// Entries are like those of a decision log in which everything is allowed.
+	// Entries are in the decision log's format, with every result set to allowed.
 	Entries []json.RawMessage `json:"entries,omitempty"`
-	// Ways has the indexes of the entries that each way to run the task needs. A launch needs one way.
+	// Ways lists, for each trust level, the indexes of the entries that must be allowed. A launch needs one such level.
 	Ways [][]int `json:"ways,omitempty"`
 }
 
@@ -91,13 +92,13 @@ func (e *Endpoint) launchOf(state *master.State, f *master.Framework, t *auth.Ta
 		entry := map[string]any{
 			"timestamp": time.Now().UTC(), "input": auth.Input(who, authorizer.RunTask, o), "result": map[string]bool{"allowed": true}, "erased": unknown,
 		}
-		text, _ := json.Marshal(entry) // it has the types of decoded JSON
+		text, _ := json.Marshal(entry) // can't fail: only JSON types
 		launch.Entries = append(launch.Entries, text)
 	}
 	return launch
 }
 
-// ways returns the indexes of the objects that each way to run one task needs; see judge.
+// ways returns, for each of the task's trust levels, the indexes of the objects that must be allowed; see judge.
 func (parts launchParts) ways() (ways [][]int) {
 	for way := range parts[0].possible.All {
 		needed, index := []int{}, 0
@@ -114,7 +115,6 @@ func (parts launchParts) ways() (ways [][]int) {
 	return ways
 }
 
-// subscriber returns who has opened a stream, if it's still open.
 func (s *Streams) subscriber(id master.StreamID) (auth.Principal, bool) {
 	if r := s.reconciler(id); r != nil {
 		return r.who, true

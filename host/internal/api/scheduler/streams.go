@@ -24,7 +24,7 @@ type Streams struct {
 type subscription struct {
 	events *stream.Stream
 	pages  *reconciler
-	// framework is empty until the state machine sends the first event, and if it refuses the subscription.
+	// framework is empty until the state machine sends the first event. It stays empty if the subscription is refused.
 	framework string
 	// answered is closed with the first event, or when the stream ends without one.
 	answered chan struct{}
@@ -46,7 +46,6 @@ func (s *Streams) begin(id master.StreamID, events *stream.Stream, pages *reconc
 	return sub
 }
 
-// reconciler returns a stream's reconciler, or nil if the stream has ended.
 func (s *Streams) reconciler(id master.StreamID) *reconciler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,8 +83,8 @@ func (s *Streams) Send(framework string, id master.StreamID, event *scheduler.Ev
 	}
 }
 
-// queue adds an event to a stream. A single agent could send any number of events, so events from agents may be
-// dropped. Those are messages about executors, and status updates, which the agent repeats until they're acknowledged.
+// queue adds an event to a stream. A single agent could send any number of events, so events from agents may be dropped. That covers
+// executors' messages and failures, and status updates, which the agent repeats until they're acknowledged.
 func (s *Streams) queue(events *stream.Stream, e *scheduler.Event, mayLose bool) bool {
 	switch status := e.GetUpdate().GetStatus(); {
 	case len(status.GetUuid()) > 0:

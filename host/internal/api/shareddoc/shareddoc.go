@@ -27,7 +27,8 @@ import (
 const (
 	// longPoll is how long a read waits for a document to change.
 	longPoll = 20 * time.Second
-	// maxValues limits the JSON values in a write, because each takes far more memory than text. It's enough for 1,000 changes.
+	// maxValues limits the JSON values in a write, because a decoded value takes far more memory than its text. It's
+	// enough for 1,000 changes.
 	maxValues = 8192
 	// maxWriteID is the maximum length of a write's ID.
 	maxWriteID = 64
@@ -53,7 +54,6 @@ func (a *API) Routes() []endpoint.Route {
 	}}
 }
 
-// recoverer checks a recovery token.
 func (a *API) recoverer(r *http.Request) (auth.Principal, error) {
 	token, _ := auth.Bearer(r)
 	if !strings.HasPrefix(token, raftstore.RecoveryPrefix) {
@@ -125,7 +125,7 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 }
 
 // read returns a document if the caller may have it. Policies usually let everybody GET, so a read is authorized as a
-// POST. The exception is the list of schedulers, which all their clients need.
+// POST. The exception is the list of schedulers, which all of the schedulers' clients need.
 func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d document.Document, err error) {
 	switch {
 	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers):
@@ -144,7 +144,7 @@ func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d doc
 	return d, nil
 }
 
-// await waits for up to longPoll while a document stays as it is. The request has no seat at the gate meanwhile.
+// await waits up to longPoll for a document to change. The request gives up its seat at the gate while it waits.
 func (a *API) await(ctx context.Context, known document.Document) error {
 	ticket := admit.From(ctx)
 	ticket.Pause()
@@ -155,14 +155,14 @@ func (a *API) await(ctx context.Context, known document.Document) error {
 			cancel()
 		}
 		return nil
-	}) // it ends only with the context
+	}) // Watch returns only when the context ends
 	if ctx.Err() != nil || !a.Leader().Ready {
 		return endpoint.NotLeading()
 	}
 	return ticket.Resume(admit.Reads)
 }
 
-// write authorizes a write, makes it, and records it in the audit log.
+// write authorizes and applies a write, and records it in the audit log.
 func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	request, err := readRequest(r)
 	if err != nil {
@@ -215,7 +215,7 @@ func readRequest(r *http.Request) (request replica.WriteRequest, err error) {
 	return request, nil
 }
 
-// describe returns the object of a write's audit record. The note comes last, because the caller has chosen it.
+// describe returns the object of a write's audit record. The note comes last, because the client controls its text.
 func describe(request replica.WriteRequest) string {
 	var keys []string
 	for _, c := range request.Changes {

@@ -18,7 +18,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// maxBody limits the JSON in a request, in bytes.
 const maxBody = 16 << 10
 
 func readJSON(r *http.Request, into any) error {
@@ -67,7 +66,7 @@ func (a *API) awaitLogins(w http.ResponseWriter, r *http.Request, _ auth.Princip
 			cancel()
 		}
 		return nil
-	}) // it ends with ctx
+	}) // Watch returns only when ctx ends
 	endpoint.Text(w, http.StatusOK, a.loginsRevision())
 	return nil
 }

@@ -66,7 +66,7 @@ func (a *API) orShowCode(next endpoint.Handler) endpoint.Handler {
 		if query.Get("state") != terminalState {
 			return next(w, r, who)
 		}
-		// The code names its provider, so that it's never sent to another one. See callbackPathOf.
+		// The callback's path identifies the provider, so the code is never sent to another provider. See callbackPathOf.
 		provider := slices.IndexFunc(a.config.Providers, func(p Provider) bool {
 			return r.URL.Path == a.callbackPathOf(p) && (!query.Has("iss") || query.Get("iss") == p.Issuer)
 		})
@@ -79,7 +79,7 @@ func (a *API) orShowCode(next endpoint.Handler) endpoint.Handler {
 	}
 }
 
-// issueToken trades a code or a refresh token for an ID token. Only the master has the client's secret for that.
+// issueToken trades a code or a refresh token for an ID token. Only the master has the OAuth client secret that this needs.
 func (a *API) issueToken(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	step, p, err := a.readStep(r)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package stream sends events to clients as RecordIO. A queue separates the sender, which must never block, from a client that may read
-// slowly. The request's ticket holds what the client hasn't read, so the gate's ledger is the queue's only limit.
+// Package stream sends events to clients as RecordIO. A queue separates the sender, which must never block, from a client that may
+// read slowly. Unread events are charged to the request's ticket, so the gate's memory ledger is the queue's only limit.
 //
 // It may import host/internal/api/endpoint, internal/server/admit and sdk/mesos.
 package stream
@@ -29,7 +29,7 @@ const (
 
 // Stream is the event stream of one client. All methods are safe for concurrent use. Call Serve or Drain only once.
 type Stream struct {
-	// Costly makes the stream wait for a seat among the reads before it renders JSON. Set it before Drain.
+	// Costly makes the stream wait for admission in the Reads class before it renders JSON. Set it before Drain.
 	Costly bool
 
 	ticket *admit.Ticket
@@ -37,16 +37,16 @@ type Stream struct {
 
 	mu       sync.Mutex
 	queue    []queued
-	keys     map[uint64]bool // of the events in queue that have one
-	bytes    int             // of the events in queue and of those being written
+	keys     map[uint64]bool // keys of the queued events
+	bytes    int             // size of the queued events and those being written
 	closed   bool
 	err      error
 	caughtUp chan struct{} // closed when bytes falls below window; nil unless somebody waits for that
 }
 
-// queued is an event that waits. It's in protobuf, because a decoded event can take a hundred times as much memory.
+// queued is an event in the queue. It's stored as protobuf, because a decoded event can take a hundred times as much memory.
 type queued struct {
-	kind    proto.Message // a nil pointer of its type
+	kind    proto.Message // a nil pointer of the event's type
 	encoded []byte
 	key     uint64 // see SendOnce; 0 for others
 }
@@ -90,7 +90,6 @@ func (s *Stream) send(m proto.Message, losable bool, key uint64) bool {
 	return err == nil
 }
 
-// remember notes the key of a queued event. The caller holds the lock.
 func (s *Stream) remember(key uint64) {
 	if key == 0 {
 		return
@@ -203,7 +202,7 @@ func (s *Stream) write(w http.ResponseWriter, conn *Conn, media endpoint.Media, 
 	if clear(piece); err != nil {
 		return err
 	}
-	grown := max(0, cap(records)-size) // JSON can be six times as long
+	grown := max(0, cap(records)-size) // JSON can be six times as long as protobuf
 	defer s.written(size, grown)
 	if grown > 0 {
 		err = s.ticket.Hold(int64(grown))
@@ -219,7 +218,7 @@ func (s *Stream) write(w http.ResponseWriter, conn *Conn, media endpoint.Media, 
 	return err
 }
 
-// render returns the records of events that take size bytes, and where each one ends.
+// render encodes events as records, and returns the offset at which each record ends. size is the events' total size.
 func (s *Stream) render(media endpoint.Media, piece []queued, size int) (records []byte, ends []int, err error) {
 	if s.Costly && media != endpoint.Protobuf {
 		defer s.ticket.Pause()
@@ -247,7 +246,7 @@ func (s *Stream) render(media endpoint.Media, piece []queued, size int) (records
 	return records, ends, nil
 }
 
-// written gives back the memory of events that have been written, and of their buffer.
+// written releases the memory charge for written events and their buffer.
 func (s *Stream) written(size, buffer int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -258,7 +257,6 @@ func (s *Stream) written(size, buffer int) {
 	}
 }
 
-// abandon discards the remaining events.
 func (s *Stream) abandon() {
 	s.mu.Lock()
 	s.closed, s.queue, s.keys = true, nil, nil

@@ -9,14 +9,14 @@ import (
 // keepIndex is how long the index follows the master after the last page was closed. The index's history covers the same time.
 const keepIndex = time.Hour
 
-// demand runs the index only while somebody looks, because it costs time and memory for every task.
+// demand runs the index only while a page is open, because the index costs time and memory for every task.
 type demand struct {
 	wanted chan struct{} // has a value if the index should start
 
 	mu    sync.Mutex
 	pages int
 	stop  context.CancelFunc // nil unless the index runs
-	idle  *time.Timer        // nil unless it runs without pages
+	idle  *time.Timer        // nil unless the index runs without pages
 }
 
 // run calls follow whenever there are pages, until ctx ends.
@@ -34,7 +34,7 @@ func (d *demand) run(ctx context.Context, follow func(context.Context)) {
 	}
 }
 
-// watch counts a page until leave is called.
+// watch registers an open page until leave is called.
 func (d *demand) watch() (leave func()) {
 	d.change(func() { d.pages++ })
 	return func() { d.change(func() { d.pages-- }) }
@@ -64,7 +64,7 @@ func (d *demand) stopIfUnused() {
 		d.stop()
 		d.stop = nil
 		select {
-		case <-d.wanted: // from a page that came while the index started
+		case <-d.wanted: // drop a signal from a page that opened while the index was starting
 		default:
 		}
 	}

@@ -14,18 +14,18 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 )
 
-// schedulerTime is how long a job scheduler may take. It's shorter than a page's own timeout.
+// schedulerTime is the timeout for a request to a job scheduler. It's shorter than a page's own timeout.
 const schedulerTime = 15 * time.Second
 
-// jobs passes a request for /ui/jobs/v1/PATH on to a job scheduler, with the viewer's credentials. That keeps the pages of jobs at the
-// master's origin, so people sign in once. Only listed schedulers are asked, because the URL of a framework is a tenant's choice.
+// jobs proxies /ui/jobs/v1/PATH to a job scheduler, with the viewer's credentials. That keeps the job pages at the master's origin,
+// so people sign in once. It uses only the listed schedulers, because tenants choose their frameworks' URLs.
 func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	listed, _ := u.Schedulers.Get() // an invalid list is empty
 	path, found := strings.CutPrefix(r.URL.RequestURI(), "/ui/jobs/v1/")
 	if !found || len(listed.Schedulers) == 0 || who.IsAnonymous() { // a scheduler trusts anonymous clients on its own machine
 		return endpoint.NotFound()
 	}
-	if remoteauth.UseSession(r, nil); r.Header.Get("Authorization") == "" { // it would take the viewer for one of those
+	if remoteauth.UseSession(r, nil); r.Header.Get("Authorization") == "" { // the scheduler would see an anonymous client
 		return endpoint.Unauthorized(r, "", auth.ErrNoCredentials)
 	}
 	body, err := endpoint.ReadBody(r)
@@ -44,7 +44,7 @@ func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	out.Header = http.Header{"Authorization": r.Header["Authorization"], "X-Requested-With": r.Header["X-Requested-With"]}
 	answer, err := u.Transport.RoundTrip(out)
 	if r.Context().Err() == nil && (err != nil || answer.StatusCode == http.StatusServiceUnavailable) {
-		u.scheduler.CompareAndSwap(turn, turn+1) // the page asks again
+		u.scheduler.CompareAndSwap(turn, turn+1) // the page retries, with the next scheduler
 	}
 	if err != nil {
 		return endpoint.Unavailable(time.Second, "The job scheduler at %s doesn't answer: %s", address, err)
@@ -53,6 +53,6 @@ func (u *UI) jobs(w http.ResponseWriter, r *http.Request, who auth.Principal) er
 	w.Header().Set("Content-Type", endpoint.TypeJSON)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(answer.StatusCode)
-	_, _ = io.Copy(w, answer.Body) // a page can't decode a part
+	_, _ = io.Copy(w, answer.Body) // on error, the page fails to decode the partial body
 	return nil
 }

@@ -52,9 +52,9 @@ type Config struct {
 	Problems func() []string
 	// Masters returns the HTTP addresses of all masters. A page looks for another master if its own is gone.
 	Masters func() []string
-	// Agent sends a request of a principal to the agent with an ID.
+	// Agent sends a request to the agent with the given ID, on behalf of who.
 	Agent func(who auth.Principal, id string, r *http.Request) (*http.Response, error)
-	// Schedulers lists the job schedulers. Transport connects to them, with the Scheme http or https.
+	// Schedulers lists the job schedulers. Transport connects to them, and Scheme is http or https.
 	Schedulers *replica.Decoded[team.Schedulers]
 	Transport  http.RoundTripper
 	Scheme     string
@@ -79,7 +79,7 @@ func New(c Config) *UI {
 	return u
 }
 
-// Run follows the master whenever somebody looks, until ctx ends.
+// Run keeps the index up to date while pages are open, until ctx ends.
 func (u *UI) Run(ctx context.Context) {
 	u.demand.run(ctx, func(ctx context.Context) { u.index.Run(ctx, u.Feed) })
 }
@@ -106,7 +106,7 @@ func (u *UI) Routes() []endpoint.Route {
 	}
 }
 
-// atLeader redirects to the leader. If there is none, it calls next: the page will wait for one.
+// atLeader redirects to the leader. If this master is the leader, or there's no leader yet, it calls next.
 func (u *UI) atLeader(next endpoint.Handler) endpoint.Handler {
 	return func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 		if u.otherLeader() != "" {
@@ -116,7 +116,6 @@ func (u *UI) atLeader(next endpoint.Handler) endpoint.Handler {
 	}
 }
 
-// otherLeader returns the leader's address, or "" if this master or none is the leader.
 func (u *UI) otherLeader() string {
 	if l := u.Leadership.Leader(); !l.Self {
 		return l.Address

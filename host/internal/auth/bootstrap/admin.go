@@ -113,8 +113,8 @@ func describe(ctx context.Context, masters *leader.Client) (cluster join.Cluster
 	return cluster, timeOf(resp), nil
 }
 
-// timeOf returns the time of the server that has just responded. The header is rounded down, so it's within a second of our own time
-// if the clocks agree.
+// timeOf returns the server's time, from the Date header. The header has only whole seconds, so timeOf returns the
+// local time if the two are within two seconds.
 func timeOf(resp *http.Response) time.Time {
 	now := time.Now()
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil && now.Sub(date).Abs() > 2*time.Second {
@@ -186,7 +186,7 @@ func RevokeToken(ctx context.Context, c replica.Client, text string) (id string,
 	if t, err := ParseToken(text); err == nil {
 		text = t.ID
 	}
-	if !idFormat.MatchString(text) { // the error doesn't repeat it, because it may be most of a token
+	if !idFormat.MatchString(text) { // don't echo text, which may be most of a token
 		return "", errors.New("that is neither a token nor the ID of one: `mezzo cluster token list` shows the IDs")
 	}
 	return text, replica.Edit(ctx, c, join.TokensKey, document.Masters, "revoke token "+text, func(all *join.Tokens) error {

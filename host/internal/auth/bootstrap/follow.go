@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 )
 
-// Recognize returns a master's cluster, if the master accepts the certificate of the agent in a work_dir. It needs no
+// Recognize returns a master's cluster, if the master accepts the certificate of the agent in workDir. It needs no
 // token, and changes nothing.
 func Recognize(ctx context.Context, workDir, master string) (Joined, error) {
 	cas, err := tlsconfig.ReadCAs(AgentCAFile(workDir))
@@ -50,7 +50,8 @@ func greet(ctx context.Context, master string, cas []*x509.Certificate) error {
 	return conn.Close()
 }
 
-// Serves reports whether a master has the CA of the agent in a work_dir, and whether it or its leader answers a GET of a path.
+// Serves reports whether master is trusted by the agent in workDir, and whether that master or its leader answers a GET
+// of path with 200.
 func Serves(ctx context.Context, workDir, master, path string) bool {
 	cas, _ := tlsconfig.ReadCAs(AgentCAFile(workDir)) // without them, no master is trusted
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+master+path, nil)

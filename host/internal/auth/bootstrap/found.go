@@ -22,7 +22,7 @@ const (
 	caYears = 100
 	// firstLifetime is the lifetime of the first certificates. The daemons renew them with the lifetime in the master's configuration.
 	firstLifetime = 30 * 24 * time.Hour
-	// firstToken stands for the token of the first agent in the audit log, because that agent has none.
+	// firstToken is the token ID in the audit log for the first agent, which joins without a token.
 	firstToken = "init"
 	// clusterKeySize is the size of a cluster key, in bytes.
 	clusterKeySize = 32
@@ -32,7 +32,8 @@ const (
 type Cluster struct {
 	// Fingerprint is the fingerprint of the cluster's CA.
 	Fingerprint string
-	// CA creates the document with the CA's key. The key is nowhere else, so the change must get into the registry.
+	// CA is the change that creates the document with the CA's key. The key exists nowhere else, so the caller must
+	// store this change.
 	CA document.Change
 }
 
@@ -79,7 +80,7 @@ func newCA(now time.Time) (ca certificate.CA, cert *x509.Certificate, err error)
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: fmt.Sprintf("Mezzo cluster CA %x", random(4))}, // browsers tell CAs apart by their names
 		IsCA:    true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
-		NotBefore: now.AddDate(-1, 0, 0), NotAfter: now.AddDate(caYears, 0, 0), // it stays valid if a clock that is ahead is corrected
+		NotBefore: now.AddDate(-1, 0, 0), NotAfter: now.AddDate(caYears, 0, 0), // backdated, in case a fast clock is corrected later
 	}
 	if ca.Certificate, err = x509.CreateCertificate(rand.Reader, template, template, key.Public(), key); err != nil {
 		return ca, nil, err

@@ -27,7 +27,7 @@ type Joined struct {
 	Network []byte
 }
 
-// Try checks the masters, the clocks and the token as Join does, but it writes nothing and takes up no use of the token.
+// Try checks the masters, the clocks and the token as Join does, but it writes nothing and doesn't count as a use of the token.
 func Try(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	s, err := m.connect(ctx, t)
 	if err != nil {
@@ -49,8 +49,8 @@ func Try(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	return joinedTo(e.Cluster, "")
 }
 
-// Join trades a token for the certificate of the machine's agent. With a master's token, it also stores the cluster key and the master's
-// certificate. It doesn't store the token. Repeating it with the same folders takes up no further use of the token.
+// Join trades a token for the certificate of the machine's agent. With a master's token, it also stores the cluster key and the
+// master's certificate. It doesn't store the token. Repeating it with the same folders doesn't count as another use of the token.
 func Join(ctx context.Context, t *Token, m Machine) (Joined, error) {
 	s, err := m.connect(ctx, t)
 	if err != nil {
@@ -86,7 +86,7 @@ func (m Machine) connect(ctx context.Context, t *Token) (*session, error) {
 		}
 	}
 	if s := store(m.WorkDir); s.Exists() {
-		cas, _ := tlsconfig.ReadCAs(s.CAFile) // without them, the certificate is of no use
+		cas, _ := tlsconfig.ReadCAs(s.CAFile) // without CAs, the certificate is useless
 		if len(cas) > 0 && !slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, t.Fingerprint) }) {
 			return nil, fmt.Errorf("this machine belongs to another cluster, as %s shows: run `mezzo cluster leave` first", s.File)
 		}
@@ -128,8 +128,8 @@ func joinedTo(c join.Cluster, name string) (Joined, error) {
 	return j, nil
 }
 
-// Leave revokes the certificate of the agent in a work_dir. It needs no login, because it proves that it has the agent's key. It can be
-// repeated, and leaves the files where they are.
+// Leave revokes the certificate of the agent in a work_dir. It needs no login, because the request proves possession of
+// the agent's key. It's idempotent, and leaves the files in place.
 func Leave(ctx context.Context, workDir string, masters []string) error {
 	files := store(workDir)
 	pair, err := tls.LoadX509KeyPair(files.File, files.File)

@@ -63,7 +63,7 @@ func nameOf(key *ecdsa.PrivateKey) string {
 
 func store(workDir string) join.Store { return tlsconfig.JoinStore(config.JoinedTLS(workDir)) }
 
-// pendingKey is the file with the agent's key until it has a certificate.
+// pendingKey returns the file that holds the agent's key until the agent has a certificate.
 func (m Machine) pendingKey() string { return filepath.Join(m.WorkDir, "joined.key") }
 
 func (m Machine) files() certificate.Files {

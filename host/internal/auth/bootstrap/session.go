@@ -25,9 +25,9 @@ import (
 const (
 	// maxSkew is how far a machine's clock may be from the master's.
 	maxSkew = 5 * time.Minute
-	// dialTimeout limits connecting to one master, and requestTimeout limits waiting for its answer.
+	// dialTimeout is the timeout for connecting to one master, and requestTimeout is the timeout for its answer.
 	dialTimeout, requestTimeout = 3 * time.Second, 30 * time.Second
-	// busyTime is how long a machine keeps asking masters that are busy or have no leader.
+	// busyTime is how long a machine retries while the masters are busy or have no leader.
 	busyTime = time.Minute
 	// maxAnswer is the maximum length of a master's answer, in bytes.
 	maxAnswer = 1 << 20
@@ -41,10 +41,9 @@ var ErrUnreachable = errors.New("it's unreachable")
 // busyError is the answer of a master that may accept the same request later.
 type busyError struct{ error }
 
-// refusedError is the cluster's final answer.
+// refusedError is a refusal that isn't worth retrying.
 type refusedError struct{ error }
 
-// session sends requests to the masters of one cluster.
 type session struct {
 	masters []string
 	client  *http.Client
@@ -61,7 +60,7 @@ func newClient(conf *tls.Config) *http.Client {
 		Transport: &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, DisableKeepAlives: true, TLSClientConfig: conf},
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {
 			const most = 5
-			if !conf.InsecureSkipVerify && next.URL.Scheme == "https" && len(via) < most { // a follower sends us to the leader
+			if !conf.InsecureSkipVerify && next.URL.Scheme == "https" && len(via) < most { // a follower redirects to the leader
 				return nil
 			}
 			return http.ErrUseLastResponse
@@ -76,7 +75,7 @@ func discover(ctx context.Context, t *Token) (verified *session, err error) {
 		var cluster join.Cluster
 		resp, err := unverified.call(ctx, http.MethodGet, master, join.ClusterPath, nil, &cluster)
 		if refused, ok := errors.AsType[refusedError](err); ok {
-			return refused.error // whoever has answered doesn't speak for the cluster
+			return refused.error // an unverified server's refusal isn't final
 		}
 		if err != nil {
 			return err
@@ -92,10 +91,10 @@ func discover(ctx context.Context, t *Token) (verified *session, err error) {
 	return verified, err
 }
 
-// verify returns the CA with a fingerprint, if it has signed the certificate of the master that responded. It ignores dates, so that a
-// wrong clock gets its own error. The session checks them.
+// verify returns the CA with the given fingerprint, if that CA signed the responding master's certificate. It ignores
+// validity dates, so that a wrong clock gets its own error. The session checks the dates later.
 func verify(resp *http.Response, cluster join.Cluster, fingerprint string) (*x509.Certificate, error) {
-	cas, _ := x509.ParseCertificates(cluster.CAs) // then none matches
+	cas, _ := x509.ParseCertificates(cluster.CAs) // on error, no CA matches
 	i := slices.IndexFunc(cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, fingerprint) })
 	if i < 0 {
 		return nil, errors.New("its CA isn't the one in the token, so the token is for another cluster, or for an earlier one at this address: " +
@@ -136,7 +135,7 @@ func (s *session) post(ctx context.Context, path string, request, answer any) er
 	})
 }
 
-// each tries one master after another, until one succeeds or refuses. While any is busy, it starts over for up to busyTime.
+// each tries one master after another, until one succeeds or refuses. If any master is busy, it retries for up to busyTime.
 func (s *session) each(ctx context.Context, try func(master string) error) error {
 	if len(s.masters) == 0 {
 		return errors.New("no master is known")
@@ -158,7 +157,7 @@ func (s *session) each(ctx context.Context, try func(master string) error) error
 	}
 }
 
-// call sends one request, and decodes the answer. The body of the response that it returns is closed.
+// call sends one request, and decodes the answer. The returned response's body is already closed.
 func (s *session) call(ctx context.Context, method, master, path string, body []byte, answer any) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "https://"+master+path, bytes.NewReader(body))
 	if err != nil {
@@ -189,7 +188,7 @@ func (s *session) call(ctx context.Context, method, master, path string, body []
 	return nil, fmt.Errorf("%s: %.500s", resp.Status, bytes.TrimSpace(data))
 }
 
-// explain says what to do about a request to an address that has got no response.
+// explain adds advice to the error of a request that got no response.
 func explain(err error, address string) error {
 	failed, ok := errors.AsType[*url.Error](err)
 	if !ok {
@@ -204,5 +203,5 @@ func explain(err error, address string) error {
 	case failed.URL == address && network != nil && network.Op == "dial":
 		return fmt.Errorf("%w (%w): check that it's running, and that no firewall blocks the port; if the masters have moved, create a new token", ErrUnreachable, network.Err)
 	}
-	return busyError{failed.Err} // it has dropped the connection, or has sent us to a leader that is gone
+	return busyError{failed.Err} // the master dropped the connection, or redirected to a dead leader
 }

@@ -23,7 +23,6 @@ const (
 	checksumSize = 4
 )
 
-// hashPrefix begins a fingerprint.
 const hashPrefix = "sha256:"
 
 // Token lets machines join a cluster.
@@ -41,11 +40,11 @@ type Token struct {
 	secret []byte
 }
 
-// String returns the line to paste, which has the secret: mezzo-ROLE.ID.DATA. The data ends with a checksum, so that a token that was
-// cut off or mistyped is noticed before anybody is asked.
+// String returns the line to paste, which includes the secret: mezzo-ROLE.ID.DATA. The data ends with a checksum, so
+// that a token that was cut off or mistyped is noticed before any request is sent.
 func (t *Token) String() string {
 	head := fmt.Sprintf("mezzo-%s.%s.", t.Role, t.ID)
-	hash, _ := hex.DecodeString(strings.TrimPrefix(t.Fingerprint, hashPrefix)) // a wrong one makes a token that can't be parsed
+	hash, _ := hex.DecodeString(strings.TrimPrefix(t.Fingerprint, hashPrefix)) // on error, the token won't parse
 	data := slices.Concat(t.secret, hash, []byte(strings.Join(t.Masters, ",")))
 	return head + base64.RawURLEncoding.EncodeToString(append(data, checksum(head, data)...))
 }

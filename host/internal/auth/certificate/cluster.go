@@ -42,8 +42,9 @@ func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Durat
 	return append(Encode(der), Encode(ca.Certificate)...), nil
 }
 
-// Renew issues a master's certificate again if half of its lifetime is over, or if it lacks one of the hosts. The new certificate keeps
-// the old one's hosts. Renew also creates files that are missing. It keeps the key, so readers never see files that don't match.
+// Renew issues a master's certificate again if half of its lifetime is over, or if the certificate lacks one of the
+// hosts. The new certificate keeps the old one's hosts. Renew also creates files that are missing. It keeps the key, so
+// readers never see files that don't match.
 func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration) (renewed bool, err error) {
 	if err := ca.addTo(f.CA); err != nil {
 		return false, err
@@ -129,7 +130,7 @@ func Encode(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// Save writes a private file completely or not at all, and creates its folder.
+// Save writes a private file atomically, and creates its folder.
 func Save(path string, data []byte) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -14,7 +14,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// maxSubject is the longest claim sub that Google Cloud accepts, in bytes.
+// maxSubject is the length of the longest "sub" claim that Google Cloud accepts, in bytes.
 const maxSubject = 127
 
 type claims struct {
@@ -33,8 +33,8 @@ type claims struct {
 	Job      string `json:"job,omitempty"`
 }
 
-// subject returns the claim sub. Services match its prefix, so it begins with what the tenant can't choose. The parts are
-// escaped, so they have no colon, no wildcard, and no number sign. A number sign marks the hash in a truncated subject.
+// subject returns the "sub" claim. Services match on its prefix, so it begins with the parts that the tenant can't choose. The parts
+// are escaped, so they contain no colon, wildcard or "#". A "#" marks the hash in a truncated subject.
 func (c *claims) subject() string {
 	parts := []string{"principal", c.Principal, "framework", c.Framework, "task", c.Task}
 	switch {
@@ -75,7 +75,7 @@ func (i *Issuer) jobOf(principal string, info *mesos.TaskInfo) (teamName, job st
 	return teamName, job, nil
 }
 
-// isScheduler reports whether the job scheduler signs in as a principal to run a team's jobs.
+// isScheduler reports whether principal is the login that the job scheduler uses to run the team's jobs.
 func (i *Issuer) isScheduler(principal, teamName string) bool {
 	if configured, found := i.Teams[teamName]; found {
 		return principal == configured

@@ -22,20 +22,20 @@ import (
 // maintenanceInterval is how often the leader checks whether the keys have to change.
 const maintenanceInterval = 500 * time.Millisecond
 
-// Settings are those of a master.
+// Settings holds a master's settings for identity tokens.
 type Settings struct {
-	// Issuer is the claim iss. By default, it's the URL of the master that made the first key.
+	// Issuer is the "iss" claim. By default, it's the URL of the master that made the first key.
 	Issuer string
 	// URL is where clients reach this master.
 	URL                        string
 	TokenLifetime, KeyLifetime time.Duration
-	// Teams has the principals of the job scheduler's teams that aren't shared, by the teams' names.
+	// Teams maps each team that is configured only in the job scheduler to that team's principal.
 	Teams map[string]string
 	// NoLogins is set if the master doesn't authenticate frameworks. Anybody can then be any team's scheduler.
 	NoLogins bool
 }
 
-// Config has what an Issuer uses.
+// Config holds an Issuer's settings and dependencies.
 type Config struct {
 	Settings
 	endpoint.Leadership
@@ -47,7 +47,7 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// Issuer is one master's part in tasks' identities. It is safe for concurrent use.
+// Issuer signs identity tokens for tasks, and manages the keys, on one master. It is safe for concurrent use.
 type Issuer struct {
 	Config
 
@@ -62,7 +62,7 @@ func New(c Config) *Issuer {
 	return &Issuer{Config: c, keys: replica.Decode[keyring](c.Documents, DocumentKey), teams: replica.Decode[team.Document](c.Documents, replica.Teams)}
 }
 
-// name returns the claim iss. It's empty if there are neither keys nor a setting.
+// name returns the "iss" claim. It's empty if there are no keys and Issuer isn't set.
 func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
 
 // Maintain makes and rotates the keys until ctx ends. Call it while this master is the leader. Older releases can't open a

@@ -1,4 +1,4 @@
-// Package identity signs the tokens with which tasks prove who they are. It also keeps the keys for them, and publishes those as an
+// Package identity signs the tokens with which tasks prove who they are. It also manages the signing keys, and publishes them as an
 // OpenID Connect issuer does. It runs beside the master's state machine, and reads the published state.
 //
 // It may import host/internal/auth, the master, the link and the packages of host/internal/api.
@@ -31,9 +31,9 @@ const clockSkew = time.Minute
 // KeyState says what a key is used for. Keys are published in all states.
 type KeyState string
 
-// The states of a key, in the order in which it has them.
+// The states of a key, in lifecycle order.
 const (
-	// Next signs nothing yet. It's published early, so that services have it before they see a token from it.
+	// Next signs nothing yet. It's published early, so that services have the key before they see a token that it signed.
 	Next KeyState = "next"
 	// Current signs all new tokens.
 	Current KeyState = "current"
@@ -43,7 +43,7 @@ const (
 
 // keyring is the content of the document. Once it has been written, it has one Current key and one Next key.
 type keyring struct {
-	// Issuer is the default for the claim iss. It never changes.
+	// Issuer is the default for the "iss" claim. It never changes.
 	Issuer string `json:"issuer"`
 	Keys   []key  `json:"keys"`
 }
@@ -60,7 +60,7 @@ type key struct {
 func newKey(now time.Time) key {
 	private, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // never fails
 	k := key{Private: jose.JSONWebKey{Key: private, Algorithm: string(algorithm), Use: "sig"}, State: Next, Since: now}
-	thumbprint, _ := k.Private.Thumbprint(crypto.SHA256) // it knows this kind of key
+	thumbprint, _ := k.Private.Thumbprint(crypto.SHA256) // can't fail for an ECDSA key
 	k.Private.KeyID = hex.EncodeToString(thumbprint[:8])
 	return k
 }
@@ -78,7 +78,6 @@ func (r *keyring) find(state KeyState) *key {
 	return nil
 }
 
-// retire makes the Current key stop signing, if there is one.
 func (r *keyring) retire(now time.Time) {
 	if current := r.find(Current); current != nil {
 		current.State, current.Since = Retired, now
@@ -96,7 +95,7 @@ func (r *keyring) drop(ids []string) error {
 	return nil
 }
 
-// maintain does what is due: it rotates the keys, removes keys whose tokens have expired, and adds missing keys.
+// maintain rotates the keys if that's due, removes keys whose tokens have expired, and adds missing keys.
 func (r *keyring) maintain(s Settings, now time.Time) {
 	// Count from the Next key's age. It may have replaced a dropped key, and must still be published for a whole lifetime.
 	if next := r.find(Next); next != nil && now.Sub(next.Since) >= s.KeyLifetime {

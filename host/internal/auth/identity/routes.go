@@ -24,14 +24,14 @@ const (
 	// DiscoveryPath and KeySetPath are for the services that check tokens. Every master answers them, without a login or a leader.
 	DiscoveryPath = "/.well-known/openid-configuration"
 	KeySetPath    = "/.well-known/jwks.json"
-	// KeysPath answers with a Listing. A POST first makes a Change.
+	// KeysPath returns a Listing. A POST applies a Change first.
 	KeysPath = "/identity/keys"
 )
 
 // maxChange is the maximum size of a Change in bytes.
 const maxChange = 4 << 10
 
-// Change is what an operator does with the keys.
+// Change is an operator's request to rotate or drop keys.
 type Change struct {
 	// Rotate retires the Current key. If there are no keys, it makes the first ones.
 	Rotate bool `json:"rotate,omitempty"`
@@ -49,7 +49,7 @@ type Listing struct {
 type ListedKey struct {
 	ID    string   `json:"id"`
 	State KeyState `json:"state"`
-	// Since is when the key got its state, and Until is when it will lose it.
+	// Since is when the key entered its state, and Until is when it will leave that state.
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
 }

@@ -41,7 +41,6 @@ func (i *Issuer) Token(ctx context.Context, s *master.State, agent string, r lin
 	return i.sign(ctx, c)
 }
 
-// describe returns the object of a refusal's audit record.
 func describe(agent string, r link.TokenRequest) string {
 	holder := "task " + auth.ID(r.Task)
 	if r.Task == "" {
@@ -52,7 +51,7 @@ func describe(agent string, r link.TokenRequest) string {
 
 func refuse(reason any) error { return fmt.Errorf("%w: %v", link.ErrTokenRefused, reason) }
 
-// decide returns the claims that say who a token is for, if the agent may have it. It adds what it learns to the entry.
+// decide returns the identity claims for a token, if the agent may have that token. It fills in the audit entry as it goes.
 func (i *Issuer) decide(ctx context.Context, s *master.State, a *master.Agent, r link.TokenRequest, entry *auth.Entry) (*claims, error) {
 	f := s.Framework(r.Framework)
 	size, decode := s.Launched(a.ID, r.Framework, r.Task, r.Executor, time.Now())
@@ -90,7 +89,7 @@ func (i *Issuer) decide(ctx context.Context, s *master.State, a *master.Agent, r
 
 func roleOf(info *mesos.TaskInfo) string {
 	for _, r := range info.GetResources() {
-		return r.GetAllocationInfo().GetRole() // all have the same
+		return r.GetAllocationInfo().GetRole() // all resources have the same role
 	}
 	return ""
 }
@@ -110,7 +109,7 @@ func (i *Issuer) authorize(ctx context.Context, object *auth.Identity, entry *au
 
 // sign completes the claims, and returns them as a token.
 func (i *Issuer) sign(ctx context.Context, c *claims) (link.Token, error) {
-	now := time.Now() // before the key is read, so that the token can't outlive it
+	now := time.Now() // before the key is read, so that the token can't outlive the key
 	r, err := i.signingKeys(ctx)
 	if err != nil {
 		return link.Token{}, err

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// patience is how long one master may take to answer.
+	// patience is the timeout for one master's answer.
 	patience = 30 * time.Second
 	// renewal is the longest time between renewals. An agent can thus be off for nearly the whole lifetime of its certificate, and a new join key
 	// reaches all agents in a day.
@@ -43,7 +43,7 @@ type Agent struct {
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// temporaryError is a failure that may pass without an operator's help.
+// temporaryError is a failure that is worth retrying.
 type temporaryError struct{ error }
 
 func (e temporaryError) Unwrap() error { return e.error }
@@ -66,7 +66,7 @@ func (a *Agent) token() (*Token, error) {
 	return t, nil
 }
 
-// Check returns an error if the agent has neither a valid certificate nor a token that could get it one. It contacts nobody.
+// Check returns an error if the agent has neither a valid certificate nor a token to get one with. It contacts nobody.
 func (a *Agent) Check() error {
 	id, err := a.Store.load()
 	if err != nil || id.cert != nil && time.Now().Before(renewableUntil(id.cert)) {
@@ -82,7 +82,7 @@ func (a *Agent) Check() error {
 	return err
 }
 
-// Try asks a master whether it would issue a certificate, and changes nothing. It returns the master's time, if it has answered.
+// Try asks a master whether it would issue a certificate, and changes nothing. It returns the master's time, if the master answered.
 func (a *Agent) Try(ctx context.Context, master string) (time.Time, error) {
 	id, req, err := a.prepare()
 	if err != nil {
@@ -139,7 +139,7 @@ func untilRenewal(cert *x509.Certificate) time.Duration {
 // jitter shortens a wait by up to half, so that a group's machines don't all ask at once.
 func jitter(d time.Duration) time.Duration { return d - mathrand.N(d/2+1) }
 
-// obtain asks one master after another for a certificate, and stores it. The error is temporary if any master's is.
+// obtain asks one master after another for a certificate, and stores it. The error is temporary if any master's error is.
 func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
 	id, req, err := a.prepare()
 	if err != nil {
@@ -189,7 +189,7 @@ func (a *Agent) prepare() (id identity, req request, err error) {
 
 // ask sends a request to a master that has a certificate from one of the CAs, and returns the master's time.
 func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req request, into *response) (date time.Time, err error) {
-	body, _ := json.Marshal(req) // it has only text and bytes
+	body, _ := json.Marshal(req) // can't fail: only strings and bytes
 	post, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+master+Path, bytes.NewReader(body))
 	if err != nil {
 		return date, err
@@ -198,7 +198,7 @@ func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req 
 	client := http.Client{Timeout: patience, Transport: &http.Transport{
 		DialContext: a.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: patience, TLSClientConfig: &tls.Config{RootCAs: cas, MinVersion: tls.VersionTLS12},
 	}}
-	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // the token goes nowhere else
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // never send the token elsewhere
 	resp, err := client.Do(post)
 	switch {
 	case errors.As(err, &x509.UnknownAuthorityError{}):

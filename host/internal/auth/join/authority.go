@@ -22,7 +22,7 @@ import (
 const (
 	// minKey is the minimum length of a join key.
 	minKey = 32
-	// clockSkew is how early a certificate starts, for masters whose clocks are behind.
+	// clockSkew is how far certificates are backdated, for masters whose clocks are behind.
 	clockSkew = time.Hour
 )
 
@@ -30,7 +30,7 @@ const (
 type Config struct {
 	// KeyFile has the join keys, one on each line. The first one signs, and all are accepted.
 	KeyFile string
-	// ClusterCAs are what agents verify masters with.
+	// ClusterCAs are the CAs that agents use to verify masters.
 	ClusterCAs []*x509.Certificate
 	// ReadCAs, if it isn't nil, returns the CAs to use instead of ClusterCAs. It's for a master that writes its CA file itself.
 	ReadCAs func() []*x509.Certificate
@@ -47,13 +47,13 @@ type Authority struct {
 	conf Config
 	keys []key
 
-	// These are nil until Follow.
+	// These fields are nil until Follow is called.
 	documents *replica.Replica
 	tokens    *replica.Decoded[Tokens]
 	revoked   *replica.Decoded[Revocations]
 }
 
-// key is what is derived from a join key.
+// key holds the token key and the CA that are derived from one join key.
 type key struct {
 	tokens []byte
 	signer ed25519.PrivateKey
@@ -150,7 +150,6 @@ func (a *Authority) checkAgent(name, token string) error {
 	return nil
 }
 
-// nameFor returns the name of the agent that has a public key.
 func nameFor(csr *x509.CertificateRequest) string {
 	sum := sha256.Sum256(csr.RawSubjectPublicKeyInfo)
 	return fmt.Sprintf("agent-%x", sum[:16])

@@ -43,14 +43,14 @@ type Tokens struct {
 	ByID map[string]Grant `json:"tokens"`
 }
 
-// Grant is what the masters know of a token.
+// Grant is the masters' record of a token.
 type Grant struct {
 	Role Role `json:"role"`
 	// Hash is the SHA-256 of the secret. The secret is random, so it needs no slow hash.
 	Hash    []byte    `json:"hash"`
 	Expires time.Time `json:"expires"`
 	Uses    int       `json:"uses"`
-	// UsedBy has the names of the agents that have used the token, unless it's Unlimited.
+	// UsedBy lists the agents that have used the token. It's empty for an Unlimited token.
 	UsedBy  []string `json:"used_by,omitempty"`
 	Revoked bool     `json:"revoked,omitempty"`
 }
@@ -89,11 +89,11 @@ func (g Grant) counts(name string) bool {
 
 // Revocations has the agents whose certificates no master accepts.
 type Revocations struct {
-	// Agents says until when each name must be remembered. After that, its certificates can't be renewed anyway.
+	// Agents maps each revoked name to the time after which it can be forgotten, because its certificates can't be renewed anymore.
 	Agents map[string]time.Time `json:"agents"`
 }
 
-// Add revokes a name until expires, when its last certificate has expired. It forgets the names that no longer matter.
+// Add revokes a name whose last certificate expires at expires. It also forgets the names that no longer matter.
 func (r *Revocations) Add(name string, expires time.Time) {
 	if r.Agents == nil {
 		r.Agents = map[string]time.Time{}

@@ -34,7 +34,7 @@ func (a *Authority) Follow(documents *replica.Replica) {
 	a.documents, a.tokens, a.revoked = documents, replica.Decode[Tokens](documents, TokensKey), replica.Decode[Revocations](documents, RevokedKey)
 }
 
-// Revoked reports whether the shared documents have revoked the agent of that name.
+// Revoked reports whether the named agent is in the shared revocation list.
 func (a *Authority) Revoked(name string) bool {
 	if a.revoked == nil {
 		return false

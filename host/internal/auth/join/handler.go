@@ -35,7 +35,7 @@ type response struct {
 	CAs         []byte `json:"cas,omitempty"`
 }
 
-// Serve answers a request to Path. Any master can, whether or not it's the leader.
+// Serve answers a request to Path. Any master can serve it, not only the leader.
 func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Auditor) error {
 	var req request
 	err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxMessage)).Decode(&req)
@@ -51,7 +51,7 @@ func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Au
 	action, token, err := a.decide(req, csr)
 	entry := auth.Entry{Principal: auth.Principal{Name: "join-token:" + token}, Address: r.RemoteAddr, Action: action, Object: nameFor(csr)}
 	if err != nil {
-		if entry.Denied = err.Error(); token != "" { // strangers can't write to the log
+		if entry.Denied = err.Error(); token != "" { // unauthenticated clients must not fill the log
 			audit.Record(r.Context(), entry)
 		}
 		http.Error(w, entry.Denied, http.StatusForbidden)
@@ -66,7 +66,7 @@ func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Au
 		audit.Record(r.Context(), entry)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(resp) // the agent asks again
+	_ = json.NewEncoder(w).Encode(resp) // on error, the agent retries
 	return nil
 }
 

@@ -27,7 +27,7 @@ const (
 	LeavePath = "/enroll/leave"
 )
 
-// Cluster is what anybody may know about a cluster.
+// Cluster is the public information about a cluster.
 type Cluster struct {
 	// CAs are the cluster's CAs, in DER.
 	CAs []byte `json:"cas"`
@@ -67,9 +67,9 @@ type Departure struct {
 	CSR         []byte `json:"csr"`
 }
 
-// Registrar enrolls machines, and lets them leave. Only the leader may serve its Enroll and Leave.
+// Registrar enrolls machines, and lets them leave. Only the leader may call Enroll and Leave.
 type Registrar struct {
-	// Authority must follow the documents.
+	// Call Authority.Follow before using the Registrar.
 	Authority *Authority
 	Audit     *auth.Auditor
 	// Masters returns the addresses of the masters' HTTP APIs.
@@ -77,7 +77,7 @@ type Registrar struct {
 	// ClusterKeyFile has the key that new masters get. It's empty if the masters have several keys for different purposes.
 	ClusterKeyFile string
 
-	// counting is held while a use is counted, so that concurrent machines don't conflict with each other.
+	// counting serializes updates of tokens' use counts, so that concurrent joins don't conflict.
 	counting sync.Mutex
 }
 
@@ -92,7 +92,7 @@ func (g *Registrar) cluster() Cluster {
 	return Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters(), Network: network.Data}
 }
 
-// Enroll answers a request to EnrollPath. A stranger's request costs one hash, and isn't logged.
+// Enroll answers a request to EnrollPath. A request with a wrong token costs one hash, and isn't logged.
 func (g *Registrar) Enroll(w http.ResponseWriter, r *http.Request, _ auth.Principal) error {
 	var app Application
 	if !decode(w, r, &app) {
@@ -196,7 +196,7 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	}
 	name := cert.Subject.CommonName
 	if !g.Authority.Revoked(name) {
-		left := max(time.Until(cert.NotAfter), g.Authority.conf.Lifetime) // a copy of the key may have got a later certificate
+		left := max(time.Until(cert.NotAfter), g.Authority.conf.Lifetime) // a copy of the key may have obtained a newer certificate
 		err = edit(r.Context(), g.Authority.documents, RevokedKey, func(all *Revocations) error { all.Add(name, time.Now().Add(left)); return nil })
 		if err == nil {
 			g.Audit.Record(r.Context(), auth.Entry{Principal: auth.Principal{Name: name}, Address: r.RemoteAddr, Action: "REVOKE_AGENT", Object: name})
@@ -206,7 +206,7 @@ func (g *Registrar) Leave(w http.ResponseWriter, r *http.Request, _ auth.Princip
 	return nil
 }
 
-// decode reads a request's body. If it returns false, it has answered.
+// decode reads a request's body. If it returns false, it has already sent an error response.
 func decode(w http.ResponseWriter, r *http.Request, into any) bool {
 	err := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxMessage)).Decode(into)
 	if err != nil {
@@ -224,6 +224,6 @@ func answer(w http.ResponseWriter, result any, err error) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	default:
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(result) // the client asks again
+		_ = json.NewEncoder(w).Encode(result) // on error, the client retries
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
-// Store is where an agent keeps what it gets for a token.
+// Store names the files in which an agent keeps its certificate, key and CAs after joining.
 type Store struct {
 	// File has the agent's certificate and its key, so that one rename replaces both.
 	File string
@@ -37,14 +37,14 @@ func (s Store) Exists() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// Follow makes TLS settings use the stored certificate in place of their own. They read it for each handshake, and so follow renewals.
+// Follow makes conf use the stored certificate. The file is read for each handshake, so renewals take effect at once.
 func (s Store) Follow(conf *tls.Config) {
 	conf.Certificates = nil
 	conf.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.pair() }
 	conf.GetClientCertificate = func(wanted *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := s.pair()
 		if err == nil && wanted.SupportsCertificate(pair) != nil {
-			return &tls.Certificate{}, nil // a master's API may ask for the certificates of clients, and would refuse this one
+			return &tls.Certificate{}, nil // a master's API may ask for a client certificate, but would refuse this one
 		}
 		return pair, err
 	}

@@ -49,7 +49,6 @@ func parseToken(text string) (*Token, error) {
 	return &Token{Text: text, ID: parts[1], Expires: time.Unix(seconds, 0).UTC(), cas: cas}, nil
 }
 
-// sign appends the signature to the other parts of a token.
 func sign(key []byte, unsigned string) string {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(unsigned))

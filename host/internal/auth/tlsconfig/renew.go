@@ -19,7 +19,7 @@ import (
 const (
 	// renewalCheck is the longest time between two checks of a master's certificate.
 	renewalCheck = 10 * time.Second
-	// caWait is how long a master without a certificate waits for its registry to yield the CA.
+	// caWait is how long a master without a certificate waits for the CA to appear in its registry.
 	caWait = 10 * time.Second
 )
 

@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
-// ToSchedulers returns how a master connects to the job schedulers, which use TLS if it does. It follows changes to the files.
+// ToSchedulers returns the scheme and transport for a master's requests to the job schedulers, which use TLS if the
+// master does. The transport rereads the certificate files for each connection.
 func ToSchedulers(c *config.TLS) (scheme string, _ http.RoundTripper) {
 	dialer := &net.Dialer{Timeout: 3 * time.Second}
 	t := &http.Transport{DialContext: dialer.DialContext, IdleConnTimeout: 20 * time.Second}

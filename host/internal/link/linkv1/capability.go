@@ -1,32 +1,34 @@
 package linkv1
 
-// Executors is the capability in Hello of agents that can run custom executors and task groups.
+// Executors is an agent capability, sent in Hello: the agent can run custom executors and task groups.
 const Executors = "executors"
 
-// OrderedGroups is the capability in Hello of agents that follow jobproto.AfterLabel.
+// OrderedGroups is an agent capability, sent in Hello: the agent honors jobproto.AfterLabel.
 const OrderedGroups = "ordered-groups"
 
-// ImageUsers is the capability in Hello of agents that follow RunTask.Trusts. Other agents run each task as its user on the machine.
+// ImageUsers is an agent capability, sent in Hello: the agent honors RunTask.Trusts. Other agents run each task as its host user.
 const ImageUsers = "image-users"
 
-// ClusterImages is the capability in Hello of agents that can pull images from the job schedulers.
+// ClusterImages is an agent capability, sent in Hello: the agent can pull images from the job schedulers.
 const ClusterImages = "cluster-images"
 
-// OmittedDescriptions is the capability in Hello of agents that accept a launch without FrameworkInfo. They reuse the description from
-// the previous launch on the same connection.
+// OmittedDescriptions is an agent capability, sent in Hello: the agent accepts a launch without FrameworkInfo, and
+// reuses the FrameworkInfo of the previous launch on the same connection.
 const OmittedDescriptions = "omitted-descriptions"
 
-// Credits is the capability in Welcome of masters that answer CreditRequest. Only older agents ask. The answer comes at once, and tells
-// them that the master has read their earlier messages. Without it, they would drop executors' messages instead of slowing them down.
+// Credits is a master capability, sent in Welcome: the master answers CreditRequest, which only older agents send. The
+// immediate answer tells the agent that the master has read its earlier messages. Without this capability, such an
+// agent would drop executors' messages instead of slowing the executors down.
 const Credits = "credits"
 
-// NewAddresses is the capability in Welcome of masters that let an agent return with another address. Others make it end its tasks.
+// NewAddresses is a master capability, sent in Welcome: an agent may reconnect with a new address. Other masters make
+// it end its tasks.
 const NewAddresses = "new-addresses"
 
-// Documents is the capability in Welcome of masters that accept ReadDocuments, WriteDocuments and Revisions.
+// Documents is a master capability, sent in Welcome: the master accepts ReadDocuments, WriteDocuments and Revisions.
 const Documents = "documents"
 
-// Tokens is the capability in Welcome of masters that answer TokenRequest.
+// Tokens is a master capability, sent in Welcome: the master answers TokenRequest.
 const Tokens = "tokens"
 
 // ByMaster is the value of KillTask.KilledBy when the master kills a task without being asked.

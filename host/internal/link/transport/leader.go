@@ -12,8 +12,8 @@ func LeaderOnly(l net.Listener, leads func() bool, heard func() time.Time, patie
 	return &leaderListener{Listener: l, leads: leads, heard: heard, patience: patience}
 }
 
-// leaderListener closes the connections of agents unless this master is the leader. So an agent can try all masters with only one
-// TLS handshake. During an election, the listener leaves agents waiting, so that they don't have to try again and again.
+// leaderListener closes the connections of agents unless this master is the leader. So an agent that tries all masters pays for only
+// one TLS handshake. During an election, the listener holds connections, so that agents don't have to keep retrying.
 type leaderListener struct {
 	net.Listener
 
@@ -41,7 +41,7 @@ func (l *leaderListener) Accept() (net.Conn, error) {
 }
 
 // awaitElection waits until it's clear whether this master is the leader, and reports whether it is. Agents notice that
-// a leader is gone before the other masters do, so only a sign of life that comes after the call counts.
+// a leader is gone before the other masters do, so only contact with a leader after the call began counts.
 func (l *leaderListener) awaitElection() bool {
 	const poll, trust = 5 * time.Millisecond, time.Second
 	for began := time.Now(); !l.leads(); time.Sleep(poll) {

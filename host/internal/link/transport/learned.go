@@ -6,7 +6,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// MastersKey names the shared document with the Masters. Agents keep it on disk like any other, so they find their cluster even if all
+// MastersKey names the shared document with the Masters. Agents keep it on disk, so they find their cluster even if all
 // masters in their configuration have been replaced.
 var MastersKey = document.Key{Owner: document.Host, Name: "masters"}
 
@@ -17,13 +17,13 @@ type Masters struct {
 	Agents []string `json:"agents"`
 }
 
-// Before returns the addresses of the APIs, followed by the configured ones that aren't among them.
+// Before returns m.HTTP, followed by the addresses in configured that aren't in m.HTTP.
 func (m Masters) Before(configured []string) []string {
 	others := slices.DeleteFunc(slices.Clone(configured), func(address string) bool { return slices.Contains(m.HTTP, address) })
 	return slices.Concat(m.HTTP, others)
 }
 
-// learn takes over the listeners in the document, if they have changed.
+// learn adopts the masters' agent listeners from the shared document, if they have changed.
 func (f *Finder) learn() {
 	if f.Learned == nil {
 		return

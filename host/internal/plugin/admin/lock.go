@@ -93,9 +93,9 @@ func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error)
 	}
 	spec.User, spec.Group = process.Dynamic, ""
 	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
-		return plugin.Inspect(ctx, plugin.Options{}, spec) // it explains what is wrong with the file
+		return plugin.Inspect(ctx, plugin.Options{}, spec) // Inspect explains what is wrong with the file
 	}
-	if info.Mode()&0o005 != 0o005 || info.Mode()&(os.ModeSetuid|os.ModeSetgid) != 0 { // that user can't run it, or wouldn't stay that user
+	if info.Mode()&0o005 != 0o005 || info.Mode()&(os.ModeSetuid|os.ModeSetgid) != 0 { // the dynamic user can't run it, or it's setuid/gid
 		dir, err := os.MkdirTemp("", "mezzo-lock-")
 		if err != nil {
 			return nil, err

@@ -54,7 +54,6 @@ func setSource(spec *plugin.Spec, s *config.Settings, p config.Plugin) (err erro
 	return nil
 }
 
-// cgroupLimits returns the limits of a plugin's cgroup, or nil if it has none.
 func cgroupLimits(p config.Plugin) *cgroup.Limits {
 	if p.Cgroup == nil {
 		return nil

@@ -12,11 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Guard returns the agent's ID, or an error if a request must not reach the agent this way.
+// Guard returns the agent's ID, or an error if the request would bypass the master's authentication or policies.
 type Guard func(*http.Request, auth.Principal, authorizer.Action) (agent string, err error)
 
-// VersionRoute returns the endpoint of agents that rollouts use. Its parameters are kind, name, version and an optional plugin.Reason. It
-// responds with the new plugin.Status.
+// VersionRoute returns the agent endpoint that rollouts use. Its parameters are kind, name, version and an optional
+// plugin.Reason. It responds with the new plugin.Status.
 func (p *API) VersionRoute(guard Guard) endpoint.Route {
 	handler := func(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 		q := r.URL.Query()

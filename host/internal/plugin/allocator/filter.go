@@ -10,23 +10,24 @@ import (
 	contract "github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
-// filters counts the filters that the plugin has been asked to keep, for a metric. It's safe for concurrent use.
+// filters counts the offer filters that the allocator has been asked to keep, for a metric. It's safe for concurrent use.
 //
-// There can be a filter for each pair of framework and agent, so it only counts how many filters end at about the same
-// time. It therefore doesn't notice when a filter ends because its agent is removed.
+// There can be a filter for each pair of framework and agent, so it keeps only a count per approximate expiry time. It therefore
+// doesn't notice when a filter ends because its agent is removed.
 type filters struct {
 	mu   sync.Mutex
 	ends map[string]map[string]endCounts // by framework and role
 }
 
-// endCounts has the number of filters for each end, in Unix milliseconds.
+// endCounts maps an expiry time, in Unix milliseconds, to the number of filters that expire then.
 type endCounts map[int64]int
 
 func (c endCounts) expire(now time.Time) {
 	maps.DeleteFunc(c, func(end int64, _ int) bool { return end <= now.UnixMilli() })
 }
 
-// add rounds the end up by at most a sixteenth of the duration. That limits the entries to a few hundred, whatever the durations are.
+// add counts a filter. It rounds the expiry up by at most a sixteenth of the duration. That limits the entries to a few
+// hundred, whatever the durations are.
 func (c endCounts) add(now time.Time, refuse time.Duration) {
 	step := int64(1) << bits.Len64(uint64(refuse.Milliseconds())/32) //nolint:gosec // not negative
 	end := (now.Add(refuse).UnixMilli()/step + 1) * step
@@ -54,7 +55,6 @@ func (f *filters) update(now time.Time, u contract.Update) {
 	}
 }
 
-// of returns the counts for a framework's role, and makes them if they're missing.
 func (f *filters) of(framework, role string) endCounts {
 	if f.ends == nil {
 		f.ends = map[string]map[string]endCounts{}

@@ -14,13 +14,13 @@ import (
 	isolatorv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/isolator/v1"
 )
 
-// Can reports whether a launcher's process has an ability. If no process is running, it answers for the last one.
+// Can reports whether a launcher's process has an ability. If no process is running, it uses the last process's description.
 func (i *Isolator) Can(a contract.Ability) bool {
 	d := i.plugin.Description()
 	return d != nil && slices.Contains(d.Capabilities, string(a))
 }
 
-// Down returns why no process of the plugin runs, or nil if one does.
+// Down returns why the plugin isn't running, or nil if it is.
 func (i *Isolator) Down() error { return i.plugin.Down() }
 
 // Pin keeps the plugin from being replaced; see plugin.Plugin.Pin.
@@ -50,7 +50,7 @@ func (i *Isolator) State(ctx context.Context, r contract.StateRequest) (states [
 	return states, nil
 }
 
-// atOnce returns a client that neither waits for the plugin nor repeats calls.
+// atOnce returns a client that fails fast: it neither waits for the plugin nor retries.
 func (i *Isolator) atOnce() isolatorv1.RuntimeServiceClient {
 	return isolatorv1.NewRuntimeServiceClient(i.plugin.Conn())
 }

@@ -35,7 +35,7 @@ func (i *Isolator) OpenImages(ctx context.Context, r contract.OpenImagesRequest,
 	return i.wrapImages("OpenImages", err)
 }
 
-// PrepareImage makes a container's view of an image, for as long as that takes. It doesn't wait for a plugin that is down.
+// PrepareImage makes a container's view of an image. It has no timeout, and fails at once if the plugin is down.
 func (i *Isolator) PrepareImage(ctx context.Context, r contract.PrepareImageRequest, progress func(string)) (contract.PreparedImage, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -64,7 +64,7 @@ func (i *Isolator) ReleaseImages(ctx context.Context, r contract.ReleaseImagesRe
 	return i.wrap(err)
 }
 
-// PruneImages removes unused images, for as long as that takes. It doesn't wait for a plugin that is down.
+// PruneImages removes unused images. It has no timeout, and fails at once if the plugin is down.
 func (i *Isolator) PruneImages(ctx context.Context, r contract.PruneImagesRequest) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

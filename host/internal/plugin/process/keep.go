@@ -2,14 +2,14 @@ package process
 
 // Kept is a program that can still be started after its file was replaced or removed.
 type Kept struct {
-	// Path and SHA256 are those of the original.
+	// Path and SHA256 describe the original file.
 	Path, SHA256 string
 	copy         string // the path to open instead
-	// Release gives up the copy.
+	// Release frees the copy.
 	Release func()
 }
 
-// Keep keeps the program beyond Close. It may create a file in dir.
+// Keep preserves the program so that it can be started after Close. It may create a file in dir.
 func (b *Binary) Keep(dir string) (_ *Kept, err error) {
 	k := &Kept{Path: b.Path, SHA256: b.SHA256}
 	if k.copy, k.Release, err = b.keep(dir); err != nil {
@@ -18,7 +18,7 @@ func (b *Binary) Keep(dir string) (_ *Kept, err error) {
 	return k, nil
 }
 
-// Open is like OpenBinary. The process keeps the name that it had.
+// Open is like OpenBinary, for the kept copy. The process still gets the original's name.
 func (k *Kept) Open() (*Binary, error) {
 	b, err := OpenBinary(k.copy, k.SHA256)
 	if err == nil {

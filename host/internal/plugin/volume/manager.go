@@ -44,7 +44,7 @@ func (d *Driver) Grow(ctx context.Context, name string, size uint64) error {
 	return d.plugin.Wrap(err)
 }
 
-// Delete deletes a volume, if it exists. id is the ID that it must have, or empty.
+// Delete deletes a volume, if it exists. If id isn't empty, the volume must have that ID.
 func (d *Driver) Delete(ctx context.Context, name, id string) error {
 	client, instance := d.manager()
 	_, err := client.DeleteVolume(ctx, &volumev1.DeleteVolumeRequest{OperationId: rand.Text(), Instance: instance, Volume: name, Id: id})

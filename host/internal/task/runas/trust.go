@@ -13,11 +13,11 @@ import (
 // applies to containers of type DOCKER.
 const Label = "image_user"
 
-// Trusts is a set of ways to run a task. A master asks its policy about each way that a task could run, and sends the allowed ones to
-// the agent. The agent removes those that its own policy denies, and uses the best one that is left.
+// Trusts is a set of trust levels at which a task can run. A master asks its policy about each possible level, and sends the allowed
+// levels to the agent. The agent removes the levels that its own policy denies, and uses the best remaining one.
 type Trusts uint32
 
-// OnlyAsUser is the set for tasks that keep Mesos's rule.
+// OnlyAsUser is the set for tasks that follow Mesos's rule for users.
 const OnlyAsUser Trusts = 1 << containerizer.AsUser
 
 // Has reports whether t is in the set.
@@ -32,7 +32,7 @@ func (s Trusts) All(yield func(containerizer.Trust) bool) {
 	}
 }
 
-// Without returns the ways that remain for a task when t is denied. If the task may not be the user that it names, AsRoot goes too.
+// Without returns the trust levels that remain when t is denied. Denying AsUser to a task that names a user also removes AsRoot.
 func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
 	if t == containerizer.AsUser && Named(info) != "" {
 		s &^= 1 << containerizer.AsRoot
@@ -40,8 +40,8 @@ func (s Trusts) Without(t containerizer.Trust, info *mesos.TaskInfo) Trusts {
 	return s &^ (1 << t)
 }
 
-// Best returns the way in which a task runs. AsRoot comes first. A task that names a user prefers that user on the
-// machine. For other tasks, the framework's user is the last resort, because most images don't work as that user.
+// Best returns the trust level to run a task at. AsRoot always wins. A task that names a user prefers AsUser to
+// InNamespace. Other tasks prefer InNamespace, because most images don't work as the framework's user.
 func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 	switch {
 	case s.Has(containerizer.AsRoot):
@@ -52,7 +52,8 @@ func (s Trusts) Best(info *mesos.TaskInfo) containerizer.Trust {
 	return containerizer.AsUser
 }
 
-// Possible returns the ways in which a task could run. A task of a group must have the group's executor. agent is as for Task.
+// Possible returns the trust levels at which a task could run. A group's task must include the group's executor. For
+// agent, see Task.
 func Possible(info *mesos.TaskInfo, agent string) Trusts {
 	c := info.GetContainer()
 	if e := info.GetExecutor(); e.GetCommand() != nil {
@@ -77,7 +78,7 @@ func CheckLabel(info *mesos.TaskInfo) error {
 	return nil
 }
 
-// label returns the last value of Label. A custom executor's labels come after its task's.
+// label returns the last value of Label. A custom executor's labels override its task's.
 func label(info *mesos.TaskInfo) string {
 	for _, labels := range [...]*mesos.Labels{info.GetExecutor().GetLabels(), info.GetLabels()} {
 		for _, l := range slices.Backward(labels.GetLabels()) {
@@ -94,7 +95,7 @@ func Named(info *mesos.TaskInfo) string {
 	return cmp.Or(info.GetCommand().GetUser(), info.GetExecutor().GetCommand().GetUser())
 }
 
-// Choice is how a container runs. The zero value is Mesos's rule.
+// Choice is a container's trust level and the source of its user. The zero value is Mesos's rule.
 type Choice struct {
 	Trust containerizer.Trust
 	// ImageUser is set if the image decides the user.

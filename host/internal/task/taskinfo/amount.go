@@ -7,7 +7,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Amounts has quantities of resources by name, for policies. Ranges and sets count their members.
+// Amounts maps resource names to quantities, for policies. For ranges and sets, the quantity is the number of members.
 type Amounts map[string]float64
 
 // Unlimited is the largest amount. It stands for infinity, which JSON can't express.
