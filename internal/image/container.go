@@ -74,7 +74,7 @@ func (s *Store) mount(container, destination string, i *Image, copyLayers func(C
 	return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: s.overlayOptions(from, own)}, nil
 }
 
-// newView makes the folder for a container's view of an image. It replaces what an interrupted attempt has left.
+// newView makes the folder for a container's view of an image. It discards the leftovers of an interrupted attempt.
 func (s *Store) newView(container, destination string, i *Image) (folder string, err error) {
 	folder = filepath.Join(s.config.Folder, containersFolder, container, shortName(destination))
 	if err := s.discard(folder); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -90,10 +90,10 @@ func (s *Store) newView(container, destination string, i *Image) (folder string,
 	return folder, os.WriteFile(filepath.Join(folder, usedName), text, 0o600)
 }
 
-// usedName is the file in a view's folder that says which image it shows. It needn't reach the disk, because no container survives a reboot.
+// usedName is the file in a view's folder that names the view's image. It needs no fsync, because no container survives a reboot.
 const usedName = "image.json"
 
-// Hold keeps images until a container is removed. It's for containers whose views have no usedName.
+// Hold keeps images from being evicted until a container is removed. It's for containers whose views have no usedName file.
 func (s *Store) Hold(container string, images ...*Image) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,12 +141,12 @@ func (s *Store) archives(destination string, i *Image) isolator.Mount {
 	return m
 }
 
-// overlayOptions returns the mount options for layers (lowest first) and a container's own folder. They may be too long for mount(2); see
-// plugins/internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the options. Otherwise, a truncated path could become
-// a layer.
+// overlayOptions returns the mount options for layers (lowest first) and a container's own folder. They may be too long
+// for mount(2); see plugins/internal/overlay. workdir comes last, so that the mount fails if the kernel truncates the
+// options. Otherwise, a truncated path could become a layer.
 //
-// With volatile, Linux ignores fsync. Without it, the unmount waits until all tasks' files have reached the disk. Nothing is lost: fsync only
-// matters if the machine crashes, and no container's files survive a reboot.
+// With volatile, Linux ignores fsync. Without volatile, the unmount waits until all tasks' files have reached the disk.
+// Nothing is lost: fsync only matters if the machine crashes, and no container's files survive a reboot.
 func (s *Store) overlayOptions(layers []string, own string) []string {
 	down := slices.Clone(layers)
 	slices.Reverse(down)

@@ -22,8 +22,8 @@ type Command struct {
 	Args, Env []string
 }
 
-// Runner starts mezzo-fetch apart from other processes, calls talk with its standard input and output, and then ends it. Reads and writes
-// must fail once ctx ends.
+// Runner starts mezzo-fetch in isolation, calls talk with its standard input and output, and then kills it. Reads and
+// writes must fail once ctx ends.
 type Runner func(ctx context.Context, c Command, talk func(io.ReadWriter) error) error
 
 // Run is the Runner that starts a process. mezzo-fetch limits its own memory, and exits when this process does.
@@ -53,12 +53,11 @@ func Run(ctx context.Context, c Command, talk func(io.ReadWriter) error) error {
 	return err
 }
 
-// fetcher gives jobs to mezzo-fetch.
 type fetcher struct {
 	run            Runner
 	path, instance string
 	timeout        time.Duration
-	env            []string // the agent's
+	env            []string // the agent's environment
 }
 
 // pull pulls an image. mezzo-fetch holds the image's layers until it exits, which happens after deliver returns.
@@ -77,12 +76,12 @@ func (f *fetcher) pull(ctx context.Context, job Job, progress func(string), deli
 	})
 }
 
-// copy copies the layers of an image into one folder.
 func (f *fetcher) copy(ctx context.Context, job CopyJob) error {
 	return f.do(ctx, "copy", job, job.Memory, func(string) {}, func(Update) error { return nil })
 }
 
-// do runs mezzo-fetch until it has finished, ctx ends or the time is up. It passes the last update to finish, and then ends mezzo-fetch.
+// do runs mezzo-fetch until it has finished, ctx ends or the timeout expires. It passes the last update to finish, and
+// then ends mezzo-fetch.
 func (f *fetcher) do(ctx context.Context, kind string, job any, limit memory.Limit, progress func(string), finish func(Update) error) error {
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(f.timeout, math.MaxInt64))
 	defer cancel()
@@ -104,7 +103,7 @@ func (f *fetcher) do(ctx context.Context, kind string, job any, limit memory.Lim
 	return err
 }
 
-// lastUpdate reads what mezzo-fetch reports until it has finished.
+// lastUpdate reads mezzo-fetch's updates, passes on the progress lines, and returns the final update.
 func lastUpdate(socket io.Reader, limit memory.Limit, progress func(string)) (Update, error) {
 	const longest = 16 << 20
 	limited := &io.LimitedReader{R: socket}

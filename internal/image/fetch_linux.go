@@ -5,7 +5,6 @@ import (
 	"syscall"
 )
 
-// setApart gives mezzo-fetch the namespaces in which it confines itself.
 func setApart(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWIPC | syscall.CLONE_NEWUTS}
 }

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ReadFile returns a regular file of an image, as a container would see it, without mounting the image. The file may have up to limit bytes.
-// A container must hold the image.
+// ReadFile returns a regular file of an image, as a container would see it, without mounting the image. It fails for a
+// file over limit bytes. A container must hold the image.
 func (s *Store) ReadFile(i *Image, path string, limit int64) ([]byte, error) {
 	view := &stack{found: map[string][]string{}}
 	for _, digest := range slices.Backward(i.Layers) {
@@ -33,10 +33,11 @@ func (s *Store) ReadFile(i *Image, path string, limit int64) ([]byte, error) {
 	return os.ReadFile(file)
 }
 
-// stack looks up paths without links in layers, by the rules of overlayfs. It's a [securejoin.VFS]. Layers never change.
+// stack looks up symlink-free paths in layers, by the rules of overlayfs. It's a [securejoin.VFS]. It caches results,
+// as layers never change.
 type stack struct {
 	layers []string            // the highest first
-	found  map[string][]string // the results of sources
+	found  map[string][]string // the cache of sources
 }
 
 // maxLookups limits how many paths a stack looks up in all layers while it follows an image's links.
@@ -54,7 +55,7 @@ func (s *stack) find(path string) (string, error) {
 	return all[0], nil
 }
 
-// sources returns what a path consists of: one file, or the folders that are merged. It follows no link.
+// sources returns the layer entries that make up a path: one file, or the folders that are merged. It follows no symlinks.
 func (s *stack) sources(path string) []string {
 	if strings.Trim(path, "/") == "" {
 		return s.layers

@@ -22,10 +22,10 @@ type diskFullError struct{ error }
 // Unwrap keeps IsDiskFull true.
 func (diskFullError) Unwrap() error { return syscall.ENOSPC }
 
-// withRoom calls write. As long as write finds the disk full, withRoom removes unused images and retries. Nobody knows an image's size
-// before it's unpacked, so each round removes twice as many as the one before: that spares most images, and takes few rounds.
+// withRoom calls write. As long as write finds the disk full, withRoom removes unused images and retries. An image's size is unknown
+// until it's unpacked, so each round removes twice as many images as the last: that spares most images, and takes few rounds.
 //
-// If write fails, it must remove what it has written. So an image that is too large doesn't leave the disk full.
+// If write fails, it must remove what it has written, so that an oversized image doesn't leave the disk full.
 func (s *Store) withRoom(ctx context.Context, write func() error) error {
 	for count := 1; ; count *= 2 {
 		before := s.evicted.Load()
@@ -39,7 +39,7 @@ func (s *Store) withRoom(ctx context.Context, write func() error) error {
 		if err := s.evict(count); err != nil {
 			s.config.Log.Warn("could not remove unused images", "error", err)
 		}
-		if s.evicted.Load() == before { // nor have Watch and other pulls removed any
+		if s.evicted.Load() == before { // nobody could evict anything, not even Watch or other pulls
 			return err
 		}
 	}

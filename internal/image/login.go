@@ -27,15 +27,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 )
 
-// The store runs credential helpers itself, and only those that the agent's docker_config names. mezzo-fetch, which reads a task's credentials,
-// runs none for an image. It also lacks the environment and the memory that helpers need.
+// The store runs credential helpers itself, and only those that the agent's docker_config names. mezzo-fetch, which reads a task's
+// credentials, never runs a helper for an image. It also lacks the environment and the memory that helpers need.
 
 // Login is a credential helper's answer for one registry.
 type Login struct {
 	Username, Password, IdentityToken string
-	// Error says why the helper gave no answer. The pull goes on without it, because the image may be public.
+	// Error says why the helper gave no answer. The pull continues without a login, because the image may be public.
 	Error string
-	// Skipped means that credsStore wasn't asked, because the operator doesn't name the registry.
+	// Skipped means that credsStore wasn't asked, because the configuration doesn't name the registry.
 	Skipped bool
 }
 
@@ -87,11 +87,11 @@ type helperConfig struct {
 	Auths   map[string]any    `json:"auths"`
 }
 
-// ecrHost matches Amazon's registries. The region is strict, because anybody can name an S3 bucket under amazonaws.com.
+// ecrHost matches Amazon's registries. It matches the region strictly, because anybody can name an S3 bucket under amazonaws.com.
 var ecrHost = regexp.MustCompile(`^(public\.ecr\.aws|\d{12}\.dkr[.-]ecr(-fips)?\.[a-z]+(-[a-z]+)+-\d+\.(amazonaws\.com(\.cn)?|on\.aws))$`)
 
-// helperFor returns the name of a registry's helper, or "". Some helpers give the machine's token for any host, and tasks choose their
-// registries. So credsStore is skipped unless the operator names the registry.
+// helperFor returns the name of a registry's helper, or "". Some helpers give the machine's token for any host, and
+// tasks choose their registries. So it skips credsStore unless the configuration names the registry.
 func (c helperConfig) helperFor(registry string, s Sources) (name string, skipped bool) {
 	for of, own := range c.Helpers {
 		if endpoint.Canonical(of) == registry {
@@ -99,7 +99,7 @@ func (c helperConfig) helperFor(registry string, s Sources) (name string, skippe
 		}
 	}
 	named := slices.Collect(maps.Keys(c.Auths))
-	if registry != endpoint.DockerHub { // it's the default of Registry, so only a login counts
+	if registry != endpoint.DockerHub { // Docker Hub is Registry's default, so only a login counts
 		named = append(named, s.Registry)
 		for of, mirror := range s.Mirrors {
 			named = append(named, of, mirror)
@@ -127,7 +127,7 @@ func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
 		return nil
 	}
 	if text, err := job.Sources.ReadDockerConfig(); err != nil || json.Unmarshal(text, &config) != nil {
-		return nil // the pull reads it, too, and reports what is wrong
+		return nil // the pull reads the file too, and reports the error
 	}
 	logins := map[string]Login{}
 	for _, registry := range job.registries() {
@@ -150,7 +150,7 @@ func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
 	return logins
 }
 
-// helper is one run of a credential helper. It implements client.Program, whose own implementation has no timeout.
+// helper is one run of a credential helper. It implements client.Program, because the library's version has no timeout.
 type helper struct {
 	program        string
 	timeout        time.Duration
@@ -160,7 +160,7 @@ type helper struct {
 	failure        error // of the process
 }
 
-// get asks for a registry's credentials. They are empty if the helper has none. An error's text follows the helper's name.
+// get asks for a registry's credentials, which are empty if the helper has none. An error reads as a phrase after the helper's name.
 func (h *helper) get(ctx context.Context, registry string) (Login, error) {
 	if registry == endpoint.DockerHub {
 		registry = "https://index.docker.io/v1/" // the name under which docker login stores them
@@ -234,7 +234,7 @@ func (h *helper) Output() ([]byte, error) {
 	return h.stdout.text.Bytes(), h.failure
 }
 
-// complaint returns what a helper has said about its failure. If it claims to have succeeded, its standard output may be a secret.
+// complaint returns a failed helper's error output. It omits stdout if the helper exited successfully, because that may be a secret.
 func (h *helper) complaint() string {
 	text := h.stderr.text.String()
 	if h.failure != nil && !h.stdout.full {
@@ -243,7 +243,7 @@ func (h *helper) complaint() string {
 	return display.Ends(strings.TrimSpace(text), 1024)
 }
 
-// capped is a buffer that refuses to grow beyond any real answer.
+// capped is a buffer with a size limit far above any real answer.
 type capped struct {
 	text bytes.Buffer
 	full bool

@@ -8,7 +8,7 @@ import (
 // ErrNoMappedOverlays means that the kernel refuses an overlay whose layers are on an ID-mapped mount.
 var ErrNoMappedOverlays = errors.New("the kernel has no overlays for user namespaces, which came with Linux 5.19")
 
-// mappedOverlays remembers whether the kernel has overlays of ID-mapped mounts. The zero value doesn't know yet.
+// mappedOverlays caches whether the kernel supports overlays on ID-mapped mounts. The zero value means unknown.
 type mappedOverlays struct {
 	mu      sync.Mutex
 	support support
@@ -22,14 +22,14 @@ const (
 	unsupported
 )
 
-// missing reports whether the kernel is known to lack such overlays.
 func (m *mappedOverlays) missing() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.support == unsupported
 }
 
-// usesMappedOverlay is usesOverlay for containers with user namespaces. Distributions backport features, so it tries a mount.
+// usesMappedOverlay is usesOverlay for containers with user namespaces. Distributions backport features, so it tries a
+// mount instead of checking the kernel version.
 func (s *Store) usesMappedOverlay(folder string) (bool, error) {
 	overlay, err := s.usesOverlay(folder)
 	if !overlay || s.config.Backend == "overlay" {

@@ -15,7 +15,6 @@ import (
 
 var errNeedsDownload = sdk.Errorf(sdk.NotFound, "the image has to be pulled or copied")
 
-// prepare makes a container's view of an image.
 func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, progress func(string)) (p isolator.PreparedImage, err error) {
 	want := Request{
 		Name: r.Name, Appc: (*Appc)(r.Appc), DockerConfig: string(r.DockerConfig), Refresh: r.Refresh, Memory: memory.Limit(r.Memory),
@@ -40,7 +39,7 @@ func (s *session) prepare(ctx context.Context, r isolator.PrepareImageRequest, p
 		p.Mount, err = mount(r.Container, r.Destination, i, copyLayers)
 		return err
 	})
-	if err == nil && r.UserNamespace && s.mapped.missing() { // nobody has chosen copies, so they must not be a way around disk limits
+	if err == nil && r.UserNamespace && s.mapped.missing() { // the operator didn't choose copies, so they must not evade disk limits
 		p.Copies = []string{p.Mount.Source}
 	}
 	if err != nil || want.Brief {
@@ -72,7 +71,7 @@ func (s *session) find(ctx context.Context, container string, want Request, prog
 	case cached == nil:
 		return s.Pull(ctx, container, want, progress)
 	}
-	const patience = 30 * time.Second // the container can do without the new description
+	const patience = 30 * time.Second // the container can start without the new description
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	found, err := s.Pull(limited, container, want, progress)

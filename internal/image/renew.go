@@ -2,13 +2,14 @@ package image
 
 import "time"
 
-// descriptionVersion grows when agents keep more of an image's configuration. Version 0 lacks Volumes, StopSignal, HealthCheck and ArgsEscaped.
+// descriptionVersion is incremented when agents cache more of an image's configuration. Version 0 lacks Volumes,
+// StopSignal, HealthCheck and ArgsEscaped.
 const descriptionVersion = 1
 
 func (i *Image) outdated() bool { return i.Version < descriptionVersion }
 
-// Renewal returns a request for the description of a cached image, and whether that is needed. It neither downloads layers, nor follows
-// a tag to another image.
+// Renewal returns a request that refreshes a cached image's description, and whether a refresh is needed. The request
+// neither downloads layers, nor follows a tag to another image.
 func (s *Store) Renewal(r Request, cached *Image) (Request, bool) {
 	if r.Brief || r.Appc != nil || !cached.outdated() {
 		return r, false

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Service offers a store to the agent. A runtime embeds it, and declares isolator.CanStoreImages. The process may be killed at any time:
-// the next one finds everything in the store's folder.
+// Service offers an image store to the agent. A runtime embeds it, and declares isolator.CanStoreImages. The process
+// may be killed at any time: the next process finds everything in the store's folder.
 type Service struct {
 	boot string
 	run  Runner
@@ -78,7 +78,6 @@ func (s *Service) OpenImages(ctx context.Context, r isolator.OpenImagesRequest, 
 	return ctx.Err()
 }
 
-// fail notes why the store can't be opened.
 func (s *Service) fail(err error) error {
 	err = sdk.Errorf(sdk.FailedPrecondition, "%w", err)
 	s.set(nil, err)
@@ -134,7 +133,7 @@ type brokenError struct{ error }
 // Unwrap returns the reason.
 func (e brokenError) Unwrap() error { return e.error }
 
-// call runs f while the store is open, and no other call for the container runs. Errors from f are final, unless it was interrupted.
+// call runs f if the store is open, one call per container at a time. Errors from f are final, unless f was canceled.
 func (s *Service) call(ctx context.Context, container string, f func(context.Context, *session) error) error {
 	s.mu.Lock()
 	open, broken := s.current, s.broken

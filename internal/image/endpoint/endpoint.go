@@ -22,7 +22,7 @@ type Settings struct {
 	Insecure []string
 	// CertsDir has a folder of certificates for each registry, like Docker's certs.d.
 	CertsDir string
-	// Redirects has, by registry, the private addresses that it may name in redirects and as its token server.
+	// Redirects lists, for each registry, the private addresses that it may redirect to or use as its token server.
 	Redirects map[string][]string
 	// Isolated keeps pulls away from teams' forwarded ports. Shared lists the hosts that are exempt; see isShared.
 	Isolated bool
@@ -31,9 +31,9 @@ type Settings struct {
 	loaded map[string]*tls.Config // by registry; see Load
 }
 
-// Transport returns the transport for requests to host during a pull from registry. Both are a name or an address with an optional port. They
-// differ for token servers and object stores, which get the registry's TLS settings, as in Docker. The transport refuses plain HTTP unless
-// the host is insecure, or on this machine.
+// Transport returns the transport for requests to host during a pull from registry. Each is a name or an address, with
+// an optional port. host differs from registry for token servers and object stores, which get the registry's TLS
+// settings, as in Docker. The transport refuses plain HTTP unless the host is insecure, or on this machine.
 func (s Settings) Transport(ctx context.Context, registry, host string) (*http.Transport, error) {
 	config, err := s.tlsConfig(registry)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s Settings) Transport(ctx context.Context, registry, host string) (*http.T
 	return t, nil
 }
 
-// IsInsecure reports whether Insecure names a host, or has all of its addresses in its ranges.
+// IsInsecure reports whether Insecure lists a host, or has CIDR ranges that contain all of the host's addresses.
 func (s Settings) IsInsecure(ctx context.Context, host string) bool {
 	if s.names(host) {
 		return true
@@ -98,7 +98,7 @@ func isLoopback(host string) bool {
 	return err == nil && a.IsLoopback()
 }
 
-// stayInRanges refuses a connection if a second lookup of an insecure host leads out of the insecure ranges.
+// stayInRanges refuses a connection if a second DNS lookup of an insecure host returns an address outside the insecure ranges.
 func (s Settings) stayInRanges(_, address string, _ syscall.RawConn) error {
 	if a, err := netip.ParseAddrPort(address); err != nil || !inRanges(s.Insecure, a.Addr()) {
 		return fmt.Errorf("%s is outside the ranges in insecure_registries", address)
@@ -106,7 +106,6 @@ func (s Settings) stayInRanges(_, address string, _ syscall.RawConn) error {
 	return nil
 }
 
-// inRanges reports whether one of the entries is a CIDR range that contains an address.
 func inRanges(entries []string, a netip.Addr) bool {
 	return slices.ContainsFunc(entries, func(entry string) bool {
 		prefix, err := netip.ParsePrefix(entry)
@@ -158,7 +157,7 @@ func Host(u *url.URL) string {
 	return u.Hostname()
 }
 
-// Canonical returns the name of a registry or repository in the form in which names are compared. Docker writes them in many ways.
+// Canonical normalizes the name of a registry or repository for comparison. Docker writes these names in many ways.
 func Canonical(s string) string {
 	s = strings.TrimPrefix(strings.TrimPrefix(s, "https://"), "http://")
 	for _, ending := range []string{"/", "/v1", "/v2"} {
@@ -179,8 +178,8 @@ const DockerHub = "docker.io"
 
 func hostname(host string) string { return (&url.URL{Host: host}).Hostname() }
 
-// pinLocalhost replaces the host localhost with 127.0.0.1. The name usually stands for ::1 as well, and Go tries that first. If a registry
-// listens only on 127.0.0.1, any user could take its port on ::1, and pose as it without TLS.
+// pinLocalhost replaces the host localhost with 127.0.0.1. The name usually stands for ::1 as well, and Go tries that first. If a
+// registry listens only on 127.0.0.1, any user could take its port on ::1, and impersonate the registry without TLS.
 func pinLocalhost(name string) string {
 	if name == "localhost" {
 		return "127.0.0.1"

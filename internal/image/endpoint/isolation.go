@@ -10,11 +10,11 @@ import (
 	"syscall"
 )
 
-// All teams share the images that an agent has pulled. So an isolated pull has the access of a task without a team: the
-// network cluster refuses it at a forwarded port, unless the port is exposed to all teams.
+// All teams share the images that an agent has pulled. So an isolated pull gets only the access of a task without a
+// team: the cluster network refuses its connections to a forwarded port, unless the port is exposed to all teams.
 
-// isShared reports whether the operator has named a host with its port, and so offers it to all teams. A range of addresses doesn't count,
-// because it may contain the agents.
+// isShared reports whether the operator has named a host with its port, which offers the host to all teams. A range of
+// addresses doesn't count, because it may contain the agents.
 func (s Settings) isShared(registry, host string) bool {
 	named := slices.Concat(s.Shared, s.Insecure)
 	for of, stores := range s.Redirects {

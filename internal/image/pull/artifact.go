@@ -50,7 +50,7 @@ func OpenArtifact(ctx context.Context, job image.Job) (*Artifact, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, _ = x509.SystemCertPool() // it's read only once
+	_, _ = x509.SystemCertPool() // load it now; Go caches it
 	a := &Artifact{puller: &puller{job: job, report: func(string) {}, loaded: &endpoints}}
 	for _, registry := range registries {
 		var options []name.Option
@@ -91,7 +91,7 @@ func (a *Artifact) Read(ctx context.Context, file string, w io.Writer) error {
 		return nil
 	}
 	if slices.ContainsFunc(failures, func(err error) bool { return !errors.Is(err, fs.ErrNotExist) }) {
-		return errors.New(errors.Join(failures...).Error()) // a registry that hasn't answered may have it
+		return errors.New(errors.Join(failures...).Error()) // a registry that didn't answer may have the tag
 	}
 	return fs.ErrNotExist
 }
@@ -145,7 +145,7 @@ func (a *Artifact) Push(ctx context.Context, configType string, files map[string
 }
 
 func (a *Artifact) push(ctx context.Context, tag name.Tag, auth authn.Authenticator, m rawManifest, layers []v1.Layer) error {
-	// Sign in for pushing first: some registries refuse a mere reader of a repository that doesn't exist yet.
+	// Sign in for pushing first: some registries refuse read-only access to a repository that doesn't exist yet.
 	wire := transport.NewUserAgent(newWire(a.puller, tag.RegistryStr()), "mezzo")
 	session, err := transport.NewWithContext(ctx, tag.Registry, auth, wire, []string{tag.Scope(transport.PushScope)})
 	if err != nil {
@@ -157,7 +157,7 @@ func (a *Artifact) push(ctx context.Context, tag name.Tag, auth authn.Authentica
 			return err
 		}
 	}
-	// Registries can't replace a tag conditionally, so look as late as possible.
+	// Registries can't replace a tag conditionally, so check the tag as late as possible.
 	switch old, err := remote.Get(tag, options...); {
 	case status(err) == http.StatusNotFound:
 		return remote.Put(tag, m, options...)
@@ -169,7 +169,6 @@ func (a *Artifact) push(ctx context.Context, tag name.Tag, auth authn.Authentica
 	return nil
 }
 
-// rawManifest is the manifest of an OCI image.
 type rawManifest []byte
 
 // RawManifest implements remote.Taggable.
@@ -178,7 +177,7 @@ func (m rawManifest) RawManifest() ([]byte, error) { return m, nil }
 // MediaType tells the library what to send as the Content-Type.
 func (rawManifest) MediaType() (types.MediaType, error) { return types.OCIManifestSchema1, nil }
 
-// try calls f with a registry's credentials until f succeeds or fails for good. It adds advice to the error.
+// try calls f with a registry's credentials until f succeeds or fails permanently. It adds advice to the error.
 func (a *Artifact) try(ctx context.Context, tag name.Tag, f func(authn.Authenticator) error) error {
 	auth, err := a.keys.Resolve(tag.Context())
 	if err == nil {
@@ -201,7 +200,6 @@ func (a *Artifact) try(ctx context.Context, tag name.Tag, f func(authn.Authentic
 	return nil
 }
 
-// status returns the HTTP status in an error, or 0.
 func status(err error) int {
 	if answer, ok := errors.AsType[*transport.Error](err); ok {
 		return answer.StatusCode

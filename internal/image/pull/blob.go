@@ -9,18 +9,18 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 )
 
-// headway is how many new bytes make an attempt count as a success, even if it's cut off. Some proxies end every long download.
+// headway is how many new bytes an attempt must deliver to reset the failure count. Some proxies cut off every long download.
 const headway = 1 << 20
 
 // blob is the content of a layer or a configuration. If the connection breaks, blob resumes the download, so the reader
-// notices nothing. The library checks the digest of the whole.
+// notices nothing. The library checks the digest of the whole blob.
 type blob struct {
 	session *session
 	request *http.Request
 	tries   *attempts
 	body    io.ReadCloser
-	offset  int64 // bytes that the reader has got
-	began   int64 // the offset at which body took over
+	offset  int64 // bytes delivered to the reader
+	began   int64 // the offset at which the current body started
 	noRange bool  // the server has answered a Range wrongly
 	err     error // final
 }

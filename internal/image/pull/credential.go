@@ -13,11 +13,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-// keychain has credentials by registry, or by the beginning of a repository's name.
+// keychain maps a registry, or a prefix of a repository's name, to credentials.
 type keychain map[string]authn.AuthConfig
 
-// newKeychain returns the credentials for a job. Those of the task replace those of the agent, and the answer of a credential helper replaces
-// the file's entry for that registry.
+// newKeychain returns the credentials for a job. The task's credentials replace the agent's, and a credential helper's
+// answer replaces the file's entry for that registry.
 func newKeychain(job image.Job) (keychain, error) {
 	text, whose := []byte(job.DockerConfig), "the task's"
 	if len(text) == 0 {
@@ -32,7 +32,7 @@ func newKeychain(job image.Job) (keychain, error) {
 	}
 	auths, err := parseAuths(text)
 	if err != nil {
-		// The error could quote a part of the text.
+		// Don't wrap the error: it could quote the credentials.
 		return nil, fmt.Errorf("read %s credentials: they are not in the format of Docker's config.json", whose)
 	}
 	keys := keychain{}
@@ -94,7 +94,7 @@ func loginAdvice(job image.Job, registry string) string {
 	return "give the task credentials for it, or set docker_config on the agent"
 }
 
-// decodeAuth replaces the attribute auth, which is user:password in Base64.
+// decodeAuth decodes the auth field, which is user:password in Base64, into Username and Password.
 func decodeAuth(c *authn.AuthConfig) error {
 	if c.Auth == "" {
 		return nil
@@ -108,7 +108,7 @@ func decodeAuth(c *authn.AuthConfig) error {
 	return nil
 }
 
-// Resolve implements authn.Keychain. The longest match counts.
+// Resolve implements authn.Keychain. The longest match wins.
 func (k keychain) Resolve(r authn.Resource) (authn.Authenticator, error) {
 	best, found := "", authn.AuthConfig{}
 	target := endpoint.Canonical(r.String())

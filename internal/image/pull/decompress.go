@@ -36,7 +36,7 @@ func newDecompressed(compressed io.ReadCloser, limit memory.Limit, room *unpack.
 	return &decompressed{Reader: room.Limit(content), compressed: r, Closer: compressed, limit: limit}, nil
 }
 
-// decompressed also reads what follows the compressed data, because the layer's digest is checked only at the end.
+// decompressed is a layer's reader. It also drains what follows the compressed data, because the digest is checked only at EOF.
 type decompressed struct {
 	io.Reader
 	io.Closer

@@ -46,7 +46,7 @@ func (p *puller) find(ctx context.Context) (*source, error) {
 		}
 		p.report(fmt.Sprintf("The mirror %s doesn't have image %s, so it's pulled from its registry: %v", mirror, p.job.Name, err))
 	}
-	return p.findAt(ctx, ref, p.job.Digest != "") // a launch can do without a renewed description
+	return p.findAt(ctx, ref, p.job.Digest != "") // a launch can go on without a renewed description
 }
 
 // parseName parses an image's name. Each part must begin as Docker requires. Otherwise, ".." could lead to images that
@@ -135,7 +135,6 @@ func (p *puller) fetchManifest(ctx context.Context, ref name.Reference, session 
 	return &source{Image: chosen, origin: ref.Context().RegistryStr(), repository: ref.Context().Name(), digest: digest.String(), remote: true}, nil
 }
 
-// imageOf returns the image that a manifest describes, or the one for this machine from an index.
 func (p *puller) imageOf(found *remote.Descriptor) (v1.Image, error) {
 	if !found.MediaType.IsIndex() {
 		return found.Image()

@@ -76,7 +76,6 @@ func better(runs platforms.MatchComparer, machine, a, b platforms.Platform) bool
 	return ofA <= own && (ofA > ofB || ofB > own)
 }
 
-// windowsBuild returns the third number of a version such as 10.0.20348.2700, or 0.
 func windowsBuild(p platforms.Platform) (build int) {
 	_, _ = fmt.Sscanf(p.OSVersion, "%d.%d.%d", new(int), new(int), &build)
 	return build

@@ -29,7 +29,7 @@ type puller struct {
 	// loaded has the certificates, if they were read in advance.
 	loaded *endpoint.Settings
 
-	answered sync.Map // the servers that have answered, by scheme and host
+	answered sync.Map // the servers that have responded, by scheme and host
 
 	acis int // appc images that were fetched
 
@@ -37,11 +37,10 @@ type puller struct {
 	held []*os.File // locks on layers in the store
 }
 
-// explain adds advice to an error.
 func (p *puller) explain(registry string, err error) error {
 	advice := ""
 	folder := cmp.Or(p.job.Sources.Endpoints().CertsFolder(registry), "its folder") + " (images.certs_dir)"
-	// Errors of TLS come first, because the library may also have tried plain HTTP.
+	// TLS errors come first, because the library may also have tried plain HTTP.
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		err, advice = untrusted, "on the agent, put its CA as ca.crt into "+folder+", or add it to insecure_registries"
 	} else if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" {
@@ -61,7 +60,6 @@ func (p *puller) explain(registry string, err error) error {
 	return fmt.Errorf("registry %s: %w", registry, err)
 }
 
-// statusText returns the status of a response, with what the registry says about it.
 func statusText(e *transport.Error) string {
 	const longest = 200
 	text := fmt.Sprintf("%d %s", e.StatusCode, http.StatusText(e.StatusCode))

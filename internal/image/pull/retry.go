@@ -20,8 +20,8 @@ import (
 // longestPause limits a pause between attempts. Docker Hub can ask for hours, and then the task's owner should get the error at once.
 const longestPause = 2 * time.Minute
 
-// transientError is a failure that is worth retrying. It doesn't wrap its cause, because readers would mistake a
-// wrapped io.EOF for the regular end.
+// transientError is a failure that is worth retrying. It doesn't wrap its cause, because callers of Read would mistake
+// a wrapped io.EOF for the regular end.
 type transientError struct {
 	text  string
 	after time.Duration // from Retry-After
@@ -30,7 +30,7 @@ type transientError struct {
 // Error implements error.
 func (e *transientError) Error() string { return e.text }
 
-// busy returns an error for a response that asks to try again, or else nil.
+// busy returns a transientError if the response's status calls for a retry, or else nil.
 func busy(r *http.Response) error {
 	const nginxClosed, cloudflareTimeout = 499, 522
 	advice := ""
@@ -49,7 +49,6 @@ func busy(r *http.Response) error {
 	return &transientError{text: statusText(answer) + advice, after: retryAfter(r.Header.Get("Retry-After"))}
 }
 
-// retryAfter parses a Retry-After header, which has seconds or a date.
 func retryAfter(value string) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
 		return time.Duration(seconds) * time.Second
@@ -85,7 +84,7 @@ func (p *puller) newAttempts() *attempts {
 	return &attempts{puller: p, most: cmp.Or(p.job.Sources.Attempts, image.DefaultAttempts)}
 }
 
-// do calls f until it succeeds, or fails for good.
+// do calls f, and retries transient errors until the attempts are used up.
 func (a *attempts) do(ctx context.Context, f func() error) error {
 	for {
 		err := f()

@@ -18,16 +18,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
 )
 
-// redirectAdvice ends the errors about private addresses.
+// redirectAdvice is appended to the errors about private addresses.
 const redirectAdvice = "if that's intended, add the address to images.allowed_redirects on the agent"
 
-// session sends the requests for one repository. It follows redirects and resumes blobs, so the library above it sees neither. Each attempt
-// starts at the registry, because both its token and the signed URL of an object store can expire.
+// session sends the requests for one repository. It follows redirects and resumes blobs, so the registry library sees neither. Each
+// attempt starts at the registry, because both its token and the signed URL of an object store can expire.
 type session struct {
 	*puller
 	registry string
-	signedIn http.RoundTripper // adds credentials to requests for the registry, and to no others
-	scheme   string            // of the registry, unless signedIn takes care of it
+	signedIn http.RoundTripper // adds credentials only to requests for the registry
+	scheme   string            // the registry's scheme; empty if signedIn sets it
 }
 
 // signIn returns the transport for a repository.
@@ -57,8 +57,9 @@ func (s *session) forLibrary(registry name.Registry) (http.RoundTripper, error) 
 	return transport.FromToken(registry, authn.Anonymous, s, &transport.Challenge{}, nil)
 }
 
-// usePrivateRealm signs in if the registry's token server is at an address in allowed_redirects. The library refuses a private
-// address unless it's the registry's own. So the library gets a dummy realm, which it never asks, and tokens from the real one.
+// usePrivateRealm signs in if the registry's token server is at an address in allowed_redirects. The library refuses a
+// private address unless it's the registry's own. So the library gets a dummy realm, which it never contacts, and
+// tokens from the real realm.
 func (s *session) usePrivateRealm(ctx context.Context, registry name.Registry, t *tokens) (err error) {
 	if len(s.job.Sources.Redirects) == 0 {
 		return nil
@@ -85,7 +86,7 @@ func (s *session) usePrivateRealm(ctx context.Context, registry name.Registry, t
 	return err
 }
 
-// tokens gets a new token from a token server whenever it's asked.
+// tokens is an authenticator that fetches a new token from a token server on every call.
 type tokens struct {
 	server    name.Registry
 	challenge *transport.Challenge
@@ -128,13 +129,13 @@ func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error
 		return response, err
 	}
 	response.Body = &blob{session: s, request: r, tries: tries, body: response.Body}
-	if s.describing.Load() { // the wire limits only each attempt
+	if s.describing.Load() { // wire's limit applies only per attempt
 		response.Body = s.job.Memory.JSON(response.Body)
 	}
 	return response, nil
 }
 
-// send makes one attempt, which asks for the content from an offset on.
+// send makes one attempt to request the content, starting at offset.
 func (s *session) send(r *http.Request, offset int64) (*http.Response, error) {
 	r = r.Clone(r.Context()) // signedIn adds Authorization to it, which the next attempt's redirects must not inherit
 	r.URL.Scheme = cmp.Or(s.scheme, r.URL.Scheme)
@@ -146,7 +147,8 @@ func (s *session) send(r *http.Request, offset int64) (*http.Response, error) {
 	return response, withoutURL(err)
 }
 
-// guarded keeps a registry that a task has chosen from redirecting the agent to a private address, such as a cloud's metadata service.
+// guarded is a transport that keeps a task's registry from redirecting the agent to a private address, such as a
+// cloud's metadata service.
 type guarded struct{ *wire }
 
 // RoundTrip implements http.RoundTripper.

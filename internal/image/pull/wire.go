@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// wire sends the requests of a pull from one registry. It gives up on servers that stall, and counts the bytes
-// received. Failures that are worth another attempt are a *transientError.
+// wire is the HTTP transport for a pull from one registry. It times out if a server stalls, and counts the bytes
+// received. Failures that are worth a retry are a *transientError.
 type wire struct {
 	*puller
 	registry   string   // whose TLS settings apply
