@@ -17,10 +17,10 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// Label is the label of a framework that takes part. Its value is empty, or a JSON object with a Report for each agent's ID.
+// Label marks a framework that supports evacuation. Its value is empty, or a JSON object that maps agent IDs to Reports.
 const Label = "mezzo.drain"
 
-// NoticeLabel is a second label, of a framework that also understands a drain's notice. Its value is "true".
+// NoticeLabel marks a framework that also understands drain notices. Its value is "true".
 const NoticeLabel = "mezzo.drain_notice"
 
 // Report is a framework's progress in moving its tasks off an agent.
@@ -35,8 +35,9 @@ type Report struct {
 	Held string `json:"held,omitempty"`
 }
 
-// Window returns a window that gives frameworks some time to move their tasks. They count it from when they learn of the window, so
-// clocks don't have to agree. It starts one nanosecond after a full second, which tells it from planned maintenance.
+// Window returns a maintenance window that gives frameworks time to move their tasks. Frameworks count the timeout from
+// when they learn of the window, so clocks don't have to agree. The window starts one nanosecond after a full second,
+// which distinguishes it from planned maintenance.
 func Window(now time.Time, timeout time.Duration) *mesos.Unavailability {
 	return &mesos.Unavailability{
 		Start:    &mesos.TimeInfo{Nanoseconds: new(now.Truncate(time.Second).UnixNano() + 1)},
@@ -58,7 +59,7 @@ func UnderstandsNotices(info *mesos.FrameworkInfo) bool {
 func Reports(info *mesos.FrameworkInfo) (reports map[string]Report, takesPart bool) {
 	for _, l := range info.GetLabels().GetLabels() {
 		if l.GetKey() == Label {
-			_ = json.Unmarshal([]byte(l.GetValue()), &reports) // it has none then
+			_ = json.Unmarshal([]byte(l.GetValue()), &reports) // on error, there are no reports
 			return reports, true
 		}
 	}

@@ -34,7 +34,7 @@ func (l Login) scheme() string {
 	return "https"
 }
 
-// trust returns the settings that accept only the cluster's servers, or nil if it has no TLS.
+// trust returns a TLS configuration that accepts only the cluster's servers, or nil if the cluster doesn't use TLS.
 func (l Login) trust() *tls.Config {
 	if l.scheme() == "http" {
 		return nil
@@ -55,15 +55,15 @@ func (l Login) addCredentials(c *leader.Config) error {
 	}
 	current := &token{login: l}
 	c.Principal, c.Token = "", func() string {
-		text, _ := current.get() // the server says that it has expired
+		text, _ := current.get() // if it has expired, the server says so
 		return text
 	}
 	_, err := current.get()
 	return err
 }
 
-// checkAddress returns an error if the login's credentials must not go to an address, such as that of --scheduler. If the cluster has
-// its own CA, the TLS handshake tells whether a server belongs to it. Otherwise, only the known hosts do.
+// checkAddress returns an error if the login's credentials must not go to an address, such as one from --scheduler. If the cluster
+// has its own CA, the TLS handshake tells whether a server belongs to it. Otherwise, only the login's known hosts are trusted.
 func (l Login) checkAddress(u *url.URL) error {
 	sameHost := func(known *url.URL) bool { return strings.EqualFold(known.Hostname(), u.Hostname()) }
 	if u.Scheme == l.scheme() && (l.CA != "" || slices.ContainsFunc(l.parse(slices.Concat(l.Masters, l.Schedulers)), sameHost)) {
@@ -73,7 +73,6 @@ func (l Login) checkAddress(u *url.URL) error {
 		"pass --principal and --secret-file", u, l.Name)
 }
 
-// parse returns the valid addresses as URLs.
 func (l Login) parse(addresses []string) (all []*url.URL) {
 	for _, text := range addresses {
 		if u, err := address.Parse(text, l.scheme()); err == nil {

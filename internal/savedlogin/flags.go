@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// Flags choose a command's cluster and credentials. What flags and variables say wins, and a saved login fills in the rest.
+// Flags choose a command's cluster and credentials. Flags and environment variables win, and a saved login fills in the rest.
 type Flags struct {
 	given          *leader.Login
 	defaultMasters []string

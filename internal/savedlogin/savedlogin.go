@@ -34,7 +34,7 @@ var ErrNotSaved = errors.New("no saved login")
 
 // Login is what a command needs to reach one cluster.
 type Login struct {
-	// Name tells the login from the user's others. See CheckName.
+	// Name distinguishes the login from the user's other logins. See CheckName.
 	Name string `json:"-"`
 	// Masters are URLs, such as https://10.0.0.1:5050. Commands keep the list up to date.
 	Masters []string `json:"masters"`
@@ -42,7 +42,7 @@ type Login struct {
 	Address string `json:"address,omitempty"`
 	// Schedulers are the job schedulers' addresses, if they aren't at the default port of the masters.
 	Schedulers []string `json:"schedulers,omitempty"`
-	// CA is the certificate of the cluster's CA, in PEM. It's empty if the machine's CAs vouch for the masters.
+	// CA is the certificate of the cluster's CA, in PEM. It's empty if the system's CAs trust the masters.
 	CA string `json:"ca,omitempty"`
 
 	Principal string `json:"principal,omitempty"`
@@ -84,7 +84,7 @@ func (l Login) Store() error {
 	if err := CheckName(l.Name); err != nil {
 		return err
 	}
-	data, _ := json.MarshalIndent(l, "", "  ") // all logins can be encoded
+	data, _ := json.MarshalIndent(l, "", "  ") // can't fail
 	return write(l.Name+extension, append(data, '\n'))
 }
 
@@ -163,7 +163,7 @@ func Use(name string) error {
 	return write(currentFile, []byte(name+"\n"))
 }
 
-// Remove deletes a login. If it was the current one, no other takes its place, so that no command reaches a cluster by surprise.
+// Remove deletes a login. If it was the current login, no other login replaces it, so that no command reaches a cluster by surprise.
 func Remove(name string) error {
 	if _, err := Load(name); errors.Is(err, ErrNotSaved) || CheckName(name) != nil {
 		return err

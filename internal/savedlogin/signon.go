@@ -17,7 +17,7 @@ import (
 const (
 	// renewBefore is how long before its expiry a token is renewed.
 	renewBefore = time.Minute
-	// renewTime is how long a renewal may take, and renewPause is how long a command waits before it tries again.
+	// renewTime is the timeout for a renewal, and renewPause is the delay before a retry.
 	renewTime, renewPause = 20 * time.Second, 10 * time.Second
 )
 
@@ -71,7 +71,7 @@ func (l Login) refresh(old user.SignOn) (next *user.SignOn, _ error) {
 	defer masters.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), renewTime)
 	defer cancel()
-	step, _ := json.Marshal(user.SignOnRequest{Provider: old.Provider, RefreshToken: old.RefreshToken}) // it can be encoded
+	step, _ := json.Marshal(user.SignOnRequest{Provider: old.Provider, RefreshToken: old.RefreshToken}) // can't fail
 	resp, err := masters.Do(ctx, leader.Request{Method: http.MethodPost, Path: user.TokenPath, Body: step})
 	if err != nil {
 		return nil, err

@@ -26,7 +26,8 @@ func Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Hand
 	return RefusalOr(ticket.Context(), next(gated, r))
 }
 
-// Address turns a stranger's address and port into its name at the gate. With IPv6, one machine has a whole /64 network.
+// Address returns the principal name that the gate uses for an unauthenticated client: its IP address, or its /64 for
+// IPv6, where one machine has a whole network.
 func Address(remote string) string {
 	if port := strings.LastIndexByte(remote, ':'); port > 0 && remote[0] != '[' {
 		return remote[:port]
@@ -37,7 +38,7 @@ func Address(remote string) string {
 	}
 	ip := from.Addr().Unmap()
 	if ip.Is6() {
-		network, _ := ip.Prefix(64) // it has more bits
+		network, _ := ip.Prefix(64) // can't fail for IPv6
 		ip = network.Addr()
 	}
 	return ip.String()
@@ -68,10 +69,10 @@ func RefusalOr(ctx context.Context, err error) error {
 // HalfCloseGrace is how long a POST can run, from its start, if its client has shut down its side of the connection.
 const HalfCloseGrace = time.Second
 
-// AllowHalfClose lets a request go on when its client has shut down its side of the connection, as nc does. net/http takes that for
-// a hang-up. A plain read goes on to its end: if the client is really gone, writing fails. A POST may turn out to be a stream, which must
-// notice sooner, so it only has HalfCloseGrace. Requests on connections that stay open end at once.
-// plain reports whether a GET is a plain read.
+// AllowHalfClose lets a request go on when its client has shut down its side of the connection, as nc does. net/http
+// treats that as a disconnect. A plain read (not a stream) runs to its end: if the client is really gone, writing
+// fails. A POST may turn out to be a stream, which must notice sooner, so it only has HalfCloseGrace. Requests on
+// connections that stay open end at once. plain reports whether a GET is a plain read.
 func AllowHalfClose(r *http.Request, plain func(*http.Request) bool) *http.Request {
 	if !r.Close {
 		return r

@@ -33,7 +33,7 @@ func Interrupt(ctx context.Context, f func()) (stop func()) {
 	}
 }
 
-// LastWrite returns the deadline for a request that has just ended.
+// LastWrite returns the write deadline for a request whose context has just ended.
 func LastWrite(ctx context.Context, urgent ...error) time.Time {
 	if _, shed := errors.AsType[*admit.Refusal](context.Cause(ctx)); shed || slices.Contains(urgent, context.Cause(ctx)) {
 		return time.Now()

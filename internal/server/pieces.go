@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// pieceSize is how many bytes Pieces collects before it writes them. It doesn't copy more than maxCopied.
+	// pieceSize is how many bytes Pieces buffers before it writes them. Writes larger than maxCopied bypass the buffer.
 	pieceSize = 32 << 10
 	maxCopied = 1 << 20
-	// bookAfter is how long a write can take before its memory is booked. Otherwise, many streams could be shed for one quick event.
+	// bookAfter is how long a write can block before its memory is charged. Otherwise, one quick event could get many streams shed.
 	bookAfter = 20 * time.Millisecond
 )
 
-// Pieces runs handlers that write a little at a time, and don't book their responses. It collects their writes, so that a request takes its
-// turn at the gate once for each piece. While a request waits for its client or its next turn, its memory is in the ledger.
+// Pieces runs handlers that make many small writes, and don't account for their own memory. It buffers the writes, so that a request
+// queues at the gate only once per piece. While the request waits for its client or the gate, its memory is charged to the ledger.
 type Pieces struct {
-	// Kept is how many bytes a handler keeps during a write, besides those that it writes.
+	// Kept is how many bytes a handler holds during a write, in addition to the bytes being written.
 	Kept int64
 	// Stall is how long a client may take to read a piece.
 	Stall time.Duration
 }
 
-// Run is like the function Run. If the handler returns an error, what it has written since the last piece is dropped.
+// Run is like the package-level Run. If the handler returns an error, its buffered output is dropped.
 func (p Pieces) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Handler) error {
 	return Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
 		out := &pieceWriter{Writer: gated.(*Writer), Pieces: p} //nolint:forcetypeassert // Run passes nothing else
@@ -33,7 +33,7 @@ func (p Pieces) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket
 			return err
 		}
 		out.Kept = 0
-		ticket.Pause() // the last piece needs no other turn
+		ticket.Pause() // don't queue again after the last piece
 		_ = out.sendCollected()
 		return nil
 	})
@@ -43,7 +43,7 @@ type pieceWriter struct {
 	*Writer
 	Pieces
 	collected []byte
-	err       error // of the first write that has failed
+	err       error // the first write error
 }
 
 // Write implements io.Writer. A piece is sent only when more follows, so a response of one write never waits for a second turn.
@@ -87,7 +87,7 @@ func (w *pieceWriter) send(p []byte) error {
 	})
 }
 
-// wait calls write, which can block, and books the request's memory meanwhile.
+// wait calls write, which can block, and charges the request's memory to the ledger while it blocks.
 func (w *pieceWriter) wait(size int, write func() error) error {
 	if w.err != nil {
 		return w.err
@@ -104,7 +104,7 @@ func (w *pieceWriter) wait(size int, write func() error) error {
 		w.err = cmp.Or(<-booked, w.ticket.Hold(-held), w.err)
 	}
 	if w.err != nil {
-		_ = control.SetWriteDeadline(time.Now()) // otherwise, the server would end the response as if it were whole
+		_ = control.SetWriteDeadline(time.Now()) // otherwise, the server would end the response as if it were complete
 	}
 	return w.err
 }

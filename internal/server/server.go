@@ -29,7 +29,7 @@ type Limits struct {
 	HeaderTimeout time.Duration
 	// IdleTimeout is how long a connection may stay open without a request.
 	IdleTimeout time.Duration
-	// ManyFields and ManyParams replace the texts of the refusals for MaxFields and MaxParams, unless they're empty.
+	// ManyFields and ManyParams, if set, replace the error messages for exceeding MaxFields and MaxParams.
 	ManyFields, ManyParams string
 }
 
@@ -84,7 +84,6 @@ const MaxFields = 100
 // MaxHost has room for the longest host name and a port. Responses repeat the host in redirects and cookies, at several times its length.
 const MaxHost = 300
 
-// measureHeader returns how many fields a request's header has, and how many bytes they and the URL have.
 func measureHeader(r *http.Request) (fields, size int) {
 	for name, values := range r.Header {
 		for _, v := range values {
@@ -143,7 +142,6 @@ func (b *timedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// limitedBody is a body with the listener's limits.
 type limitedBody struct {
 	io.ReadCloser
 	unlimited io.ReadCloser

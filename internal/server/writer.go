@@ -7,11 +7,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
-// Buffered is how many bytes of a response net/http takes without waiting for the client.
+// Buffered is how many bytes of a response net/http buffers without waiting for the client.
 const Buffered = 2 << 10
 
-// Writer is the response to an admitted request. The request has no seats while it waits for its client. Afterward, a read
-// waits for a seat to create its next piece; other requests need none. Writes fail once the request's context has ended.
+// Writer is the ResponseWriter of an admitted request. The request gives up its seats while it waits for its client. Afterward, a
+// request in the Reads class waits for a seat again, to build its next piece. Writes fail once the request's context has ended.
 type Writer struct {
 	http.ResponseWriter
 	ticket  *admit.Ticket
@@ -58,7 +58,6 @@ func (w *Writer) pause() (reading bool) {
 	return seated && class == admit.Reads
 }
 
-// done ends the request.
 func (w *Writer) done() {
 	if w.stop != nil {
 		w.stop()

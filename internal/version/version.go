@@ -11,8 +11,8 @@ import (
 // they can use, so it must have only numbers and dots.
 const Mesos = "1.12.0"
 
-// Source is the version of this source code and of its SDK: that of the latest release, or of the one being prepared. The Makefile
-// reads this line.
+// Source is the version of this source code and of its SDK: the latest release, or the release being prepared. The
+// Makefile reads this line.
 const Source = "v0.3.0"
 
 const sdkModule = "github.com/mezzo-cluster/mezzo/sdk"
@@ -20,8 +20,8 @@ const sdkModule = "github.com/mezzo-cluster/mezzo/sdk"
 // version is set by the linker.
 var version string
 
-// Mezzo returns the version of this build: the one set by the linker, or else that of the module that `go install` downloaded.
-// Other builds may have any changes, so they get Source with "-dev".
+// Mezzo returns the version of this build: the linker's value, or else the version of the module that `go install`
+// downloaded. Other builds may have any changes, so they get Source with "-dev".
 func Mezzo() string {
 	if version != "" {
 		return version
@@ -55,7 +55,6 @@ func sdkOf(info *debug.BuildInfo) string {
 	return Source
 }
 
-// buildInfo is empty if the program has none.
 func buildInfo() *debug.BuildInfo {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		return info

@@ -15,13 +15,12 @@ import (
 	"time"
 )
 
-// fetchTimeout is how long a master may take for a handshake.
 const fetchTimeout = 10 * time.Second
 
 // ErrNotShown means that a server's certificate comes without its CA, as with certificates from `mezzo tls init`.
 var ErrNotShown = errors.New("the server doesn't send its CA along with its certificate")
 
-// Fingerprint returns "sha256:" and the hash of a certificate, which is the one that browsers and openssl show.
+// Fingerprint returns "sha256:" followed by the certificate's hash, the same hash that browsers and openssl show.
 func Fingerprint(ca *x509.Certificate) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(ca.Raw)) }
 
 // Matches reports whether a fingerprint is the certificate's. It ignores case, colons and white space, and "sha256:" is optional.

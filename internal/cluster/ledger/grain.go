@@ -7,14 +7,14 @@ const hourlyDays, dailyMonths = 2, 3
 
 const day = 24 * time.Hour
 
-// grains says since when usage is kept by the hour, and by the day. Before that, it's kept by the month.
+// grains holds the times since which usage is kept by the hour, and by the day. Older usage is kept by the month.
 type grains struct{ hourly, daily time.Time }
 
 func grainsAt(now time.Time) grains {
 	return grains{now.Truncate(day).Add(-hourlyDays * day), MonthOf(now).AddDate(0, -dailyMonths, 0)}
 }
 
-// around returns the hour, day or month that usage at some time belongs to.
+// around returns the hour, day or month that contains t, depending on t's age.
 func (g grains) around(t time.Time) (start, end time.Time) {
 	t = t.UTC()
 	switch {

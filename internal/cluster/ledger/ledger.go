@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// maxRows limits the keys of a period. Tenants choose the names in keys, and must not be able to exhaust memory that way.
+// maxRows limits the number of keys in a period. Tenants choose the names in keys, and must not be able to exhaust memory.
 const maxRows = 1000
 
 // Key says who has used something.
@@ -18,8 +18,8 @@ type Key[K any] interface {
 	Overflow() K
 }
 
-// Ledger has periods that don't overlap, the oldest first. It can be stored as JSON, and nil is an empty one. Its methods never modify
-// it, but their results share memory with it.
+// Ledger is a list of non-overlapping periods, oldest first. It can be stored as JSON, and nil is an empty Ledger. Its
+// methods never modify it, but their results share memory with it.
 type Ledger[K Key[K]] []Period[K]
 
 // Period has what was used from Start until just before End.
@@ -36,7 +36,7 @@ type Row[K Key[K]] struct {
 	Hours map[string]float64 `json:"hours"`
 }
 
-// Use says that somebody has held some amounts of resources, by name, for some time.
+// Use records that Key held Amounts of resources, by name, between From and To.
 type Use[K Key[K]] struct {
 	Key      K
 	From, To time.Time
@@ -61,7 +61,7 @@ func (l Ledger[K]) Add(now time.Time, uses ...Use[K]) Ledger[K] {
 // draft is a ledger that is being changed.
 type draft[K Key[K]] struct {
 	periods Ledger[K]
-	// copied has the starts, in Unix time, of the periods whose rows no longer belong to the original.
+	// copied is the set of periods, by start in Unix time, whose rows have been cloned and may be modified.
 	copied map[int64]bool
 }
 
@@ -119,7 +119,7 @@ func (p *Period[K]) find(key K) (at int, found bool) {
 	return slices.BinarySearchFunc(p.Rows, key, func(r Row[K], key K) int { return r.Key.Compare(key) })
 }
 
-// plus returns a new map with hours, and amounts times a factor. It leaves out amounts of 0.
+// plus returns hours + amounts*factor as a new map. It skips amounts of 0.
 func plus(hours, amounts map[string]float64, factor float64) map[string]float64 {
 	sum := make(map[string]float64, len(amounts))
 	maps.Copy(sum, hours)

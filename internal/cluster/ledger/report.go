@@ -10,7 +10,7 @@ type Query struct {
 	Now time.Time
 	// Since is zero for all that was recorded. Until is zero for Now.
 	Since, Until time.Time
-	// Step joins shorter periods into ones of this length, which begin at its multiples in UTC. With 0, all periods are joined into one.
+	// Step merges shorter periods into periods of this length, aligned to its multiples in UTC. 0 merges all periods into one.
 	Step time.Duration
 }
 
@@ -65,7 +65,6 @@ func (r *Report[K]) include(p Period[K], step time.Duration) {
 	last.End, last.Rows = later(last.End, earlier(p.End, r.Until)), merge(last.Rows, p.Rows)
 }
 
-// merge returns the sum of two sorted lists of rows.
 func merge[K Key[K]](a, b []Row[K]) []Row[K] {
 	sum := make([]Row[K], 0, max(len(a), len(b)))
 	for len(a) > 0 && len(b) > 0 {

@@ -32,7 +32,7 @@ func (s Set) add(folder fs.FS, name string) error {
 		return err
 	}
 	for _, e := range entries {
-		if Ignored(e.Name(), true) { // an editor's lock is a hidden link that leads nowhere
+		if Ignored(e.Name(), true) { // an editor's lock file is a hidden, dangling symlink
 			continue
 		}
 		if err := s.add(folder, path.Join(name, e.Name())); err != nil {

@@ -1,5 +1,5 @@
-// Package policyset is a folder of policies as a value, in the form that the masters share. `mezzo policy push` writes such a set
-// to a document, and authorizer-opa reads it. Both get their revisions from here, so a folder has the same revision everywhere.
+// Package policyset represents a folder of policies in memory, in the form that the masters share. `mezzo policy push` writes such a
+// set to a document, and authorizer-opa reads it. Both get their revisions from here, so a folder has the same revision everywhere.
 //
 // It imports only the standard library.
 package policyset
@@ -27,7 +27,7 @@ const ToolsFolder = "pushed-policies"
 // TestSuffix ends the name of a file with tests.
 const TestSuffix = "_test.rego"
 
-// Set has the content of each policy, test and data file. The keys are relative paths with slashes.
+// Set maps the path of each policy, test and data file to its content. Paths are relative, with slashes.
 type Set map[string]string
 
 // encoded is a Set in a document. Later versions may add fields.

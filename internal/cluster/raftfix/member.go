@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Address returns a member's address in Raft's configuration, ID@HOST:PORT. With the ID in it, a new member at an old address
-// is never mistaken for the old one, whose votes and entries it doesn't have.
+// Address returns a member's address in Raft's configuration, ID@HOST:PORT. The ID keeps a new member at a reused
+// address from being mistaken for the old member, whose votes and log entries it lacks.
 func Address(id, hostPort string) raft.ServerAddress {
 	return raft.ServerAddress(id + "@" + hostPort)
 }
@@ -36,7 +36,8 @@ func Find(members []raft.Server, id raft.ServerID) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// Config returns Raft's default settings for a member that keeps running when it's removed. level is the lowest that Raft logs, such as "WARN".
+// Config returns Raft's default settings for a member that keeps running when it's removed. level is Raft's minimum log
+// level, such as "WARN".
 func Config(id string, log *slog.Logger, level string) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(id)

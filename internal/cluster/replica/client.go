@@ -16,7 +16,7 @@ import (
 // Path is the masters' endpoint for documents. A GET lists them, a GET of Path/OWNER/NAME returns one, and a POST changes some.
 const Path = "/documents"
 
-// PoliciesHeader has the revision of the policies that the leader uses, in the answer to a GET of Path.
+// PoliciesHeader is the response header, for a GET of Path, with the revision of the policies that the leader uses.
 const PoliciesHeader = "Mezzo-Policies"
 
 // WriteRequest is the body of a POST to Path.
@@ -68,15 +68,15 @@ func (c Client) Get(ctx context.Context, key document.Key) (d document.Document,
 	return d, err
 }
 
-// Await is like Get, but while the document has the given revision, the master waits for a few seconds before it answers.
+// Await is like Get, but long-polls: the master delays its answer for some seconds while the document has the given revision.
 func (c Client) Await(ctx context.Context, key document.Key, revision string) (d document.Document, err error) {
 	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: Path + "/" + key.String() + "?known=" + url.QueryEscape(revision)}, &d)
 	return d, err
 }
 
-// Write makes all of the changes or none. The error is document.ErrConflict if one of the documents has another version.
+// Write applies the changes atomically. The error is document.ErrConflict if one of the documents has another version.
 func (c Client) Write(ctx context.Context, note string, changes ...document.Change) (version uint64, err error) {
-	body, _ := json.Marshal(WriteRequest{Changes: changes, ID: rand.Text(), Note: note}) // all changes can be encoded
+	body, _ := json.Marshal(WriteRequest{Changes: changes, ID: rand.Text(), Note: note}) // can't fail
 	var answer WriteResponse
 	err = c.call(ctx, leader.Request{Method: http.MethodPost, Path: Path, Body: body, Header: http.Header{"Content-Type": {"application/json"}}}, &answer)
 	if leader.IsStatus(err, http.StatusPreconditionFailed) {
@@ -85,7 +85,7 @@ func (c Client) Write(ctx context.Context, note string, changes ...document.Chan
 	return answer.Version, err
 }
 
-// Edit reads a document in JSON, lets edit change the value, and writes it back. If somebody else was faster, it starts again.
+// Edit reads a JSON document, lets edit change the value, and writes it back. It retries after a conflicting write.
 func Edit[T any](ctx context.Context, c Client, key document.Key, audience document.Audience, note string, edit func(*T) error) error {
 	for {
 		d, err := c.Get(ctx, key)

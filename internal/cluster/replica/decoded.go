@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// Decoded is a document in JSON that is decoded once for each change. It is safe for concurrent use.
+// Decoded caches a JSON document's decoded value until the document changes. It is safe for concurrent use.
 type Decoded[T any] struct {
 	replica *Replica
 	key     document.Key

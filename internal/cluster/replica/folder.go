@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// folder has a JSON file for each document. The empty folder stores nothing.
+// folder is a directory with one JSON file per document. If its path is "", it stores nothing.
 type folder string
 
 // path uses a hash, because some file systems ignore the case of names.
@@ -56,7 +56,7 @@ func (f folder) write(u document.Update) error {
 	}
 	errs := []error{os.MkdirAll(string(f), 0o700)}
 	for _, d := range u.Put {
-		data, _ := json.Marshal(d) // every document can be encoded
+		data, _ := json.Marshal(d) // can't fail
 		errs = append(errs, atomicfile.Replace(f.path(d.Key), filepath.Join(string(f), "next"), data))
 	}
 	for _, key := range u.Removed {

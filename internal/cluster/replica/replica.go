@@ -29,17 +29,18 @@ var (
 // ErrNoLeader means that a change can't reach the leading master now. It may succeed later.
 var ErrNoLeader = errors.New("no connection to the leading master")
 
-// remembered is how many changes a Replica remembers at least. A reader that is further behind gets all its documents again.
+// remembered is the minimum number of changes that a Replica remembers. A reader that is further behind gets all its
+// documents again.
 const remembered = 4096
 
 // Replica is a copy of the documents. It is safe for concurrent use.
 type Replica struct {
-	// storing is held during a change, so that readers don't wait for the disk.
+	// storing serializes changes, so that mu isn't held while waiting for the disk.
 	storing sync.Mutex
 	folder  folder
 
 	mu sync.RWMutex
-	// documents has pointers, because growing a map of large values costs more than all else in an update.
+	// documents holds pointers, because growing a map of large values would dominate the cost of an update.
 	documents map[document.Key]*document.Document
 	// recent has the keys of the latest changes. mark identifies the last of them.
 	recent  []document.Key
@@ -73,8 +74,8 @@ func (r *Replica) All() []document.Document {
 	return u.Put
 }
 
-// Since returns what has changed after a mark among the documents that match, and the mark to pass next. The channel is closed at the
-// next change of any document.
+// Since returns the changes to matching documents after mark, and the mark for the next call. changed is closed when
+// any document next changes.
 func (r *Replica) Since(mark Mark, match func(document.Key) bool) (_ document.Update, next Mark, changed <-chan struct{}) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -197,7 +198,7 @@ func (r *Replica) WriteTo(w document.Writer) {
 	r.writer = w
 }
 
-// Write implements document.Writer. It passes the changes on to the masters, from where they come back to this copy.
+// Write implements document.Writer. It sends the changes to the masters. They reach this copy later, as an update.
 func (r *Replica) Write(ctx context.Context, changes ...document.Change) (uint64, error) {
 	r.mu.RLock()
 	w := r.writer

@@ -33,6 +33,6 @@ type Address struct {
 	API string `json:"api"`
 }
 
-// FounderFile is an empty file that `mezzo cluster init` leaves in the first scheduler's data_dir. That scheduler founds the Raft group,
-// and deletes the file. All others only join, so one that has lost its disk never founds a second group.
+// FounderFile is an empty file that `mezzo cluster init` leaves in the first scheduler's data_dir. That scheduler founds the Raft
+// group, and deletes the file. All others only join, so a scheduler that has lost its disk never founds a second group.
 const FounderFile = "found-group"

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// slowIterations is what OWASP recommends for PBKDF2 with SHA-256. They take about a tenth of a second.
+	// slowIterations is what OWASP recommends for PBKDF2 with SHA-256. Hashing then takes about 0.1 seconds.
 	slowIterations = 600_000
 	saltSize       = 16
 )
 
-// Hash is what is stored of a secret: the result of PBKDF2 with SHA-256. A random secret needs only one iteration.
+// Hash is a secret's stored form: the result of PBKDF2 with SHA-256. A random secret needs only one iteration.
 type Hash struct {
 	Iterations int    `json:"iterations"`
 	Salt       []byte `json:"salt"`

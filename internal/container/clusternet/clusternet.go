@@ -12,7 +12,7 @@ const Attribute = "mezzo.network.cluster"
 // TaskTTL is the IP time to live that marks the packets of tasks, and of image pulls that agents must treat like tasks.
 const TaskTTL = 160
 
-// The labels that a task can give the network. Containers of the same principal need no label to reach each other.
+// The labels that a task can set on the network. Containers of the same principal need no label to reach each other.
 const (
 	// ExposeLabel opens ports of the container to other principals. See ParseExposures.
 	ExposeLabel = "mezzo.expose"
@@ -22,7 +22,7 @@ const (
 	FrontDoorLabel = "mezzo.front_door"
 )
 
-// Everybody is the principal of an Exposure to all containers.
+// Everybody is the Exposure principal that opens a port to all containers.
 const Everybody = "*"
 
 // The protocols whose ports can be exposed and forwarded.

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 )
 
-// DefaultCapabilities are those that root needs to install and start software. They don't reach beyond a container's own files and
-// processes.
+// DefaultCapabilities are the capabilities that root needs to install and start software. They only affect a
+// container's own files and processes.
 var DefaultCapabilities = []string{
 	"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_NET_BIND_SERVICE", "CAP_SETFCAP", "CAP_SETGID",
 	"CAP_SETPCAP", "CAP_SETUID", "CAP_SYS_CHROOT",

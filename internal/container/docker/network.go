@@ -20,7 +20,7 @@ type Host struct {
 	Address netip.Addr
 }
 
-// host takes NAME:ADDRESS or NAME=ADDRESS.
+// host parses NAME:ADDRESS or NAME=ADDRESS.
 func (o *Options) host(value string) error {
 	name, address, found := strings.Cut(value, "=")
 	if !found {
@@ -34,7 +34,7 @@ func (o *Options) host(value string) error {
 		return errHost
 	}
 	ip, err := netip.ParseAddr(address)
-	if address != "host-gateway" && (err != nil || ip.Zone() != "") { // a zone can have any text
+	if address != "host-gateway" && (err != nil || ip.Zone() != "") { // an IPv6 zone can contain any text
 		return errHost
 	}
 	o.Hosts = append(o.Hosts, Host{Name: name, Address: ip})
@@ -43,7 +43,7 @@ func (o *Options) host(value string) error {
 
 var errHost = errors.New("want NAME:ADDRESS, such as db:192.0.2.7, or NAME:host-gateway")
 
-// networkModes are the networks that docker.network has a value for.
+// networkModes maps Docker's network names to the values of DockerInfo.network.
 var networkModes = map[string]mesos.ContainerInfo_DockerInfo_Network{
 	"host": mesos.ContainerInfo_DockerInfo_HOST, "none": mesos.ContainerInfo_DockerInfo_NONE,
 	"bridge": mesos.ContainerInfo_DockerInfo_BRIDGE, "default": mesos.ContainerInfo_DockerInfo_BRIDGE,

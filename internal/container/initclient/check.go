@@ -60,7 +60,7 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 	case err == nil:
 		status, output := initproto.ParseProbeReply(reply.Body)
 		return isolator.CheckResult{Exit: isolator.ExitOf(int(status)), Output: strings.ToValidUTF8(output, "")}, nil
-	case reply.Kind == initproto.Unsupported && request.KeepOutput: // an earlier release has started the container
+	case reply.Kind == initproto.Unsupported && request.KeepOutput: // an earlier release started the container
 		request.KeepOutput = false
 		return c.check(ctx, request)
 	case reply.Kind == initproto.Failed, errors.Is(err, syscall.EAGAIN): // EAGAIN: the container hangs
@@ -73,7 +73,7 @@ func (c *Container) check(ctx context.Context, request isolator.CheckRequest) (i
 func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator.CheckRequest) (result isolator.CheckResult, err error) {
 	v := visit{request: isolator.EnterRequest{Container: request.Container, ID: "check-" + rand.Text(), Identity: request.Identity}}
 	defer v.closeFiles()
-	if !request.Quiet { // the output is dropped unless the task has left the file alone
+	if !request.Quiet { // discard the output if the task has tampered with the file
 		var stderr *os.File
 		err := r.Look(ctx, request.Tenant, func() error {
 			stderr, _ = plainfile.OpenOwn(filepath.Join(c.Heritage.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
@@ -84,7 +84,7 @@ func (r *Runtime) checkGuest(ctx context.Context, c *Container, request isolator
 		}
 		v.files[1], v.files[2] = stderr, stderr
 	}
-	// A decoded note can take a megabyte, so a tenant's checks take turns, as in Look, until their plans are written.
+	// A decoded note can take a megabyte, so limit each tenant's concurrent checks, as Look does, until their plans are written.
 	done, err := r.blocked.Take(ctx, request.Tenant, looksAtOnce)
 	if err != nil {
 		return result, err

@@ -21,7 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// handleVersion is the version of a Record. Increase it if an older runtime would misread one.
+// handleVersion is the version of a Record. Increase it if an older runtime would misread a new Record.
 const handleVersion = 1
 
 // Record is the data in a container's handle. Agents used to start containers themselves. Record keeps the field names
@@ -33,27 +33,28 @@ type Record struct {
 	// Control says that the first process is a mezzo-init with a control socket. The mezzo-init of older releases has
 	// no such socket, and forwards the signals that it receives.
 	Control bool `json:"control,omitempty"`
-	// SharedPID says that the container is in the machine's pid namespace, although others have their own.
+	// SharedPID says that the container is in the machine's pid namespace, although this runtime normally creates one.
 	SharedPID bool `json:"shared_pid,omitempty"`
 	// JoinedNetwork is the path of the network namespace that the container has joined. Only one thread of mezzo-init is in it.
 	JoinedNetwork string `json:"joined_network,omitempty"`
-	// Guest says that the first process is the command itself. Its parent, the host, is the root container's mezzo-init.
+	// Guest says that the first process is the command itself. Its parent process, called the host, is the root
+	// container's mezzo-init.
 	Guest     bool     `json:"guest,omitempty"`
 	HostPid   int      `json:"host_pid,omitempty"`
 	HostStart uint64   `json:"host_start,omitempty"`
 	Heritage  Heritage `json:"heritage,omitzero"`
 }
 
-// Heritage is what later processes need to know about a container.
+// Heritage is what nested containers and sessions need to know about a container.
 type Heritage struct {
-	// Sandbox is the sandbox on the machine, and Inside where the container sees it.
+	// Sandbox is the sandbox's path on the machine, and Inside is its path in the container.
 	Sandbox string `json:"sandbox,omitempty"`
 	Inside  string `json:"inside,omitempty"`
 	// Hosts says that the container is in the pid namespace of a mezzo-init that can start guests.
 	Hosts bool `json:"hosts,omitempty"`
 	// Idle says that the container has no command.
 	Idle bool `json:"idle,omitempty"`
-	// Traces says that the container could take over its mezzo-init, and any process that enters the container.
+	// Traces says that the container can use ptrace to take over its mezzo-init, and any process that enters the container.
 	Traces bool `json:"traces,omitempty"`
 }
 
@@ -64,7 +65,7 @@ type Process interface {
 	Stop(ctx context.Context, s initproto.Stopping) error
 	// Kill starts to kill all processes of the container.
 	Kill()
-	// Wait returns when they have ended, or with an error when ctx ends.
+	// Wait returns when all processes of the container have ended, or with an error when ctx ends.
 	Wait(ctx context.Context) error
 	// Ended reports whether the process itself has ended.
 	Ended() bool
@@ -83,9 +84,9 @@ type Container struct {
 	Killed chan struct{}
 
 	runtime *Runtime
-	name    string // mezzo-init's argument, by which it can be found without a handle
+	name    string // mezzo-init's argument, which finds the process without a handle
 	session bool
-	charged bool // it uses its parent's memory
+	charged bool // its memory is charged to its parent's cgroup
 	killing sync.Once
 	// ended returns a channel that is closed when First.Wait has returned. Nobody waits for the process before the first call.
 	ended func() <-chan struct{}
@@ -153,7 +154,7 @@ func (c *Container) Own() bool {
 // Alive reports whether the first process is known to be running.
 func (c *Container) Alive() bool { return c.First != nil && !c.First.Ended() }
 
-// plain reports whether the container lacks a pid namespace that ends with it.
+// plain reports whether the container has no pid namespace of its own, which would end its processes with it.
 func (c *Container) plain() bool { return c.runtime.System == nil || c.SharedPID || c.session }
 
 // ControlFolder returns the folder of all control sockets, which only the runtime's user can enter.
@@ -162,7 +163,7 @@ func (c *Container) ControlFolder() string { return filepath.Dir(c.Status) + ".c
 // bundle returns the folder of the container's OCI bundle. Only containers with hooks have a bundle.
 func (c *Container) bundle() string { return filepath.Join(filepath.Dir(c.Status)+".bundle", c.ID) }
 
-// Keep keeps a file open until mezzo-init has set the container up, and returns a path by which it can open the file.
+// Keep keeps a file open until mezzo-init has set the container up, and returns a path by which mezzo-init can open the file.
 func (c *Container) Keep(f *os.File) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -197,8 +198,8 @@ func (c *Container) settle(ctx context.Context) bool {
 	if c.released(ctx) || c.First == nil {
 		return c.released(ctx)
 	}
-	// A process records the release before it runs the command, and it takes no further step once it's killed. So the next answer is
-	// final, even if the process gets too little CPU time to end soon.
+	// A process records the release before it runs the command, and does nothing more once it's killed. So the next
+	// call of released is final, even if the process gets too little CPU time to exit soon.
 	c.Kill()
 	return c.released(ctx)
 }
@@ -209,7 +210,7 @@ func (c *Container) released(ctx context.Context) bool {
 	for {
 		alive := c.Alive()
 		status, exists := ReadStatus(c.Status)
-		if !alive || status.Released || exists && c.Guest { // a task may have stopped a guest
+		if !alive || status.Released || exists && c.Guest { // a task may have suspended a guest
 			return status.Released
 		}
 		select {

@@ -17,13 +17,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// Conversation is a connection to a control socket.
+// Conversation is a connection to a mezzo-init's control socket.
 type Conversation struct {
 	*net.UnixConn
-	received []int // descriptors, which are closed with the connection
+	received []int // file descriptors from mezzo-init, closed with the connection
 }
 
-// Read keeps the first descriptors that come with the bytes.
+// Read implements io.Reader. It also saves the first file descriptors that mezzo-init passes (SCM_RIGHTS) in c.received.
 func (c *Conversation) Read(b []byte) (int, error) {
 	if len(c.received) > 0 {
 		return c.UnixConn.Read(b)
@@ -62,8 +62,8 @@ func ReadReply(r io.Reader) (initproto.Message, error) {
 	return reply, err
 }
 
-// controlPatience is how long mezzo-init may take to answer. It answers at once unless the machine is overloaded or the container's
-// processes are stopped.
+// controlPatience is the timeout for mezzo-init's answer. It answers at once unless the machine is overloaded or the
+// container's processes are stopped.
 const controlPatience = 10 * time.Second
 
 // listen makes the socket that mezzo-init accepts connections on. It makes the folder of the sockets if that is missing.
@@ -111,7 +111,7 @@ func (c *Container) converseNow(ctx context.Context, f func(*Conversation) error
 	return f(conn)
 }
 
-// Converse is like converseNow, but waits if too many others want to talk to the same mezzo-init.
+// Converse is like converseNow, but retries while the control socket's backlog is full.
 func (c *Container) Converse(ctx context.Context, f func(*Conversation) error) error {
 	for pause := (backoff.Backoff{First: time.Millisecond, Last: time.Second}); ; {
 		if err := c.converseNow(ctx, f); !errors.Is(err, syscall.EAGAIN) || pause.Wait(ctx) != nil {

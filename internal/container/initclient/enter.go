@@ -67,21 +67,23 @@ func (r *Runtime) Output(ctx context.Context, c isolator.Container, as *isolator
 // visit is a command to run in a container.
 type visit struct {
 	request isolator.EnterRequest
-	note    *Note       // the container's; nil if it has yet to be recalled
+	note    *Note       // the container's note; nil if not fetched yet
 	files   [3]*os.File // nil for the null device
 	planned func()      // called when the note is no longer needed; may be nil
 }
 
 func (v *visit) closeFiles() { closeFiles(v.files[:]...) }
 
-// visit runs a command in a session until the command or ctx ends. A session is a container with only a mezzo-init of its own.
+// visit runs a command in a session until the command or ctx ends. A session is tracked as a Container, but it's just
+// an extra mezzo-init that joins an existing container.
 func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Container)) (none isolator.ExitStatus, err error) {
 	s := r.newContainer(v.request.Container.Instance, v.request.ID)
 	if s.Parent, err = r.Find(v.request.Container.ID); err != nil {
 		return none, err
 	}
 	s.session, s.charged = true, true
-	// removeOrphan must skip it: its command would survive, and a reload may still be serving it. It ends with this process.
+	// Rename it so that removeOrphan doesn't kill it: its command would survive, and a reload may still be serving it.
+	// It ends with this process.
 	s.name += " session"
 	status, err := MakeStatus(s.Status)
 	if err != nil {
@@ -109,7 +111,7 @@ func (r *Runtime) visit(ctx context.Context, v *visit, started func(session *Con
 	}
 	started(s)
 	var b [1]byte
-	if _, _ = s.socket.Read(b[:]); b[0] != initproto.ReplyEnded { // which comes a millisecond sooner than its exit
+	if _, _ = s.socket.Read(b[:]); b[0] != initproto.ReplyEnded { // this reply comes a millisecond before mezzo-init exits
 		if err := s.await(r.ctx); err != nil {
 			return none, err
 		}
@@ -128,7 +130,6 @@ func (r *Runtime) removeSession(s *Container) {
 	go func() { <-s.ended(); s.close() }()
 }
 
-// plan returns the plan for the session s.
 func (v *visit) plan(ctx context.Context, s *Container) (p *initproto.Plan, err error) {
 	n, r := v.note, &v.request
 	if n == nil {
@@ -162,7 +163,7 @@ func (v *visit) plan(ctx context.Context, s *Container) (p *initproto.Plan, err 
 	return p, err
 }
 
-// Recall returns the note of a running container.
+// Recall fetches a running container's Note from its mezzo-init.
 func (c *Container) Recall(ctx context.Context) (n *Note, _ error) {
 	if c.Heritage.Traces {
 		return nil, errors.New("no other command can be run in a container with CAP_SYS_PTRACE, which could take over the process that starts it")

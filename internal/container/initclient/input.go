@@ -20,11 +20,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// input is a copy of the descriptor that mezzo-init holds, so the command doesn't notice when a client or the runtime goes away. It's a
-// socket or the master side of a terminal.
+// input is a duplicate of the file descriptor for the command's input: a socket, or the master side of a terminal.
+// mezzo-init holds the original, so the command doesn't notice when a client or the runtime goes away.
 //
-// It isn't an os.File, because Go would poll that together with all of the runtime's connections. Polling a terminal can wait for a lock
-// that the task takes with tcflush, so one starved thread could stop them all.
+// It isn't an os.File, because Go would poll that together with all of the runtime's connections. Polling a terminal
+// can wait for a lock that the task takes with tcflush, so one starved thread could stop them all.
 type input struct {
 	terminal bool
 
@@ -35,7 +35,6 @@ type input struct {
 // errNoInput means that a command has no input, or that its input is closed.
 var errNoInput = sdk.Errorf(sdk.NotFound, "the container takes no input")
 
-// openInput returns the command's input.
 func (c *Container) openInput(ctx context.Context) (*input, error) {
 	c.mu.Lock()
 	in := c.input
@@ -47,7 +46,7 @@ func (c *Container) openInput(ctx context.Context) (*input, error) {
 	in = &input{}
 	if err := c.Converse(ctx, in.open); ctx.Err() != nil || errors.Is(err, syscall.EMFILE) || errors.Is(err, errOlder) {
 		return nil, sdk.Errorf(sdk.FailedPrecondition, "%w", cmp.Or(err, ctx.Err()))
-	} else if err != nil { // mezzo-init says so, has ended, or there is none
+	} else if err != nil { // mezzo-init has no input, has ended, or doesn't exist
 		return nil, errNoInput
 	}
 	c.mu.Lock()
@@ -62,7 +61,8 @@ func (c *Container) openInput(ctx context.Context) (*input, error) {
 
 var errOlder = errors.New("an older release of mezzo started the container: restart its task")
 
-// open gets the descriptor. A container may control its mezzo-init, so the runtime writes only to a socket or a terminal.
+// open gets the file descriptor from mezzo-init. A container may control its mezzo-init, so open accepts only a socket
+// or a terminal.
 func (in *input) open(conn *Conversation) error {
 	if _, err := conn.Ask(initproto.Request(initproto.OpenInput, nil)); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (in *input) open(conn *Conversation) error {
 	if len(conn.received) != 1 || unix.Fstat(conn.received[0], &s) != nil {
 		return errNoInput
 	}
-	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // the task could lock it
+	if s.Mode&unix.S_IFMT == unix.S_IFIFO { // a pipe, which the task could lock
 		return errOlder
 	}
 	const ptmx = 5<<8 | 2
@@ -106,7 +106,7 @@ func (in *input) write(ctx context.Context, b []byte) error {
 	return nil
 }
 
-// use calls f with the descriptor, unless it's closed.
+// use calls f with the file descriptor, unless it's closed.
 func (in *input) use(f func(fd int) error) error {
 	in.mu.RLock()
 	defer in.mu.RUnlock()
@@ -116,7 +116,7 @@ func (in *input) use(f func(fd int) error) error {
 	return f(in.fd)
 }
 
-// Close closes the descriptor.
+// Close closes the file descriptor.
 func (in *input) Close() error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -169,7 +169,7 @@ func (r *Runtime) Resize(ctx context.Context, request isolator.ResizeRequest) er
 	return Final(err)
 }
 
-// typeFrom copies to the command's terminal until one of the two ends.
+// typeFrom copies from to the command's terminal until either side ends.
 func (c *Container) typeFrom(ctx context.Context, from io.Reader) {
 	in, err := c.openInput(ctx)
 	for buffer := make([]byte, 4<<10); err == nil; {

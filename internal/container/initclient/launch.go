@@ -23,8 +23,8 @@ import (
 // InitName is the first of mezzo-init's arguments.
 const InitName = "mezzo-init"
 
-// InitEnv is mezzo-init's own environment. The command doesn't inherit it. The collector is off because mezzo-init makes
-// hardly any garbage.
+// InitEnv is mezzo-init's own environment. The command doesn't inherit it. The garbage collector is off because
+// mezzo-init makes hardly any garbage.
 var InitEnv = []string{"GOMAXPROCS=1", "GOGC=off"}
 
 // Launch is a container whose first process is about to be started.
@@ -32,7 +32,7 @@ type Launch struct {
 	*Container
 	Request *isolator.LaunchRequest
 	Plan    *initproto.Plan
-	// Flags are those of clone(2) for new namespaces. Cgroup is the folder of the cgroup of version 2 to start the process in.
+	// Flags holds the clone(2) flags for new namespaces. Cgroup is the cgroup v2 folder to start the process in.
 	Flags  uintptr
 	Cgroup string
 	// Stdout and Stderr are the files in the sandbox, and StatusFile is the open status file.
@@ -70,7 +70,7 @@ func (r *Runtime) create(ctx context.Context, request *isolator.LaunchRequest) (
 			l.close()
 		}
 	}()
-	if l.StatusFile, err = MakeStatus(l.Status); errors.Is(err, os.ErrExist) { // an earlier runtime has died here
+	if l.StatusFile, err = MakeStatus(l.Status); errors.Is(err, os.ErrExist) { // an earlier runtime died during this launch
 		if err = r.removeOrphan(ctx, s.Container); err == nil {
 			l.StatusFile, err = MakeStatus(l.Status)
 		}
@@ -128,7 +128,8 @@ func (r *Runtime) hold(path string) *os.File {
 	return r.held[path]
 }
 
-// spawn starts the container's mezzo-init with these descriptors, where nil is the null device. It adds the two sockets.
+// spawn starts the container's mezzo-init with these file descriptors; nil means the null device. It adds the start and
+// control sockets.
 func (c *Container) spawn(files []*os.File, flags uintptr, cgroup string) error {
 	r := c.runtime
 	control, err := c.listen()
@@ -164,12 +165,13 @@ func (r *Runtime) OpenNull() (*os.File, error) {
 	return proc.OpenUnpolled(proc.PathOf(r.null), os.O_RDWR, 0)
 }
 
-// maxUnchargedPlan is the largest plan that mezzo-init may read before it's in its memory cgroup. It keeps about twice that much for as long
-// as it runs, and isolator-cgroups expects at most 2 MB in all.
+// maxUnchargedPlan is the largest plan that mezzo-init may read before it's in its memory cgroup. mezzo-init keeps
+// about twice the plan's size in memory for as long as it runs, and isolator-cgroups expects at most 2 MB in all.
 const maxUnchargedPlan = 256 << 10
 
-// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so a mezzo-init with a small plan joins the cgroup
-// itself, after it has read the plan. With version 2, only nested containers that share their parent's cgroup have one to join.
+// chargeMemory moves a mezzo-init into its memory cgroup. That takes milliseconds, so a mezzo-init with a small plan
+// joins the cgroup itself, after it has read the plan. With cgroup v2, only nested containers that share their parent's
+// cgroup have a cgroup to join.
 func chargeMemory(pid int, joinFiles []string) {
 	for _, file := range joinFiles {
 		folder, name := filepath.Split(file)
@@ -245,8 +247,8 @@ func (r *Runtime) Start(ctx context.Context, request isolator.StartRequest) erro
 	return nil
 }
 
-// release lets mezzo-init start the command once it's ready, and waits until it has. After sending Go, release returns
-// no error, because the command may be running even if no reply comes.
+// release tells mezzo-init, once it's ready, to start the command, and waits for the start. After sending initproto.Go,
+// release returns no error, because the command may be running even if no reply comes.
 func (c *Container) release(ctx context.Context) (err error) {
 	if system := c.runtime.System; system != nil && c.charged {
 		err = system.Charge(c)

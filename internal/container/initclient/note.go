@@ -15,10 +15,10 @@ const noteVersion = 1
 // maxNoted is how many bytes of text a note can have. The runtime reads it again for every command.
 const maxNoted = 256 << 10
 
-// Texts are strings of arbitrary bytes. In a JSON string, some bytes would change, and others would get six times as long.
+// Texts are strings of arbitrary bytes, stored as base64. As JSON strings, some bytes would change, and others would grow sixfold.
 type Texts [][]byte
 
-// newTexts subtracts the size of the strings from room, and stops once room is negative.
+// newTexts converts list, and subtracts its size from room. It returns nil once room is negative.
 func newTexts(list []string, room *int) (t Texts) {
 	const overhead = 8
 	for _, s := range list {
@@ -50,14 +50,14 @@ func (n *Note) check() error {
 
 var errTooLarge = errors.New("the container's environment and checks have more than 256 KiB: put large values into files")
 
-// Note says how to start another command like a container's own. It has secrets, so only mezzo-init keeps it. Newer releases read
-// it: don't rename fields, also not those of initproto's types.
+// Note describes how to start another command with the same settings as a container's own command. It contains secrets, so only
+// mezzo-init keeps it. Newer releases read it: don't rename its fields, or the fields of the initproto types in it.
 type Note struct {
 	Version      int
 	TooLarge     bool // the rest is missing
 	Env          Texts
 	Dir          string
-	Probes       []Probe // unless mezzo-init runs them
+	Probes       []Probe // empty if mezzo-init runs the checks
 	SwitchUser   bool
 	UID, GID     uint32
 	Groups       []uint32

@@ -21,7 +21,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// makePlan makes the instructions for mezzo-init.
 func (l *Launch) makePlan() (err error) {
 	r := l.Request
 	command := *cmp.Or(r.Command, &isolator.Command{Path: r.Spec.Path, Args: r.Spec.Args, Env: r.Spec.Env})
@@ -53,7 +52,7 @@ func (l *Launch) makePlan() (err error) {
 	return nil
 }
 
-// isOther reports whether a command needs other IDs than those of this process.
+// isOther reports whether a command needs different user or group IDs than this process has.
 func isOther(uid, gid uint32, groups []uint32) bool {
 	return int(uid) != os.Geteuid() || int(gid) != os.Getegid() || len(groups) > 0
 }
@@ -65,7 +64,6 @@ func streams(input bool, t *isolator.Terminal) initproto.Streams {
 	return initproto.Streams{Stdin: input}
 }
 
-// capabilities converts names to bits.
 func capabilities(c *isolator.Capabilities, noRoot bool) (*initproto.Capabilities, error) {
 	if c == nil {
 		return nil, nil //nolint:nilnil // the command has those of its user
@@ -128,7 +126,7 @@ func (l *Launch) addCgroups() error {
 	return nil
 }
 
-// addChecks adds the commands of checks that the container's own mezzo-init runs. Each has the whole environment.
+// addChecks adds the commands of checks that the container's own mezzo-init runs. Each check gets a full copy of the environment.
 func (l *Launch) addChecks() error {
 	p := l.Plan
 	shared := textSize(p.Env)
@@ -152,7 +150,6 @@ func (l *Launch) addChecks() error {
 	return nil
 }
 
-// textSize estimates how many bytes strings take in memory.
 func textSize(list []string) (size int) {
 	const overhead = 16
 	for _, text := range list {
@@ -161,7 +158,7 @@ func textSize(list []string) (size int) {
 	return size
 }
 
-// withVariables returns an environment with more variables, which replace those of the same name.
+// withVariables returns env with the variables in more added. They override variables of the same name.
 func withVariables(env, more []string) []string {
 	all, places := make([]string, 0, len(env)+len(more)), map[string]int{}
 	for _, v := range slices.Concat(env, more) {
@@ -186,7 +183,7 @@ func (l *Launch) addNote() (err error) {
 		n.OwnRoot, n.Dir = true, p.Root.Dir
 	}
 	var checks []isolator.Command
-	if l.Guest { // its host is in other namespaces, so sessions run them
+	if l.Guest { // a guest's host is in other namespaces, so sessions run the checks
 		checks = l.Request.Checks
 	}
 	p.Note, err = n.Encode(p.Env, checks)
@@ -222,7 +219,7 @@ func (l *Launch) addHooks() error {
 
 // hooks returns the hooks of one type, which see the container in the given state.
 func (l *Launch) hooks(when isolator.HookType, status specs.ContainerState) (out []initproto.Hook) {
-	state, _ := json.Marshal(specs.State{Version: specs.Version, ID: l.ID, Status: status, Bundle: l.bundle()}) // it has only strings
+	state, _ := json.Marshal(specs.State{Version: specs.Version, ID: l.ID, Status: status, Bundle: l.bundle()}) // can't fail: only strings
 	for _, h := range l.Request.Plan.Hooks {
 		if h.Type == when {
 			out = append(out, initproto.Hook{Path: h.Path, Args: h.Args, Env: h.Env, State: string(state)})

@@ -33,7 +33,7 @@ func (p *initProcess) Signal(ctx context.Context, s syscall.Signal) error {
 	}
 	err := p.c.Ask(ctx, initproto.SignalRequest(uint32(s))) //nolint:gosec // signals are small
 	for begun := time.Now(); err != nil && time.Since(begun) < time.Second; time.Sleep(10 * time.Millisecond) {
-		if p.Ended() { // its socket is closed a little earlier
+		if p.Ended() { // the socket closes shortly before the process ends
 			return nil
 		}
 	}
@@ -56,7 +56,7 @@ func (p *initProcess) Kill() {
 	force := func() { _ = p.Process.Signal(syscall.SIGKILL) } // an error means that it has ended
 	ask := func() error { return c.Ask(r.ctx, initproto.SignalRequest(uint32(syscall.SIGKILL))) }
 	switch s, _ := ReadStatus(c.Status); {
-	case c.session: // its command would survive it, so it has to kill that, which it does when the start socket is closed
+	case c.session: // its command would outlive it; closing the start socket makes it kill the command
 		closeFiles(c.socket)
 		time.AfterFunc(Patience, force)
 		return
@@ -82,5 +82,4 @@ func (p *initProcess) Kill() {
 	}
 }
 
-// killGroup kills a command's process group.
 func killGroup(pid int) { _ = syscall.Kill(-pid, syscall.SIGKILL) }

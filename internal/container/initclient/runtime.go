@@ -39,7 +39,7 @@ type Config struct {
 
 // System is what Linux adds to plain processes.
 type System interface {
-	// Store puts a program where no container can change it, and returns a descriptor for that.
+	// Store puts a program where no container can change it, and returns a file descriptor for the copy.
 	Store(program []byte) (int, error)
 	// Null opens a null device that no container can change.
 	Null() (int, error)
@@ -51,15 +51,15 @@ type System interface {
 	FindGuest(c *Container) (Process, error)
 	// Join adds the namespaces of a session's parent to the session's plan.
 	Join(session *Container, p *initproto.Plan) error
-	// Charge prepares a container's first process for using its parent's memory.
+	// Charge prepares a container's first process to share its parent's memory cgroup.
 	Charge(c *Container) error
 	// Sweep keeps killing the other processes of a killed container until the first one ends.
 	Sweep(c *Container, first *proc.Process)
-	// MoveSocket replaces a new socket by one in a container's network. c is nil if another launcher has started the container.
+	// MoveSocket replaces a new socket with a socket in the container's network namespace. c is nil if another launcher started it.
 	MoveSocket(socket syscall.RawConn, c *Container, at isolator.NetworkProcess) error
 }
 
-// Abilities are those of a Runtime without a System.
+// Abilities lists what a Runtime without a System can do.
 var Abilities = []isolator.Ability{
 	isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanCheckNetworks, isolator.CanTellState, isolator.CanNest,
 	isolator.CanGiveGrace, isolator.CanKeepSecrets, isolator.CanRotate, isolator.CanHold,
@@ -79,7 +79,7 @@ type Runtime struct {
 	cancel  context.CancelFunc
 
 	mu         sync.Mutex
-	containers map[string]*Container // with sessions
+	containers map[string]*Container // includes sessions
 	held       map[string]*os.File   // the connections for LaunchRequest.Hold, by path
 }
 
@@ -117,7 +117,7 @@ func (r *Runtime) Close() error {
 	return nil
 }
 
-// closeFiles closes files through which nothing was written. They may be nil.
+// closeFiles closes files and ignores errors, so don't use it for files that were written to. Files may be nil.
 func closeFiles(all ...*os.File) {
 	for _, f := range all {
 		_ = f.Close()
@@ -162,7 +162,7 @@ func (r *Runtime) add(c *Container) {
 	r.containers[c.ID] = c
 }
 
-// Look calls f, which uses a file system that a container controls. It returns when ctx ends, even if a task keeps a folder
+// Look calls f, which may block on a file system that a container controls. It returns when ctx ends, even if a task keeps a folder
 // locked. Each waiting call takes a thread, and Go aborts a program with too many threads, so only a few calls per key can wait.
 func (r *Runtime) Look(ctx context.Context, key string, f func() error) error {
 	return r.blocked.Await(ctx, key, looksAtOnce, f)
@@ -188,12 +188,12 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	if err != nil {
 		return isolator.Handle{}
 	}
-	data, _ := json.Marshal(c.Record) // it has only numbers and strings
+	data, _ := json.Marshal(c.Record) // can't fail: only numbers and strings
 	return isolator.Handle{HandleVersion: handleVersion, Data: data}
 }
 
-// settlePatience is how long containers that were being launched may take to notice that their runtime is gone. Those that take longer are
-// killed. It's short and shared by all of them, because everybody waits for the agent, and a task can make its own setup take minutes.
+// settlePatience is how long half-launched containers get to notice that their runtime is gone, before they're killed. It's short
+// and shared by all of them, because everybody waits for the agent, and a task can make its own setup take minutes.
 const settlePatience = 500 * time.Millisecond
 
 // State reports how far the launch of each container has got; see isolator.Stater.
@@ -208,7 +208,7 @@ func (r *Runtime) State(ctx context.Context, request isolator.StateRequest) ([]i
 		}
 		if states[i].Started = c.settle(ctx); states[i].Started && c.First == nil {
 			states[i].Exit = new(c.exit())
-		} else if s, _ := ReadStatus(c.Status); s.Killed { // an agent that started containers itself has died before it could kill this one
+		} else if s, _ := ReadStatus(c.Status); s.Killed { // an older agent marked it as killed, but died before it could kill it
 			c.Kill()
 		}
 	}
@@ -240,7 +240,7 @@ func (r *Runtime) Signal(ctx context.Context, request isolator.SignalRequest) er
 	case signal != syscall.SIGKILL:
 		return Final(c.First.Signal(ctx, signal))
 	}
-	// Wait for Kill's last resort. If this process exits first, the agent repeats the call.
+	// Wait until Kill has escalated to SIGKILL. If this process exits first, the agent repeats the call.
 	c.Kill()
 	ctx, stop := context.WithTimeout(ctx, Patience+flushPatience)
 	defer stop()
@@ -303,7 +303,8 @@ func (r *Runtime) removeOrphan(ctx context.Context, known isolator.Container) er
 	return cmp.Or(err, c.removeFiles())
 }
 
-// Final gives an error without a code the code that makes the agent report it. Errors can quote the task, so Final also shortens them.
+// Final marks an error that has no code as FailedPrecondition, so that the agent reports it. It also shortens the
+// error, which can quote the task.
 func Final(err error) error {
 	const longest = 4 << 10
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {

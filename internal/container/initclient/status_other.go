@@ -4,5 +4,4 @@ package initclient
 
 import "os"
 
-// reserve does nothing here.
 func reserve(*os.File, int64) error { return nil }

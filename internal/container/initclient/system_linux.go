@@ -22,15 +22,15 @@ func seal(path string, system System) (string, *os.File, error) {
 	if system != nil {
 		low, err = system.Store(program)
 	}
-	if err != nil { // a runtime that can't make mounts has no containers with images either
+	if err != nil { // a runtime that can't mount has no containers with images either
 		low, err = copyToMemfd(program)
 	}
 	if err != nil {
 		return "", nil, err
 	}
 	defer unix.Close(low) //nolint:errcheck // nothing is lost
-	// Between fork and exec, a child renumbers its descriptors and may overwrite this one. So the path goes through
-	// this process's folder in /proc, not through /proc/self.
+	// Between fork and exec, a child renumbers its file descriptors and may overwrite this one. So the path goes
+	// through this process's folder in /proc, not through /proc/self.
 	const clear = 100
 	high, err := unix.FcntlInt(uintptr(low), unix.F_DUPFD_CLOEXEC, clear)
 	if err != nil {
@@ -71,9 +71,9 @@ func WriteProgram(fd int, program []byte) error {
 	return unix.Fchmod(fd, 0o555)
 }
 
-// calmInit keeps the Go runtime of the mezzo-init that f starts from waking up every 20 microseconds while it sets up the
-// container. On a busy machine, that would take more CPU time than everything else it does. Threads inherit the slack of their
-// timers from the thread that starts them, so mezzo-init's monitoring thread gets the runtime's. mezzo-init then resets its own.
+// calmInit calls f, which starts a mezzo-init, with a large timer slack. Otherwise, mezzo-init's Go runtime would wake up every 20
+// microseconds during setup, which on a busy machine takes more CPU time than everything else it does. Threads inherit their timer
+// slack, so mezzo-init's monitoring thread keeps the large value, while mezzo-init resets its own.
 func calmInit(f func()) {
 	const slack = 10 * time.Millisecond
 	goruntime.LockOSThread()

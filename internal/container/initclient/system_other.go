@@ -7,5 +7,4 @@ import "os"
 // seal returns the path itself, because containers can't reach the program.
 func seal(path string, _ System) (string, *os.File, error) { return path, nil, nil }
 
-// calmInit only calls f here.
 func calmInit(f func()) { f() }

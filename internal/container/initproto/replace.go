@@ -1,7 +1,8 @@
 package initproto
 
-// ReplaceFiles, as the path in a session's plan, makes mezzo-init replace files and send signals itself, which works with any image. The
-// arguments and the output are those of jobproto.ReplaceFiles. Env has the process ID of the container's mezzo-init, and the sandbox.
+// ReplaceFiles, as the path in a session's plan, makes mezzo-init replace files and send signals itself, which works
+// with any image. The arguments and the output are as for jobproto.ReplaceFiles. Env holds the pid of the container's
+// mezzo-init, and the sandbox's path.
 const ReplaceFiles = "mezzo:replace-files"
 
 // The output of ReplaceFiles. Unhandled is followed by the name of a signal; the files were still replaced.

@@ -1,9 +1,10 @@
-// Package jobproto is how the job scheduler asks an agent for service discovery. Mesos's API has no fields for that, so a task's resolver
-// travels in a variable, and new contents of its files in the command of a session. Policies see both, and the daemons of 0.1.0 write and
-// read them, so these forms never change.
+// Package jobproto is how the job scheduler asks an agent for service discovery. Mesos's API has no fields for that, so
+// a task's resolver travels in a variable, and new contents of its files in the command of a session. Policies see
+// both, and the daemons of 0.1.0 write and read them, so these forms never change.
 //
-// The agent turns them into LaunchRequest.Resolver and a call of ReplaceFiles for a runtime with isolator.CanDiscover. Other runtimes get
-// them as they are, because the isolator-linux of 0.1.0 reads them itself. The current one still does so for an agent of 0.1.0.
+// The agent turns both into LaunchRequest.Resolver and a call of ReplaceFiles for a runtime with isolator.CanDiscover.
+// Other runtimes get them as they are, because the isolator-linux of 0.1.0 reads them itself. The current
+// isolator-linux still does so for an agent of 0.1.0.
 //
 // The package imports only initproto and the SDK's contracts.
 package jobproto
@@ -20,7 +21,7 @@ import (
 )
 
 const (
-	// ResolverVariable has a task's resolver: the domain, the key and the servers, with spaces between.
+	// ResolverVariable holds a task's resolver: the domain, the key and the servers, separated by spaces.
 	ResolverVariable = "MEZZO_DNS"
 	// MaxServers is the maximum number of servers in a resolver.
 	MaxServers = 7
@@ -46,8 +47,8 @@ func FormatResolver(domain, key string, servers []netip.AddrPort) string {
 	return strings.Join(fields, " ")
 }
 
-// TakeResolver removes ResolverVariable from an environment, and returns the resolver that it described, or nil. A value
-// that the image sets doesn't count: it isn't a scheduler's. image may be nil. The last two arguments go into the resolver.
+// TakeResolver removes ResolverVariable from an environment, and returns the resolver that it described, or nil. A value that the
+// image sets doesn't count: it isn't from a scheduler. image may be nil. masters and ownNetworkOnly are copied into the result.
 func TakeResolver(env []string, image *isolator.Image, masters []string, ownNetworkOnly bool) (rest []string, r *isolator.Resolver) {
 	for _, v := range env {
 		text, found := strings.CutPrefix(v, ResolverVariable+"=")
@@ -96,7 +97,7 @@ func ParseSession(session isolator.EnterRequest) (r isolator.ReplaceFilesRequest
 	return r, nil
 }
 
-// Output returns what that session prints, which is at most a few KiB, and how it ends.
+// Output returns the output (at most a few KiB) and the exit status of a ReplaceFiles session.
 func Output(unhandled string, err error) (stdout, stderr string, status isolator.ExitStatus) {
 	const longest = 4 << 10
 	switch {

@@ -1,8 +1,8 @@
 package jobproto
 
 const (
-	// VolumeLabel, followed by the name of a volume of the driver "local", is a task's label that has the volume's ID or VolumeExists. The
-	// agent never creates such a volume. If the volume is missing or has another ID, the launch fails.
+	// VolumeLabel is the prefix of a task label. The rest of the key names a volume of the driver "local", and the value is the
+	// volume's ID or VolumeExists. The agent never creates such a volume: if it's missing or has another ID, the launch fails.
 	VolumeLabel = "mezzo.volume:"
 	// VolumeExists is the value of VolumeLabel for a volume that must exist, whatever its ID is.
 	VolumeExists = "exists"

@@ -11,13 +11,13 @@ type Option uint16
 
 // The options. Their codes are from the range for local use.
 const (
-	// Asker has the ID of the task that asks. The answer depends on its network and its machine.
+	// Asker holds the ID of the querying task. The answer depends on that task's network and machine.
 	Asker Option = dns.EDNS0LOCALSTART + iota
 	// Relative says that the task has asked for the name without the team's domain.
 	Relative
-	// Lasting marks a reply that the resolver may use again while no scheduler answers.
+	// Lasting marks a reply that the resolver may serve from its cache while no scheduler answers.
 	Lasting
-	// Follow asks for a Roster of each job whose addresses the answer has, in the additional section.
+	// Follow asks for the Roster of each job in the answer, to be sent in the additional section.
 	Follow
 	// Watch asks for a job's whole Roster. Its value is the Tag of the resolver's current roster, the team and the job,
 	// separated by spaces. The reply comes when the tag differs. After Hold, it comes without a record.

@@ -17,11 +17,11 @@ const (
 	// Hold is how long a scheduler keeps a query with Watch waiting for a change.
 	Hold = 4 * time.Second
 
-	// These are in bytes. A team and a job are parts of one DNS name.
+	// Sizes in bytes. The team's and the job's names together must fit in one DNS name.
 	memberSize, maxServiceName = 13, 255
 )
 
-// State says what an instance's address is good for.
+// State says whether an instance's address should get new connections.
 type State uint8
 
 // The states.
@@ -41,11 +41,11 @@ type Scope uint8
 const (
 	AnyIndex Scope = iota
 	SameIndex
-	// Nobody is for addresses that end with their instances.
+	// Nobody means that no other instance may take over the address.
 	Nobody
 )
 
-// Member is an instance with an IPv4 address on the network cluster.
+// Member is an instance with an IPv4 address on the cluster network.
 type Member struct {
 	Address netip.Addr `json:"address"`
 	// Instance is a checksum of the instance's ID. It tells apart instances that have had the same address.

@@ -22,7 +22,8 @@ import (
 const (
 	// Port is the scheduler's default port.
 	Port = 5055
-	// SmallDatagram is the size of an answer that needs no fragments, in bytes. Resolvers get longer ones over TCP, from the same port.
+	// SmallDatagram is the size in bytes of the largest answer that isn't fragmented. Resolvers fetch longer answers
+	// over TCP, on the same port.
 	SmallDatagram = 1232
 	// MaxDatagram is the size of the largest answer over UDP, for resolvers that can't use TCP.
 	MaxDatagram = 8192
@@ -30,13 +31,13 @@ const (
 	MaxServers = jobproto.MaxServers
 )
 
-// Sign marks a message to be signed with a key when it's sent. Clocks can be 18 hours apart.
+// Sign marks a message to be signed with a key when it's sent. It tolerates 18 hours of clock skew.
 func Sign(m *dns.Msg, keyName string) {
 	m.SetTsig(dns.Fqdn(keyName), dns.HmacSHA256, math.MaxUint16, time.Now().Unix())
 }
 
-// Signature returns a message's signature, or nil unless it has exactly one, at its end. Package dns verifies the first of several, but
-// IsTsig returns the last, which can name any key.
+// Signature returns a message's TSIG record, or nil unless there is exactly one, at the end. Package dns verifies the
+// first of several, but IsTsig returns the last, which can name any key.
 func Signature(m *dns.Msg) *dns.TSIG {
 	first := slices.IndexFunc(m.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeTSIG })
 	if first != len(m.Extra)-1 {

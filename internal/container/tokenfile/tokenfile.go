@@ -11,7 +11,6 @@ import (
 	"unicode"
 )
 
-// maxAudience is the most bytes that an audience can have.
 const maxAudience = 1024
 
 // CheckAudience returns an error if the audience is invalid.

@@ -15,11 +15,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// patience is how long a download keeps trying while no scheduler can serve it. That is enough for a scheduler to restart.
+// patience is how long a download retries while no scheduler can serve it. That's enough for a scheduler to restart.
 const patience = 30 * time.Second
 
-// Transport answers requests for the URIs. If a scheduler fails, even in the middle, the download goes on with the next one. Reading
-// ends with io.EOF only if the content matches its digest.
+// Transport downloads upload URIs. If a scheduler fails, even in mid-download, it continues with the next scheduler.
+// Reading ends with io.EOF only if the content matches its digest.
 type Transport struct {
 	// Schedulers is the transport that connects to the schedulers.
 	Schedulers http.RoundTripper

@@ -67,7 +67,7 @@ func (l Link) Request(ctx context.Context, method, scheduler string) (*http.Requ
 	return r, nil
 }
 
-// Refusal returns nil if a scheduler's answer is a success. Otherwise, it closes the answer.
+// Refusal returns nil if a scheduler's answer is a success. Otherwise, it closes the body and returns an error.
 func Refusal(answer *http.Response) error {
 	if answer.StatusCode == http.StatusOK {
 		return nil

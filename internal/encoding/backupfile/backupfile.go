@@ -28,10 +28,9 @@ const (
 	Uploads = "uploads/"
 )
 
-// ContentType is that of a response with such an archive.
+// ContentType is the content type of a response that contains an archive.
 const ContentType = "application/gzip"
 
-// gzipMagic begins every file in gzip.
 const gzipMagic = "\x1f\x8b"
 
 var (
@@ -117,7 +116,7 @@ func Each(r io.Reader, visit func(Part) error) error {
 
 func damaged(cause error) error { return fmt.Errorf("%w (%w)", ErrDamaged, cause) }
 
-// content lets a caller that copies a part tell a damaged archive from a full disk.
+// content wraps read errors in ErrDamaged, so that a caller that copies a part can tell a damaged archive from a full disk.
 type content struct{ io.Reader }
 
 // Read implements io.Reader.

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// envPrefix and a variable's name make the environment variable that sets it.
+	// envPrefix followed by a variable's name is the environment variable that sets that variable.
 	envPrefix = "MEZZO_VAR_"
-	// envFiles lists files with values, separated as in PATH.
+	// envFiles is the environment variable that lists variable files, separated as in PATH.
 	envFiles = "MEZZO_VARS_FILE"
-	// envFlags has the values of --var, encoded like a URL's query.
+	// envFlags is the environment variable that holds the values of --var, encoded like a URL's query.
 	envFlags = "MEZZO_VARS_FLAGS"
 )
 
@@ -75,7 +75,7 @@ func (in *Inputs) Export() error {
 	return errors.Join(os.Setenv(envFlags, values.Encode()), os.Setenv(envFiles, strings.Join(files, string(os.PathListSeparator))))
 }
 
-// OfProcess returns the inputs for configurations: those in the environment, and those from [Inputs.Export].
+// OfProcess returns this process's inputs: values from the environment, and from [Inputs.Export].
 func OfProcess() Inputs {
 	in := Inputs{Values: map[string]string{}, Files: filepath.SplitList(os.Getenv(envFiles)), Environment: true}
 	values, _ := url.ParseQuery(os.Getenv(envFlags)) // Export wrote it

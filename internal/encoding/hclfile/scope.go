@@ -24,15 +24,15 @@ type Options struct {
 
 // Scope has the values of variables and locals.
 type Scope struct {
-	// Context evaluates expressions with them.
+	// Context evaluates expressions that use the variables and locals.
 	Context *hcl.EvalContext
-	// Warnings are about values in files that no variable takes.
+	// Warnings reports values in variable files that match no variable.
 	Warnings []string
 
 	options   Options
 	variables map[string]*variable
 	locals    hcl.Attributes
-	values    map[string]cty.Value // of the locals that are done
+	values    map[string]cty.Value // the locals that are already evaluated
 	diags     hcl.Diagnostics
 }
 

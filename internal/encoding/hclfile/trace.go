@@ -9,7 +9,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// Use is something that a value is made from.
+// Use is a variable, local or environment variable that a value depends on.
 type Use struct {
 	// Name is the full name, such as var.rack, local.zone or env.HOME.
 	Name string `json:"name"`

@@ -29,7 +29,6 @@ type variable struct {
 
 var variableSchema = &hcl.BodySchema{Attributes: []hcl.AttributeSchema{{Name: "description"}, {Name: "type"}, {Name: "default"}, {Name: "sensitive"}}}
 
-// declare reads a variable block.
 func (s *Scope) declare(block *hcl.Block) {
 	content, diags := block.Body.Content(variableSchema)
 	s.diags = append(s.diags, diags...)
@@ -75,7 +74,6 @@ func (s *Scope) constant(a *hcl.Attribute, kind cty.Type) cty.Value {
 	return value
 }
 
-// assign gives the variables the values from the inputs.
 func (s *Scope) assign(in Inputs) {
 	for name, v := range s.variables {
 		for _, key := range []string{envPrefix + strings.ToUpper(name), envPrefix + name} {

@@ -1,5 +1,5 @@
-// Package jobtask is how mezzo-jobs tells mezzo which tasks a job has. mezzo reads their sandboxes, but doesn't contain
-// the job scheduler's client, so it runs `mezzo-jobs job tasks`. That command prints each Task as a line of JSON.
+// Package jobtask is the format in which mezzo-jobs tells mezzo which tasks a job has. mezzo reads the tasks' sandboxes, but doesn't
+// contain the job scheduler's client, so it runs `mezzo-jobs job tasks`. That command prints each Task as a line of JSON.
 //
 // It also reads the exit codes of tasks for both programs, and imports nothing of ours.
 package jobtask

@@ -11,7 +11,7 @@ func appendTag(b []byte, n Number, t protowire.Type) []byte {
 	return binary.AppendUvarint(b, uint64(n)<<3|uint64(t)) //nolint:gosec // both are positive
 }
 
-// AppendHead appends what comes before the content of a string, bytes or message field of that length.
+// AppendHead appends the tag and the length of a string, bytes or message field.
 func AppendHead(b []byte, n Number, length int) []byte {
 	if n < 16 && length < 128 { // as for most fields, one byte each
 		return append(b, byte(n)<<3|byte(BytesType), byte(length)) //nolint:gosec // they fit

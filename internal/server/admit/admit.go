@@ -29,7 +29,8 @@ const (
 	Reads
 	// Streams stay open. They need seats only until they have started.
 	Streams
-	// Strangers haven't signed in, so an address is their principal. Addresses are cheap, so strangers never exceed the class's seats.
+	// Strangers haven't signed in, so their address serves as their principal. Addresses are cheap, so they never
+	// exceed the class's seats.
 	Strangers
 
 	classes = iota
@@ -44,7 +45,7 @@ const (
 	MaxWait = 10 * time.Second
 	// Overhead is about how many bytes an open request takes besides its cost: its connection's buffers, and its goroutines' stacks.
 	Overhead = 32 << 10
-	// seatBytes is the cost for which a request needs one more seat, because the time to decode it grows with its length.
+	// seatBytes is the cost in bytes for each additional seat, because the time to decode a request grows with its length.
 	seatBytes = 16 << 10
 )
 
@@ -54,8 +55,8 @@ type Config struct {
 	Seats [classes]int
 	// Memory is the size of the ledger in bytes. It shrinks to as little as an eighth while the heap is near GOMEMLIMIT.
 	Memory int64
-	// Open is how many requests may be open, or 0 for any number. Keep it below the limit on connections, so that a principal with few
-	// requests can still connect. At the limit, the principal with the most gives way.
+	// Open is how many requests may be open, or 0 for any number. Keep it below the limit on connections, so that a
+	// principal with few requests can still connect. At the limit, the principal with the most open requests loses one.
 	Open int
 }
 
@@ -72,7 +73,7 @@ func Defaults() Config {
 type Refusal struct {
 	// Status is 413, 429 or 503.
 	Status int
-	// RetryAfter is 0 if another try is pointless.
+	// RetryAfter is 0 if retrying is pointless.
 	RetryAfter time.Duration
 	// Reason is the metrics' label: too_large, timeout, memory or open.
 	Reason string

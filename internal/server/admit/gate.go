@@ -14,18 +14,18 @@ type Gate struct {
 	mu       sync.Mutex
 	classes  [classes]class
 	accounts map[accountKey]*account
-	spare    *account // an empty one; most accounts last for a single request
+	spare    *account // an empty account to reuse; most last for a single request
 	ledger
 	stats stats
 }
 
 // class has the seats of a Class.
 type class struct {
-	// taken can exceed the class's seats until lent ones have come back.
+	// taken is the number of seats in use. It can exceed the class's seats until lent seats are returned.
 	taken int
 	// active counts the flows that have seats or wait for some.
 	active int
-	// waiting has the flows with a queue. They take turns.
+	// waiting lists the flows that have queued requests. They take turns.
 	waiting list.List
 }
 
@@ -64,8 +64,8 @@ func (g *Gate) Admit(ctx context.Context, c Class, principal string, cost int64)
 }
 
 // Await is like Admit, for a message on a connection that is already open. Such a message can't be refused without
-// closing the connection, so it waits as long as it takes. It doesn't count as an open request. Its principal gets its
-// share only while the class has fewer than twice its seats taken.
+// closing the connection, so it waits as long as it takes. It doesn't count as an open request. Its principal's fair
+// share is guaranteed only while fewer than twice the class's seats are in use.
 func (g *Gate) Await(ctx context.Context, c Class, principal string, cost int64) (*Ticket, error) {
 	return g.admit(ctx, c, principal, cost, false)
 }
@@ -79,7 +79,7 @@ func (g *Gate) admit(ctx context.Context, c Class, principal string, cost int64,
 	g.mu.Lock()
 	t.account = g.accountOf(accountKey{principal, c == Strangers})
 	g.enter(t, cost)
-	t.cost, t.width = cost, 1+int(min(cost/seatBytes, int64(g.config.Seats[c]*3/8))) // two of the largest leave room for small ones
+	t.cost, t.width = cost, 1+int(min(cost/seatBytes, int64(g.config.Seats[c]*3/8))) // two of the largest leave room for small requests
 	if err := g.wait(t, request); err != nil {
 		t.Done()
 		return nil, err
@@ -87,7 +87,6 @@ func (g *Gate) admit(ctx context.Context, c Class, principal string, cost int64,
 	return t, nil
 }
 
-// accountOf returns an account, and opens it if necessary.
 func (g *Gate) accountOf(key accountKey) *account {
 	if g.accounts[key] == nil {
 		if g.spare == nil {
@@ -99,7 +98,7 @@ func (g *Gate) accountOf(key accountKey) *account {
 	return g.accounts[key]
 }
 
-// wait takes the ticket's seats and cost, as soon as it may. The caller holds the lock, and wait releases it.
+// wait blocks until the ticket gets its seats and its memory. The caller holds the lock, and wait releases it.
 func (g *Gate) wait(t *Ticket, impatient bool) error {
 	if t.ctx.Err() != nil {
 		g.mu.Unlock()
@@ -153,7 +152,7 @@ func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
 			return
 		}
 		g.mu.Lock()
-		if t.queued != nil && t.cost > 0 && t == t.flow().next() { // what fills the ledger isn't about to end
+		if t.queued != nil && t.cost > 0 && t == t.flow().next() { // the ledger isn't draining by itself
 			g.makeRoom(t, 0)
 			g.dispatch()
 		}
@@ -161,7 +160,7 @@ func (g *Gate) await(t *Ticket, ready <-chan struct{}, impatient bool) {
 	}
 }
 
-// start gives a ticket its seats and its cost, and reports whether it could. Its flow must be active.
+// start grants a ticket its seats and its cost, and reports whether it could. The ticket's flow must be active.
 func (g *Gate) start(t *Ticket) bool {
 	c, f, seats := &g.classes[t.class], t.flow(), g.config.Seats[t.class]
 	free := c.taken+t.width <= seats || c.taken == 0

@@ -35,14 +35,14 @@ func (g *Gate) enter(t *Ticket, cost int64) {
 	}
 }
 
-// book changes what a ticket holds.
+// book adds bytes, which may be negative, to a ticket, its account and the ledger.
 func (g *Gate) book(t *Ticket, bytes int64) {
 	if t.listed != nil {
 		t.bytes, t.account.bytes, g.bytes = t.bytes+bytes, t.account.bytes+bytes, g.bytes+bytes
 	}
 }
 
-// hold books bytes that are in use already. While the ledger is too full, it sheds the largest request of the largest account.
+// hold charges bytes that are already allocated. While the ledger is over its limit, it sheds the largest account's largest request.
 func (g *Gate) hold(t *Ticket, bytes int64) {
 	g.book(t, bytes)
 	for bytes > 0 && t.listed != nil && !g.fits(0) {

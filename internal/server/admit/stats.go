@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Others stands for strangers, and for all principals beyond the first maxNamed, so that metrics stay few.
+// Others is the metrics label for strangers, and for all principals beyond the first maxNamed. It limits the metrics' cardinality.
 const Others = "(others)"
 
 const maxNamed = 500
@@ -20,7 +20,7 @@ type Who struct {
 type Count struct {
 	// Waiting is how many wait right now.
 	Waiting int
-	// Waits counts the waits that have ended, and Waited is their sum.
+	// Waits counts the finished waits, and Waited is their total duration.
 	Waits  int
 	Waited time.Duration
 	// Refused counts the refusals by their Reason.

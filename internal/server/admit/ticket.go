@@ -17,7 +17,7 @@ type Ticket struct {
 	// The gate's lock guards these.
 	class          Class
 	width          int   // how many seats it needs
-	cost           int64 // what it has yet to book
+	cost           int64 // bytes that aren't charged yet
 	bytes          int64
 	seated, done   bool
 	listed, queued *list.Element // in its account, and in its flow's queue
@@ -35,8 +35,9 @@ func From(ctx context.Context) *Ticket {
 // Context returns the request's context. It ends with a *Refusal as its cause if the request is shed, and when the ticket is done.
 func (t *Ticket) Context() context.Context { return t.ctx }
 
-// Hold books bytes that the request has allocated, such as a decoded call or unread events. A negative number gives them back. Hold never
-// waits. If the ledger is full, requests of the largest principal are shed. If this is one of them, Hold returns the refusal.
+// Hold charges bytes that the request has allocated, such as a decoded call or unread events, to the ledger. A negative
+// number releases them. Hold never waits. If the ledger is full, the largest principal's requests are shed, and if this
+// request is one of them, Hold returns the refusal.
 func (t *Ticket) Hold(bytes int64) error {
 	if t == nil || t.gate == nil {
 		return nil

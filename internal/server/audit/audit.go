@@ -30,18 +30,18 @@ type Entry struct {
 	Action string
 	// Object is what the call was about. Format the IDs in it with ID.
 	Object string
-	// Command is what the call runs in a container, if anything. It never has the environment.
+	// Command is what the call runs in a container, if anything. It never includes the environment.
 	Command string
 	// Denied is the reason why the call was denied. It is empty if the call was allowed.
 	Denied string
-	// Told is set if the caller learns that policies denied the call, and why.
+	// Told is set if the response tells the caller that policies denied the call, and why.
 	Told bool
 	// Revision is the revision of the policies. It is empty without an authorizer.
 	Revision string
 }
 
-// Auditor logs changes and refusals, and remembers recent denials. It never leaves a call out. A daemon has only one. It is safe for
-// concurrent use.
+// Auditor logs changes and refusals, and remembers recent denials. It never skips a call. A daemon has only one
+// Auditor. It is safe for concurrent use.
 type Auditor struct {
 	log *slog.Logger
 	// trail is nil if the daemon only logs its records.
@@ -54,7 +54,7 @@ type Auditor struct {
 // NewAuditor returns an Auditor that only writes to log.
 func NewAuditor(log *slog.Logger) *Auditor { return &Auditor{log: log} }
 
-// Record logs an entry, and adds it to the daemon's files. ctx is that of the request.
+// Record logs an entry, and adds it to the daemon's files. ctx is the request's context.
 func (a *Auditor) Record(ctx context.Context, e Entry) {
 	Dismiss(ctx)
 	if e.Told && e.Denied != "" {
@@ -71,7 +71,8 @@ func (a *Auditor) Record(ctx context.Context, e Entry) {
 	}
 }
 
-// Keep adds an entry of another daemon to the files. It doesn't log the entry, because that daemon has. A nil Auditor keeps nothing.
+// Keep adds an entry of another daemon to the files. It doesn't log the entry, because that daemon already did. A nil
+// Auditor keeps nothing.
 func (a *Auditor) Keep(from Daemon, e Entry) {
 	if a != nil && a.trail != nil {
 		r := e.record()

@@ -58,7 +58,7 @@ func (e Entry) record() Record {
 	return r
 }
 
-// attrs returns the keys of the log line. Programs read those of release 0.1.0, so new ones go last.
+// attrs returns the keys of the log line. Programs parse release 0.1.0's keys, so new keys go last.
 func (r Record) attrs() []slog.Attr {
 	attrs := []slog.Attr{
 		slog.String("principal", r.Principal), slog.String("address", r.Address), slog.String("action", r.Action), slog.String("object", r.Object),

@@ -58,7 +58,7 @@ func OfRequest(r *http.Request) Entry {
 	return Entry{Address: r.RemoteAddr, Action: "REQUEST", Object: ID(r.Method) + " " + ID(short(r.URL.Path))}
 }
 
-// Reporter gets the record of a request that another daemon has passed on.
+// Reporter receives the audit record of a request that another daemon has proxied.
 type Reporter func(context.Context, Record)
 
 type reporterKey struct{}

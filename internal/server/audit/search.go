@@ -36,7 +36,7 @@ type Result struct {
 	Lost int `json:"lost,omitempty"`
 }
 
-// Search returns the latest records that match. It books their memory on the request's ticket.
+// Search returns the latest records that match. It charges their memory to the request's ticket.
 func (a *Auditor) Search(ctx context.Context, q Query) (Result, error) {
 	t := a.trail
 	if t == nil {
@@ -100,7 +100,6 @@ func closeAll(files []*os.File) {
 	}
 }
 
-// oldest returns the time of the first record in some files.
 func oldest(files []*os.File) time.Time {
 	for _, f := range files {
 		for lines := linesOf(f); lines.Scan(); {
@@ -132,7 +131,7 @@ type search struct {
 func (s *search) latest(ctx context.Context, files []*os.File) (found []Record, _ error) {
 	for _, f := range slices.Backward(files) {
 		info, err := f.Stat()
-		if len(found) > s.Limit || err == nil && info.ModTime().Add(time.Minute).Before(s.Since) { // files' times are coarse
+		if len(found) > s.Limit || err == nil && info.ModTime().Add(time.Minute).Before(s.Since) { // modification times are coarse
 			break
 		}
 		more, err := s.scan(ctx, f, s.Limit+1-len(found))
@@ -176,7 +175,7 @@ func (s *search) prefilter() func(line []byte) bool {
 	}
 	var needed [][]byte
 	for _, text := range texts {
-		quoted, _ := json.Marshal(text) // a text can't fail
+		quoted, _ := json.Marshal(text) // can't fail for a string
 		needed = append(needed, quoted[1:len(quoted)-1])
 	}
 	return func(line []byte) bool {

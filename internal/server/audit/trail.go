@@ -29,10 +29,11 @@ const (
 	extension = ".jsonl"
 )
 
-// trail is a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular series,
-// and what exceeds that goes to the overflow. So a flood's records are still written, and they push out only the records of floods.
+// trail is a daemon's records on disk, in two series of rotated files. Each principal has a token bucket of bytes for the regular
+// series, and its excess records go to the overflow series. So a flood's records are still written, but they evict only other
+// floods' records.
 //
-// A record is one write without fsync. It survives the daemon's death, but the last seconds may not survive the machine's.
+// A record is one write without fsync. It survives a crash of the daemon, but a crash of the machine may lose the last seconds.
 type trail struct {
 	daemon Daemon
 	log    *slog.Logger
@@ -42,7 +43,7 @@ type trail struct {
 	mu                sync.Mutex
 	regular, overflow series
 	shares            *lru.Cache[string, *rate.Limiter]
-	// lost counts the records since the last one that could be written.
+	// lost counts the records that were dropped since the last successful write.
 	lost   int
 	closed bool
 }
@@ -80,7 +81,7 @@ func (a *Auditor) Close() error {
 }
 
 func (t *trail) add(r Record) {
-	line, _ := json.Marshal(r) // it has only texts, numbers and the current time
+	line, _ := json.Marshal(r) // can't fail: only strings, numbers and the current time
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {

@@ -8,7 +8,7 @@ import (
 const (
 	// fewFiles is the recommended minimum for the limit on open files.
 	fewFiles = 4096
-	// These are upper limits, however many files there are: connections beyond them come from strangers, not from clients.
+	// Upper limits on connections, however high the file limit is. Legitimate clients never need more.
 	mostAgents = 100_000
 	mostHTTP   = 10_000
 	mostRaft   = 4096
@@ -25,7 +25,7 @@ func WarnOfFewFiles(log *slog.Logger) {
 // HTTPConnections returns the default limit of a daemon's HTTP connections.
 func HTTPConnections() int { return min(OpenFiles()*3/8, mostHTTP) }
 
-// MasterHTTPConnections returns the limit of a master, which leaves some files for agents.
+// MasterHTTPConnections returns a master's limit on HTTP connections, which leaves some file descriptors for agents.
 func MasterHTTPConnections(configured int) int {
 	return min(cmp.Or(configured, HTTPConnections()), OpenFiles()*3/4)
 }
@@ -33,7 +33,8 @@ func MasterHTTPConnections(configured int) int {
 // RaftConnections returns how many file descriptors a master reserves for raft_listen. Masters need only a few; the rest is room for strangers.
 func RaftConnections(files int) int { return min(files/16, mostRaft) }
 
-// AgentConnections returns the files that are left after HTTP clients, other masters, and a reserve for the registry, plugins and the log.
+// AgentConnections returns a master's limit on agent connections: the file descriptors left after HTTP clients, other
+// masters, and a reserve for the registry, plugins and the log.
 func AgentConnections(configuredHTTP int, raft bool) int {
 	left := OpenFiles() - MasterHTTPConnections(configuredHTTP) - min(OpenFiles(), fewFiles)/8
 	if raft {

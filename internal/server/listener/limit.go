@@ -22,12 +22,12 @@ const (
 	warnAgain = 10 * time.Second
 )
 
-// PerAddress returns how many of a listener's connections one address can have. It's nearly all of them, because all clients may be behind
-// one load balancer or NAT.
+// PerAddress returns how many of a listener's connections one address can have. That's nearly all of them, because all
+// clients may be behind one load balancer or NAT.
 func PerAddress(connections int) int { return connections - connections/8 }
 
-// Requests returns how many requests a server should allow at a time (admit.Config.Open). It's less than PerAddress, so a client can still
-// connect from the address of a principal that has all the requests.
+// Requests returns how many requests a server should allow at a time (admit.Config.Open). It's less than PerAddress, so
+// a client can still connect from the address of a principal that has used up this limit.
 func Requests(connections int) int { return connections * 3 / 4 }
 
 // Limit returns a listener that has at most the given number of connections, and PerAddress of them from one IP
@@ -79,7 +79,7 @@ func (l *limited) Accept() (net.Conn, error) {
 	}
 }
 
-// add counts a new connection, and reports whether it fits. The caller must close the idle one that it has replaced, if any.
+// add counts a new connection, and reports whether it fits. If it evicts an idle connection, the caller must close replaced.
 func (l *limited) add(c *conn) (replaced *conn, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,7 +112,7 @@ func (l *limited) remove(c *conn) {
 	}
 }
 
-// setIdle must be called with the lock.
+// setIdle adds c to the idle list or removes it. The caller holds the lock.
 func (l *limited) setIdle(c *conn, idle bool) {
 	if c.idle != nil {
 		l.idle.Remove(c.idle)
@@ -169,7 +169,7 @@ func (c *conn) Close() error {
 // NetConn returns the underlying connection.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// CloseWrite lets a proxy pass on the end of one direction, and keep the other one open.
+// CloseWrite half-closes the connection, so that a proxy can pass on an EOF.
 func (c *conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

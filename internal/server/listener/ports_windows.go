@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// Ports keeps no ports. Tasks in the machine's network have the agent's own rights anyway.
+// Ports is a no-op on Windows, where tasks in the machine's network have the agent's own rights anyway.
 type Ports struct{ Out *os.File }
 
 // NewPorts returns an empty set.

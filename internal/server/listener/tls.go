@@ -35,7 +35,7 @@ type TLS struct {
 
 	mu      sync.Mutex
 	since   time.Time
-	logged  map[string]bool // by client and reason, since then
+	logged  map[string]bool // by client and reason, in the current period
 	skipped int
 }
 

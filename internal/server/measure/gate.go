@@ -24,7 +24,7 @@ func gateDesc(name, help string, labels ...string) *prometheus.Desc {
 // Gate passes the state of an admission gate to Prometheus.
 type Gate struct {
 	Stats admit.Stats
-	// Named reports whether the reader may learn a principal's name. The other principals are added to admit.Others.
+	// Named reports whether the reader may see a principal's name. Other principals are counted under admit.Others.
 	Named func(principal string) bool
 }
 
@@ -68,7 +68,8 @@ func (g Gate) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// counts returns the counts as the reader may see them. Each class has one for admit.Others, so that all metrics exist from the start.
+// counts returns the counts as the reader may see them. Each class has a count for admit.Others, so that all metrics
+// exist from the start.
 func (g Gate) counts() map[admit.Who]*admit.Count {
 	all := map[admit.Who]*admit.Count{}
 	for c := range g.Stats.Seats {

@@ -30,7 +30,7 @@ type loginsWatch struct {
 
 	mu       sync.Mutex
 	revision string
-	// until is when the last remembered identity expires. It's zero while nothing watches, so idle agents don't hold a request open.
+	// until is when the last cached identity expires. It's zero while no watch runs, so idle agents don't hold a request open.
 	until time.Time
 }
 

@@ -29,10 +29,10 @@ import (
 )
 
 const (
-	// identityTime is how long the master's answer about credentials is cached. outageTime applies instead if no master answers.
+	// identityTime is how long the master's answer about credentials is cached. outageTime applies instead while no master answers.
 	identityTime = 10 * time.Second
 	outageTime   = time.Hour
-	// maxIdentities is how many accepted credentials are remembered.
+	// maxIdentities is the size of the cache of accepted credentials.
 	maxIdentities = 1000
 	// MaxCredentials limits the Authorization header, in bytes, so that it fits in a request to the master. The master takes half a second to
 	// refuse an oversized header, which would delay other clients' sign-ins.
@@ -47,11 +47,11 @@ type Config struct {
 	Masters *leader.Client
 	// Transport passes browsers' sign-ins on to the leading master.
 	Transport http.RoundTripper
-	// Gate admits the checks of unknown credentials. Without one, there are no limits.
+	// Gate admits the checks of unknown credentials. If it's nil, there are no limits.
 	Gate *admit.Gate
 	// Insecure admits anonymous clients from other machines.
 	Insecure bool
-	// Remember reports whether a caller is worth remembering. The masters are asked about the others at each request.
+	// Remember reports whether to cache a caller's identity. Other callers are checked with the masters on each request.
 	Remember func(Identity) bool
 	// Unavailable is the error that is wrapped when no master answers.
 	Unavailable error
@@ -111,7 +111,7 @@ func (i Identity) In(list []string) bool {
 // they could also use the master directly.
 func (c *Checker) Authenticate(r *http.Request) (Identity, error) {
 	who, err := c.Identify(r.Context(), r.RemoteAddr, r.Header.Get("Authorization"))
-	// The name matters because a web page can make its own name point to this machine.
+	// Check the Host header too, because a web page can make its own name resolve to this machine (DNS rebinding).
 	if err == nil && who.Principal == "" && !c.Insecure && (!IsLoopback(r.RemoteAddr) || !IsLoopback(r.Host)) {
 		err = server.NewError(http.StatusForbidden, "the masters have no authentication, so the scheduler accepts only requests to localhost")
 	}
@@ -155,8 +155,9 @@ func (c *Checker) Identify(ctx context.Context, remote, credentials string) (Ide
 // errForgotten means that credentials must be checked like new ones.
 var errForgotten = errors.New("the credentials are no longer remembered")
 
-// recheck asks the master about a principal's remembered credentials, one at a time. Each check needs a new connection, and the same
-// token can be written in many ways. Hundreds of checks at once would make the master seem down, and removed users would keep their access.
+// recheck asks the master about a principal's cached credentials, one at a time. Each check needs a new connection, and
+// the same token can be written in many ways. Hundreds of checks at once would make the master seem down, and removed
+// users would keep their access.
 func (c *Checker) recheck(ctx context.Context, principal, credentials string) (Identity, error) {
 	outages := c.outages.Load()
 	done, err := c.rechecking.Take(ctx, principal, 1)
@@ -192,7 +193,7 @@ func (c *Checker) outage(ctx context.Context) bool {
 	return !c.Masters.AnyAnswers(ctx, leader.Request{Method: http.MethodGet, Path: leaderSessionPath})
 }
 
-// recall returns the master's last answer about some credentials, or the zero value.
+// recall returns the cached identity for some credentials, or the zero value.
 func (c *Checker) recall(credentials string) (who Identity) {
 	if c.passwords.Allows("", credentials) {
 		who, _ = c.identities.Get(sha256.Sum256([]byte(credentials)))
@@ -213,7 +214,7 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 		}
 		return who, server.NewError(http.StatusUnauthorized, who.Problem)
 	}
-	if !c.Remember(who) { // anybody may have an account with the masters' identity provider, and could push out the credentials that matter
+	if !c.Remember(who) { // anybody may have an account with the identity provider, and could evict the credentials that matter
 		c.identities.Remove(key)
 		return who, nil
 	}
@@ -231,8 +232,8 @@ func (c *Checker) remember(credentials string, who Identity) (Identity, error) {
 
 func (c *Checker) forget(credentials string) { c.identities.Remove(sha256.Sum256([]byte(credentials))) }
 
-// makeRoom forgets the least recently used credentials of the principal that has the most. A tenant can write its credentials in any
-// number of ways. If those pushed other tenants out of the cache, these tenants would be locked out during the next outage.
+// makeRoom evicts the least recently used credentials of the principal with the most entries. A tenant can encode its credentials in
+// any number of ways. If those evicted other tenants' entries, the other tenants would be locked out during the next outage.
 func (c *Checker) makeRoom() {
 	counts, most := map[string]int{}, 0
 	var oldest [sha256.Size]byte

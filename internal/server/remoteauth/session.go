@@ -88,7 +88,6 @@ func (c *Checker) LeadingMaster(ctx context.Context) (*url.URL, error) {
 	return &url.URL{Scheme: answer.Request.URL.Scheme, Host: answer.Request.URL.Host}, answer.Body.Close()
 }
 
-// describeCaller asks a master whose credentials these are.
 func (c *Checker) describeCaller(ctx context.Context, credentials string) (*http.Response, error) {
 	return c.sendAs(ctx, credentials, leader.Request{Method: http.MethodGet, Path: leaderSessionPath, Header: http.Header{}})
 }
@@ -148,7 +147,7 @@ func (c *Checker) Serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	copyFields(w.Header(), answer.Header, "Content-Type", "Cache-Control", "Location", "Retry-After", "Www-Authenticate")
 	w.WriteHeader(answer.StatusCode)
-	_, _ = w.Write(body) // the status is out
+	_, _ = w.Write(body) // the status has already been sent
 	return nil
 }
 

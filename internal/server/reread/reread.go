@@ -1,4 +1,5 @@
-// Package reread keeps what was read from files up to date, such as credentials and certificates. It imports only the standard library.
+// Package reread reloads values, such as credentials and certificates, when their files change. It imports only the
+// standard library.
 package reread
 
 import (
@@ -23,7 +24,7 @@ type Value[T any] struct {
 
 	mu     sync.Mutex
 	looked time.Time
-	seen   [sha256.Size]byte // tools that copy files keep their times, so it's the contents that count
+	seen   [sha256.Size]byte // of the contents, because tools that copy files preserve their times
 }
 
 // New calls load, which reads the files, and returns its error.

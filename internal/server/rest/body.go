@@ -18,13 +18,15 @@ import (
 const (
 	// maxBody limits a body, in bytes.
 	maxBody = 4 << 20
-	// maxValues limits a body's commas, and also its objects and lists. Three bytes of JSON can become hundreds in memory.
+	// maxValues limits the number of commas in a body, and the number of objects and lists. Three bytes of JSON can
+	// become hundreds in memory.
 	maxValues = 30_000
-	// decodedFactor is about how many times its length a body takes in memory once it's decoded.
+	// decodedFactor is the approximate ratio of a decoded body's memory to the body's length.
 	decodedFactor = 4
 )
 
-// Cost returns the length of a request's body, or the most that it can have. A long URL is kept in several forms.
+// Cost returns a request's cost at the gate: its body's length (maxBody if unknown), plus a multiple of its URL, which
+// is kept in several forms.
 func Cost(r *http.Request) int64 {
 	body := r.ContentLength
 	if body < 0 || body > maxBody {

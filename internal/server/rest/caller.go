@@ -14,7 +14,7 @@ type Caller struct {
 	Address   string
 	// Scope comes before the object in each audit record, such as "team web". It can be empty.
 	Scope string
-	// Auditor gets the records. Without one, nothing is recorded.
+	// Auditor gets the records. If it's nil, nothing is recorded.
 	Auditor *audit.Auditor
 }
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 )
 
-// LongList is a list in JSON whose items are made while they're written, so that only one is in memory.
+// LongList is a JSON list whose items are built as they're written, so that only one item is in memory at a time.
 type LongList struct {
 	// Before and After are the JSON around the list.
 	Before, After string

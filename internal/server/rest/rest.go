@@ -24,7 +24,7 @@ func NewError(status int, text string) error { return server.NewError(status, te
 // Limit enforces the usual limits, with this API's error format. plain reports whether a GET is a plain read; see server.AllowHalfClose.
 func Limit(next http.Handler, plain func(*http.Request) bool) http.Handler {
 	limits := server.DefaultLimits()
-	limits.Body = math.MaxInt64 // ReadBody has a lower one
+	limits.Body = math.MaxInt64 // ReadBody has a lower limit
 	limits.ManyFields = fmt.Sprintf("a request's header can have %d fields", server.MaxFields)
 	limits.ManyParams = fmt.Sprintf("a request's query can have %d parameters", server.MaxParams)
 	next = server.Limit(next, limits, http.Error)

@@ -8,16 +8,15 @@ import (
 	"sync"
 )
 
-// How much is written between two checks of the disk.
+// How many bytes and files are written between two checks of the disk.
 const bytesPerLook, filesPerLook = 1 << 20, 64
 
 // enough is the free space that a large disk needs. A small disk needs 9%, and every disk needs 7% of its inodes.
-// That's a little more than isolator-disk keeps free, so that a download gets no other task killed.
+// That's a little more than isolator-disk keeps free, so that a download never causes another task to be killed.
 const enough = 5 << 30
 
 var errFull = errors.New("the machine's disk is nearly full, and this download has already taken more than is still free")
 
-// amount is an amount of space and of inodes.
 type amount struct{ bytes, files uint64 }
 
 // Guard counts what one download writes. It's safe for concurrent use, and a nil Guard allows everything.

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// ReturnWhenIdle gives garbage back to the system whenever the program comes to rest, until stop is called. It's for programs that
-// share a machine with tasks. Go would take minutes, and would still keep room for the heap to double.
+// ReturnWhenIdle gives garbage back to the system whenever the program becomes idle, until stop is called. It's for
+// programs that share a machine with tasks. Go would take minutes, and would still keep room for the heap to double.
 func ReturnWhenIdle() (stop func()) {
 	stopped := make(chan struct{})
 	go func() {

@@ -8,7 +8,7 @@ import (
 	"runtime/metrics"
 )
 
-// Pacing says when a program takes memory to save CPU time.
+// Pacing is a policy for trading memory for less garbage collection.
 type Pacing int
 
 const (
@@ -25,7 +25,7 @@ const (
 	usualPercent, mostPercent = 100, 400
 	// smallHeap is the largest heap that counts as small. It's also the most garbage that Bursty allows such a heap.
 	smallHeap = 16 << 20
-	// plenty is the size up to which garbage may fill the heap. It leaves room below the threat model's 512 MB.
+	// plenty is the heap size up to which Pace allows extra garbage. It leaves room below the threat model's 512 MB.
 	plenty = 400 << 20
 )
 
@@ -67,7 +67,7 @@ func (p Pacing) percent(live, inFlight, limit int64) int64 {
 
 // afterEachCollection calls do on another goroutine after each garbage collection, until ctx ends.
 func afterEachCollection(ctx context.Context, do func()) {
-	garbage := new(*byte) // without a pointer, it could share its memory with an object that lives on
+	garbage := new(*byte) // a pointer-free object could share a tiny allocation with a live one
 	runtime.AddCleanup(garbage, func(struct{}) {
 		if ctx.Err() == nil {
 			afterEachCollection(ctx, do)

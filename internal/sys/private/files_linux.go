@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownFolders are the folders that a container gets for itself, if the machine has them.
+// ownFolders are the folders of which a container gets private versions, if the machine has them.
 var ownFolders = [...]string{
 	// Programs expect to write here.
 	"/tmp", "/var/tmp", "/run/lock", "/var/lib/php/sessions",
@@ -21,7 +21,8 @@ var ownFolders = [...]string{
 // OwnFolders returns the folders of the machine that Files hides.
 func OwnFolders() []string { return slices.Clone(ownFolders[:]) }
 
-// Files hides what a container writes from other containers that see the machine's files. All paths but Folder are in the container.
+// Files hides what a container writes from other containers that see the machine's files. All paths except Folder are
+// container paths.
 type Files struct {
 	// Folder is an empty folder on the machine that only root can reach. It gets the container's /tmp and the like.
 	Folder string
@@ -57,7 +58,7 @@ func (f Files) Mount(open Opener) error {
 type view struct {
 	opener Opener
 	opened []int
-	top    string // where this process sees the container's /, without a slash at the end
+	top    string // the container's / as this process sees it, without a trailing slash
 	covers []bind // the container's own folders
 }
 
@@ -77,7 +78,7 @@ func (v *view) hold(fd int, err error) (string, error) {
 
 func (v *view) close() {
 	for _, fd := range v.opened {
-		_ = unix.Close(fd) // it only names a file
+		_ = unix.Close(fd) // it's only an O_PATH descriptor
 	}
 }
 
@@ -102,7 +103,7 @@ func (v *view) replaceFolders(f Files) error {
 		return err
 	}
 	for _, path := range f.MountPoints {
-		if source, err := v.open(path); err == nil { // otherwise it's made later, or the mount says what is wrong
+		if source, err := v.open(path); err == nil { // otherwise, it's created later, or the mount reports the error
 			if _, err := v.makeMountPoint(bind{source, path}); err != nil {
 				return err
 			}
@@ -196,7 +197,6 @@ func (v *view) makeMountPoint(b bind) (bool, error) {
 	return false, nil
 }
 
-// mount makes a bind mount, and then adds the restrictions to it.
 func (v *view) mount(b bind, flags, restrictions uintptr) error {
 	target, err := v.open(b.target)
 	if err == nil {
@@ -235,7 +235,7 @@ func (v *view) makeReadOnly(except []string) error {
 	}
 	for _, mount := range writable {
 		err := unix.MountSetattr(unix.AT_FDCWD, mount, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY})
-		if err != nil && !errors.Is(err, unix.EINVAL) { // which says that nothing is mounted there
+		if err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL means that nothing is mounted there
 			return err
 		}
 	}

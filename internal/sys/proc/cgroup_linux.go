@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// IsUnified reports whether a folder is a cgroup of version 2. Otherwise it's one of version 1.
+// IsUnified reports whether a folder is in a cgroup v2 hierarchy, as opposed to v1.
 func IsUnified(folder string) (bool, error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(folder, &fs); err != nil {

@@ -43,7 +43,6 @@ func OpenUnpolled(path string, flags int, mode uint32) (*os.File, error) {
 	}
 }
 
-// newSocket returns a new Unix socket in blocking mode.
 func newSocket() (int, error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

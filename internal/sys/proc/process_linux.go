@@ -32,7 +32,8 @@ func (p *Process) Close() { _ = p.pidfd.Close() }
 // Fd returns the pidfd.
 func (p *Process) Fd() uintptr { return p.pidfd.Fd() }
 
-// Fork starts a program with these descriptors and namespace flags, in a cgroup of version 2 if there is one.
+// Fork starts a program with these file descriptors and namespace flags. If cgroup isn't empty, the program starts in
+// that v2 cgroup.
 func Fork(path string, args, env []string, files []uintptr, flags uintptr, cgroup string) (*Process, error) {
 	pid, pidfd, err := spawn.Command{Path: path, Args: args, Env: env, Files: files, Flags: flags}.Start(cgroup)
 	if err != nil {
@@ -56,7 +57,7 @@ func Find(pid int, start uint64, _ string) (*Process, error) {
 	if errors.Is(err, os.ErrProcessDone) {
 		return nil, nil //nolint:nilnil // see above
 	}
-	if err == nil && p.Start != start { // another process has the number by now
+	if err == nil && p.Start != start { // the pid has been reused
 		p.Close()
 		return nil, nil //nolint:nilnil // see above
 	}
@@ -82,7 +83,7 @@ func Open(pid int) (*Process, error) {
 // holdProcess is like Open, but doesn't read the start time.
 func holdProcess(pid int) (*Process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
-	// If a thread has the number by now, older kernels answer EINVAL and newer ones ENOENT.
+	// If a thread has reused the pid, older kernels return EINVAL and newer ones ENOENT.
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
 		return nil, os.ErrProcessDone
 	}
@@ -204,7 +205,7 @@ func FindNamed(args ...string) ([]*Process, error) {
 	}
 	var found []*Process
 	for _, p := range all {
-		if !runsAsSelf(p.PID) { // a task can make us wait for its start time and its arguments, or pose as a mezzo-init
+		if !runsAsSelf(p.PID) { // a task's process could block these reads, or pose as a mezzo-init
 			continue
 		}
 		// Read the start time first: if another process gets the ID meanwhile, Find notices.
@@ -235,8 +236,9 @@ func BootID() (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// CloseInheritedOnExec keeps the descriptors that this process has inherited out of new processes. If mezzo-fetch had one of the machine's folders
-// open, a file URI could lead through it to the machine's /proc, and from there into the sandboxes of the user's other tasks.
+// CloseInheritedOnExec keeps the file descriptors that this process has inherited out of new processes. If mezzo-fetch
+// had one of the machine's folders open, a file URI could lead through it to the machine's /proc, and from there into
+// the sandboxes of the user's other tasks.
 func CloseInheritedOnExec() error {
 	all, err := os.ReadDir("/proc/self/fd")
 	for _, e := range all {

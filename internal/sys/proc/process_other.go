@@ -34,7 +34,7 @@ func CloseInheritedOnExec() error { return nil }
 // PathOf returns the path of an open file.
 func PathOf(f *os.File) string { return f.Name() }
 
-// Fork starts a program with these descriptors, in a new session.
+// Fork starts a program with these file descriptors, in a new session.
 func Fork(path string, args, env []string, files []uintptr, _ uintptr, _ string) (*Process, error) {
 	pid, err := syscall.ForkExec(path, args, &syscall.ProcAttr{
 		Dir: "/", Env: env, Files: files, Sys: &syscall.SysProcAttr{Setsid: true},

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Names returns their names.
+// Names returns the variables' names.
 func Names() []string {
 	return strings.Fields(`SystemRoot SystemDrive windir ComSpec Path PATHEXT PSModulePath OS COMPUTERNAME TEMP TMP
 		NUMBER_OF_PROCESSORS PROCESSOR_ARCHITECTURE ProgramData ProgramFiles ProgramFiles(x86) ProgramW6432 CommonProgramFiles
 		ALLUSERSPROFILE PUBLIC USERNAME USERDOMAIN USERPROFILE APPDATA LOCALAPPDATA`)
 }
 
-// System returns those that this process has, as name=value.
+// System returns the variables that are set in this process, as name=value.
 func System() (all []string) {
 	for _, name := range Names() {
 		if value, ok := os.LookupEnv(name); ok {

@@ -23,7 +23,7 @@ const desktopHeap = 20480
 
 // Desktop is a desktop to start processes on. It exists while any process has its handle. The zero value is the caller's desktop.
 type Desktop struct {
-	Name   string // with that of its window station
+	Name   string // includes the window station's name
 	Handle windows.Handle
 }
 
@@ -50,7 +50,6 @@ func OpenDesktop(name string) (Desktop, error) {
 	return Desktop{Name: windows.UTF16ToString(station[:]) + `\` + name, Handle: windows.Handle(h)}, nil
 }
 
-// describe returns a property of a desktop or a window station.
 func describe[T any](object, property uintptr) (value T, err error) {
 	if ok, _, err := describeObject.Call(object, property, uintptr(unsafe.Pointer(&value)), unsafe.Sizeof(value), 0); ok == 0 {
 		return value, err

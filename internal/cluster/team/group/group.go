@@ -27,7 +27,7 @@ const (
 	Path = "/v1/members"
 	// HowToStart says what to do about a listed scheduler that doesn't answer.
 	HowToStart = "on its machine, start it with `systemctl start mezzo-jobs`, or run `mezzo cluster init` or `join` again, as the first time"
-	// patience is how long one scheduler may take. It waits up to 3 seconds for the others.
+	// patience is the timeout for one scheduler's answer. The scheduler itself waits up to 3 seconds for its peers.
 	patience = 6 * time.Second
 	// headStart is how long Members waits for one scheduler before it also asks the next.
 	headStart = 250 * time.Millisecond
@@ -92,9 +92,10 @@ func (c Client) Listed(ctx context.Context) ([]string, error) {
 	return apisOf(listed), nil
 }
 
-// Find returns the addresses at which schedulers are expected: the listed ones, or else the default port of the masters' machines.
+// Find returns the addresses at which schedulers are expected: those in the shared list, or else the default port on
+// each master's host.
 func (c Client) Find(ctx context.Context) ([]string, error) {
-	if listed, _ := c.Listed(ctx); len(listed) > 0 { // earlier masters have no list
+	if listed, _ := c.Listed(ctx); len(listed) > 0 { // older masters have no list
 		return listed, nil
 	}
 	masters, err := c.Login.Masters(ctx)
@@ -140,14 +141,13 @@ func (c Client) Members(ctx context.Context, apis ...string) (members []Member, 
 	return members, nil
 }
 
-// view is how one scheduler sees the members, or why that is unknown.
 type view struct {
 	members []Member
 	err     error
 }
 
 func (c Client) viewOf(ctx context.Context, api string, delay time.Duration) (seen view) {
-	_ = backoff.Sleep(ctx, delay) // if ctx has ended, Get says so
+	_ = backoff.Sleep(ctx, delay) // if ctx is canceled, Get fails
 	seen.err = c.Get(ctx, api, Path, &seen.members)
 	return seen
 }
@@ -202,7 +202,8 @@ func (c Client) AwaitJoined(ctx context.Context, all team.Schedulers, raft strin
 	})
 }
 
-// AwaitLeft waits until the remaining schedulers have dropped the member with a Raft address, and have a leader. It can then be stopped.
+// AwaitLeft waits until the remaining schedulers have dropped the member with a Raft address, and have a leader. That
+// member can then be stopped.
 func (c Client) AwaitLeft(ctx context.Context, remaining team.Schedulers, raft string) error {
 	return c.await(ctx, remaining, raft, func(m *Member) error {
 		if m != nil {
