@@ -1,12 +1,13 @@
 //go:build linux
 
-// Command isolator-cluster is an isolator plugin that connects containers to the network cluster, which spans all agents.
+// Command isolator-cluster is an isolator plugin that connects containers to the cluster network, which spans all agents.
 //
-// The network outlives the plugin. When its agent has stopped for good, `isolator-cluster remove DATA_DIR` removes the network from the
-// machine. DATA_DIR is the plugin's folder in the agent's work_dir.
+// The network outlives the plugin. When its agent has stopped for good, `isolator-cluster remove DATA_DIR` removes the network from
+// the machine. DATA_DIR is the plugin's folder in the agent's work_dir.
 //
-// `isolator-cluster probe [WIREGUARD_GO]` prints in JSON what the machine lacks for the network, for `mezzo cluster` and `mezzo doctor`.
-// `isolator-cluster firewall NEEDS` prints in JSON which of the machine's firewalls block what, and the commands that open them.
+// `isolator-cluster probe [WIREGUARD_GO]` prints in JSON what the machine lacks for the network, for `mezzo cluster` and `mezzo
+// doctor`. `isolator-cluster firewall NEEDS` prints in JSON which of the machine's firewalls block what, and the commands that open
+// them.
 package main
 
 import (
@@ -36,7 +37,6 @@ func main() {
 		serve.Doc("Connects containers to the network cluster: one encrypted network across all agents, in which teams are kept apart."))
 }
 
-// probe runs the command of that name, and returns its exit status.
 func probe(args []string) int {
 	wireguardGo := append(args, "")[0]
 	if err := json.NewEncoder(os.Stdout).Encode(network.Probe(wireguardGo)); err != nil {
@@ -45,7 +45,6 @@ func probe(args []string) int {
 	return 0
 }
 
-// firewall runs the command of that name, and returns its exit status.
 func firewall(needsJSON string) int {
 	var needs filter.Needs
 	if err := json.Unmarshal([]byte(needsJSON), &needs); err != nil {
@@ -63,7 +62,6 @@ func firewall(needsJSON string) int {
 	return 0
 }
 
-// remove runs the command of that name, and returns its exit status.
 func remove(args []string) int {
 	if len(args) != 1 {
 		fmt.Fprintln(os.Stderr, "usage: isolator-cluster remove DATA_DIR")

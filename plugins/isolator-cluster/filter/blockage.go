@@ -21,11 +21,11 @@ import (
 
 // Needs says what the machine's other firewalls must let through. They belong to the operator, so Mezzo only says how to open them.
 type Needs struct {
-	// Address is the machine's. Other machines connect to its ports TCP and UDP.
+	// Address is the machine's address. Other machines connect to the ports in the TCP and UDP fields.
 	Address netip.Addr `json:"address"`
 	TCP     []uint16   `json:"tcp"`
 	UDP     []uint16   `json:"udp"`
-	// Range has the containers' addresses, if the machine has containers. They connect to its TCP ports Services.
+	// Range is the containers' address range, if the machine has containers. They connect to the machine's TCP ports in Services.
 	Range    netip.Prefix `json:"range"`
 	Services []uint16     `json:"services"`
 
@@ -37,7 +37,7 @@ type Needs struct {
 type Blockage struct {
 	// Problem names the firewall, and what it blocks.
 	Problem string `json:"problem"`
-	// Command is a line of shell for root that opens the firewall, now and after a reboot.
+	// Command is a shell command, to be run as root, that opens the firewall persistently.
 	Command string `json:"command"`
 }
 
@@ -71,7 +71,7 @@ func FindBlockages(ctx context.Context, n Needs) ([]Blockage, error) {
 	return found, err
 }
 
-// trace sends the needed packets through a chain. blame returns the opening for the firewall that dropped the last packet.
+// trace simulates the needed packets in a chain. blame returns the opening for the firewall that dropped the last packet.
 func (n Needs) trace(t *tracer, c *nftables.Chain, blame func() *opening) {
 	const someVeth, someTunnel, natDone = VethPrefix + "0", TunnelPrefix + "0", 1 << 7
 	if *c.Hooknum != *nftables.ChainHookInput && *c.Hooknum != *nftables.ChainHookForward {
@@ -153,7 +153,7 @@ func findLegacyBlockage(ctx context.Context, n Needs) []Blockage {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	rules, _ := exec.CommandContext(ctx, "iptables-legacy", "--wait", "--list-rules").Output() // without it, there is no telling
+	rules, _ := exec.CommandContext(ctx, "iptables-legacy", "--wait", "--list-rules").Output() // on error, nothing is found
 	isClosed := func(chain string) bool {
 		drops := regexp.MustCompile(`(?m)^(-P ` + chain + ` DROP|-A ` + chain + ` -j (DROP|REJECT))`)
 		return drops.Match(rules) && !bytes.Contains(rules, []byte("-A "+chain+" -i "+VethPrefix))

@@ -14,13 +14,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// Where cgroups of version 2 are mounted: alone, or beside those of version 1.
+// The mount points of cgroup v2: alone, or alongside v1.
 const (
 	unifiedMount = "/sys/fs/cgroup"
 	hybridMount  = "/sys/fs/cgroup/unified"
 )
 
-// cgroup is how a rule names a cgroup of version 2. The zero value means that there is none.
+// cgroup identifies a v2 cgroup in a rule. The zero value means none.
 type cgroup struct {
 	folder string
 	path   string // below the root of the hierarchy
@@ -28,7 +28,7 @@ type cgroup struct {
 	id     uint64
 }
 
-// findCgroup returns the cgroup of version 2 with a name, and creates it if necessary. The machine's agents share it, so it's never removed.
+// findCgroup returns the named v2 cgroup, and creates it if necessary. The machine's agents share it, so it's never removed.
 func findCgroup(name string) (cgroup, error) {
 	name = strings.Trim(filepath.Clean("/"+name), "/")
 	if name == "" {
@@ -64,8 +64,8 @@ func kernelKnowsCgroups() bool {
 	return major > 5 || major == 5 && minor >= 13
 }
 
-// TaskCgroups returns the cgroups that a task on the agent's own network must join, so that the rules know it as a task.
-// With cgroups of version 2 there are none, because isolator-cgroups puts every task below TaskCgroup. It needs no open Filter.
+// TaskCgroups returns the cgroups that a task on the agent's own network must join, so that the rules recognize it as a task. With
+// only cgroup v2, there are none, because isolator-cgroups puts every task below TaskCgroup. It needs no open Filter.
 func (c Config) TaskCgroups() []string {
 	if tasks, _ := findCgroup(c.TaskCgroup); strings.HasPrefix(tasks.folder, hybridMount+"/") { // newLayout warns of errors
 		return []string{tasks.folder}
@@ -79,7 +79,7 @@ func (f *Filter) TaskCgroups() ([]string, error) {
 	return f.config.TaskCgroups(), f.followCgroup(tasks)
 }
 
-// followCgroup replaces the rules if somebody has removed the cgroup, because the new one has another ID.
+// followCgroup replaces the rules if somebody has removed the cgroup, because the recreated cgroup has a new ID.
 func (f *Filter) followCgroup(tasks cgroup) error {
 	f.writing.Lock()
 	defer f.writing.Unlock()

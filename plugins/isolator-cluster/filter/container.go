@@ -34,6 +34,6 @@ type Container struct {
 	Labels  clusternet.Labels
 	// Forwards are the task's port mappings.
 	Forwards []clusternet.Forward
-	// Created decides which front door gets a port that several ask for: the newest.
+	// Created breaks ties: if several front doors ask for a port, the newest gets it.
 	Created time.Time
 }

@@ -40,7 +40,6 @@ const (
 	openPortMap setName = "open_ports" // forwarded ports that everybody can use
 )
 
-// newSets returns the definitions of the sets.
 func newSets(table *nftables.Table) map[setName]*nftables.Set {
 	address, proto, port, mark := nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeMark
 	tuple := nftables.MustConcatSetType
@@ -107,12 +106,12 @@ func protocolNumber(name string) byte {
 	return unix.IPPROTO_TCP
 }
 
-// leases is what the table needs of a view. It isn't modified.
+// leases is the part of a lease.View that the nftables table needs. It's immutable.
 type leases struct {
 	view lease.View
 	// blockBits is the length of the longest prefix. Larger blocks are split, so one lookup in a hash table finds any address's group.
 	blockBits int
-	// groups has each group's number, as a key. A group keeps its number for as long as it has a block.
+	// groups maps each group to its number, encoded as a key. A group keeps its number for as long as it has a block.
 	groups    map[lease.Group]string
 	lastGroup uint32
 	contents  contents
@@ -242,7 +241,7 @@ func (c contents) addForwards(container Container) {
 		if _, public := c[element{publicSet, address + serviceKey(f.Protocol, f.ContainerPort)}]; public {
 			set = openPortMap
 		}
-		delete(c, element{openPortMap, outer}) // it would come first
+		delete(c, element{openPortMap, outer}) // that map would take precedence
 		c[element{set, outer}] = address + portKey(f.ContainerPort)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// doorInterval is how often a starting front door is asked whether it listens.
+// doorInterval is how often a starting front door is probed to see whether it's listening.
 const doorInterval = 100 * time.Millisecond
 
 // member is a container that has been added. It isn't modified.
@@ -77,7 +77,7 @@ func (f *Filter) awaitDoor(door *member) {
 			return
 		}
 	}
-	_ = f.change(func() { // the repairs try again
+	_ = f.change(func() { // on error, the periodic repair retries
 		if f.containers[door.Address] == door {
 			f.containers[door.Address] = &member{Container: door.Container}
 		}

@@ -50,7 +50,8 @@ func (l layout) exitsChanged() bool {
 	return err == nil && !slices.Equal(l.exits, exitsAmong(addresses))
 }
 
-// translateLeaving gives a flow an ordinary port, and its interface's address in the next hop's subnet, or else its first address.
+// translateLeaving returns the SNAT rules for outgoing flows. A flow gets an ordinary source port, and its interface's
+// address in the next hop's subnet, or else the interface's first address.
 func (l layout) translateLeaving(leaving clause) []clause {
 	var exact, first, other []clause
 	for _, hasPorts := range []clause{isTCP, isUDP} {

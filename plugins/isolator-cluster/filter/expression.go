@@ -208,7 +208,7 @@ func replaceSource(address netip.Addr) clause {
 	return append(constant(1, address.AsSlice()), &expr.NAT{Type: expr.NATTypeSourceNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1})
 }
 
-// chain is a chain with its rules. Without a hook, only other chains lead to it.
+// chain is a chain with its rules. A chain without a hook is only reached by jumps.
 type chain struct {
 	name     string
 	kind     nftables.ChainType

@@ -26,9 +26,9 @@ type Config struct {
 	Services []uint16
 	Log      *slog.Logger
 
-	// onThread prepares the thread of each background goroutine. Tests use it to have several machines.
+	// onThread prepares the thread of each background goroutine. Tests use it to simulate several machines.
 	onThread func()
-	// editChains changes the rules before they're written. Tests use it to have a kernel that lacks an expression.
+	// editChains changes the rules before they're written. Tests use it to simulate a kernel that lacks an expression.
 	editChains func([]chain)
 }
 
@@ -46,7 +46,7 @@ type Filter struct {
 	version    int // counts the changes of leases and containers
 	problems   []string
 
-	// writing is held during a transaction. The next holder writes the changes of all callers that have waited.
+	// writing is held during a transaction. The next holder writes the changes of all waiting callers in one batch.
 	writing sync.Mutex
 	table   *table
 	written *snapshot // nil if the table must be replaced
@@ -60,8 +60,8 @@ type snapshot struct {
 	containers contents
 }
 
-// Open replaces the agent's table with one for the view and the containers, and repairs it as needed until Close. While
-// the view has no range, Open leaves the table of the plugin's last run alone.
+// Open replaces the agent's table with one built from view and recovered, and repairs it as needed until Close. While
+// the view has no range, Open leaves the table from the plugin's last run alone.
 func Open(config Config, view lease.View, recovered []Container) (*Filter, error) {
 	if config.Log == nil {
 		config.Log = slog.Default()
@@ -107,7 +107,7 @@ func Destroy(instance string) error {
 	return errors.Join(t.remove(), removePassage(instance))
 }
 
-// SetView applies a newer view. It ignores one without a range. After an error, the Filter keeps trying in the background.
+// SetView applies a newer view. It ignores a view without a range. After an error, the Filter keeps trying in the background.
 func (f *Filter) SetView(view lease.View) error {
 	if !view.Network.Range.Addr().Is4() {
 		return nil
@@ -140,7 +140,7 @@ func (f *Filter) Add(c Container) error {
 		err = allowLoopbackClients(VethName(f.config.Instance, c.Address))
 	}
 	if err != nil {
-		_ = f.change(func() { delete(f.containers, c.Address) }) // the repairs try again
+		_ = f.change(func() { delete(f.containers, c.Address) }) // on error, the periodic repair retries
 		return err
 	}
 	f.endFlows(flowsBefore(c))
@@ -195,7 +195,7 @@ func (f *Filter) write() error {
 	return nil
 }
 
-// advance takes the table from one snapshot to the next, and fills in the layout of the next.
+// advance updates the table from the snapshot last to next, and fills in next's layout.
 func (f *Filter) advance(last, next *snapshot) error {
 	if last != nil && last.leases.sameLayout(next.leases) {
 		next.layout = last.layout

@@ -12,8 +12,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// firewall is another program's firewall, with what it must open. Its commands name the containers by their devices, and not by their
-// range, so they admit nobody once the machine has left its cluster.
+// firewall is another program's firewall, and the openings that it needs. Its commands match containers by device
+// instead of by address range, so they admit nobody once the machine has left its cluster.
 type firewall struct {
 	opening
 
@@ -108,7 +108,8 @@ func firewalld(path []string) *firewall {
 	}}
 }
 
-// iptables edits the file that is loaded at boot. Saving the present rules there would also save those of Docker and other programs.
+// iptables edits the file that is loaded at boot. Saving the present rules there would also save the rules of Docker
+// and other programs.
 func iptables(program string) *firewall {
 	return &firewall{name: program, command: func(o opening) string {
 		rules := o.portRules("INPUT -p %s -m multiport --dports %s")
@@ -144,7 +145,6 @@ func plainNftables(c *nftables.Chain) *firewall {
 	}}
 }
 
-// savedRules returns the first file whose text matches a pattern, or "".
 func savedRules(pattern string, files ...string) string {
 	for _, file := range files {
 		if text, _ := os.ReadFile(file); regexp.MustCompile(pattern).Match(text) { //nolint:gosec // the names are constants

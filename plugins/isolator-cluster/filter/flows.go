@@ -13,7 +13,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// selector selects flows. nil selects none.
 type selector func(flow.Flow) bool
 
 // flowsTo selects the flows that were admitted only because of a container's own ports and labels. Other flows belong
@@ -50,7 +49,7 @@ func flowsOfLostBlocks(older, newer *leases) selector {
 	return func(f flow.Flow) bool { return lost(f.Client) || lost(f.Server) }
 }
 
-// endFlows makes the kernel forget flows, because it consults the rules only for a flow's first packet.
+// endFlows deletes conntrack entries, because the kernel consults the rules only for a flow's first packet.
 func (f *Filter) endFlows(s selector) {
 	if s == nil {
 		return

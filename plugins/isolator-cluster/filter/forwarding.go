@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The setting ip_forward would make the machine a router for its neighbors, and a Docker that finds it turned on leaves out its
-// own protection. So the Filter turns on forwarding per device, and drops the forwarded packets that aren't for a container.
+// Setting ip_forward would make the machine a router for its neighbors, and Docker skips its own protection if ip_forward is already
+// on. So the Filter turns on forwarding per device, and drops the forwarded packets that aren't for a container.
 
 const (
 	forwardingOff = "0"
@@ -40,7 +40,7 @@ func readSetting(path string) string {
 
 func isRouter() bool { return readSetting(forwardingOf("all")) != forwardingOff }
 
-// listDevices returns the uplinks, and the network's own devices. There are none if somebody else has turned on ip_forward.
+// listDevices returns the uplinks, and the network's own devices. Both are empty if somebody else has turned on ip_forward.
 func listDevices() (uplinks []uplink, ours []string, _ error) {
 	if isRouter() {
 		return nil, nil, nil
@@ -77,7 +77,8 @@ func switchForwarding(device, from, to string) error {
 	return nil
 }
 
-// startForwarding must be called after the layout's table is written, because the table guards the uplinks.
+// startForwarding turns on forwarding for the uplinks and our devices. Call it after the table is written, because the
+// table guards the uplinks.
 func (l layout) startForwarding(ours []string) (err error) {
 	for _, u := range l.uplinks {
 		err = errors.Join(err, StartForwarding(u.name))

@@ -11,7 +11,6 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// newLayout looks at the machine, and returns the layout for the leases.
 func (f *Filter) newLayout(l *leases) (layout, error) {
 	made := layout{veths: InstanceVethPrefix(f.config.Instance), addresses: l.view.Network.Range.Masked(), blockBits: l.blockBits}
 	addresses, err := netlink.AddrList(nil, netlink.FAMILY_V4)

@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ordinaryPort stands for a port that no firewall has a rule about. Every packet with a known port comes from it.
 const ordinaryPort = 49999
 
 // packet is the first packet of a flow. A field with its zero value is unknown.
@@ -26,7 +25,7 @@ type packet struct {
 	state, status       uint32 // of connection tracking
 }
 
-// load returns what a rule has loaded after an expression, or nil if that is unknown.
+// load returns the register's value after an expression, given its value before, or nil if the value is unknown.
 func (p packet) load(e expr.Any, before []byte) []byte {
 	switch e := e.(type) {
 	case *expr.Cmp: // a range can be two of these

@@ -16,7 +16,7 @@ import (
 // drop all forwarded packets. On such machines, the Filter adds a passage: two rules that accept what comes from or
 // goes to its veths. The passage comes as late as it can, so the operator's own rules about containers still apply.
 
-// withChains calls a function with the chains that other programs have attached to hooks of IPv4.
+// withChains calls a function with the chains that other programs have attached to IPv4 netfilter hooks.
 func withChains(use func(*tracer, []*nftables.Chain) error) error {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
@@ -53,7 +53,7 @@ func withForwardRules(change func(*tracer, *nftables.Chain, []*nftables.Rule) er
 	})
 }
 
-// keepPassage adds an agent's passage if iptables needs it, and moves it if it's behind a rule that rejects everything.
+// keepPassage adds an agent's passage if iptables needs it, and moves the passage if it's behind a rule that rejects everything.
 func keepPassage(instance string) error {
 	return withForwardRules(func(t *tracer, c *nftables.Chain, rules []*nftables.Rule) error {
 		anyNew := packet{state: expr.CtStateBitNEW}

@@ -23,13 +23,12 @@ const (
 	repairPause = 100 * time.Millisecond
 )
 
-// subscribe returns a socket on which the kernel announces every change of nftables.
 func subscribe() (*netlink.Conn, error) {
 	events, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{Groups: 1 << (unix.NFNLGRP_NFTABLES - 1)})
 	if err != nil {
 		return nil, fmt.Errorf("watch nftables: %w", err)
 	}
-	_ = events.SetReadBuffer(bufferSize) // with a smaller one, check still finds a missing table
+	_ = events.SetReadBuffer(bufferSize) // with a smaller buffer, check still finds a missing table
 	return events, nil
 }
 
@@ -134,7 +133,7 @@ func (f *Filter) needs() Needs {
 	return n
 }
 
-// repair writes the table again if necessary, and reports whether the Filter has one.
+// repair writes the table again if necessary, and reports whether the Filter has a table.
 func (f *Filter) repair(damaged bool) (bool, error) {
 	uplinks, ours, err := listDevices()
 	if err != nil {

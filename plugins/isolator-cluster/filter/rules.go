@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	// ordinaryPorts are those that Linux chooses by default, so agents don't offer them. If a container could choose an offered port, it
-	// would get the packets that a client sends to that port's owner.
+	// ordinaryPorts are Linux's default ephemeral ports, which agents don't offer. If a container could choose an
+	// offered port, it would get the packets that a client sends to that port's owner.
 	ordinaryPorts = portRange{32768, 60999}
 	// privilegedPorts are those that NFS servers trust.
 	privilegedPorts = portRange{0, 1023}
@@ -25,14 +25,14 @@ var (
 )
 
 const (
-	// taskTTL is the time to live of tasks' packets to other agents. They arrive with more than usualTTL. Other packets
-	// start with at most usualTTL, or with 255, and no path is long enough to bring 255 down to taggedTTL.
+	// taskTTL is the IP TTL of tasks' packets to other agents. They arrive with more than usualTTL. Other packets start
+	// with at most usualTTL, or with 255, and no path is long enough to bring 255 down to taggedTTL.
 	taskTTL, usualTTL = clusternet.TaskTTL, 128
 	// bridgePrefix starts the names of the bridges whose containers count as tasks, too.
 	bridgePrefix = "mezzo"
 	loopbackName = "lo\x00"
 
-	// The kernel uses the first translation that it finds, so ours come before those of iptables, at -100 and 100.
+	// The kernel uses the first translation that it finds, so ours come before iptables' chains, at priorities -100 and 100.
 	beforeOtherDNAT = -110
 	beforeOtherSNAT = 90
 	beforeTracking  = -300
@@ -41,7 +41,7 @@ const (
 
 // layout is everything that the rules depend on. When it changes, the table is replaced.
 type layout struct {
-	veths     string // the prefix of this agent's
+	veths     string // the name prefix of this agent's veths
 	addresses netip.Prefix
 	blockBits int
 	exits     []exit
@@ -165,7 +165,7 @@ func (l layout) translate() []clause {
 	}, l.translateLeaving(rule(source.within(l.addresses), destination.outside(l.addresses)))...)
 }
 
-// leave keeps the range off the wire, even if its route is gone.
+// leave keeps packets with addresses in the range off the physical network, even if the range's route is gone.
 func (l layout) leave() []clause {
 	isUnreachable := rule(protocol.is(unix.IPPROTO_ICMP), icmpType.is(icmpUnreachable))
 	return []clause{

@@ -32,7 +32,7 @@ type table struct {
 	sets       map[setName]*nftables.Set
 	// conn stays open, because closing it waits for the kernel to free what was deleted. It's nil after an error.
 	conn *nftables.Conn
-	// sender is the number by which the kernel's notifications name conn.
+	// sender is conn's netlink port ID, which the kernel's notifications carry.
 	sender atomic.Uint32
 }
 
@@ -55,7 +55,7 @@ func (t *table) transact(queue func() error) error {
 		return err
 	}
 	if err := t.conn.Flush(); err != nil {
-		t.close() // answers may be left in it
+		t.close() // it may have unread replies
 		return fmt.Errorf("write the nftables table %s: %w", t.ipv4.Name, err)
 	}
 	return nil
@@ -101,7 +101,6 @@ func (t *table) replace(ipv4, ipv6 []chain, all ...contents) error {
 	})
 }
 
-// update changes elements.
 func (t *table) update(removed, added contents) error {
 	for e := range removed {
 		removed[e] = "" // a removal has no value

@@ -85,7 +85,6 @@ func writeTag() []clause {
 	return rules
 }
 
-// readTag puts a packet's tag into its mark.
 func readTag() []clause {
 	rules := []clause{clearPacketMark}
 	for n := range 16 {

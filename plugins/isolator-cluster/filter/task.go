@@ -18,11 +18,11 @@ import (
 type taskMatch int
 
 const (
-	// bySocket is the expression socket of nftables.
+	// bySocket uses nftables' socket expression.
 	bySocket taskMatch = iota
-	// byExtension is the extension cgroup of iptables. WSL2 has only this one.
+	// byExtension uses iptables' cgroup extension. WSL2 has only this one.
 	byExtension
-	// byClass needs the controller net_cls, of cgroups of version 1.
+	// byClass needs the net_cls controller of cgroup v1.
 	byClass
 	// byOrigin treats all of the machine's processes as tasks. That refuses too much, but it keeps teams apart on any kernel.
 	byOrigin
@@ -81,7 +81,7 @@ func (f *Filter) Limitation() error {
 }
 
 // CheckKernel returns an error if the kernel lacks something that the rules can't do without. It tries the rules in a
-// new network namespace. If it can't create one, it returns nil.
+// new network namespace. If it can't create the namespace, it returns nil.
 func CheckKernel() error {
 	return kernel.OnOwnThread(func() error {
 		if unix.Unshare(unix.CLONE_NEWNET) != nil {

@@ -22,7 +22,7 @@ const (
 )
 
 // tracer follows packets through the rules of other firewalls, without sending any. Where it doesn't understand a
-// condition, it assumes what is better for the packet. So it can miss a rule that drops, but raises no false alarms.
+// condition, it assumes that the packet passes. So it can miss a rule that drops, but raises no false alarms.
 type tracer struct {
 	conn  *nftables.Conn
 	rules map[chainKey][]*nftables.Rule
@@ -104,7 +104,7 @@ func (t *tracer) rule(table *nftables.Table, r *nftables.Rule, p packet) verdict
 	return undecided
 }
 
-// act returns an expression's verdict, if it's one that ends its rule.
+// act returns an expression's verdict, if the expression ends its rule.
 func (t *tracer) act(table *nftables.Table, e expr.Any, p packet) (_ verdict, final bool) {
 	switch e := e.(type) {
 	case *expr.Reject:

@@ -31,7 +31,6 @@ type Config struct {
 	WireGuardGo string
 }
 
-// settings are a Config that has been checked.
 type settings struct {
 	host      string // an address, a name, or empty
 	port      uint16

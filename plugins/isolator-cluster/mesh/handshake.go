@@ -32,7 +32,7 @@ type handshakes struct {
 type contact struct {
 	added          time.Time
 	sent, received int64
-	// asked is when the device was first seen sending data after the peer's last packet. It's zero if the device has sent none.
+	// asked is when the device was first seen sending data after the peer's last packet, or zero if it has sent none since.
 	asked time.Time
 	// unanswered is when the device was first seen sending without a session. It's zero while there is a session.
 	unanswered time.Time
@@ -68,8 +68,9 @@ func (h *handshakes) observe(peers []wgtypes.Peer, now time.Time) {
 	h.peers, h.now = next, now
 }
 
-// probed returns the peers that get keepalives. Each agent probes the next one in a ring, so a blocked port shows before a job needs it,
-// without traffic between all pairs. Peers that haven't answered are probed until they do, so their problem ends by itself.
+// probed returns the peers that get keepalives. Each agent probes the next one in a ring, so a blocked port shows up
+// before a job needs it, without traffic between all pairs. Peers that haven't answered are probed until they do, so
+// their problem ends by itself.
 func (h *handshakes) probed(ownID string, peers []peer) map[wgtypes.Key]bool {
 	probed := map[wgtypes.Key]bool{}
 	for key, c := range h.peers {

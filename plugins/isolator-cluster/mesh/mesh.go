@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package mesh connects an agent's machine to the others on the network cluster. It asks the masters for blocks of addresses, and keeps
-// a WireGuard device and the routes of the range in line with the leases.
+// Package mesh connects an agent's machine to the others on the cluster network. It asks the masters for blocks of addresses, and
+// keeps a WireGuard device and the routes of the range in line with the leases.
 //
 // One goroutine changes the machine, and another writes the agent's request. So the tunnel is repaired while no master answers.
 //
@@ -201,7 +201,7 @@ func (m *Mesh) advance(v lease.View, obstacle error) {
 	m.advanced = make(chan struct{})
 }
 
-// signal wakes a goroutine. Several sends can wake it only once.
+// signal wakes a goroutine. Several sends may coalesce into one wakeup.
 type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }

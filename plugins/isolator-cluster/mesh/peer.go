@@ -75,8 +75,8 @@ func peerChanges(present []wgtypes.Peer, wanted []peer, endpoints map[wgtypes.Ke
 	return slices.Concat(removals, discard(lost), updates)
 }
 
-// discard takes blocks from their peers, by giving them to a peer that it then removes. WireGuard could also replace a peer's whole list,
-// but it would drop the other blocks' packets meanwhile.
+// discard removes blocks from their peers, by moving them to a temporary peer that it then deletes. WireGuard could
+// also replace a peer's whole list, but it would drop the other blocks' packets meanwhile.
 func discard(blocks []net.IPNet) []wgtypes.PeerConfig {
 	if len(blocks) == 0 {
 		return nil

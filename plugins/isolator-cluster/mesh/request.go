@@ -69,7 +69,7 @@ func (m *Mesh) Blocks(ctx context.Context, g lease.Group, needed int) ([]netip.P
 	}
 }
 
-// askAgain makes the leader look at the agent's tasks again, if it has found none of a group.
+// askAgain makes the leader check the agent's tasks again, if the leader found no task of the group last time.
 func (m *Mesh) askAgain(g lease.Group) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -21,8 +21,9 @@ const (
 	leastFallbackMetric = 1 << 24
 )
 
-// routes is an agent's route that makes the range unreachable. It's there even while the tunnel works. When wireguard-go dies, its device
-// and its route vanish, and packets for containers would otherwise take the default route in clear text.
+// routes manages an agent's fallback route, which makes the range unreachable. It's there even while the tunnel works.
+// When wireguard-go dies, its device and its route vanish, and packets for containers would otherwise take the default
+// route in clear text.
 type routes struct {
 	// metric comes from the instance name, so each agent on a machine has a route of its own.
 	metric int

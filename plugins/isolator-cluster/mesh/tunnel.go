@@ -28,7 +28,7 @@ const DevicePrefix = "mzw"
 // Device returns the name of an agent's WireGuard device. The device exists only while the agent has peers on other machines.
 func Device(instance string) string { return fmt.Sprintf("%s%.12s", DevicePrefix, instance) }
 
-// tunnel is a WireGuard device: the kernel's, or that of wireguard-go. Both outlive the plugin.
+// tunnel is a WireGuard device, from the kernel or from wireguard-go. Both kinds outlive the plugin.
 type tunnel struct {
 	name     string
 	settings settings
@@ -150,7 +150,8 @@ func (t *tunnel) configure(id identity, peers []peer) (err error) {
 	return portErr
 }
 
-// listen moves the device to its port. It tries the port itself first, because wireguard-go may not say that it's taken.
+// listen moves the device to the configured port. It binds the port itself first, because wireguard-go may not report
+// that the port is taken.
 func (t *tunnel) listen(current int) error {
 	port := int(t.settings.port)
 	if current == port {

@@ -29,7 +29,7 @@ const (
 // addressFinder turns the host of the setting endpoint into an address.
 type addressFinder struct {
 	host    string
-	address netip.Addr // the last that the name had
+	address netip.Addr // the last address that host resolved to
 	expires time.Time
 }
 
@@ -59,7 +59,7 @@ func (f *addressFinder) find(ctx context.Context) (netip.Addr, error) {
 
 // underlay is the machine's own network, over which the tunnel runs.
 type underlay struct {
-	// address is where other machines reach this one. Behind NAT, it's not one of the machine's.
+	// address is where other machines reach this machine. Behind NAT, it's not a local address.
 	address netip.Addr
 	// links has the index of the interface for each of the machine's addresses.
 	links  map[netip.Addr]int
@@ -163,7 +163,7 @@ func defaultRoute(routes []netlink.Route) netlink.Route {
 	return netlink.Route{}
 }
 
-// dump repeats a listing that the kernel has interrupted, which happens while containers start.
+// dump retries a netlink listing that the kernel has interrupted, which happens while containers start.
 func dump[T any](list func() ([]T, error)) (all []T, err error) {
 	for range 10 {
 		if all, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {

@@ -28,7 +28,7 @@ func (i *Isolator) cgroupParents() []string {
 
 func cgroupName(c isolator.Container) string { return c.Instance + "." + c.ID }
 
-// makeCgroups returns the cgroups that a container must join. After an error, it returns those that it could make.
+// makeCgroups returns the cgroups that a container must join. After an error, it returns the cgroups created so far.
 func (i *Isolator) makeCgroups(c isolator.Container) (made []string, err error) {
 	parents, err := i.firewall.taskCgroups()
 	for _, parent := range parents {

@@ -42,7 +42,6 @@ func (c Config) dns() netns.DNS {
 	return netns.DNS{Nameservers: c.DNS.Nameservers, Search: c.DNS.Search, Options: c.DNS.Options}
 }
 
-// blocked parses BlockedRanges.
 func (c Config) blocked() (ranges []netip.Prefix, _ error) {
 	for _, text := range c.BlockedRanges {
 		p, err := netip.ParsePrefix(text)

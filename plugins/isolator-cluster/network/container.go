@@ -110,7 +110,6 @@ func (i *Isolator) addressFor(ctx context.Context, c isolator.Container, r *reco
 	return i.addresses.take(c.ID, r.Group, func(needed int) ([]netip.Prefix, error) { return i.blocks(ctx, r.Group, needed) })
 }
 
-// setupTimeout is how long a launch waits for the masters to set up the network.
 const setupTimeout = 10 * time.Second
 
 // blocks returns a group's blocks. If the masters lack their plugin, the error is final, because the agent's retries wouldn't help.

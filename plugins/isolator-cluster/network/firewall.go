@@ -24,7 +24,6 @@ type firewall struct {
 	report  reporter
 }
 
-// reporter passes findings on to `mezzo status`.
 type reporter interface {
 	Report(topic string, err error)
 	Warn(topic string, err error)
@@ -99,7 +98,6 @@ func (f *firewall) taskCgroups() ([]string, error) {
 	return f.config.TaskCgroups(), nil // a task that starts before the first lease must be known later
 }
 
-// rivalryInterval is how often the machine is checked for programs on forwarded ports.
 const rivalryInterval = 30 * time.Second
 
 // watchProblems runs as long as the process. Each problem has its own topic, because its text can end with a command to paste.

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package network is the isolator that connects containers to the network cluster. It gives each container an address, a network
-// namespace, and a veth through which the machine routes to it. Package mesh gets the addresses from the masters and connects the
-// machines, and package filter decides who reaches whom.
+// Package network is the isolator that connects containers to the cluster network. It gives each container an address,
+// a network namespace, and a veth through which the machine routes to it. Package mesh gets the addresses from the
+// masters and connects the machines, and package filter decides who reaches whom.
 //
 // Everything that carries packets is in the kernel, so containers keep talking while the plugin is down.
 //
@@ -160,7 +160,6 @@ func (i *Isolator) Usage(ctx context.Context, r isolator.UsageRequest) (map[stri
 	return netns.Usage(ctx, r.Containers, namespacePath)
 }
 
-// namespacePath returns where a container's namespace is mounted.
 func namespacePath(c isolator.Container) string { return netns.ClusterPath(c) }
 
 var (

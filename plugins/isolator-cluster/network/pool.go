@@ -20,7 +20,6 @@ type pool struct {
 	released map[netip.Addr]time.Time // lacks the addresses that were never used
 }
 
-// holder is a container with an address.
 type holder struct {
 	group   lease.Group
 	address netip.Addr
@@ -41,7 +40,7 @@ func (p *pool) take(id string, group lease.Group, blocks func(needed int) ([]net
 		if address, ok := p.takeFrom(all, id, group); ok {
 			return address, nil
 		}
-		needed = sizeOf(all) + 1 // other launches were faster
+		needed = sizeOf(all) + 1 // other launches took the free addresses
 	}
 }
 

@@ -119,7 +119,6 @@ func (s store) released() map[netip.Addr]time.Time {
 	return times
 }
 
-// namesIn lists a folder. A missing folder counts as empty.
 func namesIn(folder string) ([]string, error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

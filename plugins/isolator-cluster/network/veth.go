@@ -19,13 +19,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// containerInterface is the name of a veth's end in its container.
 const containerInterface = "eth0"
 
 // gateway is the address of the machine's end of every veth. It's link-local, so it takes no address from the range.
 //
-// The machine has it only as a local route. Programs such as Open MPI and NCCL offer their peers the addresses of all interfaces, and
-// this one would lead each peer back to its own machine.
+// The machine has it only as a local route. Programs such as Open MPI and NCCL offer their peers the addresses of all
+// interfaces, and this address would lead each peer back to its own machine.
 var gateway = netip.MustParseAddr("169.254.1.1")
 
 // veth is a pair of interfaces that connects a container with the machine. There is no bridge: the machine routes every packet.
@@ -105,7 +104,6 @@ func (v veth) start(path string) error {
 	return nil
 }
 
-// end is one of a veth's interfaces.
 type end struct {
 	name string
 	// own is the zero value if the interface has no address.
@@ -149,7 +147,6 @@ func (e end) start() error {
 	return nil
 }
 
-// only returns the network that contains just this address.
 func only(a netip.Addr) *net.IPNet {
 	return &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())}
 }
