@@ -1,4 +1,4 @@
-// Command hook-cluster is the masters' plugin of the network cluster. It gives agents their blocks of addresses.
+// Command hook-cluster is the masters' plugin for the cluster network. It gives agents their blocks of addresses.
 package main
 
 import (

@@ -1,6 +1,6 @@
 //go:build windows
 
-// Command isolator-windows is the container runtime of Windows: job objects. An agent on Windows starts it by itself.
+// Command isolator-windows is the container runtime of Windows: job objects. An agent on Windows starts it automatically.
 package main
 
 import (

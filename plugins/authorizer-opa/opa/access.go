@@ -20,7 +20,6 @@ func accessTerm(action authorizer.Action, object *ast.Term) *ast.Term {
 	return ast.StringTerm(string(action.Access(string(method))))
 }
 
-// readsAccess reports whether compiled policies may read input.access.
 func readsAccess(c *ast.Compiler) (found bool) {
 	for _, m := range c.Modules {
 		ast.WalkRefs(m, func(ref ast.Ref) bool {
@@ -34,7 +33,8 @@ func readsAccess(c *ast.Compiler) (found bool) {
 	return found
 }
 
-// partialEndpoint is partial for endpoints, whose input.access depends on the unknown object. It evaluates the policy once for each access.
+// partialEndpoint is like partial, for endpoints, whose input.access depends on the unknown object. It evaluates the
+// policy once for reads and once for writes.
 func (p *policy) partialEndpoint(ctx context.Context, subject *ast.Term) (*rego.PartialQueries, error) {
 	both := &rego.PartialQueries{}
 	for _, c := range []struct {

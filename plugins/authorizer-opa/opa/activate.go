@@ -37,7 +37,7 @@ func (a *Authorizer) reload(ctx context.Context) {
 	}
 }
 
-// activate puts the pushed policies in force, or else the local ones, with the shared teams. The caller holds switching.
+// activate activates the pushed policies, or else the local ones, merged with the shared teams. The caller holds a.switching.
 func (a *Authorizer) activate(ctx context.Context) {
 	c := cmp.Or(a.pushed, &a.local)
 	next, err := a.complete(ctx, c.policy)

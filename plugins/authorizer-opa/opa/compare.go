@@ -20,7 +20,7 @@ import (
 // worthPredicate is roughly the cost of building a predicate, counted in evaluations.
 const worthPredicate = 16
 
-// comparer compares a policy with the decisions of another. It is safe for concurrent use.
+// comparer compares a policy with another policy's logged decisions. It is safe for concurrent use.
 type comparer struct {
 	*policy
 	needs map[authorizer.Action]func() needs
@@ -29,7 +29,7 @@ type comparer struct {
 	askers    *lru.Cache[[sha256.Size]byte, *asker]
 }
 
-// asker is a subject with an action.
+// asker caches the filter for one pair of a subject and an action.
 type asker struct {
 	evaluations atomic.Int64
 	filter      atomic.Pointer[authorizer.FilterAnswer]
@@ -101,7 +101,8 @@ func (c *comparer) compareDecision(ctx context.Context, e *decisionlog.Entry, n 
 	return authorizer.NewlyAllowed, cmp.Or(d.Reason, "was denied: "+cmp.Or(e.Result.Reason, "no reason given"))
 }
 
-// decideAgain evaluates the policy only if it must. If the decision equals the entry's, its reason may be missing.
+// decideAgain returns the new policy's decision for an entry, from a cache or a filter if possible. If the decision
+// equals the entry's, its reason may be missing.
 func (c *comparer) decideAgain(ctx context.Context, e *decisionlog.Entry, n needs) (authorizer.Decision, error) {
 	in, object := &e.Input, authorizer.Object{Kind: e.Input.Kind, Fields: e.Input.Object}
 	if n.clock {
@@ -122,7 +123,7 @@ func (c *comparer) decideAgain(ctx context.Context, e *decisionlog.Entry, n need
 		return d, nil
 	}
 	if a.evaluations.Add(1) == worthPredicate && !n.conflicts {
-		_, _ = c.filterOf(ctx, e, a) // without one, the policy decides
+		_, _ = c.filterOf(ctx, e, a) // on error, evaluate the whole policy
 	}
 	d, err := c.decideOn(ctx, subjectTerm(in.Subject), in.Action, object)
 	if d.Reason = fmt.Sprintf("%.1000s", d.Reason); err == nil {
@@ -219,11 +220,10 @@ func kindOf(action authorizer.Action) authorizer.Kind {
 }
 
 func hashOf(values []any) [sha256.Size]byte {
-	text, _ := json.Marshal(values) // they have the types of decoded JSON
+	text, _ := json.Marshal(values) // can't fail: only JSON types
 	return sha256.Sum256(text)
 }
 
-// valueAt returns what is at a path with dots, or nil.
 func valueAt(value any, path string) any {
 	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '.' }) {
 		fields, _ := value.(map[string]any)

@@ -29,7 +29,7 @@ func launchFields(c *ast.Compiler, entry string) []string {
 	return slices.Sorted(maps.Keys(fields))
 }
 
-// excludes reports whether a compiled rule starts with a condition on input.action that is false for the action.
+// excludes reports whether a compiled rule starts with a condition on input.action that is false for the given action.
 func excludes(r *ast.Rule, action authorizer.Action) bool {
 	name, field := ast.StringTerm(string(action)), ast.RefTerm(ast.InputRootDocument, ast.StringTerm("action"))
 	first := r.Body[0]

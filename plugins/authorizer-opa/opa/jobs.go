@@ -12,15 +12,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Policies that were written before the job scheduler asked them allow none of its actions, so policies opt in with a marker.
-// Without it, the object's membership stands in for `allow`.
+// Older policies, written before the job scheduler used them, allow none of its actions. So policies opt in with a
+// marker rule. Without the marker, the object's membership field takes the place of `allow`.
 
 const (
 	marker     = "governs_jobs"
 	markerRule = "`" + marker + " := true`"
 )
 
-// jobRules returns how far policies decide about jobs. The marker must be a constant, because it's a property of the revision.
+// jobRules returns to what extent the policies govern jobs. The marker must be a constant, because it's a property of the revision.
 func jobRules(modules map[string]*ast.Module, entry string) authorizer.JobRules {
 	if all := rules(modules, entry, marker); len(all) > 0 && !slices.ContainsFunc(all, func(r *ast.Rule) bool { return !always(r, true) }) {
 		return authorizer.JobsGoverned
@@ -39,7 +39,7 @@ func (p *policy) byMembership(kind authorizer.Kind) bool {
 	return p.jobs != authorizer.JobsGoverned && kind.OfScheduler()
 }
 
-// memberDecision decides about an object of the job scheduler without the marker. denied has the reasons of the deny rules.
+// memberDecision decides about a job scheduler's object for policies without the marker. denied holds the deny rules' reasons.
 func (p *policy) memberDecision(ctx context.Context, subject *ast.Term, action authorizer.Action, o authorizer.Object, denied []string) authorizer.Decision {
 	if len(denied) > 0 {
 		excused := p.excused(ctx, subject, action)
@@ -84,7 +84,7 @@ func (p *policy) excused(ctx context.Context, subject *ast.Term, action authoriz
 	return excused
 }
 
-// errExcused means that there is no filter, because partial evaluation can't leave out the deny rules that are excused.
+// errExcused means that no filter can be built, because partial evaluation can't skip the excused deny rules.
 var errExcused = errors.New("without " + markerRule + ", some of the deny rules don't count for jobs")
 
 // verdictRules returns the rules for `permitted` in the module of the verdict.

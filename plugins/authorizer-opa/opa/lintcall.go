@@ -11,13 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/authorizer-opa/policyschema"
 )
 
-// Codes of findings.
 const (
 	wrongType    = "wrong_type"
 	unknownValue = "unknown_value"
 )
 
-// typeNames has the names of the types in messages.
 var typeNames = map[string]string{
 	policyschema.String: "a string", policyschema.Number: "a number", policyschema.Boolean: "a boolean",
 	policyschema.Array: "a list", policyschema.Object: "an object", setType: "a set", "null": "null",
@@ -78,7 +76,7 @@ func accepts(parameter types.Type, typ string) bool {
 	return true
 }
 
-// get is object.get without the default. The key can be a path.
+// get checks a call of object.get, ignoring the default. The key can be a path.
 func (s *scope) get(v, key value) value {
 	if key.schema != nil || len(key.constants) != 1 || !slices.Equal(key.types(), []string{policyschema.Array}) {
 		return s.lookUp(v, key)
@@ -94,7 +92,6 @@ func (v value) isBlank() bool {
 	return v.schema == nil && len(v.constants) == 1 && (v.constants[0].Equal(ast.NullTerm()) || v.constants[0].Equal(ast.StringTerm("")))
 }
 
-// advice says what to do about a value of the wrong type.
 func (v value) advice() string {
 	if v.schema.Type == policyschema.Array {
 		return "; use `in` or `some … in` for its elements" + v.hint
@@ -102,7 +99,7 @@ func (v value) advice() string {
 	return v.hint
 }
 
-// compare checks a comparison. If it's about equality, the constants must also be values that the other side can have.
+// compare checks a comparison. For an equality test, the constants must also be values that the other side can have.
 func (s *scope) compare(a, b value, equality bool) {
 	if a.schema == nil {
 		a, b = b, a

@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// dataChecker checks the data against its schema, after the linter has seen which keys the rules read. If the policies aren't based on
-// the shipped ones, it reports only booleans in quotes and misspellings of keys that they read.
+// dataChecker checks the data against its schema, after the linter has seen which keys the rules read. If the policies
+// aren't based on the shipped ones, it reports only booleans in quotes and misspellings of keys that the policies read.
 type dataChecker struct {
 	*linter
 	roots    []string   // the files and folders of the policies
@@ -84,7 +84,7 @@ func (d *dataChecker) report(code string, path ast.Ref, format string, args ...a
 	if d.files == nil {
 		d.files = dataFiles(d.roots)
 	}
-	at := &ast.Location{File: "data.json"} // of a bundle
+	at := &ast.Location{File: "data.json"} // the default, for a bundle
 	for _, f := range d.files {
 		if found := f.locate(path); found != nil {
 			at = found

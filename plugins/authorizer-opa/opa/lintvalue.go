@@ -167,7 +167,7 @@ func (s *scope) root(ref ast.Ref) (value, ast.Ref) {
 	return value{}, ref[1:]
 }
 
-// elements is value.elements, but reports a value that has none.
+// elements is like value.elements, but reports a finding if v isn't a collection.
 func (s *scope) elements(v value) value {
 	if v.schema != nil && !slices.Contains([]string{policyschema.Array, policyschema.Object, setType}, v.schema.Type) {
 		s.report(wrongType, nil, "%s is %s, so it has no elements or fields%s", v.name, typeNames[v.schema.Type], v.hint)
@@ -206,7 +206,7 @@ func (s *scope) lookUp(v, key value) value {
 	return s.elements(v)
 }
 
-// related has fields that are easy to mistake for another field of a different type.
+// related maps fields to similar fields of a different type, which are easy to confuse.
 var related = map[string]string{
 	"image": "images", "images": "image", "resources": "amounts", "amounts": "resources", "limits": "limit_amounts", "limit_amounts": "limits",
 }

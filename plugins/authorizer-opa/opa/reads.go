@@ -12,9 +12,9 @@ import (
 
 // needs is what the rules for one action depend on.
 type needs struct {
-	// input has paths with dots, such as object.user. The empty path is the whole input.
+	// input lists the dotted paths that the rules read, such as object.user. The empty path is the whole input.
 	input []string
-	// clock is set if the rules read the time. outside names any other function that they call whose result can change.
+	// clock is set if the rules read the time. outside names any other nondeterministic function that they call.
 	clock   bool
 	outside string
 	// conflicts is set if an object might give a rule two values. That fails a decision, but a predicate doesn't show it.
@@ -55,7 +55,6 @@ func hasValue(r *ast.Rule) bool {
 	return !r.Default && r.Head.Value != nil && (r.Else != nil || !r.Head.Value.Equal(ast.BooleanTerm(true)))
 }
 
-// entryRules returns the compiled rules for allow, deny and reason.
 func entryRules(c *ast.Compiler, entry string) (all []*ast.Rule) {
 	for _, name := range []string{"allow", "deny", "reason"} {
 		ref := ast.MustParseRef("data." + entry + "." + name) // the module of the verdict has been parsed with this name

@@ -35,8 +35,8 @@ const (
 type shadow struct {
 	path, entry string
 	log         *slog.Logger
-	process     *shadowProcess // only work uses it; nil from its end until the next load
-	teams       teams          // those that the process has; only work uses them
+	process     *shadowProcess // used only by work; nil after it ends, until the next load
+	teams       teams          // the teams that the process has; used only by work
 	changed     chan struct{}
 	queue       chan shadowed
 	queuedBytes atomic.Int64
@@ -46,12 +46,12 @@ type shadow struct {
 
 	mu     sync.Mutex
 	report authorizer.ShadowReport // without Skipped and Differences
-	real   string                  // the revision that the report compares with
-	// differences has keys without an object.
+	real   string                  // the active policies' revision, which the report compares with
+	// differences is keyed by a Difference whose Object is cleared.
 	differences *lru.Cache[authorizer.Difference, authorizer.ShadowDifference]
 }
 
-// shadowed is a request with what the policies in force answered: a decision for each object, or else a filter.
+// shadowed is a request and the active policies' answer: a decision for each object, or else a filter.
 type shadowed struct {
 	by        *policy
 	request   authorizer.Request
@@ -176,7 +176,6 @@ func (s *shadow) follow(x shadowed) {
 	s.skipped.Add(int64(max(1, len(x.decisions))))
 }
 
-// sizeOf returns about how many bytes of memory a value takes.
 func sizeOf(value any) int64 {
 	size := int64(64)
 	switch v := value.(type) {
@@ -231,8 +230,8 @@ func (s *shadow) compare(ctx context.Context, x shadowed) {
 	job := shadowJob{Request: x.request, Decisions: x.decisions, Revision: x.by.revision, At: x.at}
 	if x.decisions == nil {
 		job.Filter = decisionlog.ResultOf(x.filter)
-	} else if x.request.Filtering { // the objects have only the fields that the policies in force read
-		info, _ := action(x.request.Action) // it has been decided
+	} else if x.request.Filtering { // the objects have only the fields that the active policies read
+		info, _ := action(x.request.Action) // valid, since the request was already decided
 		if rest := x.by.residualFor(ctx, x.request.Subject, info); rest != nil {
 			job.Fields = rest.fields
 		}

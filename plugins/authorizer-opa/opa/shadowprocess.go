@@ -26,9 +26,9 @@ const (
 	shadowFlag = "--serve-shadow-policies"
 	// shadowTimeout limits the time for one request, so that a slow rule doesn't hold up the others.
 	shadowTimeout = 5 * time.Second
-	// shadowKillTime is for functions that ignore shadowTimeout.
+	// shadowKillTime is when the process is killed, in case a built-in function ignores shadowTimeout.
 	shadowKillTime = time.Minute
-	// shadowMemory is the size of the heap at which a shadow process ends.
+	// shadowMemory is the heap size at which a shadow process exits.
 	shadowMemory = 512 << 20
 )
 
@@ -38,12 +38,12 @@ type shadowJob struct {
 	Teams         teams
 
 	Request authorizer.Request
-	// Decisions, or else Filter, is what the policies in force answered.
+	// Decisions, or else Filter, is the active policies' answer.
 	Decisions []authorizer.Decision
 	Filter    decisionlog.Result
 	Revision  string
 	At        time.Time
-	// Fields are those that the objects of a list are known to have.
+	// Fields lists the fields that a filtered list's objects are known to have.
 	Fields []string
 }
 
@@ -56,8 +56,8 @@ type shadowResult struct {
 	Differences []authorizer.Difference
 }
 
-// shadowProcess evaluates shadow policies. It's a process because OPA can't limit what a rule allocates, and a mistake in an untried
-// rule must not take down the plugin that decides.
+// shadowProcess evaluates shadow policies. It's a separate process because OPA can't limit what a rule allocates, and a
+// mistake in an untried rule must not take down the plugin that decides.
 type shadowProcess struct {
 	cmd     *exec.Cmd
 	jobs    io.WriteCloser
@@ -136,7 +136,7 @@ func ServeShadow() {
 	for out := json.NewEncoder(os.Stdout); ; {
 		job := <-jobs
 		busy.Reset(10 * time.Millisecond)
-		_ = out.Encode(e.run(context.Background(), job)) // if it fails, so does the input
+		_ = out.Encode(e.run(context.Background(), job)) // if this fails, reading the input fails too
 		busy.Stop()
 	}
 }
@@ -198,7 +198,7 @@ func (s *shadowEvaluator) differences(ctx context.Context, job shadowJob) (found
 
 // objectFields returns the fields of a request's objects that the policies read.
 func (s *shadowEvaluator) objectFields(ctx context.Context, r authorizer.Request) (fields []string) {
-	info, _ := action(r.Action) // it has been decided
+	info, _ := action(r.Action) // valid, since the request was already decided
 	if rest := s.residualFor(ctx, r.Subject, info); rest != nil {
 		return rest.fields
 	}

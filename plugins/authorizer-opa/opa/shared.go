@@ -70,7 +70,6 @@ func (a *Authorizer) withSharedData(ctx context.Context, p *policy) (*policy, er
 	return p.withTeams(ctx, t)
 }
 
-// compilePushed compiles the policies in a document.
 func compilePushed(ctx context.Context, data []byte, entry string) (*policy, error) {
 	set, err := policyset.Decode(data)
 	if err != nil {

@@ -9,10 +9,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-// usageKey is where the data has the resource-hours of each role in the current month.
+// usageKey is the key in the policies' data for each role's resource-hours in the current month.
 const usageKey = "monthly_usage"
 
-// readsUsage reports whether compiled policies name the month's usage.
 func readsUsage(c *ast.Compiler) (found bool) {
 	prefix := ast.DefaultRootRef.Append(ast.StringTerm(usageKey))
 	for _, m := range c.Modules {
@@ -31,7 +30,7 @@ func (a *Authorizer) sharedData(p *policy) (teams, error) {
 	if a.config.Shared {
 		t = a.documents[document.Teams()].Data
 	}
-	var newest document.Document // an allocator that was renamed has left its document behind
+	var newest document.Document // a renamed allocator may have left an old document behind
 	for _, d := range a.documents {
 		if d.Name == document.MonthlyUsage && d.Version > newest.Version {
 			newest = d

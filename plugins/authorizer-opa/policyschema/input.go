@@ -94,7 +94,7 @@ var (
 	limitNames    = []string{"cpus", "mem"}
 )
 
-// values returns all strings that a field can have or, if there can be others, the well-known ones.
+// values returns a field's possible strings as enum, or, if other strings are valid too, the well-known ones as examples.
 func values(field string) (enum, examples []string) {
 	switch field {
 	case "user_scope":

@@ -22,7 +22,6 @@ type Config struct {
 // mostBlocksPerAgent keeps a lease well below the size limit of a document.
 const mostBlocksPerAgent = 2048
 
-// settings are a Config that has been checked.
 type settings struct {
 	addresses netip.Prefix
 	blockBits int

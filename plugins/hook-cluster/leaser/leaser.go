@@ -98,7 +98,7 @@ func (l *Leaser) lead(ctx context.Context) {
 	}
 }
 
-// answer makes one write, if any is needed. The update that follows it starts the next round.
+// answer writes the changed leases, if any. The resulting document update starts the next round.
 func (l *Leaser) answer(ctx context.Context) error {
 	l.mu.Lock()
 	documents := maps.Clone(l.documents)

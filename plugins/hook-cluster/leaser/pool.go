@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 )
 
-// pool has the blocks of a range. It gives them out in a circle, so a block that has become free is reused as late as possible.
+// pool holds the blocks of an address range. It hands them out round-robin, so a freed block is reused as late as possible.
 type pool struct {
 	addresses netip.Prefix
 	blockBits int
@@ -27,7 +27,7 @@ func newPool(addresses netip.Prefix, blockBits int, cursor netip.Addr) *pool {
 	return p
 }
 
-// reserve marks addresses as used. They can be more or fewer than a block, because the operator can change block_size.
+// reserve marks addresses as used. used can be larger or smaller than a block, because the operator can change block_size.
 func (p *pool) reserve(used netip.Prefix) {
 	if !p.addresses.Contains(used.Addr()) {
 		return

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxLines is how many problems of agents a report shows, and how many warnings.
+	// maxLines limits the agents' problems in a report, and separately their warnings.
 	maxLines = 20
 	// maxNames is how many machines a line names.
 	maxNames = 3

@@ -18,7 +18,7 @@ import (
 // cursorName is the name of the document with the address at which the search for a free block starts.
 const cursorName = "cursor"
 
-// batchBytes is the size after which a round leaves further leases to the next one, so that its write fits into a message.
+// batchBytes is the size at which a round defers further leases to the next round, so that its write fits into one message.
 const batchBytes = 1 << 20
 
 // entry is what an agent has written.
@@ -30,7 +30,7 @@ type entry struct {
 	invalid error
 }
 
-// round works out one write from one state of the documents.
+// round computes one write from one snapshot of the documents.
 type round struct {
 	settings  settings
 	owner     string
@@ -43,7 +43,7 @@ type round struct {
 	report  clusternet.Report
 
 	changes []document.Change
-	size    int // of the changes' data
+	size    int // total size of the changes' data
 }
 
 func newRound(s settings, owner string, documents document.Set) *round {
@@ -112,7 +112,7 @@ func (r *round) forgetLaunches() {
 	}
 }
 
-// chooseNetwork returns the configured range, or the previous one if agents have blocks outside the configured one.
+// chooseNetwork returns the configured range. If agents have blocks outside that range, it keeps the previous range.
 func (r *round) chooseNetwork() lease.Network {
 	wanted := lease.Network{Range: r.settings.addresses}
 	var current lease.Network
@@ -190,9 +190,10 @@ func followTasks(l *lease.Lease, launched lease.Launched) {
 	}
 }
 
-// launched returns whose tasks an agent has. Without this check, a compromised agent could get a block of any team, and so join it.
+// launched returns the principals that have tasks on an agent. Without this check, a compromised agent could get any
+// team's block, and so join that team's network.
 func (r *round) launched(agentID string) (l lease.Launched) {
-	_ = json.Unmarshal(r.get(lease.LaunchedName(agentID)).Data, &l) // without the document, it has none
+	_ = json.Unmarshal(r.get(lease.LaunchedName(agentID)).Data, &l) // no document means no tasks
 	return l
 }
 
@@ -229,6 +230,6 @@ func (r *round) put(name string, audience document.Audience, value any) {
 }
 
 func (r *round) change(name string, audience document.Audience, value any) document.Change {
-	data, _ := json.Marshal(value) // only plain values
+	data, _ := json.Marshal(value) // can't fail
 	return document.Change{Key: document.Key{Owner: r.owner, Name: name}, Replaces: r.get(name).Version, Audience: audience, Data: data}
 }

@@ -1,8 +1,8 @@
 // Package announcer keeps a node in ZooKeeper while its master is the leader.
 //
-// Clients choose the node with the lowest number, and a deposed leader may not be able to remove its own. So a new leader
-// replaces that node in one transaction, which also writes its epoch and ID into the parent node. This record fences earlier
-// leaders. It also tells Mezzo's node from those of Mesos's masters, which are left alone.
+// Clients choose the node with the lowest number, and a deposed leader may be unable to remove its node. So a new
+// leader replaces that node in one transaction, which also writes its epoch and ID into the parent node. This record
+// fences earlier leaders. It also distinguishes Mezzo's node from Mesos masters' nodes, which are left alone.
 //
 // The package imports the SDK and a ZooKeeper client.
 package announcer
@@ -39,7 +39,6 @@ type record struct {
 	ID    string `json:"id"`
 }
 
-// call is a call of Leading.
 type call struct {
 	hook.LeadingRequest
 
@@ -136,7 +135,6 @@ func (a *Announcer) runSession(ctx context.Context, c call, report func(error)) 
 	}
 }
 
-// session is one connection to ZooKeeper.
 type session struct {
 	*Announcer
 
@@ -146,7 +144,7 @@ type session struct {
 	seen     time.Time // when later was first read
 }
 
-// announce makes sure that the caller has Mezzo's only node.
+// announce ensures that the calling master has a node, and that it's Mezzo's only node.
 func (s *session) announce(c call) error {
 	if s.node != "" && s.id == c.ID {
 		if exists, stat, err := s.conn.Exists(s.node); err != nil || exists && stat.EphemeralOwner == s.conn.SessionID() {
@@ -202,7 +200,6 @@ func (s *session) outlasts(r record, c call) bool {
 	return c.arrived.Sub(s.seen) > s.timeout
 }
 
-// create creates a node and its parents.
 func (s *session) create(node string) error {
 	_, err := s.conn.Create(node, []byte{}, zk.FlagPersistent, s.url.ACL())
 	if errors.Is(err, zk.ErrNoNode) {

@@ -10,7 +10,8 @@ import (
 // ForbidSetID keeps this thread, and the processes that it starts, from giving any file the setuid or the setgid bit.
 // 32-bit programs can't run then.
 func ForbidSetID() error {
-	// The calls that take a mode, with the index of that argument. Those that open a file have their flags before it.
+	// The system calls that take a mode, and the index of that argument. In calls that open a file, the flags come just
+	// before the mode.
 	modes := map[uint32]uint32{unix.SYS_FCHMOD: 1, unix.SYS_FCHMODAT: 2, unix.SYS_FCHMODAT2: 2, unix.SYS_MKNODAT: 2}
 	opens := map[uint32]uint32{unix.SYS_OPENAT: 3}
 	var arch uint32

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package fill copies what an image has in a folder to the empty volume that is mounted there, as Docker does. A folder of the sandbox that
-// the volume covers takes the image's place. mezzo-init links this package, so it imports little.
+// Package fill copies what an image has in a folder to the empty volume that is mounted there, as Docker does. If the volume covers
+// a folder of the sandbox, that folder is the source instead. mezzo-init links this package, so it imports little.
 package fill
 
 import (
@@ -24,7 +24,7 @@ type User struct {
 	Trusted  bool // the image may choose owners
 }
 
-// draft is the folder in a volume that gets the copy first. A launch that is killed halfway leaves a volume that still counts as empty.
+// draft is the staging folder in a volume. A launch that is killed in mid-copy leaves a volume that still counts as empty.
 const draft = ".mezzo-draft"
 
 // copied marks a complete draft. If a launch is killed while it moves the draft into place, the next launch moves the rest.
@@ -40,7 +40,8 @@ type filler struct {
 	files    int
 }
 
-// Volume gives an empty volume the content, the owner and the mode of the image's folder. Both are descriptors; folder is -1 if the image has none.
+// Volume gives an empty volume the content, owner and mode of the image's folder. volume and folder are file
+// descriptors; folder is -1 if the image has no such folder.
 func Volume(volume, folder int, u User) error {
 	return newFiller(u).fillEmpty(volume, folder)
 }
@@ -67,7 +68,7 @@ func (f *filler) fillEmpty(volume, folder int) error {
 	if isCopied(to) {
 		return unlessRefused(moveUp(to, int(lock.Fd())))
 	}
-	from, _ := open(folder) // nil unless it is one
+	from, _ := open(folder) // nil unless it's a folder
 	if from == nil {
 		if f.trusted && f.uid != 0 && (s.Mode&unix.S_ISVTX != 0 || !f.mayWrite(s.Uid, s.Gid, s.Mode)) { // sticky: made for an unknown user
 			err = to.Chown(".", f.uid, f.gid)
@@ -90,7 +91,7 @@ func unlessRefused(err error) error {
 	return err
 }
 
-// lockIfUnfilled returns a volume's folder, locked against other launches, or nil if it has all its files.
+// lockIfUnfilled returns a volume's folder, locked against other launches, or nil if the volume is already filled.
 func lockIfUnfilled(volume *os.Root) (*os.File, error) {
 	folder, err := volume.Open(".")
 	if err != nil {
@@ -127,7 +128,7 @@ func (f *filler) mayWrite(uid, gid, mode uint32) bool {
 	return int(uid) == f.uid || int(gid) == f.gid && mode&0o020 != 0 || mode&0o002 != 0
 }
 
-// copyAll copies a folder to a volume. top is a descriptor of the volume.
+// copyAll copies a folder to a volume. top is a file descriptor for the volume.
 func (f *filler) copyAll(from, to *os.Root, top int) error {
 	info, err := from.Stat(".")
 	if err != nil {
@@ -175,11 +176,11 @@ func moveUp(volume *os.Root, top int) error {
 			return err
 		}
 	}
-	_, _ = volume.Remove(copied), volume.Remove(draft) // whatever else is in them may be a task's
+	_, _ = volume.Remove(copied), volume.Remove(draft) // anything else in them may belong to a task
 	return nil
 }
 
-// copyFolder copies what is in the folder source of from to the folder target of to.
+// copyFolder copies the contents of the folder source in from to the folder target in to.
 func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 	from, err := from.OpenRoot(source)
 	if err != nil {

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package flow makes the kernel forget the flows that a forwarded port has redirected. The kernel consults the firewall only for a flow's
-// first packet, so clients of the port's next owner would otherwise still be sent to the old address.
+// Package flow deletes the conntrack entries (flows) that a forwarded port has redirected. The kernel consults the firewall only for
+// a flow's first packet, so clients of the port's next owner would otherwise still be sent to the old address.
 //
 // It imports only the SDK, internal/turn and golang.org/x/sys/unix.
 package flow
@@ -32,7 +32,7 @@ const (
 	familyHeader = 4 // bytes before a message's attributes
 )
 
-// Flow is an entry of the kernel's table.
+// Flow is an entry in the kernel's conntrack table.
 type Flow struct {
 	// Client started the flow. Server is the address that answers, which can differ from the address that the client used.
 	Client, Server netip.Addr
@@ -44,16 +44,17 @@ type Flow struct {
 	Redirected bool
 }
 
-// Delete deletes the flows that match accepts.
+// Delete deletes the flows for which match returns true.
 func Delete(match func(Flow) bool) error { return deleteListed(make([]byte, familyHeader), match) }
 
-// DeleteRedirected deletes the redirected flows that match accepts. match gets the port that the client used, and the address that answers.
+// DeleteRedirected deletes the redirected flows for which match returns true, given the client's target port and the
+// answering address.
 func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
 	return deleteListed(onlyRedirected(), func(f Flow) bool { return f.Redirected && f.Port != 0 && match(uint64(f.Port), f.Server) })
 }
 
-// deleteListed deletes those flows of a listing that match accepts.
-// A task can fill the kernel's table with hundreds of thousands of flows, so deleteListed never has more than a few in memory.
+// deleteListed lists flows with request, and deletes the matching ones. A task can fill the kernel's table with
+// hundreds of thousands of flows, so deleteListed keeps only a few in memory at a time.
 func deleteListed(request []byte, match func(Flow) bool) error {
 	var sockets [2]int // a socket that is receiving a list can't take other answers
 	for n := range sockets {
@@ -65,7 +66,7 @@ func deleteListed(request []byte, match func(Flow) bool) error {
 		sockets[n] = fd
 	}
 	list, reply := make([]byte, 64<<10), make([]byte, 4<<10)
-	var failed error // one container's flow must not keep those of others from being deleted
+	var failed error // keep going, so that one container's flow can't block the others
 	err := askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, request, list, func(flow []byte) {
 		if parsed, ok := parse(flow); !ok || !match(parsed) {
 			return
@@ -131,7 +132,6 @@ func parse(message []byte) (Flow, bool) {
 	return f, true
 }
 
-// source returns the address that sends in one direction of a flow.
 func source(all []byte, direction uint16) netip.Addr {
 	address, ok := netip.AddrFromSlice(attribute(all, direction, tupleAddresses, sourceIPv4))
 	if !ok {

@@ -5,13 +5,13 @@ import "slices"
 // LaunchedName returns the name of the document with an agent's Launched.
 func LaunchedName(agentID string) string { return "launched/" + agentID }
 
-// Launched lists the principals that have unfinished tasks on an agent and on the network. The leading master itself
+// Launched lists the principals that have unfinished tasks on the network on one agent. The leading master itself
 // writes it, together with each Request, and after each of its regular checks.
 type Launched struct {
 	Containers []string `json:"containers"`
 	FrontDoors []string `json:"front_doors"`
-	// Misses says how many checks in a row have found no task of a group, by KIND/PRINCIPAL. After a few, the leader drops the group. It's nil
-	// if a master of an earlier release, which makes no such checks, has written the document.
+	// Misses maps KIND/PRINCIPAL to the number of consecutive checks that found no task of that group. After a few, the
+	// leader drops the group. It's nil if an older master, which makes no such checks, wrote the document.
 	Misses map[string]int `json:"misses"`
 }
 
@@ -27,7 +27,8 @@ const (
 	Open
 )
 
-// closingMisses leaves time before a block closes, for short tasks to follow each other, and after, for the leader to see the last start.
+// closingMisses is the number of misses at which a block starts closing. The time before lets short tasks follow each
+// other, and the time after lets the leader see the last start.
 const closingMisses = 2
 
 // StandingOf returns the standing of a group's blocks. It returns false if the document doesn't say.

@@ -1,5 +1,5 @@
-// Package lease has the shared documents of the network cluster. Each agent says in its Request what it needs, and the plugin of
-// the leading master answers with a Lease. Agents believe only leases, because no agent can write one.
+// Package lease has the shared documents of the cluster network. Each agent says in its Request what it needs, and the
+// plugin of the leading master answers with a Lease. Agents trust only leases, because no agent can write a lease.
 //
 // It imports only the SDK.
 package lease
@@ -20,13 +20,13 @@ func AgentOf(name string) (agentID string, ok bool) { return strings.CutPrefix(n
 
 // Network is what all agents must agree on.
 type Network struct {
-	// Range has all blocks.
+	// Range is the address range that contains all blocks.
 	Range netip.Prefix `json:"range"`
 }
 
 // Group is a set of containers that reach each other.
 type Group struct {
-	// Principal is that of the containers' framework. It's empty for frameworks without one.
+	// Principal is the principal of the containers' framework, or empty if it has none.
 	Principal string `json:"principal,omitempty"`
 	// Kind is empty for ordinary containers.
 	Kind Kind `json:"kind,omitempty"`
@@ -55,7 +55,8 @@ type Lease struct {
 	// Addresses is copied from the Request. Other agents only use it to mark their tasks' packets, so a false address gains nothing.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Blocks    []Block      `json:"blocks,omitempty"`
-	// ReadsTags is copied from the Request. An agent without it would treat a tagged packet as coming from outside the cluster.
+	// ReadsTags is copied from the Request. An agent that doesn't read tags would treat a tagged packet as coming from
+	// outside the cluster.
 	ReadsTags bool `json:"reads_tags,omitempty"`
 	// Closing has the groups whose blocks are about to be withdrawn. The agent asks before it starts another container in these groups.
 	Closing []Group `json:"closing,omitempty"`
@@ -65,7 +66,7 @@ type Lease struct {
 	Refusal string `json:"refusal,omitempty"`
 	// Refused has the groups that got fewer addresses than the agent asked for.
 	Refused []Group `json:"refused,omitempty"`
-	// Unproven has the groups that got no block, because the leader knew of no task of theirs on the agent.
+	// Unproven lists the groups that got no block, because the leader knew of none of their tasks on the agent.
 	Unproven []Group `json:"unproven,omitempty"`
 }
 

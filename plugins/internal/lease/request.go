@@ -19,11 +19,11 @@ type Request struct {
 	ReadsTags bool `json:"reads_tags,omitempty"`
 	// MTU is the MTU of the agent's containers.
 	MTU int `json:"mtu,omitempty"`
-	// Wants need not repeat what the agent has got, because a group keeps its blocks while it has a task.
+	// Wants needn't repeat the blocks that the agent already has, because a group keeps its blocks while it has a task.
 	Wants []Want `json:"wants,omitempty"`
 	// Attempt changes when the agent repeats a request, because each write of the entry makes the leader check the agent's tasks at once.
 	Attempt int `json:"attempt,omitempty"`
-	// Problems and Warnings are for the operator. The masters collect those of all agents.
+	// Problems and Warnings are for the operator. The masters collect them from all agents.
 	Problems []string `json:"problems,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -32,7 +32,7 @@ type Request struct {
 type Want struct {
 	Group
 
-	// Addresses is how many the group should have on the agent, including those that it has.
+	// Addresses is the total number of addresses that the group should have on the agent, including its current ones.
 	Addresses int `json:"addresses"`
 }
 

@@ -55,7 +55,7 @@ type DNS struct {
 	Options     []string
 }
 
-// Check returns an error for each invalid value. path leads to their block in the plugin's configuration.
+// Check returns an error for each invalid value. path locates the DNS block in the plugin's configuration.
 func (d DNS) Check(path ...any) error {
 	var errs []error
 	for j, s := range d.Nameservers {
@@ -109,7 +109,6 @@ func FileMounts(folder string, s isolator.Spec) []isolator.Mount {
 	return out
 }
 
-// hosts returns /etc/hosts.
 func (f Files) hosts() []byte {
 	var b bytes.Buffer
 	b.WriteString("127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n")
@@ -119,7 +118,7 @@ func (f Files) hosts() []byte {
 	return b.Bytes()
 }
 
-// HasMachineServers reports whether a resolv.conf is the one that a container gets if its network names no servers.
+// HasMachineServers reports whether file is the default resolv.conf, which a container gets if its network names no servers.
 func HasMachineServers(file []byte) bool {
 	machines, err := resolverFile(DNS{})
 	return err == nil && bytes.Equal(file, machines)

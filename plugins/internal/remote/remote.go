@@ -1,4 +1,4 @@
-// Package remote has what plugins share that talk to a service over HTTP.
+// Package remote has helpers for plugins that talk to a service over HTTP.
 //
 // It imports only the standard library.
 package remote
@@ -19,7 +19,7 @@ func InClearText(u *url.URL) bool {
 	return u.Scheme == "http" && u.Hostname() != "localhost" && (err != nil || !ip.IsLoopback())
 }
 
-// TLS returns a client's configuration that trusts the authorities in a PEM file. If caFile is empty, it trusts those of the machine.
+// TLS returns a client configuration that trusts the CAs in a PEM file, or the system's CAs if caFile is empty.
 func TLS(caFile string) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caFile == "" {

@@ -82,8 +82,8 @@ func (c *Changes) mount(s Sandbox, tree int, path string) error {
 	})
 }
 
-// unmount fails while the container has files open in the volume. It never enters another mount: the container could
-// have moved one into the path, so that unmount would uncover the agent's folders in it.
+// unmount fails while the container has files open in the volume. It never crosses a mount point: the container could
+// have moved a mount into the path, to make unmount expose the agent's folders there.
 func (c *Changes) unmount(s Sandbox, path string) error {
 	return s.enter(filepath.Dir(path), unix.RESOLVE_NO_XDEV, func(parent int) error {
 		if err := unix.Fchdir(parent); err != nil {
@@ -99,8 +99,8 @@ func (c *Changes) unmount(s Sandbox, path string) error {
 	})
 }
 
-// enter calls do in the container's mount namespace, with a folder of the sandbox. It follows no links in there.
-// resolve has more flags for that path, as in openat2(2).
+// enter calls do in the container's mount namespace, with a file descriptor for a folder of the sandbox. It follows no
+// symlinks in the sandbox. resolve holds extra RESOLVE flags for openat2(2).
 func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) error {
 	var own, found unix.Stat_t
 	if err := unix.Stat(s.Path, &own); err != nil {

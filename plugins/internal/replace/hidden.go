@@ -13,9 +13,9 @@ import (
 
 var errNoneHidden = errors.New("the file hides no earlier version")
 
-// overwriteHidden writes into the version of a file that is mounted directly below the current one. Unmounting the
-// current one then replaces the file in one step. So before Linux 6.5, a file such as an identity token can keep
-// changing without piling up mounts. Call it through apart.
+// overwriteHidden writes into the earlier version of a file, which is mounted directly below the current version.
+// Unmounting the current version then replaces the file atomically. So before Linux 6.5, a file such as an identity
+// token can keep changing without piling up mounts. Call it through apart.
 func (c Container) overwriteHidden(path, content string) error {
 	top, _, err := openSecret(path, c.Owner)
 	if err != nil {

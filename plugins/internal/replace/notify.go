@@ -14,8 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/stopping"
 )
 
-// notifier sends a signal to the topmost processes of a container that handle it. The whole process group would be too much: the signal
-// would end a shell that only waits for the server, and also the server's workers.
+// notifier sends a signal to the topmost processes of a container that handle it. It doesn't signal the whole process
+// group, because that would kill a shell that only waits for the server, and also the server's workers.
 type notifier struct {
 	proc   int // see Container
 	signal unix.Signal
@@ -23,7 +23,8 @@ type notifier struct {
 	mounts uint64
 }
 
-// Notify sends signals, such as SIGHUP, below the container's first process. It stops at the first unhandled signal, and returns it.
+// Notify sends signals, such as SIGHUP, to the descendants of the container's first process. It stops at the first
+// signal that no process handles, and returns that signal.
 func (c Container) Notify(signals []string) (unhandled string, err error) {
 	for _, name := range signals {
 		n := notifier{proc: c.Proc, signal: unix.SignalNum(name), mounts: inodeIn(c.Proc, "thread-self/ns/mnt")}
@@ -38,7 +39,8 @@ func (c Container) Notify(signals []string) (unhandled string, err error) {
 	return "", nil
 }
 
-// send signals a process if it handles the signal, or else its descendants. It reports whether it has signaled any process.
+// send signals a process if it handles the signal, and otherwise tries the process's descendants. It reports whether it
+// signaled any.
 func (n notifier) send(pid, parent string) (sent bool) {
 	process, err := unix.Openat(n.proc, pid, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -46,7 +48,7 @@ func (n notifier) send(pid, parent string) (sent bool) {
 	}
 	defer closeFD(process)
 	status := readIn(process, "status")
-	if fieldOf(status, "PPid") != parent || inodeIn(process, "ns/mnt") != n.mounts { // another process may have the ID by now
+	if fieldOf(status, "PPid") != parent || inodeIn(process, "ns/mnt") != n.mounts { // the pid may have been reused
 		return false
 	}
 	caught, shell := fieldOf(status, "SigCgt"), stopping.IsShell(readIn(process, "cmdline"))
@@ -66,7 +68,6 @@ func inSet(set string, signal unix.Signal) bool {
 	return err == nil && bits>>(signal-1)&1 == 1
 }
 
-// fieldOf returns a value from /proc/PID/status.
 func fieldOf(status, name string) string {
 	_, rest, _ := strings.Cut(status, "\n"+name+":\t")
 	value, _, _ := strings.Cut(rest, "\n")
@@ -90,6 +91,6 @@ func (n notifier) childrenOf(pid string) (children []string) {
 
 func inodeIn(folder int, path string) uint64 {
 	var s unix.Stat_t
-	_ = unix.Fstatat(folder, path, &s, 0) // then it's 0
+	_ = unix.Fstatat(folder, path, &s, 0) // 0 on error
 	return s.Ino
 }

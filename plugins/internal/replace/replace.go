@@ -20,22 +20,23 @@ const (
 	// moveBeneath is MOVE_MOUNT_BENEATH, which came with Linux 6.5.
 	moveBeneath   = 0x200
 	byDescriptors = unix.MOVE_MOUNT_F_EMPTY_PATH | unix.MOVE_MOUNT_T_EMPTY_PATH
-	// maxSecretMounts limits a container's files. Before Linux 6.5, replaced files stay below the new ones; see overwriteHidden.
+	// maxSecretMounts limits a container's secret mounts. Before Linux 6.5, replaced files stay below the new ones; see
+	// overwriteHidden.
 	maxSecretMounts = 500
-	// secretMount is in the lines of mountinfo that are about files which a runtime has made.
+	// secretMount identifies the lines in mountinfo for the files that a runtime has mounted.
 	secretMount = " - ramfs secrets "
 )
 
 // Container is a running container. Call its methods as root, on a locked thread that is in the container's mount namespace and shares no
 // working directory with others.
 type Container struct {
-	Proc    int    // a descriptor of the machine's /proc
-	First   string // the ID of the first process there
+	Proc    int    // a file descriptor for the machine's /proc
+	First   string // the first process's pid in that /proc
 	Sandbox string // where the container sees it
 	Owner   int    // the machine's ID of the user whose files may be replaced
 }
 
-// File gives a secret volume a new content. A relative path is in the sandbox.
+// File replaces the content of a secret volume. A relative path is in the sandbox.
 func (c Container) File(path, content string) error {
 	absolute := path
 	if !strings.HasPrefix(path, "/") {
@@ -80,7 +81,6 @@ func (c Container) replaceFile(path, content string) error {
 	return c.unmount(old)
 }
 
-// unmount removes the mount of an open file.
 func (c Container) unmount(fd int) error {
 	if err := unix.Fchdir(c.Proc); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (c Container) unmount(fd int) error {
 	return unix.Unmount(pathOf(fd), unix.MNT_DETACH)
 }
 
-// pathOf returns the path of a descriptor, relative to /proc.
+// pathOf returns the path of a file descriptor, relative to /proc.
 func pathOf(fd int) string { return "thread-self/fd/" + strconv.Itoa(fd) }
 
 // apart calls f in a private copy of the mount namespace, so the container sees none of its mounts and unmounts.
@@ -133,8 +133,9 @@ func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	return -1, nil, errors.New("it isn't one of the task's files")
 }
 
-// newSecret makes a read-only file with the owner and the mode of another. Before Linux 6.15, a file can only be copied from a mount that
-// is in our namespace. The container must not see that mount, so this thread leaves its namespace for a moment.
+// newSecret returns a detached mount of a new read-only file, with like's owner and mode. Before Linux 6.15, a file can
+// only be bind-mounted from a mount that is in our namespace. The container must not see that mount, so this thread
+// leaves its namespace for a moment.
 func (c Container) newSecret(content string, like *unix.Statx_t) (tree int, err error) {
 	folder, err := newRamfs()
 	if err != nil {
@@ -160,7 +161,7 @@ func (c Container) newSecret(content string, like *unix.Statx_t) (tree int, err 
 	return tree, err
 }
 
-// newRamfs returns a mount that isn't at any path yet. The kernel never writes its files to a swap partition.
+// newRamfs returns a detached ramfs mount. The kernel never swaps its files out.
 func newRamfs() (int, error) {
 	fs, err := unix.Fsopen("ramfs", unix.FSOPEN_CLOEXEC)
 	if err != nil {
@@ -173,7 +174,7 @@ func newRamfs() (int, error) {
 	return unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, 0)
 }
 
-// readOnlyMount returns a mount of a file that isn't at any path yet.
+// readOnlyMount returns a detached, read-only bind mount of a file.
 func readOnlyMount(folder int, name string, executable bool) (int, error) {
 	tree, err := unix.OpenTree(folder, name, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
@@ -190,10 +191,9 @@ func readOnlyMount(folder int, name string, executable bool) (int, error) {
 	return tree, nil
 }
 
-// closeFD closes a descriptor that nothing was written through.
+// closeFD closes a file descriptor that wasn't written to, and so ignores errors.
 func closeFD(fd int) { _ = unix.Close(fd) }
 
-// readIn returns the content of a file in a folder, or nothing after an error.
 func readIn(folder int, path string) string {
 	fd, err := unix.Openat(folder, path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -37,15 +37,15 @@ type savedBook struct {
 	Given []*given `json:"given"`
 }
 
-// addressBook has the addresses that DNS has given out in one network namespace, and makes sure that they keep reaching
-// their services. The containers of a pod share a book. It also serves Docker's address for them.
+// addressBook tracks the addresses that DNS has given out in one network namespace, and keeps them leading to their
+// services. The containers of a pod share a book, which also answers their queries at Docker's resolver address.
 type addressBook struct {
 	// table is the name of its nftables table. Two forwarders can serve the containers of one pod, each with a book of its own.
 	table   string
 	network os.FileInfo
 	watches *watches
 	woken   chan struct{}
-	// asker is the first container, or nil after the last has ended.
+	// asker is the container on whose behalf the book queries the schedulers: the first one, or nil after the last has ended.
 	asker atomic.Pointer[container]
 
 	mu         sync.Mutex
@@ -56,7 +56,7 @@ type addressBook struct {
 	installed map[netip.Addr]route
 	// mayHaveTable is false while the kernel is known not to have the table.
 	mayHaveTable bool
-	// unswept is set if a job with redirects has lost an address, and flows may still lead there.
+	// unswept is set if a job with redirects has lost an address, and conntrack entries may still lead to that address.
 	unswept  bool
 	unsaved  bool
 	docker   sockets
@@ -102,7 +102,7 @@ func (b *addressBook) add(c *container) {
 	c.book, b.containers = b, append(b.containers, c)
 	b.asker.Store(b.containers[0])
 	b.unsaved = len(b.given) > 0
-	_ = b.serveDocker() // update tries again
+	_ = b.serveDocker() // update retries on error
 	b.wake()
 }
 
@@ -123,7 +123,8 @@ func (b *addressBook) remove(c *container) {
 	b.wake()
 }
 
-// note records the addresses in a scheduler's reply. When it returns, any redirects for their earlier instances are gone.
+// note records the addresses in a scheduler's reply. Before it returns, it removes any redirects left from those
+// addresses' earlier instances.
 func (b *addressBook) note(m *dns.Msg, server netip.AddrPort) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -154,7 +155,7 @@ func (b *addressBook) note(m *dns.Msg, server netip.AddrPort) {
 		}
 	}
 	if reused {
-		_ = b.install() // update tries again
+		_ = b.install() // update retries on error
 	}
 }
 
@@ -223,7 +224,7 @@ func (b *addressBook) wake() {
 	}
 }
 
-// run updates the book whenever it's woken, until it has ended.
+// run updates the book each time it's woken, until the book's last container has ended.
 func (b *addressBook) run() {
 	for range b.woken {
 		switch err := b.update(); {
@@ -273,7 +274,6 @@ func (b *addressBook) checkLimits() error {
 	return nil
 }
 
-// rosterOf returns the roster of an address's job, or nil if it isn't known.
 func (b *addressBook) rosterOf(g *given) *roster {
 	if w := b.watched[g.Service]; w != nil {
 		return w.roster.Load()

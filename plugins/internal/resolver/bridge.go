@@ -14,10 +14,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// subnetsAge is how long a container's list of local subnets is used. A machine gets a bridge with the first container that joins it.
+// subnetsAge is how long a container's list of local subnets is cached. A bridge appears when its first container joins.
 const subnetsAge = 2 * time.Second
 
-// localSubnets has the subnets that end at this machine, as a container sees them. The zero value is ready.
+// localSubnets caches the subnets that are local to this machine, as a container sees them. The zero value is ready to use.
 type localSubnets struct {
 	mu      sync.Mutex
 	subnets []*net.IPNet
@@ -98,7 +98,6 @@ func closedBridges(links []netlink.Link) (bridges, ports map[int]bool) {
 	return bridges, ports
 }
 
-// subnetsOf returns the subnets of some links in this thread's network.
 func subnetsOf(links map[int]bool) (subnets []*net.IPNet, _ error) {
 	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	for _, a := range addresses {

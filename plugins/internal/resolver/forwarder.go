@@ -26,8 +26,8 @@ import (
 const (
 	// forwarderName is the forwarder's first argument. The second is Service.Folder.
 	forwarderName = "mezzo-dns"
-	// maxQueries is how many queries of a principal are open at a time, and maxConnections how many TCP connections of a container. They
-	// keep one principal from using up the forwarder's descriptors.
+	// maxQueries limits a principal's open queries, and maxConnections limits a container's TCP connections. They keep
+	// one principal from using up the forwarder's file descriptors.
 	maxQueries, maxConnections = 2048, 16
 )
 
@@ -113,7 +113,7 @@ func (f *forwarder) serve(id string) (err error) {
 		delete(f.served, id)
 		f.mu.Unlock()
 		if c.book != nil {
-			c.book.remove(c) // it waits for the kernel, which launches shouldn't
+			c.book.remove(c) // outside the lock: it waits for the kernel, and launches shouldn't
 		}
 		c.close()
 	})
@@ -153,7 +153,7 @@ func (c *container) open() (err error) {
 	}
 	c.network, err = openNetwork(c.Network)
 	var notFound error
-	if c.process, notFound = proc.Find(c.Pid, c.Start, ""); c.process == nil { // afterward: the path can have a process's number
+	if c.process, notFound = proc.Find(c.Pid, c.Start, ""); c.process == nil { // after openNetwork, whose path may contain the pid
 		return notFound
 	}
 	if err != nil {

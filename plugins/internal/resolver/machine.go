@@ -14,8 +14,8 @@ func isLookup(query *dns.Msg) bool {
 	return query.Opcode == dns.OpcodeQuery && kind != dns.TypeAXFR && kind != dns.TypeIXFR
 }
 
-// correctMachineName replaces the address that Debian's /etc/hosts gives to the machine's own name. A server on the machine passes that on,
-// but in a container it would mean the container.
+// correctMachineName replaces the address that Debian's /etc/hosts gives to the machine's own name. A DNS server on the
+// machine returns that loopback address, which in a container would lead to the container itself.
 func (c *container) correctMachineName(m *dns.Msg) {
 	for _, r := range m.Answer {
 		if a, ok := r.(*dns.A); ok && a.A.Equal(net.IPv4(127, 0, 1, 1)) {

@@ -22,14 +22,13 @@ import (
 
 // move points running containers to the schedulers of a cluster that has been restored elsewhere.
 type move struct {
-	// formerPort is the old schedulers' port. It tells this cluster's containers from those of other schedulers.
+	// formerPort is the old schedulers' port. It distinguishes this cluster's containers from other schedulers'.
 	formerPort string
 	// schedulers has the host:port of each new scheduler, which is on a master's machine. servers has their addresses.
 	schedulers []string
 	servers    []netip.AddrPort
 }
 
-// runMove runs jobproto.MoveResolvers, and exits.
 func runMove(arguments []string) {
 	err := errors.New("usage: " + jobproto.MoveResolvers + " FOLDER PORT HOST:PORT")
 	if len(arguments) > 2 {
@@ -107,7 +106,7 @@ func (m *move) changeRecord(ctx context.Context, folder string) error {
 }
 
 func endForwarders(folder string) error {
-	resolved, err := filepath.EvalSymlinks(folder) // some runtimes name it so
+	resolved, err := filepath.EvalSymlinks(folder) // some runtimes use the resolved path
 	if err != nil {
 		return err
 	}

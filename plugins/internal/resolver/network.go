@@ -42,7 +42,8 @@ func inNetwork(namespace *os.File, f func() error) error {
 	})
 }
 
-// dial connects from a network namespace, as the task's user. It swaps the new socket for one from that namespace, so no thread blocks.
+// dial connects from a network namespace, as the task's user. It swaps in a socket from that namespace, so no thread
+// has to block there.
 func (c *container) dial(ctx context.Context, from *os.File, protocol string, to netip.AddrPort) (net.Conn, error) {
 	family, kind := unix.AF_INET6, unix.SOCK_STREAM
 	if to.Addr().Unmap().Is4() {

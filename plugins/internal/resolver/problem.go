@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reportPause is the least time between two reports of a book.
+// reportPause is the minimum time between two problem reports from one book.
 const reportPause = 10 * time.Minute
 
 // problem is a line in the problemPipe. Other releases read it, so only add fields.
@@ -23,7 +23,7 @@ type problem struct {
 }
 
 // problemPipe returns the path of the named pipe through which the forwarders of a folder reach the plugin's log. An
-// inherited descriptor wouldn't work, because a forwarder outlives the plugin's process.
+// inherited file descriptor wouldn't work, because a forwarder outlives the plugin's process.
 func problemPipe(folder string) string { return folder + ".problems" }
 
 // report sends an error, which can be nil, to the plugin's log. It never waits. The caller holds the lock.
@@ -46,7 +46,7 @@ func (b *addressBook) report(err error) {
 // logProblems logs what forwarders report, in the background.
 func (s *Service) logProblems() {
 	_ = unix.Mkfifo(problemPipe(s.Folder), 0o600)                 // it usually exists
-	pipe, err := os.OpenFile(problemPipe(s.Folder), os.O_RDWR, 0) // as a writer, too, so that it never ends
+	pipe, err := os.OpenFile(problemPipe(s.Folder), os.O_RDWR, 0) // also open for writing, so that reads never hit EOF
 	if err != nil {
 		s.Log.Warn("the problems of "+forwarderName+" won't be logged", "error", err)
 		return

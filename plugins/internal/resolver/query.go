@@ -22,11 +22,11 @@ import (
 const (
 	// timeout is for a whole query. Clients give up after 5 s, and the scheduler waits 2 s for an instance that is starting.
 	timeout = 4 * time.Second
-	// The next of the usual servers is asked after serverPatience, and the next scheduler after schedulerPatience.
+	// A query also goes to the next DNS server after serverPatience, and to the next scheduler after schedulerPatience.
 	serverPatience, schedulerPatience = time.Second, 250 * time.Millisecond
-	// shortPatience is how long a short name that nobody else knows waits for the schedulers.
+	// shortPatience is how long to wait for the schedulers about a short name that no other server knows.
 	shortPatience = time.Second
-	// longPatience is how long a truncated reply waits for the whole one.
+	// longPatience is how long to wait for the complete reply after a truncated one.
 	longPatience = time.Second
 )
 
@@ -49,7 +49,7 @@ func (c *container) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 		size = int(options.UDPSize())
 	}
 	m.Truncate(size)
-	_ = w.WriteMsg(m) // the client asks again
+	_ = w.WriteMsg(m) // on error, the client retries
 }
 
 // resolve returns the reply to a query, or nil if no server has one.
@@ -78,7 +78,7 @@ func (c *container) resolve(protocol string, query *dns.Msg) *dns.Msg {
 	return c.resolveJobLast(ctx, protocol, query)
 }
 
-// usualConfig returns the settings that the container would have had.
+// usualConfig returns the DNS settings that the container would have without this resolver.
 func (c *container) usualConfig() *dns.ClientConfig { return readConfig(c.Usual) }
 
 // usualServers returns the servers for names that aren't jobs, and the network from which to ask them.
@@ -113,7 +113,7 @@ func (c *container) askServers(ctx context.Context, protocol string, query *dns.
 	var unrouted atomic.Int64
 	servers, from := c.usualServers()
 	borrowsNetwork := from != c.network
-	if borrowsNetwork && !isLookup(query) { // the machine's servers trust its loopback address with more
+	if borrowsNetwork && !isLookup(query) { // the machine's servers may allow more to queries from loopback
 		return new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	}
 	for _, server := range servers {
@@ -148,11 +148,11 @@ type lookup struct {
 	watch string
 }
 
-// askSchedulers returns the first good reply of the schedulers and some other servers. If none of them answers, it returns an earlier reply
-// or nil.
+// askSchedulers returns the first good reply from the schedulers or from others. If none answers, it returns a cached
+// reply or nil.
 func (c *container) askSchedulers(ctx context.Context, l lookup, query *dns.Msg, others ...attempt) *dns.Msg {
 	stale := c.stale.get(l)
-	if stale != nil { // a client shouldn't wait long for what it can have anyway
+	if stale != nil { // don't wait long if there's a cached reply
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, shortPatience)
 		defer cancel()
@@ -182,8 +182,8 @@ func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
 	return all
 }
 
-// askScheduler returns a scheduler's reply, or nil. A long one comes over TCP, because some networks drop the fragments of datagrams.
-// A large datagram is the last resort: a firewall may block TCP, and the schedulers of 0.1.0 don't serve it.
+// askScheduler returns a scheduler's reply, or nil. It fetches a long reply over TCP, because some networks drop UDP
+// fragments. A large datagram is the last resort: a firewall may block TCP, and the schedulers of 0.1.0 don't serve it.
 func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, l lookup) *dns.Msg {
 	over := func(protocol string, size uint16) attempt {
 		return func(ctx context.Context) *dns.Msg { return c.askSigned(ctx, protocol, size, server, l) }
@@ -224,7 +224,7 @@ func (c *container) askSigned(ctx context.Context, protocol string, size uint16,
 	return m
 }
 
-// forTask turns a scheduler's reply into the task's.
+// forTask turns a scheduler's reply into the reply for the task.
 func (c *container) forTask(m, query *dns.Msg) *dns.Msg {
 	m.Extra = slices.DeleteFunc(m.Extra, func(r dns.RR) bool {
 		return slices.Contains([]uint16{dns.TypeTSIG, dns.TypeOPT, dns.TypeNULL}, r.Header().Rrtype)
@@ -275,7 +275,8 @@ func whole(m *dns.Msg) bool   { return !m.Truncated }
 func exists(m *dns.Msg) bool  { return m.Rcode == dns.RcodeSuccess }
 func certain(m *dns.Msg) bool { return exists(m) || m.Rcode == dns.RcodeNameError }
 
-// first returns the first good reply, or else the first of any kind, or nil. Each attempt starts when an earlier one fails or is slow.
+// first returns the first good reply, or else the first bad one, or nil. Each attempt starts when an earlier attempt
+// fails or is slow.
 func first(ctx context.Context, patience time.Duration, good func(*dns.Msg) bool, attempts []attempt) (bad *dns.Msg) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -15,8 +15,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/flow"
 )
 
-// install gives the kernel the book's routes, and deletes the flows that they have outdated. The machine's filter admits any flow that
-// the machine has translated. So the routes go into the client's network, and the filter sees an ordinary flow to the successor.
+// install writes the book's routes to nftables, and deletes the conntrack entries that they make stale. The machine's
+// filter admits any flow that the machine itself has translated. So the routes go into the client's network namespace,
+// and the filter sees an ordinary flow to the successor.
 func (b *addressBook) install() error {
 	routes := map[netip.Addr]route{}
 	for address, g := range b.given {
@@ -73,8 +74,9 @@ func (b *addressBook) uninstall() error {
 	})
 }
 
-// writeTable puts routes into a table in this thread's network, in one step. A network gets the table only with its first route, so until
-// then its packets aren't tracked. The table then stays, because the kernel stops translating open connections with the last NAT chain.
+// writeTable puts routes into a table in this thread's network, in one step. A network gets the table only with its
+// first route, so until then its packets aren't tracked. The table then stays, because removing the last NAT chain
+// stops the translation of open connections.
 func writeTable(name string, routes map[netip.Addr]route) error {
 	conn, err := nftables.New()
 	if err != nil {
@@ -140,5 +142,4 @@ func redirectRules(successors, ended *nftables.Set) [][]expr.Any {
 	}
 }
 
-// portUnreachable is ICMP's code for a closed port.
 const portUnreachable = 3

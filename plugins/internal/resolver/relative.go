@@ -43,8 +43,8 @@ func withName(m, query *dns.Msg) *dns.Msg {
 	return m
 }
 
-// resolveJobFirst prefers a job to other hosts, since anybody can register db.shop. It asks both sides at once, so that neither can hold up
-// the other's names for long.
+// resolveJobFirst prefers a job to other hosts, since anybody can register db.shop. It asks the schedulers and the
+// usual servers in parallel, so that neither can delay the other's names for long.
 func (c *container) resolveJobFirst(ctx context.Context, protocol string, query *dns.Msg) *dns.Msg {
 	ofJob, ofOthers := make(chan *dns.Msg, 1), make(chan *dns.Msg, 1)
 	go func() { ofJob <- c.askForJob(ctx, query) }()
@@ -83,7 +83,7 @@ func (c *container) resolveJobLast(ctx context.Context, protocol string, query *
 	}
 	// A client also gets here if the servers of a search domain have failed. The name may be theirs.
 	for _, domain := range c.usualConfig().Search {
-		if domain == "." { // systemd-resolved's way to name none
+		if domain == "." { // systemd-resolved writes this for "no search domain"
 			continue
 		}
 		reply := c.askServers(ctx, "udp", new(dns.Msg).SetQuestion(dns.Fqdn(name+domain), dns.TypeA))

@@ -1,15 +1,17 @@
 //go:build linux
 
-// Package resolver lets tasks resolve the names of jobs. A container with an isolator.Resolver gets its own /etc/resolv.conf, with one server
-// at a loopback address in its network. That server asks the job scheduler for its domain, and the container's usual servers for the rest.
+// Package resolver lets tasks resolve the names of jobs. A container with an isolator.Resolver gets its own /etc/resolv.conf, with
+// one server at a loopback address in its network. That server asks the job scheduler for its domain, and the container's usual
+// servers for the rest.
 //
-// The usual servers can't be in the file as a fallback: musl asks all servers at once, and believes the first that denies a name. So
-// another process, the forwarder, serves the addresses, and outlives the plugin and the agent. Each process of the plugin starts its own
-// forwarder, which also takes over the containers of those that have died. It ends after the plugin and its last container.
+// The usual servers can't be in the file as a fallback: musl asks all servers at once, and believes the first NXDOMAIN. So another
+// process, the forwarder, serves the addresses, and outlives the plugin and the agent. Each process of the plugin starts its own
+// forwarder, which also takes over the containers of dead forwarders. It exits once the plugin and its last container have ended.
 //
 // Each container has a folder with its files and a record. The forwarder that serves it holds a lock on the folder.
 //
-// In a container's own network, the forwarder also keeps the addresses that it has given out leading to their services; see addressBook.
+// In a container's own network, the forwarder also keeps the addresses that it has given out leading to their services; see
+// addressBook.
 //
 // The package imports only the SDK, netns, flow, a few packages in internal, miekg/dns, netlink, nftables, procfs and golang.org/x.
 package resolver
@@ -57,13 +59,13 @@ type Record struct {
 	Zone      Zone   `json:"ticket"`
 	// Task is the task's ID. The records of 0.1.0 have none.
 	Task string `json:"task,omitempty"`
-	// JobsFirst lets a job's name hide another host's name. It's set on the network cluster.
+	// JobsFirst lets a job's name hide another host's name. It's set on the cluster network.
 	JobsFirst bool `json:"jobs_first,omitempty"`
-	// Trusted has the zone's servers that are asked from the machine's network.
+	// Trusted lists the zone's servers that are queried from the machine's network.
 	Trusted []netip.AddrPort `json:"trusted"`
 	// Usual is the path of the resolv.conf that the container would have had.
 	Usual string `json:"usual"`
-	// MachineServers is set if that file only stands for the machine's own.
+	// MachineServers is set if that file just mirrors the machine's resolv.conf.
 	MachineServers bool `json:"machine_servers,omitempty"`
 	// MachineFiles is set if the container has no image.
 	MachineFiles bool `json:"machine_files"`
@@ -73,7 +75,7 @@ type Record struct {
 	request isolator.Resolver // only in the plugin
 }
 
-// Zone says where and how a container asks for the names of jobs. The fields are those of isolator.Resolver.
+// Zone says where and how a container asks for the names of jobs. The fields match isolator.Resolver's.
 type Zone struct {
 	Domain  string
 	Key     string
@@ -81,11 +83,11 @@ type Zone struct {
 }
 
 func (r *Record) save(folder string) error {
-	text, _ := json.Marshal(r) // it has only numbers, strings and addresses
+	text, _ := json.Marshal(r) // can't fail
 	return atomicfile.WriteUnsynced(filepath.Join(folder, recordName), text)
 }
 
-// Service is the plugin's side. Set its fields before the first call. It's then safe for concurrent use.
+// Service is the plugin's interface to its forwarder. Set its fields before the first call. It's then safe for concurrent use.
 type Service struct {
 	// Folder has a folder for each container.
 	Folder string
@@ -97,8 +99,8 @@ type Service struct {
 	listening sync.Once
 }
 
-// Prepare adds the mounts of the container's files to a request. It returns nil if the container needs no resolver,
-// or before Linux 5.12, where containers can have no mounts. Until Serve has succeeded, the container resolves names as if it had none.
+// Prepare adds the mounts of the container's files to a request. It returns nil if the container needs no resolver, or before Linux
+// 5.12, where containers can have no mounts. Until Serve has succeeded, the container resolves names as if it had no resolver.
 func (s *Service) Prepare(r *isolator.LaunchRequest) (*Record, error) {
 	request := r.Resolver
 	if request == nil && lacksServers(r) {
@@ -151,7 +153,7 @@ func hideNscd(r *isolator.LaunchRequest) {
 	}
 }
 
-// mount gives a container a file, unless an earlier attempt to launch it has.
+// mount adds a bind mount of a file to a container. It writes the file, unless an earlier launch attempt already did.
 func (s *Service) mount(r *isolator.LaunchRequest, path string, content []byte) error {
 	folder := filepath.Join(s.Folder, r.Spec.Container.ID)
 	file := filepath.Join(folder, filepath.Base(path))
@@ -191,7 +193,7 @@ func (s *Service) Serve(ctx context.Context, id string, r *Record) {
 		return
 	}
 	folder := filepath.Join(s.Folder, id)
-	var earlier Record // of an earlier attempt to launch it
+	var earlier Record // from an earlier launch attempt
 	if text, err := os.ReadFile(filepath.Join(folder, recordName)); err == nil && json.Unmarshal(text, &earlier) == nil {
 		r.Address = earlier.Address
 	}
@@ -206,7 +208,6 @@ func (s *Service) Serve(ctx context.Context, id string, r *Record) {
 	}
 }
 
-// isMachines reports whether a network namespace is the machine's.
 func isMachines(network string) bool {
 	ours, err := os.Stat("/proc/self/ns/net")
 	return err == nil && isFile(network, ours)
@@ -285,7 +286,7 @@ func (s *Service) Resume() {
 // Remove deletes a container's files. The forwarder notices by itself that the container has ended.
 func (s *Service) Remove(id string) error { return os.RemoveAll(filepath.Join(s.Folder, id)) }
 
-// onCluster reports whether a container is on Mezzo's network cluster. The name isn't enough: a CNI network can have it too.
+// onCluster reports whether a container is on Mezzo's cluster network. The name isn't enough: a CNI network can have it too.
 func onCluster(r *isolator.LaunchRequest) bool {
 	return slices.ContainsFunc(r.Plan.Namespaces, func(n isolator.Namespace) bool { return n.Path == netns.ClusterPath(r.Spec.Container) })
 }

@@ -4,8 +4,8 @@ package resolver
 
 import "github.com/miekg/dns"
 
-// mayBeContainer reports whether a query asks for the name of an address that one of the team's containers could have. Only the schedulers
-// know whether one does.
+// mayBeContainer reports whether q is a reverse lookup for an address that could belong to one of the team's
+// containers. Only the schedulers know for sure.
 func (c *container) mayBeContainer(q dns.Question) bool {
 	return c.JobsFirst && q.Qtype == dns.TypePTR && dns.IsSubDomain("in-addr.arpa.", q.Name) && len(q.Name+c.Zone.Domain) <= maxName
 }

@@ -11,10 +11,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// rosterLag is how long a roster may lack an instance that an answer has named. The answer can be the newer of the two.
+// rosterLag is how long a roster may lack an instance that a DNS answer has named, because the answer can be newer than the roster.
 const rosterLag = 2 * time.Second
 
-// refusalTime is how long an ended address without a successor is refused. After that, clients probably mean the address's next owner.
+// refusalTime is how long connections to an ended address without a successor are refused. After that, clients probably
+// mean the address's next owner.
 const refusalTime = 10 * time.Minute
 
 // route says where an address leads. The zero value is the address's own instance.
@@ -32,13 +33,13 @@ type given struct {
 
 	Scope taskdns.Scope `json:"scope"`
 	Route route         `json:"route"`
-	// At is when an answer last had the address.
+	// At is when the address last appeared in an answer.
 	At time.Time `json:"at"`
 	// VacantSince is set while the address has ended and has no successor.
 	VacantSince time.Time `json:"vacant_since,omitzero"`
 
 	listed bool   // whether a roster has had the instance
-	losses uint64 // those of the last roster that it has followed
+	losses uint64 // roster.losses when it was last followed
 }
 
 // roster has the instances of a job. It's never modified.
@@ -48,7 +49,7 @@ type roster struct {
 	ready     []taskdns.Member
 	// heard is when a scheduler last confirmed it.
 	heard time.Time
-	// losses grows whenever the job loses an address. It starts at 1, because the job may have lost some while nobody watched.
+	// losses counts the addresses that the job has lost. It starts at 1, because the job may have lost some before the watch began.
 	losses uint64
 }
 
@@ -77,7 +78,6 @@ func newRoster(members []taskdns.Member, previous *roster) *roster {
 func isReady(m taskdns.Member) bool   { return m.State == taskdns.Ready }
 func isStaying(m taskdns.Member) bool { return m.State != taskdns.Leaving }
 
-// firstAddress returns the address of the first member that is wanted. It's invalid if there is none.
 func firstAddress(members []taskdns.Member, wanted func(taskdns.Member) bool) netip.Addr {
 	if n := slices.IndexFunc(members, wanted); n >= 0 {
 		return members[n].Address

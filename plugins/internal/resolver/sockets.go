@@ -16,7 +16,7 @@ import (
 // dockerAddress is where Docker's resolver listens. Configurations for nginx and HAProxy often name it.
 var dockerAddress = netip.AddrFrom4([4]byte{127, 0, 0, 11})
 
-// sockets are those of a DNS server. The zero value has none.
+// sockets holds a DNS server's UDP and TCP sockets. The zero value has none.
 type sockets struct {
 	packets net.PacketConn
 	streams net.Listener
@@ -39,7 +39,6 @@ func (s *sockets) listen(network *os.File, at netip.Addr) error {
 	})
 }
 
-// serve answers queries in the background.
 func (s *sockets) serve(h dns.Handler) {
 	packets := &dns.Server{PacketConn: s.packets, UDPSize: dns.DefaultMsgSize, Handler: h}
 	streams := &dns.Server{Listener: netutil.LimitListener(s.streams, maxConnections), Handler: h}

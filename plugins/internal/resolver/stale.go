@@ -13,7 +13,8 @@ import (
 // maxStale is how many replies a container keeps. Each has up to taskdns.SmallDatagram bytes.
 const maxStale = 256
 
-// staleReplies has the schedulers' latest replies to a container, for the time when none of them answers (RFC 8767). The zero value is ready.
+// staleReplies caches the schedulers' latest replies to a container, to serve while no scheduler answers (RFC 8767).
+// The zero value is ready.
 type staleReplies struct {
 	mu     sync.Mutex
 	packed map[lookup][]byte
@@ -28,7 +29,7 @@ func (s *staleReplies) note(l lookup, m *dns.Msg) {
 	if _, lasting := taskdns.Lasting.In(m); lasting && exists(m) && (l.kind == dns.TypeA || l.kind == dns.TypeAAAA) {
 		short := &dns.Msg{Answer: m.Answer}
 		short.Truncate(taskdns.SmallDatagram)
-		short.Truncated = false  // some addresses are as good as all
+		short.Truncated = false  // a subset of the addresses is good enough
 		packed, _ = short.Pack() // it was unpacked a moment ago
 	}
 	s.mu.Lock()

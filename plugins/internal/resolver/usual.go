@@ -24,7 +24,7 @@ func usualFile(r *isolator.LaunchRequest) string {
 	return resolvConf
 }
 
-// lacksServers reports whether a container on the network cluster would resolve no names without a resolver, because it
+// lacksServers reports whether a container on the cluster network would resolve no names without a resolver, because it
 // can reach none of the machine's servers. A container that serves DNS itself needs the port, so it gets no resolver.
 func lacksServers(r *isolator.LaunchRequest) bool {
 	isDNS := func(p isolator.PortMapping) bool { return p.ContainerPort == 53 }

@@ -19,7 +19,8 @@ import (
 const (
 	// maxWatches is how many jobs a forwarder watches for one principal. Each takes a socket and a roster.
 	maxWatches = 512
-	// maxWatchedMembers is how many members those rosters have in all. Each takes about 300 bytes, and a tenant's own server can invent them.
+	// maxWatchedMembers limits the total members of a principal's rosters. Each takes about 300 bytes, and a tenant's
+	// own server can invent them.
 	maxWatchedMembers = 16 * taskdns.MaxMembers
 	// A watch sends at most one query per changePause, or per idlePause if the last reply had no change.
 	changePause, idlePause = 100 * time.Millisecond, 500 * time.Millisecond
@@ -38,7 +39,7 @@ type watchKey struct {
 	service taskdns.Service
 }
 
-// watch keeps the roster of a job up to date. While no scheduler answers, the last one stays.
+// watch keeps the roster of a job up to date. While no scheduler answers, it keeps the last roster.
 type watch struct {
 	key       watchKey
 	principal string
@@ -95,7 +96,7 @@ func (ws *watches) leave(b *addressBook, w *watch) {
 	}
 }
 
-// reserve sets how many members a watch has. If they don't fit into its principal's limit, it gets none, and reserve reports false.
+// reserve sets a watch's member count. If that would exceed the principal's limit, it sets the count to 0 and returns false.
 func (ws *watches) reserve(w *watch, members int) bool {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -176,7 +177,6 @@ func (w *watch) replace(r taskdns.Roster) {
 	w.roster.Store(newRoster(r.Members, w.roster.Load()))
 }
 
-// ask returns a scheduler's reply, or nil.
 func (w *watch) ask(ctx context.Context, c *container, server netip.AddrPort) *dns.Msg {
 	if c == nil {
 		return nil

@@ -1,4 +1,4 @@
-// Package rotate limits the files that have a command's output. mezzo-init links it, so it imports little.
+// Package rotate rotates the files with a command's output. mezzo-init links it, so it imports little.
 package rotate
 
 import (
@@ -14,7 +14,7 @@ type Rotation struct {
 	InLine bool   // the file ends in the middle of a line
 }
 
-// Fitting returns the start of b that belongs in a file of this size.
+// Fitting returns the prefix of b that still fits into a file of the given size, in whole lines if possible.
 func (r *Rotation) Fitting(b []byte, size int64) []byte {
 	room := max(0, int64(r.Size)-size) //nolint:gosec // a file's size
 	if int64(len(b)) <= room {

@@ -7,11 +7,11 @@ import "golang.org/x/sys/unix"
 // Writer writes to a file in a sandbox, and starts a new one when it's full.
 type Writer struct {
 	Rotation
-	Sandbox, File int    // descriptors
+	Sandbox, File int    // file descriptors
 	Before        func() // called before each new file, unless it's nil
 }
 
-// Write keeps lines together where it can. The Rotation must have a size limit.
+// Write avoids splitting a line across files where it can. The Rotation must have a size limit.
 func (w *Writer) Write(b []byte) (written int, err error) {
 	for written < len(b) {
 		var s unix.Stat_t // others write to the file, too
@@ -34,7 +34,7 @@ func (w *Writer) Write(b []byte) (written int, err error) {
 	return written, nil
 }
 
-// next starts a new file. If the task prevents that, it empties the old one.
+// next starts a new file. If the task prevents that, it truncates the old file.
 func (w *Writer) next() error {
 	if w.Before != nil {
 		w.Before()

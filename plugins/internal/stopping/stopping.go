@@ -1,10 +1,10 @@
 //go:build unix
 
-// Package stopping gives every process of a container the signal that starts its grace period, once, and waits for them. The container's
-// first process uses it, so it imports only the standard library, and little of that.
+// Package stopping gives every process of a container the signal that starts its grace period, once, and waits for them. The
+// container's first process uses it, so it imports only the standard library, and little of that.
 //
-// A server ends its workers in its own order, so a process normally gets the signal when its parent is gone. Shells pass nothing on, so
-// their children get it with them. Without /proc, only the command's process group is reached.
+// A server stops its workers in its own order, so a process normally gets the signal only once its parent is gone. Shells don't
+// forward signals, so their children get the signal at the same time. Without /proc, only the command's process group is reached.
 package stopping
 
 import (
@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Stop is the end of one container. It's not safe for concurrent use.
+// Stop tracks the graceful shutdown of one container. It's not safe for concurrent use.
 type Stop struct {
 	signal  syscall.Signal
 	group   int          // the process group that got the signal as a whole, or 0
@@ -46,8 +46,8 @@ func (s *Stop) SignalGroup(command int) {
 	s.pass(nil, true)
 }
 
-// Await is for when the command has ended. It gives orphans the signal as they appear, until the container is empty or killed is closed.
-// look returns the orphans, and whether any process is left.
+// Await signals orphans as they appear, until the container is empty or killed is closed. Call it after the command has
+// ended. look returns the orphans, and whether any process is left.
 func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struct{}) {
 	const longest, collectEvery = 100 * time.Millisecond, 16
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, longest) {
@@ -62,7 +62,7 @@ func (s *Stop) Await(look func() (orphans []int, left bool), killed <-chan struc
 		case <-time.After(pause): // nothing tells a process that it has adopted an orphan
 		}
 		if n%collectEvery == 0 {
-			runtime.GC() // mezzo-init runs with the collector off
+			runtime.GC() // mezzo-init runs with the GC off
 		}
 	}
 }
@@ -90,7 +90,7 @@ func (s *Stop) collect(due, processes []int) []int {
 		}
 		if isShell(pid) {
 			children := Children(pid)
-			if hasSignal(pid, handled, s.signal) { // its trap ends them, but runs only when the command in the foreground has ended
+			if hasSignal(pid, handled, s.signal) { // its trap stops background jobs, but runs only after the foreground command ends
 				children = slices.DeleteFunc(children, inBackground)
 			}
 			due = s.collect(due, children)
@@ -125,7 +125,8 @@ func IsShell(cmdline string) bool {
 	return false
 }
 
-// inBackground reports whether a shell started a process with &, so that it ignores SIGINT. It misses a process that later set a handler.
+// inBackground reports whether a shell started a process with &, which makes it ignore SIGINT. It misses a process that
+// later set a handler.
 func inBackground(pid int) bool { return hasSignal(pid, ignored, syscall.SIGINT) }
 
 // The sets of signals in /proc/PID/status.
@@ -141,7 +142,6 @@ func hasSignal(pid int, set string, signal syscall.Signal) bool {
 	return err == nil && signal > 0 && bits>>(signal-1)&1 == 1
 }
 
-// read returns a file of /proc, or nothing if its process has ended.
 func read(path string) string {
 	text, _ := os.ReadFile(path)
 	return string(text)

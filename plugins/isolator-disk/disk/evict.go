@@ -27,7 +27,8 @@ const (
 	worthwhile = 16 << 20
 )
 
-// supply is how much of a disk's space or inodes is free, and how much should be. An inode counts as leastFileSize, as in a request.
+// supply is the free amount of a disk's space or inodes, and the amount to keep free. An inode counts as leastFileSize,
+// as in a request.
 type supply struct {
 	kind       supplyKind
 	free, kept uint64
@@ -64,8 +65,8 @@ type evictor struct {
 	*Isolator
 	meters [2]*meter // by supplyKind. They don't wait for the regular measurements, and have the normal priority.
 
-	spared  [2]uint64    // by supplyKind: what was free when it last found nobody to end
-	retryAt [2]time.Time // when it looks again, even if no more is used
+	spared  [2]uint64    // by supplyKind: the free amount when it last found nothing to evict
+	retryAt [2]time.Time // when to check again, even if usage hasn't grown
 }
 
 func newEvictor(i *Isolator) *evictor {

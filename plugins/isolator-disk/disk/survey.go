@@ -25,7 +25,7 @@ const surveyTime, hastyTime = 30 * time.Second, time.Second
 // unmeasurable is the size that is assumed for a container whose folders can't be measured.
 const unmeasurable = 1 << 45
 
-// user takes space on the disk. It's a container plus the containers that share its limit, or the sandbox of a recently ended one.
+// user is a consumer of disk space: a container plus those that share its limit, or the sandbox of a recently ended container.
 type user struct {
 	*container // nil if it has ended
 	id         string
@@ -33,7 +33,6 @@ type user struct {
 	tooDeep    atomic.Bool
 }
 
-// excess returns how far the user is above its request.
 func (u *user) excess() uint64 {
 	used := u.used.Load()
 	if u.container == nil {
@@ -53,7 +52,7 @@ func (e *evictor) survey(ctx context.Context, kind supplyKind, folder string) []
 		walks.Go(func() { e.measureUser(ctx, kind, u) })
 	}
 	scanned := make(chan struct{})
-	go func() { // a file on a network file system can keep it waiting for good
+	go func() { // a file on a network file system can block this forever
 		defer close(scanned)
 		e.addDeleted(ctx, kind, folder, byID)
 	}()
@@ -108,7 +107,7 @@ func (e *evictor) measureUser(ctx context.Context, kind supplyKind, u *user) {
 	for _, folder := range folders {
 		n, err := e.meters[kind].measureFolder(ctx, tenant, folder, math.MaxUint64)
 		u.used.Add(n)
-		if errors.Is(err, errTooDeep) && u.container != nil && !u.tooDeep.Swap(true) { // or a task could hide its files
+		if errors.Is(err, errTooDeep) && u.container != nil && !u.tooDeep.Swap(true) { // otherwise, a task could hide its files
 			u.used.Add(unmeasurable)
 		}
 	}
@@ -168,8 +167,8 @@ func userOf(process string, byID map[string]*user) (found *user) {
 	return found
 }
 
-// deletedFile describes an open file, if it has no name and is on the disk. A file in an image has a device of its own, so only the size
-// of its file system shows where it is.
+// deletedFile stats an open file, if the file is deleted and on the given disk. A file in an image has its own device
+// number, so deletedFile recognizes the disk by the size of the file system.
 func deletedFile(link string, disk *unix.Statfs_t) (file unix.Stat_t, ok bool) {
 	if target, err := os.Readlink(link); err == nil && !strings.HasSuffix(target, " (deleted)") {
 		return file, false

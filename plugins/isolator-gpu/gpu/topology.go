@@ -68,7 +68,6 @@ func (t Topology) ties(gpus []string) []int {
 	return all
 }
 
-// to returns how close a GPU is to others.
 func (t Topology) to(gpu string, others []string) (sum int) {
 	row := t[gpu]
 	for _, other := range others {

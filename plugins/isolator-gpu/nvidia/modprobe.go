@@ -29,8 +29,8 @@ func (d *Driver) modprobeCommand(args string) string {
 	return "chroot " + d.root + " nvidia-modprobe " + args
 }
 
-// modprobe runs nvidia-modprobe, which loads a kernel module and makes its device files with the owner and mode that the driver is
-// configured for. A call joins a running one with the same arguments.
+// modprobe runs nvidia-modprobe, which loads a kernel module and makes its device files with the owner and mode that
+// the driver is configured for. Concurrent calls with the same arguments share one run.
 func (d *Driver) modprobe(args string) error {
 	_, err, _ := d.modprobes.Do(args, func() (any, error) { return nil, d.runModprobe(strings.Fields(args)) })
 	return err

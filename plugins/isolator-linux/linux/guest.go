@@ -25,10 +25,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A guest is a nested container without a mezzo-init of its own; see initproto.Host. Only a child of the root container's mezzo-init can
-// be in the root's pid namespace and still leave an exit status. Guests also save the start of a Go program for each task of a group.
+// A guest is a nested container that has no mezzo-init process; the root container's mezzo-init, its host, starts it.
+// See initproto.Host. Only a child of the host can be in the root's pid namespace and still leave an exit status.
+// Guests also save starting a Go program for each task of a group.
 
-// guest is the command of a guest.
 type guest struct {
 	system  *system
 	c       *initclient.Container
@@ -68,7 +68,7 @@ func (s *system) StartGuest(ctx context.Context, l *initclient.Launch) (initclie
 	}
 	l.Pid, l.Start, l.HostPid, l.HostStart = p.PID, p.Start, root.Pid, root.Start
 	if message != nil {
-		_, _ = ours.Write(message) // if this fails, it says why when it should be ready
+		_, _ = ours.Write(message) // on error, AwaitReady reports the reason later
 	}
 	return &guest{system: s, c: l.Container, command: p}, ours, nil
 }
@@ -93,7 +93,7 @@ func staysUndumpable() bool {
 	return err == nil && string(setting) != "1\n"
 }
 
-// askHost sends the request to start a guest with these descriptors, and then the rest.
+// askHost sends the host a request to start a guest with these file descriptors, followed by rest.
 func askHost(ctx context.Context, l *initclient.Launch, guest initproto.Guest, rest string, files []*os.File) error {
 	for _, path := range []string{"/proc/self/ns/mnt", l.Heritage.Sandbox, l.Cgroup} {
 		if path == "" {
@@ -156,7 +156,7 @@ func findCommand(c *initclient.Container) (*proc.Process, error) {
 	}
 	defer host.Close()
 	p, err := host.FindChild(c.Pid)
-	if s, _ := initclient.ReadStatus(c.Status); p != nil && s.Exited { // another process of the group has the ID by now
+	if s, _ := initclient.ReadStatus(c.Status); p != nil && s.Exited { // the pid has been reused
 		p.Close()
 		return nil, nil //nolint:nilnil // see above
 	}

@@ -102,7 +102,7 @@ func (i *Isolator) Cleanup(ctx context.Context, r isolator.CleanupRequest) error
 // Charge gives a new process the oom_score_adj of the container whose memory it's going to use. Isolators raise the score if
 // a container can exceed its request. Without the score, the kernel would kill other containers' processes first.
 func (*system) Charge(c *initclient.Container) error {
-	if c.Guest && c.Parent == c.Root() { // it already has that of its host
+	if c.Guest && c.Parent == c.Root() { // it already has its host's score
 		return nil
 	}
 	const file = "/proc/%d/oom_score_adj"

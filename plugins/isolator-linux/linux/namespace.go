@@ -146,7 +146,7 @@ func joinParent(c *initclient.Container, p *initproto.Plan, kinds ...isolator.Na
 	return nil
 }
 
-// namespaceFiles are the names in /proc that differ from those of OCI.
+// namespaceFiles are the namespaces whose names in /proc differ from their OCI names.
 var namespaceFiles = map[isolator.NamespaceType]string{isolator.NetworkNamespace: "net", isolator.MountNamespace: "mnt"}
 
 // namespaceFolder returns the folder in /proc that shows a container's namespaces. A guest's process is its command, whose first thread
@@ -164,7 +164,6 @@ func namespaceFolder(r *initclient.Container) string {
 	return fmt.Sprint("/proc/", r.Pid)
 }
 
-// openNamespace opens a namespace of a running container.
 func openNamespace(c *initclient.Container, kind isolator.NamespaceType) (*os.File, error) {
 	return openIn(namespaceFolder(c), c, kind)
 }
@@ -176,7 +175,7 @@ func openIn(folder string, c *initclient.Container, kind isolator.NamespaceType)
 		err = checkOwner(f)
 	}
 	switch {
-	case !c.Alive(): // another process may have the number by now
+	case !c.Alive(): // the pid may have been reused
 		err = fmt.Errorf("container %q has ended", c.ID)
 	case err != nil:
 		err = fmt.Errorf("open the %s namespace of container %q: %w", kind, c.ID, err)

@@ -28,14 +28,14 @@ func openNetwork(c *initclient.Container, at isolator.NetworkProcess) (*os.File,
 		folder, at.Path = namespaceFolder(c), c.JoinedNetwork
 	}
 	namespace, err := proc.OpenUnpolled(cmp.Or(at.Path, folder+"/ns/net"), os.O_RDONLY, 0)
-	if err == nil && (c != nil && !c.Alive() || c == nil && !proc.Runs(at.PID, at.Started)) { // another process may have the number by now
+	if err == nil && (c != nil && !c.Alive() || c == nil && !proc.Runs(at.PID, at.Started)) { // the pid may have been reused
 		return nil, errors.Join(os.ErrProcessDone, namespace.Close())
 	}
 	return namespace, err
 }
 
-// MoveSocket replaces a new TCP socket by one in a container's network namespace. A socket stays where it was made, so
-// no thread has to wait there.
+// MoveSocket replaces a new TCP socket with a socket in a container's network namespace. A socket stays in the
+// namespace where it was created, so no thread has to block there.
 func (*system) MoveSocket(socket syscall.RawConn, c *initclient.Container, at isolator.NetworkProcess) error {
 	namespace, err := openNetwork(c, at)
 	if err != nil {

@@ -22,8 +22,8 @@ func (*system) Store(program []byte) (int, error) {
 	})
 }
 
-// Null opens a copy of the null device on a read-only file system. Otherwise, root in an image could use the descriptor
-// to change the mode of the machine's /dev/null.
+// Null opens a copy of the null device on a read-only file system. Otherwise, root in an image could use the file
+// descriptor to change the mode of the machine's /dev/null.
 func (*system) Null() (int, error) {
 	const path, number = "dev/null", 1<<8 | 3 // the folder gives it its usual name in /proc
 	return openOnOwnMount(path, unix.O_RDWR, func(top int) error {

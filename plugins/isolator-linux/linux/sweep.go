@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 )
 
-// The kernel kills a container's other processes only after the first process has closed its files. They can block that forever:
-// splice keeps a pipe locked while it waits. So if the first process survives SIGKILL, the runtime goes after the others.
+// The kernel kills a container's other processes only after the first process has closed its files. Those processes can block that
+// forever: splice keeps a pipe locked while it waits. So if the first process survives SIGKILL, the runtime kills the others itself.
 
 // scanning lets one goroutine at a time read the machine's process table. When many containers are slow to end, most
 // are gone before their turn comes.
@@ -36,7 +36,7 @@ func (s *system) sweepAfter(pause time.Duration, c *initclient.Container, first 
 		scanning.Lock()
 		ended := first.Ended()
 		if !ended {
-			children, _ := proc.Tree() // without it, there is nothing to do
+			children, _ := proc.Tree() // on error, there's nothing to kill
 			first.KillDescendants(children)
 		}
 		if scanning.Unlock(); !ended {
@@ -75,7 +75,7 @@ func (s *system) emptyNamespace(first *proc.Process) error {
 		return err
 	}
 	defer namespace.Close() //nolint:errcheck // only read
-	if first.Ended() {      // another process may have the number by now
+	if first.Ended() {      // the pid may have been reused
 		return nil
 	}
 	null, err := s.runtime.OpenNull()

@@ -37,7 +37,7 @@ func (s *system) addUsers(l *initclient.Launch) error {
 	return err
 }
 
-// mapping returns a user namespace with a range of IDs, for ID-mapped mounts. The first call makes it.
+// mapping returns a user namespace that maps the ID range starting at first, for ID-mapped mounts. It caches the result.
 func (s *system) mapping(first uint32) (*os.File, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,8 +57,8 @@ func (i *Isolator) MapsIDs(_ context.Context, r isolator.MapsIDsRequest) (bool, 
 	return err == nil && canMapIDs(r.Path, mapping), initclient.Final(err)
 }
 
-// newUserNamespace makes a user namespace without processes. Only a new process can create one, so it starts a mezzo-init that
-// never gets a plan.
+// newUserNamespace makes a user namespace without processes. Only a new process can create a namespace, so it starts a
+// mezzo-init that never gets a plan.
 func (s *system) newUserNamespace(first uint32) (*os.File, error) {
 	ours, theirs, err := proc.SocketPair()
 	if err != nil {
@@ -68,7 +68,7 @@ func (s *system) newUserNamespace(first uint32) (*os.File, error) {
 	defer theirs.Close() //nolint:errcheck // as above
 	ids := []syscall.SysProcIDMap{{HostID: int(first), Size: initproto.UserIDs}}
 	holder := &exec.Cmd{
-		// From the new namespace, our own descriptor of the program is out of reach.
+		// From the new namespace, our own file descriptor for the program is out of reach.
 		Path: "/proc/self/fd/4", Args: []string{initclient.InitName}, Env: initclient.InitEnv, ExtraFiles: []*os.File{theirs, s.runtime.Program},
 		SysProcAttr: &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER, UidMappings: ids, GidMappings: ids},
 	}
@@ -79,7 +79,7 @@ func (s *system) newUserNamespace(first uint32) (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid))
 }
 
-// canMapIDs reports whether a path can have an ID-mapped mount. It tries that with a mount that is never attached.
+// canMapIDs reports whether a path can have an ID-mapped mount. It tests that on a detached mount.
 func canMapIDs(path string, mapping *os.File) bool {
 	tree, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
@@ -128,8 +128,8 @@ func (i *Isolator) readUsers(id string, into *isolator.Inspection) error {
 // maxUserList is how many bytes of each file an isolator.Inspection can have.
 const maxUserList = 1 << 20
 
-// readInRoot reads a list that a container controls. Opening a pipe or a device can hang or have effects. So the file is examined first,
-// and then opened by its descriptor. Files of the kernel have no size, so nothing is read from them.
+// readInRoot reads a user or group file that a container controls. Opening a pipe or a device can hang or have side effects, so it
+// checks the file's type first, and then opens it by file descriptor. Files in /proc have size 0, so it reads nothing from them.
 func readInRoot(top int, path string) ([]byte, error) {
 	found, err := workdir.Open(top, path, unix.RESOLVE_IN_ROOT)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/fill"
 )
 
-// prepareFolders does what Docker does with the folders of an image that become volumes. So far, only the image may be mounted in r.
+// prepareFolders sets up the image's folders that become volumes, as Docker does. Call it while only the image is mounted in r.
 func (r root) prepareFolders(plan *initproto.Plan, volumes []tree) error {
 	for i, v := range plan.Volumes {
 		if i > 0 && plan.Volumes[i-1].Target == v.Target && strings.HasPrefix(plan.Volumes[i-1].Source, plan.Dir+"/") {

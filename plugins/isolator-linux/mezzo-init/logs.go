@@ -15,18 +15,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// A command never gets the sandbox's stdout and stderr themselves. Opening /dev/stdout would open the file again, which erases it or
-// writes over it. So commands write to pipes, and one thread copies those of the container and all its guests.
+// A command never gets the sandbox's stdout and stderr files directly, because opening /dev/stdout would reopen the file and
+// truncate or overwrite it. So commands write to pipes, and one thread copies the pipes of the container and all its guests.
 var logs copier
 
-// copier copies pipes to files.
 type copier struct {
 	once    sync.Once
 	started atomic.Bool
 	wake    int         // a pipe that gets a byte for each function in work
-	work    chan func() // for the thread
+	work    chan func() // functions to run on the copier's thread
 
-	// Only the thread uses these.
+	// Only the copier's thread uses these.
 	all    []*logFile
 	buffer []byte
 }
@@ -38,13 +37,13 @@ type logFile struct {
 	closed bool // nobody can write to the pipe any more
 }
 
-// pipeMaker returns a pipe for the descriptor 1 or 2.
+// pipeMaker returns a pipe for file descriptor 1 or 2.
 type pipeMaker func(stream int) (r, w int, err error)
 
 func anonymousPipe(int) (r, w int, err error) { return newPipe() }
 
-// divert replaces the descriptors of a sandbox's stdout and stderr by pipes that lead to these files. If there's a limit, the sandbox must
-// stay open until release has returned.
+// divert replaces the file descriptors of a sandbox's stdout and stderr with pipes that are copied to those files. If
+// there's a limit, the sandbox must stay open until release has returned.
 func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pipe pipeMaker) error {
 	for i, name := range [...]string{"stdout", "stderr"} {
 		r, w, err := pipe(i + 1)
@@ -78,7 +77,6 @@ func (s *streams) release() {
 	}
 }
 
-// add starts to copy to files.
 func (c *copier) add(files []*logFile) (err error) {
 	c.once.Do(func() {
 		var woken int
@@ -95,7 +93,7 @@ func (c *copier) add(files []*logFile) (err error) {
 	return nil
 }
 
-// flush returns when all that has been written to the pipes so far is in the files.
+// flush waits until everything written to the pipes so far is in the files.
 func (c *copier) flush() {
 	c.do(func() {
 		for _, l := range c.all {
@@ -115,7 +113,8 @@ func (c *copier) do(f func()) {
 	<-done
 }
 
-// run copies until mezzo-init ends, with the rights of a file's owner. Between changes it allocates nothing, because the collector is off.
+// run copies until mezzo-init exits, as the user who owns the file descriptor owned. The copy loop allocates nothing,
+// because the garbage collector is off.
 func (c *copier) run(woken, owned int) {
 	runtime.LockOSThread()
 	chargeContainer()
@@ -145,7 +144,8 @@ func (c *copier) run(woken, owned int) {
 	}
 }
 
-// copySome copies a buffer's worth at most, and returns its length. It drops what can't be written, so that a full disk doesn't stop the command.
+// copySome copies at most one buffer, and returns the byte count. It drops what it can't write, so a full disk doesn't
+// stop the command.
 func (c *copier) copySome(l *logFile) int {
 	n, err := unix.Read(l.pipe, c.buffer)
 	if l.closed = n == 0; err != nil || l.closed {
@@ -155,7 +155,7 @@ func (c *copier) copySome(l *logFile) int {
 	return n
 }
 
-// copyRest empties a pipe. It doesn't wait for the end of the file, because other containers may have been given the pipe.
+// copyRest drains a pipe. It doesn't wait for EOF, because other containers may have been given the pipe.
 func (c *copier) copyRest(l *logFile) {
 	for copied, n := 0, 1; n > 0 && copied < drain.Capacity; copied += n {
 		n = c.copySome(l)

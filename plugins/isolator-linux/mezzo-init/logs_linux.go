@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// awaitAny waits until one of the descriptors is ready, or a signal comes.
+// awaitAny waits until one of the file descriptors is ready, or a signal arrives.
 func awaitAny(polled []unix.PollFd) {
 	_, _ = block(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&polled[0])), uintptr(len(polled)), 0, 0)
 }
@@ -20,23 +20,23 @@ func obeyQuotas() {
 	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
 	if unix.Capget(&header, &sets[0]) == nil {
 		sets[0].Effective &^= 1 << unix.CAP_SYS_RESOURCE
-		_ = unix.Capset(&header, &sets[0]) // giving one up is always allowed
+		_ = unix.Capset(&header, &sets[0]) // dropping a capability is always allowed
 	}
 }
 
 // divertOwn diverts the output of mezzo-init's own container.
 //
-// Images write to /proc/1/fd/1 to reach the log from anywhere, but a container mustn't see mezzo-init's descriptors. So
-// /proc/1/fd is covered with a folder that has only two named pipes.
+// Images write to /proc/1/fd/1 to reach the log from anywhere, but a container mustn't see mezzo-init's file
+// descriptors. So /proc/1/fd is covered with a folder that has only two named pipes.
 func (s *streams) divertOwn(plan *initproto.Plan, sandbox int) error {
 	folder, err := coverDescriptors(plan)
-	if err != nil { // the command can do without
+	if err != nil { // the command can run without /proc/1/fd
 		return s.divert(plan.Rotation, sandbox, [2]int{1, 2}, anonymousPipe)
 	}
 	defer folder.close()
 	err = s.divert(plan.Rotation, sandbox, [2]int{1, 2}, func(stream int) (r, w int, err error) {
 		r, w, err = namedPipe(int(folder), strconv.Itoa(stream))
-		_ = unix.Fchown(w, plan.MachineID(plan.UID), plan.MachineID(plan.GID)) // for entrypoints that give it to another user
+		_ = unix.Fchown(w, plan.MachineID(plan.UID), plan.MachineID(plan.GID)) // for entrypoints that chown it
 		return r, w, err
 	})
 	if err != nil {
@@ -71,14 +71,14 @@ func coverDescriptors(plan *initproto.Plan) (tree, error) {
 	return folder, nil
 }
 
-// isProcCovered reports whether a part of /proc is covered already. If none is, the container may need to mount another /proc in a user
-// namespace, which any cover prevents.
+// isProcCovered reports whether part of /proc is already covered by a mount. If not, the container may need to mount
+// another /proc in a user namespace, which any covering mount would prevent.
 func isProcCovered() bool {
 	var s unix.Stat_t
 	return unix.Stat("/proc/locks", &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFCHR
 }
 
-// namedPipe makes a pipe in a folder that every user can open.
+// namedPipe creates a named pipe in folder. Every user can open the pipe.
 func namedPipe(folder int, name string) (r, w int, err error) {
 	if err := errors.Join(unix.Mknodat(folder, name, unix.S_IFIFO, 0), unix.Fchmodat(folder, name, 0o666, 0)); err != nil {
 		return -1, -1, err

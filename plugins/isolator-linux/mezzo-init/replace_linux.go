@@ -13,7 +13,7 @@ func replaceFiles(plan *initproto.Plan) error {
 	if len(plan.Args)%2 != 0 || len(plan.Args) < 4 || len(plan.Env) != 2 {
 		return errors.New("the arguments must be the signals, and the path and the content of each file")
 	}
-	if plan.Cgroup != "" { // the container pays for the files
+	if plan.Cgroup != "" { // so the files are charged to the container
 		if err := writeIn(cgroupFD, "cgroup.procs", "0"); err != nil {
 			return err
 		}

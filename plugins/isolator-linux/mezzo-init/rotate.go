@@ -9,11 +9,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/plugins/internal/rotate"
 )
 
-// rotator writes to a file in the sandbox, and starts a new one when it's full. The sandbox may be -1 if there's no limit.
+// rotator writes to a file in the sandbox, and rotates the file when it's full. The sandbox may be -1 if there's no limit.
 type rotator struct{ rotate.Writer }
 
 func newRotator(limit initproto.Rotation, name string, sandbox int) rotator {
-	const collectEvery = 32 // the collector is off
+	const collectEvery = 32 // the garbage collector is off
 	rotations := 0
 	return rotator{rotate.Writer{Rotation: rotate.Rotation{Name: name, Size: limit.Size, Files: limit.Files}, Sandbox: sandbox, Before: func() {
 		if rotations++; rotations%collectEvery == 0 {
@@ -23,7 +23,7 @@ func newRotator(limit initproto.Rotation, name string, sandbox int) rotator {
 	}}}
 }
 
-// owned returns a descriptor of something that belongs to the sandbox's owner.
+// owned returns a file descriptor for something that the sandbox's owner owns.
 func (r *rotator) owned() int {
 	if r.Sandbox < 0 {
 		return r.File
@@ -31,7 +31,7 @@ func (r *rotator) owned() int {
 	return r.Sandbox
 }
 
-// Write keeps lines together where it can.
+// Write avoids splitting a line across files where it can.
 func (r *rotator) Write(b []byte) (written int, err error) {
 	if r.Size == 0 {
 		return descriptor(r.File).Write(b)

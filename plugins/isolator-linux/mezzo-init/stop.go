@@ -15,12 +15,12 @@ import (
 // grace is the grace period of a container or a guest; see initproto.Stop.
 type grace struct {
 	mu     sync.Mutex
-	stop   *stopping.Stop // nil until it begins
+	stop   *stopping.Stop // nil until the grace period begins
 	late   bool           // the command has ended, or everything is to be killed
 	killed chan struct{}  // made by begin, and closed by cut
 }
 
-// begin signals the processes, unless that has been done or it's too late.
+// begin starts the grace period and signals the processes, unless it has already started or it's too late.
 func (g *grace) begin(request initproto.Stopping, command int, image bool, orphans func() []int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -54,7 +54,6 @@ func (g *grace) commandEnded(look func() ([]int, bool)) (wait func()) {
 	return func() { stop.Await(look, killed) }
 }
 
-// stop carries out the request Stop.
 func (s *server) stop(body []byte) error {
 	request, err := initproto.ParseStopping(body)
 	switch {
@@ -62,7 +61,7 @@ func (s *server) stop(body []byte) error {
 		return err
 	case request.Guest != "":
 		s.guests.stop(request)
-	case s.command == nil: // it's idle
+	case s.command == nil: // the container is idle
 		return s.signal(syscall.Signal(request.Signal))
 	default:
 		s.command.grace.begin(request, s.command.pid, s.plan.Root != nil, s.guests.others)
@@ -70,7 +69,7 @@ func (s *server) stop(body []byte) error {
 	return nil
 }
 
-// reporter is told how a child has ended.
+// reporter is a callback for a child's exit.
 type reporter func(pid int, status syscall.WaitStatus)
 
 // await waits for the command, and during a grace period also for the other processes, whose exits it reports to other.

@@ -23,7 +23,7 @@ func (all *guests) others() []int {
 // stop starts a guest's grace period. It does nothing if the guest's command has ended.
 func (all *guests) stop(request initproto.Stopping) {
 	others := all.others()
-	all.mu.Lock() // so that its namespace stays open
+	all.mu.Lock() // so that the guest's namespace stays open
 	defer all.mu.Unlock()
 	for pid, g := range all.all {
 		if g.id == request.Guest {
@@ -32,7 +32,6 @@ func (all *guests) stop(request initproto.Stopping) {
 	}
 }
 
-// cut ends a guest's grace period early.
 func (all *guests) cut(id string) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -50,14 +49,14 @@ func (g *guest) among(processes []int) []int {
 	return slices.DeleteFunc(processes, func(pid int) bool { return mountsInode(strconv.Itoa(pid)) != own.Ino })
 }
 
-// remaining returns a function that looks for the processes that a guest's command has left behind. If there are any,
-// the function records that, so that the agent waits for them.
+// remaining returns a function that lists the processes that a guest's command left behind. If there are any, the
+// function records that in the status file, so that the agent waits for them.
 func (all *guests) remaining(g *guest) func() ([]int, bool) {
 	tell := sync.OnceFunc(func() { record(g.status, initproto.Reaped, 0) })
 	return func() (orphans []int, left bool) {
 		runCharged(func() {
 			orphans = g.among(all.others())
-			left = len(orphans) > 0 || signalMembers(g.mounts, 0) // a process leaves its namespace before it gives up its children
+			left = len(orphans) > 0 || signalMembers(g.mounts, 0) // an exiting process leaves its namespace before reparenting its children
 		})
 		if left {
 			tell()

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
 )
 
-// tailPatience is how long to wait for the end of a probe's output. A process that the probe has left behind can keep its pipe open.
+// tailPatience is the timeout for the end of a probe's output. A process that the probe left behind can keep the pipe open.
 const tailPatience = 200 * time.Millisecond
 
 // tail keeps the end of a probe's output.
@@ -49,7 +49,7 @@ func (t *tail) read(pipe *os.File, quiet bool) {
 	}
 }
 
-// add reuses its memory, because the collector is off.
+// add reuses the buffer, because the garbage collector is off.
 func (t *tail) add(b []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -14,10 +14,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// EndOfFile is the key that ends the input of a terminal.
+// EndOfFile is Ctrl-D, which ends a terminal's input.
 const EndOfFile = "\x04"
 
-// child is a command and its streams. It gets pipes or a terminal, because it couldn't open a socket as /dev/stdout.
+// child is a command and its streams. The command gets pipes or a terminal, because it couldn't open a socket as /dev/stdout.
 type child struct {
 	pid      int // 0 if it didn't start
 	visiting bool
@@ -37,14 +37,14 @@ func newChild() *child {
 // refuse ends a command that can't be executed.
 func (c *child) refuse(p Program, err error, stderr io.Writer) {
 	var number syscall.Errno
-	if !errors.As(err, &number) { // it's in no folder of PATH
+	if !errors.As(err, &number) { // the program isn't in PATH
 		number = syscall.ENOENT
 	}
 	_, _ = fmt.Fprintf(stderr, "Failed to execute '%s': %v\n", p.Path, number)
 	c.ended <- failedStatus << 8
 }
 
-// connectVisit makes the streams of a visit, and returns where its errors go.
+// connectVisit creates a visit's streams, and returns the writer for its errors.
 func (c *child) connectVisit(v Visit, files []Socket) (stderr io.Writer, err error) {
 	switch {
 	case v.Quiet:
@@ -60,7 +60,7 @@ func (c *child) connectVisit(v Visit, files []Socket) (stderr io.Writer, err err
 	return files[1], c.connect(nil, append(files, nil)[2], files[0], files[1])
 }
 
-// connect makes the streams. input is nil if there is none. Without stderr and a terminal, the command uses this process's output.
+// connect creates the streams. input may be nil. If stderr and size are both nil, the command inherits this process's output.
 func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io.Writer) error {
 	if size != nil {
 		return c.connectTerminal(size, input, stdout)
@@ -90,7 +90,7 @@ func (c *child) connect(size *isolator.Terminal, input Socket, stdout, stderr io
 	return nil
 }
 
-// onlyWriter keeps io.Copy from using splice, which some runtimes lack for files of the machine.
+// onlyWriter keeps io.Copy from using splice, which some runtimes don't support for the machine's files.
 type onlyWriter struct{ io.Writer }
 
 func (c *child) give(pipe *os.File, stream int) {
@@ -130,7 +130,7 @@ func (c *child) connectTerminal(size *isolator.Terminal, input Socket, stdout io
 	return nil
 }
 
-// resize does nothing without a terminal or a size.
+// resize sets the terminal's size. It does nothing if there's no terminal or size is nil.
 func (c *child) resize(size *isolator.Terminal) {
 	if c.terminal == nil || size == nil {
 		return
@@ -140,7 +140,6 @@ func (c *child) resize(size *isolator.Terminal) {
 	})
 }
 
-// finish copies the rest of the output, and closes the streams.
 func (c *child) finish() {
 	Close(c.theirs...)
 	c.out.finish()

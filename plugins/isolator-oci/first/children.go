@@ -34,7 +34,7 @@ func newChildren() *children {
 	return all
 }
 
-// start starts a command in a session of its own. If that's impossible, the reason goes to stderr, and the command ends at once.
+// start starts a command in a new session. If that fails, the reason goes to stderr, and the command ends at once.
 func (all *children) start(c *child, p Program, stderr io.Writer) {
 	if err := all.fork(c, p); err != nil {
 		c.refuse(p, err, stderr)
@@ -43,7 +43,7 @@ func (all *children) start(c *child, p Program, stderr io.Writer) {
 }
 
 func (all *children) fork(c *child, p Program) error {
-	all.mu.Lock() // also for PATH
+	all.mu.Lock() // also guards PATH
 	defer all.mu.Unlock()
 	_ = os.Unsetenv("PATH")
 	for _, v := range p.Env {
@@ -62,7 +62,7 @@ func (all *children) fork(c *child, p Program) error {
 	return err
 }
 
-// reap reaps the children that have ended, and reports whether there are others.
+// reap reaps the children that have exited, and reports whether any are left.
 func (all *children) reap() (left bool) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -72,9 +72,9 @@ func (all *children) reap() (left bool) {
 		if pid <= 0 {
 			return !errors.Is(err, syscall.ECHILD)
 		}
-		if c := all.running[pid]; c != nil && !status.Stopped() { // it stops if it has asked to be traced
+		if c := all.running[pid]; c != nil && !status.Stopped() { // a child stops if it has asked to be traced
 			if delete(all.running, pid); c.visiting {
-				_ = syscall.Kill(-pid, syscall.SIGKILL) // what it has left in its group
+				_ = syscall.Kill(-pid, syscall.SIGKILL) // the rest of its process group
 			}
 			c.ended <- status
 		}
@@ -95,7 +95,7 @@ func (all *children) killVisits() {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for pid := range all.running {
-		_ = syscall.Kill(-pid, syscall.SIGKILL) // as above
+		_ = syscall.Kill(-pid, syscall.SIGKILL) // it may have changed its user
 	}
 }
 

@@ -20,7 +20,7 @@ type Socket interface {
 	syscall.Conn
 }
 
-// Conn carries messages, each with its length and then its JSON. Open files can come with a message. Send is safe for concurrent use.
+// Conn carries length-prefixed JSON messages, which can have file descriptors attached. Send is safe for concurrent use.
 type Conn struct {
 	Socket
 	sending sync.Mutex
@@ -66,13 +66,14 @@ func (c *Conn) sendFiles(frame []byte, files []Socket) (sent int, err error) {
 	return sent, errors.Join(closed, err)
 }
 
-// Receive reads a message of at most limit bytes, and returns its files. Some are missing if this process can't open any more.
+// Receive reads a message of at most limit bytes, and returns its files. Some files are missing if this process has run
+// out of file descriptors.
 func (c *Conn) Receive(message any, limit uint32) (files []Socket, err error) {
 	var header [4]byte
 	n, files := c.receiveFiles(header[:])
 	if _, err = io.ReadFull(c, header[n:]); err == nil {
 		size := binary.BigEndian.Uint32(header[:])
-		body := make([]byte, min(size, limit)) // a longer one isn't valid then
+		body := make([]byte, min(size, limit)) // a longer message then fails to parse
 		if _, err = io.ReadFull(c, body); err == nil {
 			err = json.Unmarshal(body, message)
 		}
@@ -103,7 +104,7 @@ func (c *Conn) receiveFiles(header []byte) (n int, files []Socket) {
 	return max(n, 0), files
 }
 
-// control calls do with a descriptor. Unlike the method Fd, it doesn't make the file block.
+// control calls do with f's file descriptor. Unlike the Fd method, it doesn't put the file in blocking mode.
 func control(f syscall.Conn, do func(fd int) error) error {
 	raw, err := f.SyscallConn()
 	if err != nil {
@@ -113,7 +114,7 @@ func control(f syscall.Conn, do func(fd int) error) error {
 	return errors.Join(closed, err)
 }
 
-// Close closes files whose errors don't matter, because no data can be lost.
+// Close closes files and ignores errors. Use it only where no data can be lost.
 func Close(files ...Socket) {
 	for _, f := range files {
 		_ = f.Close()

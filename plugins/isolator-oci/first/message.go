@@ -9,30 +9,31 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// MaxMessage limits the messages of the plugin and of holders.
+// MaxMessage is the size limit for messages from the plugin and from holders.
 const MaxMessage = 16 << 20
 
-// Started is what the first process writes when the command runs, and signals reach it.
+// Started is what the first process writes once the command is running and can receive signals.
 const Started = "started"
 
-// Command is the first message. With Input, a socket comes with it, which has the command's input.
+// Command is the first message. If Input is set, a socket with the command's input is attached.
 type Command struct {
 	Program Program
 	Input   bool
 	Size    *isolator.Terminal // nil without a terminal
 	Groups  []uint32           // the command doesn't run if this process is in any other group
 	Dir     string             // entered with the user's own rights, unless it's empty
-	InImage bool               // the runtime has entered the working directory as root, so it has to be checked
+	InImage bool               // the runtime entered the working directory as root, so check the user's access
 
 	Rotation isolator.Rotation
-	Sandbox  string // where the container sees it
+	Sandbox  string // the sandbox's path inside the container
 
 	// Rlimits are set last, because a runtime would also apply them to its own work as root. The keys are names such as RLIMIT_CORE.
 	Rlimits map[string]syscall.Rlimit
 
-	// Idle says that there is no command. The process ends with any signal.
+	// Idle says that there is no command. Any signal ends the process.
 	Idle bool
-	// GuessGrace is for agents that don't say which signal starts a grace period. SIGTERM then does, as does any that kills the command.
+	// GuessGrace is for agents that don't say which signal starts a grace period. SIGTERM then starts it, as does any
+	// signal that kills the command.
 	GuessGrace bool
 	// Visit is set if the runtime has started this process in a running container, only for that visit.
 	Visit *Visit
@@ -46,14 +47,15 @@ type Message struct {
 	Grace, Told bool // see isolator.SignalRequest
 }
 
-// Visit is another command. These files come with it: a connection, its stdout and stderr unless it's a check, and its input if it has any.
-// The connection takes messages, and gets an [Answer] when the command has started and when it has ended. Closing it kills the command.
+// Visit is an additional command in a running container. These files are attached: a connection, stdout and stderr
+// unless it's a check, and stdin if it has input. The connection accepts messages, and gets an [Answer] when the
+// command starts and when it ends. Closing the connection kills the command.
 type Visit struct {
 	Program Program
 	Input   bool
 	Size    *isolator.Terminal
 	Check   bool // the output goes to the container's stderr
-	Quiet   bool // or nowhere
+	Quiet   bool // a check's output is discarded
 }
 
 // Answer reports a visit's progress.

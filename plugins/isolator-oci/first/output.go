@@ -24,7 +24,7 @@ type output struct {
 
 // open replaces stdout and stderr by pipes, and starts to copy.
 func (o *output) open(limit isolator.Rotation, sandbox string) error {
-	folder := -1 // then full files are emptied
+	folder := -1 // without a folder, full files are truncated
 	if limit.Size > 0 {
 		folder, _ = unix.Open(sandbox, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	}
@@ -42,7 +42,6 @@ func (o *output) open(limit isolator.Rotation, sandbox string) error {
 	return nil
 }
 
-// copy starts to copy from a pipe or a terminal.
 func (o *output) copy(to io.Writer, from *os.File) {
 	o.readers = append(o.readers, from)
 	o.copying.Go(func() {
@@ -64,7 +63,7 @@ func (o *output) copy(to io.Writer, from *os.File) {
 	})
 }
 
-// divert replaces a descriptor by a pipe. It returns the pipe's other end, and the file that the descriptor had.
+// divert replaces a file descriptor with a pipe. It returns the pipe's read end, and a duplicate of the original file descriptor.
 func divert(stream int) (from *os.File, to int, _ error) {
 	const high = 100 // the command's limit on open files applies to this process, too, so the low numbers must stay free
 	var ends [2]int

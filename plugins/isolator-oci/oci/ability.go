@@ -16,10 +16,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/keeper"
 )
 
-// Abilities returns what the isolator declares.
+// Abilities returns the abilities that the isolator declares.
 //
-// It can't deny root its capabilities, because OCI has no securebits. It makes no user namespaces: the runtime would own them, and only
-// new versions map the IDs of mounts. The agent has other ways for the remaining abilities.
+// The isolator can't deny root its capabilities, because OCI has no securebits. It creates no user namespaces: the runtime would own
+// them, and only new runtimes support ID-mapped mounts. The agent has fallbacks for the other missing abilities.
 func Abilities() []isolator.Ability {
 	return []isolator.Ability{
 		isolator.CanInput, isolator.CanEnter, isolator.CanCheckCommands, isolator.CanNest, isolator.CanGiveGrace, isolator.CanKeepSecrets,
@@ -28,7 +28,7 @@ func Abilities() []isolator.Ability {
 	}
 }
 
-// maxAnswer limits what a first process answers, because its container may control it.
+// maxAnswer limits the size of a first process's answers, because the container may control that process.
 const maxAnswer = 4 << 10
 
 // ask returns a holder's reply to a request.
@@ -79,7 +79,7 @@ func (i *Isolator) Signal(ctx context.Context, r isolator.SignalRequest) error {
 	if !r.Grace || m.Signal == syscall.SIGKILL {
 		return i.Keeper.Signal(ctx, r)
 	}
-	const patience = time.Second // the holder passes it on later, if the command hasn't started
+	const patience = time.Second // if the command hasn't started, the holder forwards the signal later
 	brief, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	_, err := i.ask(brief, r.Container, request{Tell: &m})
@@ -128,7 +128,7 @@ func (i *Isolator) Enter(ctx context.Context, r isolator.EnterRequest, started f
 	defer i.sessions.forget(func(other sessionID) bool { return other == id })
 	v := visit{Visit: first.Visit{Program: first.Program(r.Command), Input: r.Stdin != "", Size: r.Terminal}, Identity: r.Identity}
 	return i.run(ctx, r.Container, v, files, func(c *call) {
-		first.Close(files...) // so that the command's end is that of its streams
+		first.Close(files...) // so that the streams close when the command ends
 		i.sessions.begin(id, c)
 		started(0)
 	})
@@ -164,7 +164,7 @@ func (i *Isolator) run(ctx context.Context, c isolator.Container, v visit, files
 	started(call)
 	answer, unasked, err := call.answer(ctx, maxAnswer)
 	if first.Close(unasked...); err != nil && ctx.Err() == nil && !v.Check {
-		return keeper.StatusOf(syscall.WaitStatus(syscall.SIGKILL)), nil // with its container
+		return keeper.StatusOf(syscall.WaitStatus(syscall.SIGKILL)), nil // it was killed with its container
 	}
 	return keeper.StatusOf(answer.Status), err
 }
@@ -173,7 +173,7 @@ type sessionID struct{ container, command string }
 
 type session struct {
 	call *call              // nil until the command has started
-	size *isolator.Terminal // from a Resize that came before that
+	size *isolator.Terminal // from a Resize that came before the start
 }
 
 // sessions are the commands that Enter runs. It's safe for concurrent use.
@@ -194,7 +194,7 @@ func (s *sessions) resize(id sessionID, size *isolator.Terminal) {
 	s.change(id, func(one *session) { one.size = size })
 }
 
-// change changes a session, and tells its command the terminal's size.
+// change applies do to a session, and sends the terminal's size to the session's command.
 func (s *sessions) change(id sessionID, do func(*session)) {
 	s.mu.Lock()
 	one := s.all[id]

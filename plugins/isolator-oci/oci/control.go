@@ -34,7 +34,7 @@ type request struct {
 	Nest    bool                          `json:",omitempty"` // the connection stays open until the container ends
 }
 
-// reply is a holder's answer. The first process answers visits, so this reads a [first.Answer], too.
+// reply is a holder's answer. The first process answers visits, so a reply also decodes a [first.Answer], too.
 type reply struct {
 	first.Answer
 	Inspection *isolator.Inspection `json:",omitempty"`
@@ -42,7 +42,7 @@ type reply struct {
 	Unhandled  string               `json:",omitempty"` // a signal of Replace
 }
 
-// atShortPath calls use with a path of a socket that fits into a socket address.
+// atShortPath calls use with an alias of path that is short enough for a Unix socket address.
 func atShortPath[T any](path string, use func(string) (T, error)) (none T, err error) {
 	folder, err := os.OpenFile(filepath.Dir(path), unix.O_PATH|unix.O_DIRECTORY, 0)
 	if err != nil {
@@ -90,7 +90,6 @@ func send(ctx context.Context, folder string, r request, files ...first.Socket) 
 
 var errEnded = sdk.Errorf(sdk.NotFound, "the container isn't running")
 
-// cause returns why a call was cut short.
 func cause(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -115,7 +114,7 @@ func (c *call) end() {
 	first.Close(c)
 }
 
-// listen answers requests from now on. The container must exist.
+// listen starts serving requests in the background. The container must exist.
 func (c *Container) listen() error {
 	path := filepath.Join(c.Folder, controlFile)
 	_ = os.Remove(path) // a holder that was killed may have left it
@@ -128,7 +127,7 @@ func (c *Container) listen() error {
 			if socket, err := listener.AcceptUnix(); err == nil {
 				go c.serve(&first.Conn{Socket: socket})
 			} else {
-				time.Sleep(100 * time.Millisecond) // it's out of files
+				time.Sleep(100 * time.Millisecond) // out of file descriptors
 			}
 		}
 	}()
@@ -177,7 +176,6 @@ func (c *Container) serve(caller *first.Conn) {
 	_ = caller.Send(answer) // the plugin may be gone
 }
 
-// write writes to the command's input.
 func (c *Container) write(r isolator.InputRequest) error {
 	if c.stdin == nil {
 		return errors.New("the command has no input")

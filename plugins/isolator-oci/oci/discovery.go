@@ -19,7 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Recover also resumes serving the resolvers of running containers; see isolator.Cleaner.
+// Recover recovers containers, and resumes serving their DNS resolvers; see isolator.Cleaner.
 func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]isolator.Container, error) {
 	i.names.Resume()
 	return i.Keeper.Recover(ctx, r)
@@ -29,15 +29,15 @@ func (i *Isolator) Recover(ctx context.Context, r isolator.RecoverRequest) ([]is
 type networkKind int
 
 const (
-	inheritedNetwork networkKind = iota // the machine's, or one that no isolator has given to the parent
-	emptyNetwork                        // a new one, which leads nowhere
-	joinedNetwork                       // an isolator's
+	inheritedNetwork networkKind = iota // the machine's, or a parent's that no isolator set up
+	emptyNetwork                        // a new namespace with no connectivity
+	joinedNetwork                       // a namespace that an isolator set up
 )
 
-// joinedFile is in the bundle of a container with a joinedNetwork, so that its nested containers can tell.
+// joinedFile is a marker in the bundle of a container with a joinedNetwork. Its nested containers check for it.
 const joinedFile = "joined-network"
 
-// noteNetwork returns the kind of the container's network.
+// noteNetwork returns the kind of the container's network, and writes joinedFile if needed.
 func (c *Container) noteNetwork(p isolator.Plan) (networkKind, error) {
 	joined := c.Parent != "" && exists(filepath.Join(c.Parent, joinedFile))
 	for _, n := range p.Namespaces {
@@ -54,7 +54,8 @@ func (c *Container) noteNetwork(p isolator.Plan) (networkKind, error) {
 	return joinedNetwork, os.WriteFile(filepath.Join(c.Folder, joinedFile), nil, 0o600)
 }
 
-// serveNames gives a created container its resolver. A container with its own kernel has its own loopback, so it keeps its usual servers.
+// serveNames starts the DNS resolver of a created container. A container with its own kernel has its own loopback, so
+// it keeps its usual DNS servers.
 func (i *Isolator) serveNames(ctx context.Context, id string, pid int, network networkKind, record *resolver.Record) {
 	if network == emptyNetwork || !sharesKernel(pid) {
 		return
@@ -87,7 +88,6 @@ func (i *Isolator) ReplaceFiles(ctx context.Context, r isolator.ReplaceFilesRequ
 	return answer.Unhandled, err
 }
 
-// replaceFiles is the holder's side of ReplaceFiles.
 func (c *Container) replaceFiles(r isolator.ReplaceFilesRequest) (unhandled string, err error) {
 	if !sharesKernel(c.first) {
 		return "", errors.New("the files of a container with its own kernel can't be replaced")

@@ -23,7 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// A nested container is a container of its own in the runtime, with its own holder. This holder gets the parent's
+// A nested container is a separate container in the runtime, with its own holder. That holder gets the parent's
 // namespaces from the parent's holder, and keeps the connection open to learn when the parent ends.
 
 // heritage is what a nested container needs to know about its parent.
@@ -100,7 +100,8 @@ func (c *Container) bequeath(nested *first.Conn) {
 	}
 }
 
-// joinParent adds the parent's namespaces to the bundle. It returns a connection that ends with the parent, and the parent's mount namespace.
+// joinParent adds the parent's namespaces to the bundle. It returns a connection that closes when the parent ends, and
+// the parent's mount namespace.
 func (c *Container) joinParent() (parent *call, mounts *os.File, err error) {
 	ctx := context.Background()
 	if parent, err = send(ctx, c.Parent, request{Nest: true}); err != nil {

@@ -27,14 +27,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// visit asks a holder for a session or a check. Its program has only the variables that it adds.
+// visit asks a holder for a session or a check. Its Program lists only additional environment variables.
 type visit struct {
 	first.Visit
 	Index    uint32 // of the check
 	Identity *isolator.Identity
 }
 
-// visit starts another command, and gives it the files; see [first.Visit]. The first process does that, unless the command needs other rights.
+// visit starts another command, and gives it the files; see [first.Visit]. The first process starts it, unless the
+// command needs other rights.
 func (c *Container) visit(v visit, files []first.Socket) error {
 	if v.Check {
 		if int(v.Index) >= len(c.Checks) || c.Checks[v.Index].Path == "" {
@@ -76,14 +77,14 @@ func withVariables(env, added []string) []string {
 
 // sameRights compares processes as a runtime would read them, so an empty list is the same as none.
 func sameRights(a, b *specs.Process) bool {
-	one, _ := json.Marshal(a) // it has only plain data
+	one, _ := json.Marshal(a) // plain data always marshals
 	other, _ := json.Marshal(b)
 	return slices.Equal(one, other)
 }
 
-// visitAs lets the runtime start another first process for a visit.
+// visitAs has the runtime start another first process for a visit.
 func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket) error {
-	if v.Check && !v.Quiet { // it goes as a session, because a runtime would give its own stderr to the user
+	if v.Check && !v.Quiet { // run it as a session, because a runtime would chown its own stderr to the user
 		log, err := plainfile.OpenOwn(filepath.Join(c.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
 		if v.Check, v.Quiet = false, err != nil; err == nil {
 			defer first.Close(log)
@@ -97,7 +98,8 @@ func (c *Container) visitAs(process specs.Process, v visit, files []first.Socket
 	if v.Identity.NoUserNamespaces {
 		forbidden |= callfilter.UserNamespaces | callfilter.Counters
 	}
-	// The runtime enters the folder as root. The container could turn its path into a link, but can't change where the first process is.
+	// The runtime enters the folder as root. The container could replace the folder's path with a symlink, but can't
+	// change the first process's working directory.
 	process.Cwd = fmt.Sprintf("/proc/%d/cwd", c.firstInside())
 	ours, theirs, err := socketPair()
 	if err != nil {
@@ -126,9 +128,9 @@ func (c *Container) firstInside() uint64 {
 	return 1
 }
 
-// exec calls the runtime. Its exit status may be lost, because Wait reaps all children.
+// exec calls the runtime. The runtime's exit status may be lost, because Wait reaps all children.
 func (c *Container) exec(process specs.Process, stdin *os.File, forbidden callfilter.Calls) error {
-	const patience = 10 * time.Second // the container can replace the /etc/passwd that the runtime reads by a pipe
+	const patience = 10 * time.Second // the runtime reads /etc/passwd, which the container can replace with a pipe
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	description, err := os.CreateTemp(c.Folder, "process-")

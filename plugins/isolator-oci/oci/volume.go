@@ -62,7 +62,7 @@ func (r *root) ownerAt(destination string) (uid, gid int) {
 	return int(r.UID), int(r.GID)
 }
 
-// prepareVolumes does the work that must precede the mounts. So far, only the image may be mounted at the root.
+// prepareVolumes does the work that must precede the mounts. Call it while only the image is mounted at the root.
 func (r *root) prepareVolumes(at string) error {
 	for _, s := range r.Secrets {
 		if err := r.makeSecret(s); err != nil {
@@ -78,7 +78,7 @@ func (r *root) prepareVolumes(at string) error {
 	return r.addFolders(at)
 }
 
-// makeSecret writes a secret to a ramfs, which the kernel never writes to a swap partition. Only the holder has that mount.
+// makeSecret writes a secret to a ramfs, which is never swapped out. Only the holder sees that mount.
 func (r *root) makeSecret(s isolator.TaskMount) error {
 	path := s.Mount.Source
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -111,7 +111,7 @@ func (r *root) fill(at string, m isolator.Mount) error {
 	return fill.Volume(volume, folder, user)
 }
 
-// addFolders makes the folders that the image declares. As mounts of their own, they stay writable in a read-only root filesystem.
+// addFolders creates the image's VOLUME folders. In a read-only root filesystem, it bind-mounts them so that they stay writable.
 func (r *root) addFolders(at string) error {
 	for _, path := range r.Folders {
 		folder, err := openTarget(at, path, true)
@@ -128,7 +128,8 @@ func (r *root) addFolders(at string) error {
 	return nil
 }
 
-// open copies the source of a bind mount. Links are only followed within the sandbox or the parent's, where missing folders are made for its user.
+// open clones the source of a bind mount. It follows symlinks only within the container's or its parent's sandbox,
+// where it also creates missing folders for the sandbox's user.
 func (r *root) open(m isolator.Mount) (int, error) {
 	below, inSandbox := strings.CutPrefix(m.Source, r.Sandbox+"/")
 	if p := r.Parent; !inSandbox && p.Sandbox != "" && strings.HasPrefix(m.Source, p.Sandbox+"/") {

@@ -40,7 +40,7 @@ func (r *Runtime) Enter(ctx context.Context, request isolator.EnterRequest, star
 	})
 }
 
-// run runs a command in a job of its own, inside the container's. The job ends with this process, because nobody else has it.
+// run runs a command in a new job, nested in the container's job. The new job ends with this process, which holds its only handle.
 func (r *Runtime) run(ctx context.Context, c *container, n *initclient.Note, request isolator.EnterRequest, files [3]*os.File, started func(int)) (none isolator.ExitStatus, err error) {
 	s := &container{instance: c.instance, id: request.ID, parent: c}
 	s.Job.Nested = true
@@ -73,7 +73,7 @@ func (r *Runtime) run(ctx context.Context, c *container, n *initclient.Note, req
 	return s.exitOf(code), nil
 }
 
-// recall returns a running container with its note.
+// recall returns a running container, and the note that its mezzo-init holds.
 func (r *Runtime) recall(id string) (c *container, n *initclient.Note, err error) {
 	if c, err = r.running(id); err != nil {
 		return nil, nil, err
@@ -97,7 +97,7 @@ func (*Runtime) Inspect(context.Context, isolator.InspectRequest) (isolator.Insp
 	return isolator.Inspection{}, errors.ErrUnsupported
 }
 
-// Check makes one attempt of a check; see isolator.Checker.
+// Check runs a check once; see isolator.Checker.
 func (r *Runtime) Check(ctx context.Context, request isolator.CheckRequest) (isolator.CheckResult, error) {
 	return request.Within(ctx, func(ctx context.Context) (result isolator.CheckResult, _ error) {
 		if request.Scheme != "" {
@@ -156,8 +156,8 @@ func (r *Runtime) Input(ctx context.Context, request isolator.InputRequest) erro
 	return err
 }
 
-// borrowInput returns another handle for the command's input. With last, it also closes mezzo-init's handle. It records
-// that in the status file first, because mezzo-init may then reuse the handle's number.
+// borrowInput duplicates the handle of the command's input. If last is set, it also closes mezzo-init's handle. It
+// records that in the status file first, because mezzo-init may then reuse the handle's number.
 func (c *container) borrowInput(last bool) (*os.File, error) {
 	c.input.Lock()
 	defer c.input.Unlock()

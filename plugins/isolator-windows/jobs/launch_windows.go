@@ -33,7 +33,7 @@ func (r *Runtime) Launch(ctx context.Context, request isolator.LaunchRequest) (p
 		c.Job.Nested = request.Spec.ShareCgroups
 	}
 	status, err := initclient.MakeStatus(c.status)
-	if errors.Is(err, os.ErrExist) { // the agent hasn't got the answer to an earlier call
+	if errors.Is(err, os.ErrExist) { // the agent missed the answer to an earlier call
 		if err = r.Cleanup(ctx, isolator.CleanupRequest{Container: request.Spec.Container}); err == nil {
 			status, err = initclient.MakeStatus(c.status)
 		}
@@ -59,7 +59,7 @@ func (r *Runtime) Launch(ctx context.Context, request isolator.LaunchRequest) (p
 	return c.Pid, nil
 }
 
-// checkRequest refuses what job objects don't have.
+// checkRequest rejects features that job objects don't support.
 func checkRequest(r *isolator.LaunchRequest) error {
 	switch p := &r.Plan; {
 	case r.Spec.Terminal != nil:
@@ -78,7 +78,6 @@ func checkRequest(r *isolator.LaunchRequest) error {
 
 var errNoTerminal = errors.New("on Windows, only tasks with an image can have a terminal: use only input, as with mezzo's -i without -t")
 
-// start starts a container's processes.
 type start struct {
 	*Runtime
 	c       *container
@@ -87,7 +86,7 @@ type start struct {
 	desktop winjob.Desktop
 	// mezzo-init inherits the files in kept, and the command inherits those in given. The runtime closes its copies.
 	kept, given []*os.File
-	err         error // of the first pipe that couldn't be made
+	err         error // the first error from creating a pipe
 }
 
 func (s *start) start() error {
@@ -97,8 +96,8 @@ func (s *start) start() error {
 		from, to := s.pipe(&s.given, &s.kept)
 		streams[0], c.Job.Input = from, uintptr(to)
 	}
-	// A command never gets a file. Programs of Cygwin and MSYS refuse a handle that can only append, and any other kind would overwrite
-	// what checks add.
+	// A command always gets pipes, never files. Cygwin and MSYS programs refuse an append-only handle, and any other
+	// file handle would overwrite the output of checks.
 	s.keep.Size, s.keep.Files = r.Rotation.Size, uint64(r.Rotation.Files)
 	for i, kept := range []*uint64{&s.keep.Stdout, &s.keep.Stderr} {
 		from, to := s.pipe(&s.kept, &s.given)
@@ -128,7 +127,6 @@ func (s *start) start() error {
 	return err
 }
 
-// pipe makes a pipe, and adds its ends to two lists.
 func (s *start) pipe(readers, writers *[]*os.File) (from, to windows.Handle) {
 	r, w, err := os.Pipe()
 	*readers, *writers, s.err = append(*readers, r), append(*writers, w), cmp.Or(s.err, err)
@@ -146,14 +144,14 @@ func (s *start) startInit(job winjob.Job, command *winjob.Process) (*winjob.Proc
 	for _, f := range s.kept {
 		keeper.Handles = append(keeper.Handles, handleOf(f))
 	}
-	if s.desktop.Handle != 0 { // without it, the desktop could be gone when the command starts a child
+	if s.desktop.Handle != 0 { // unless mezzo-init holds it, the desktop may be gone when the command starts a child
 		keeper.Desktop, keeper.Handles = s.desktop.Name, append(keeper.Handles, s.desktop.Handle)
 	}
 	p, err := keeper.Start()
 	return p, os.NewSyscallError("start mezzo-init", err)
 }
 
-// openDesktop returns the desktop that all commands share. If Windows refuses that, they run on the agent's.
+// openDesktop returns the desktop that all commands share. If Windows refuses, they use the agent's desktop.
 func (r *Runtime) openDesktop(c *container) winjob.Desktop {
 	d, err := winjob.OpenDesktop("mezzo-" + c.instance)
 	if err != nil {

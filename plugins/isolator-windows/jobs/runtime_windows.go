@@ -50,7 +50,7 @@ type Runtime struct {
 	noDesktop        sync.Once
 
 	mu         sync.Mutex
-	containers map[string]*container // with sessions
+	containers map[string]*container // includes sessions
 }
 
 // record is the data in a container's handle. Agents used to start containers themselves. record keeps the field names
@@ -83,9 +83,9 @@ type container struct {
 	status       string // the path of the status file
 	parent       *container
 	job          winjob.Job
-	init         *winjob.Process // nil if the container ended before this runtime was started
+	init         *winjob.Process // nil if the container ended before this runtime started
 	killed       atomic.Bool
-	// interrupting is set while a Ctrl-C is being sent. Each Ctrl-C takes a process, and clients can ask for any number of them.
+	// interrupting is set while a Ctrl-C is being sent. Each Ctrl-C starts a process, and clients can ask for any number of them.
 	interrupting atomic.Bool
 	input        sync.Mutex // guards the end of the input
 }
@@ -104,7 +104,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Runtime, error) {
 	}, err
 }
 
-// Prepare claims a container without an image. An agent that has loaded the plugin by itself doesn't call it.
+// Prepare claims a container without an image. An agent that loaded the plugin automatically doesn't call it.
 func (*Runtime) Prepare(_ context.Context, s isolator.Spec) (isolator.Plan, error) {
 	return isolator.Plan{Claim: s.Image == nil, Passive: true}, nil
 }
@@ -113,7 +113,7 @@ func (r *Runtime) newContainer(known isolator.Container) *container {
 	return &container{instance: known.Instance, id: known.ID, status: filepath.Join(r.folder, known.Instance, known.ID)}
 }
 
-// jobName returns the name of the container's job object, which is the same in all sessions.
+// jobName returns the name of the container's job object, which is the same in all Windows sessions.
 func (c *container) jobName() string {
 	return `Global\mezzo-` + c.instance + "-" + initclient.ShortName(c.id)
 }
@@ -143,7 +143,7 @@ func (r *Runtime) running(id string) (*container, error) {
 	return c, err
 }
 
-// set adds a container, or removes one if c is nil. It returns the one that had the ID before.
+// set adds a container, or removes it if c is nil. It returns the container that had the ID before.
 func (r *Runtime) set(id string, c *container) (before *container) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -204,7 +204,7 @@ func (r *Runtime) HandleOf(id string) isolator.Handle {
 	if err != nil {
 		return isolator.Handle{}
 	}
-	data, _ := json.Marshal(c.record) // it has only numbers and strings
+	data, _ := json.Marshal(c.record) // numbers and strings always marshal
 	return isolator.Handle{HandleVersion: 1, Data: data}
 }
 
@@ -223,7 +223,7 @@ func (r *Runtime) State(_ context.Context, request isolator.StateRequest) ([]iso
 			states[i] = isolator.State{Started: true, Exit: new(c.exit())}
 		case c.init != nil && (s.Released || !exists):
 			states[i].Started = true
-			if _ = c.resume(); s.Killed { // resume fails if it has just ended
+			if _ = c.resume(); s.Killed { // resume fails if the command has just ended
 				_ = c.job.Kill()
 			}
 		}
@@ -292,7 +292,6 @@ func (c *container) exit() isolator.ExitStatus {
 	return c.exitOf(uint32(s.WaitStatus))
 }
 
-// exitOf returns the status for an exit code.
 func (c *container) exitOf(code uint32) isolator.ExitStatus {
 	if code == winjob.Killed && c.killed.Load() {
 		return isolator.ExitOf(int(syscall.SIGKILL))
@@ -300,7 +299,7 @@ func (c *container) exitOf(code uint32) isolator.ExitStatus {
 	return isolator.ExitStatus{Code: code, Known: true}
 }
 
-// Signal presses Ctrl-C for the signals that ask a command to end. Windows has no others.
+// Signal sends Ctrl-C for SIGINT and SIGTERM, and kills the job for SIGKILL. Windows has no other signals.
 func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) error {
 	c, err := r.running(cmp.Or(request.Exec, request.Container.ID))
 	switch s := syscall.Signal(request.Signal); {
@@ -331,7 +330,7 @@ func (r *Runtime) Signal(_ context.Context, request isolator.SignalRequest) erro
 	return nil
 }
 
-// Cleanup ends a container, and removes its status file. That fails until mezzo-init has closed it.
+// Cleanup ends a container, and removes its status file. It retries until mezzo-init has closed the file.
 func (r *Runtime) Cleanup(ctx context.Context, request isolator.CleanupRequest) error {
 	c := cmp.Or(r.set(request.Container.ID, nil), r.newContainer(request.Container))
 	if job, err := winjob.Open(c.jobName()); err == nil {
@@ -368,7 +367,7 @@ func (c *container) limit(r resource.Resources, limits map[string]resource.Limit
 	return errors.Join(c.job.LimitCPUs(isolator.Ceiling("cpus", r, limits)), c.job.LimitMemory(uint64(isolator.Ceiling("mem", r, limits)*(1<<20))))
 }
 
-// Usage measures containers.
+// Usage returns the resource usage of containers.
 func (r *Runtime) Usage(_ context.Context, request isolator.UsageRequest) (map[string]isolator.Usage, error) {
 	all := map[string]isolator.Usage{}
 	for _, known := range request.Containers {

@@ -53,7 +53,7 @@ func (r *Runtime) ownProgram(args ...string) winjob.Command {
 // outlive takes a new process out of the plugin's own job object, which the host ends along with the plugin.
 const outlive = windows.CREATE_BREAKAWAY_FROM_JOB
 
-// final gives an error without a code the code that makes the agent report it.
+// final adds the code FailedPrecondition to an error that has none, so that the agent reports the error instead of retrying.
 func final(err error) error {
 	if err != nil && sdk.CodeOf(err) == sdk.Unknown {
 		return &sdk.Error{Code: sdk.FailedPrecondition, Err: err}
@@ -70,7 +70,7 @@ func closeFiles(all ...*os.File) {
 	}
 }
 
-// storeNote puts a note into memory that exists for as long as some process has its handle.
+// storeNote puts a note into shared memory, which exists as long as some process holds its handle.
 func storeNote(text string) (*os.File, error) {
 	data := []byte(text + "\n") // never empty
 	memory, err := windows.CreateFileMapping(windows.InvalidHandle, nil, windows.PAGE_READWRITE, 0, uint32(len(data)), nil)
@@ -80,7 +80,7 @@ func storeNote(text string) (*os.File, error) {
 	return os.NewFile(uintptr(memory), "note"), copyNote(memory, data, windows.WriteProcessMemory)
 }
 
-// copyNote copies between the memory of a note and data, in the direction of move.
+// copyNote copies between a note's shared memory and data. move is ReadProcessMemory or WriteProcessMemory.
 func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uintptr, *byte, uintptr, *uintptr) error) error {
 	view, err := windows.MapViewOfFile(memory, windows.FILE_MAP_WRITE, 0, 0, uintptr(len(data)))
 	if err != nil {
@@ -89,7 +89,7 @@ func copyNote(memory windows.Handle, data []byte, move func(windows.Handle, uint
 	return errors.Join(move(windows.CurrentProcess(), view, &data[0], uintptr(len(data)), nil), windows.UnmapViewOfFile(view))
 }
 
-// openOutput opens stdout or stderr in a sandbox. A task may have replaced the file by a link to somebody else's file.
+// openOutput opens stdout or stderr in a sandbox. A task may have replaced the file with a link to somebody else's file.
 func openOutput(sandbox, name string) (*os.File, error) {
 	folder, err := os.OpenRoot(sandbox)
 	if err != nil {

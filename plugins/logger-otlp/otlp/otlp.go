@@ -1,7 +1,7 @@
 // Package otlp is a logger that sends each line of a task's output as a log record.
 //
-// It has no queue. Write returns when the receiver has accepted the lines, and otherwise the agent calls it again, so the sandbox is the
-// buffer. OpenTelemetry's batch processor would drop lines instead.
+// It has no queue. Write returns when the receiver has accepted the lines, and otherwise the agent retries, so the
+// sandbox is the buffer. OpenTelemetry's batch processor would drop lines instead.
 //
 // The package imports the SDK, OpenTelemetry, and the packages remote and team.
 package otlp
@@ -27,7 +27,7 @@ import (
 // Logger sends output to one receiver.
 type Logger struct {
 	exporter sdklog.Exporter
-	folder   string // has the position of each stream
+	folder   string // holds each stream's position
 	log      *slog.Logger
 	warning  rate.Sometimes
 
@@ -45,7 +45,7 @@ func New(ctx context.Context, h sdk.Host, c Config) (*Logger, error) {
 	}, nil
 }
 
-// Write sends the lines that are complete now, and keeps the beginning of the next one.
+// Write sends the complete lines, and saves a trailing partial line for the next call.
 func (l *Logger) Write(ctx context.Context, r logger.WriteRequest) error {
 	file := l.file(r.Container, r.Stream)
 	at, err := loadPosition(file)
@@ -99,10 +99,10 @@ func (l *Logger) file(c logger.Container, stream string) string {
 // errTooLarge means that the receiver may accept the lines in smaller requests.
 var errTooLarge = errors.New("the request is too large")
 
-// send returns nil if the lines must not be sent again.
+// send returns nil if the lines were accepted or must not be retried.
 //
-// The protocol also forbids another try after a status such as 401, 404 or 500. But those are about the settings or the receiver, not
-// about the lines, and an expired token would otherwise cost all output until somebody notices.
+// The protocol also forbids a retry after a status such as 401, 404 or 500, but send returns an error for those. They're about the
+// settings or the receiver, not the lines, and an expired token would otherwise lose all output until somebody notices.
 func (l *Logger) send(ctx context.Context, b batch) error {
 	if len(b.lines) == 0 {
 		return nil
@@ -115,7 +115,7 @@ func (l *Logger) send(ctx context.Context, b batch) error {
 	case status == http.StatusRequestEntityTooLarge && len(b.lines) > 1:
 		return errTooLarge
 	case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge, status == http.StatusUnprocessableEntity,
-		strings.Contains(err.Error(), "OTLP partial success"): // the exporter keeps the error's type to itself
+		strings.Contains(err.Error(), "OTLP partial success"): // the exporter doesn't export the error's type
 		// The receiver would refuse the same lines again, and it may have kept the others.
 		l.warning.Do(func() { l.log.Warn("the receiver has refused some lines", "task", b.container.Task, "error", err) })
 		return nil

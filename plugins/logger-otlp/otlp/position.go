@@ -14,16 +14,17 @@ import (
 
 // A task decides how long its lines are, and how many it prints. These limits keep that from using up the plugin's memory.
 const (
-	// maxLine is where a line is split. Loki refuses lines of more than 256 KiB.
+	// maxLine is the length at which a line is split. Loki refuses lines over 256 KiB.
 	maxLine = 64 << 10
-	// maxLines is how many lines one request has.
+	// maxLines is the most lines in one request.
 	maxLines = 1000
 )
 
-// maxTimeAge is how long a repeated request keeps its times. Loki refuses lines that are an hour older than the newest of their stream.
+// maxTimeAge is how long a retried request keeps its timestamps. Loki refuses lines an hour older than their stream's newest line.
 const maxTimeAge = 30 * time.Minute
 
-// position says how far a stream has been handled. Like the output itself, it survives the plugin, but perhaps not the machine.
+// position says how much of a stream has been handled. Like the output itself, it survives a plugin restart, but
+// perhaps not a machine crash.
 type position struct {
 	// Offset is the offset of the next byte that the plugin expects.
 	Offset int64 `json:"offset"`
@@ -42,7 +43,7 @@ func (p *position) nextTime() time.Time {
 	return time.Now()
 }
 
-// saveTried records the time of a request that has failed. If that fails too, the next request just has another time.
+// saveTried records the timestamp of a failed request. If saving fails too, the retry just gets a new timestamp.
 func (p *position) saveTried(file string, at time.Time) {
 	if !p.Tried.Equal(at) {
 		p.Tried = at
@@ -62,7 +63,8 @@ func loadPosition(file string) (position, error) {
 	return p, nil
 }
 
-// saveAfter saves the position if send succeeds. It writes the file first, so that a full disk can't make it resend lines forever.
+// saveAfter saves the position if send succeeds. It writes the file first, so that a full disk can't make the plugin
+// resend lines forever.
 func (p *position) saveAfter(file string, send func() error) error {
 	data, err := json.Marshal(p)
 	next := file + ".new"
@@ -85,7 +87,7 @@ func (p *position) unseen(offset int64, data []byte) []byte {
 	return data[min(p.Offset-offset, int64(len(data))):]
 }
 
-// advance takes the lines for one request from the beginning of data, at most limit.
+// advance takes up to limit lines for one request from the start of data, and moves the position past them.
 func (p *position) advance(data []byte, limit int) (lines []string, rest []byte) {
 	p.Tried = time.Time{}
 	text := slices.Concat(p.Unsent, data)

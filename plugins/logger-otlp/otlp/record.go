@@ -15,7 +15,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
-// batch is the content of one request.
 type batch struct {
 	container logger.Container
 	stream    string
@@ -23,16 +22,16 @@ type batch struct {
 	time      time.Time // of the first line
 }
 
-// records turns lines into log records. Only a provider can give a record its resource, so each call makes one.
+// records turns lines into log records. Only a provider can give a record its resource, so each call creates a provider.
 func (l *Logger) records(ctx context.Context, b batch) []sdklog.Record {
 	made := &gatherer{records: make([]sdklog.Record, 0, len(b.lines))}
 	out := sdklog.NewLoggerProvider(sdklog.WithResource(l.source(b.container)), sdklog.WithProcessor(made)).Logger("mezzo")
 	for n, line := range b.lines {
 		var r log.Record
-		at := b.time.Add(time.Duration(n)) // stores sort by time, and some drop equal lines that have the same
+		at := b.time.Add(time.Duration(n)) // stores sort by time, and some drop equal lines with equal times
 		r.SetTimestamp(at)
 		r.SetObservedTimestamp(at)
-		r.SetBody(attribute.StringValue(strings.ToValidUTF8(line, "\uFFFD"))) // the protocol allows nothing else
+		r.SetBody(attribute.StringValue(strings.ToValidUTF8(line, "\uFFFD"))) // the protocol allows only UTF-8
 		r.AddAttributes(attribute.String("log.iostream", b.stream))
 		out.Emit(ctx, r)
 	}
@@ -62,7 +61,6 @@ func (l *Logger) source(c logger.Container) *resource.Resource {
 	return resource.NewSchemaless(present...)
 }
 
-// gatherer is a processor that only keeps the records.
 type gatherer struct{ records []sdklog.Record }
 
 func (g *gatherer) OnEmit(_ context.Context, r *sdklog.Record) error {

@@ -12,7 +12,7 @@ import (
 // maxRetryAfter keeps one mistaken answer from stopping all output for days.
 const maxRetryAfter = 10 * time.Minute
 
-// transport reads those parts of the receiver's answers that OpenTelemetry's exporter doesn't pass on: the status and Retry-After.
+// transport captures the parts of a response that OpenTelemetry's exporter doesn't expose: the status and Retry-After.
 type transport struct {
 	next http.RoundTripper
 
@@ -27,7 +27,7 @@ func withStatus(ctx context.Context, status *int) context.Context {
 	return context.WithValue(ctx, statusKey{}, status)
 }
 
-// RoundTrip fails without a request while the receiver has asked for a pause.
+// RoundTrip sends a request. During a pause that the receiver asked for, it fails without sending.
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if until := t.pausedUntil(); time.Now().Before(until) {
 		_ = r.Body.Close() // it's in memory

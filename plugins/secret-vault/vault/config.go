@@ -71,7 +71,7 @@ func (c Config) validateAddress() error {
 // maxPath is far more than any path that people choose.
 const maxPath = 1024
 
-// isPlainPath reports whether a relative path stays below the one that it's appended to, even if a proxy decodes or cleans the URL.
+// isPlainPath reports whether a relative path stays below its prefix, even if a proxy decodes or cleans the URL.
 func isPlainPath(path string) bool {
 	return fs.ValidPath(path) && path != "." && len(path) <= maxPath &&
 		!strings.ContainsAny(path, `\%?#;`) && !strings.ContainsFunc(path, unicode.IsControl)
@@ -88,15 +88,15 @@ func (c Config) newClient() (*api.Client, error) {
 	if err := clearEnvironment(); err != nil {
 		return nil, err
 	}
-	// Vault's client follows a standby's redirect itself, and refuses one from https to http.
+	// Vault's client follows a standby's redirect itself, and refuses a redirect from https to http.
 	keepRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return api.NewClient(&api.Config{
 		Address: c.Address, Timeout: c.RequestTimeout, HttpClient: &http.Client{Transport: transport, CheckRedirect: keepRedirect},
 	})
 }
 
-// clearEnvironment removes the variables that Vault's client reads, which no option turns off. With VAULT_TOKEN, every task could act
-// with the rights of whoever started the agent.
+// clearEnvironment unsets the VAULT_ variables, because no option stops Vault's client from reading them. With
+// VAULT_TOKEN, every task could act with the rights of whoever started the agent.
 func clearEnvironment() error {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(strings.ToUpper(name), "VAULT_") {

@@ -14,7 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// explain turns the error of a request into one that a task's owner may see. Its code tells the agent whether to try again.
+// explain rewrites a request's error so that a task's owner may see it. The error's code tells the agent whether to retry.
 func (s *session) explain(attempt string, err error) error {
 	code, text := s.diagnose(err)
 	for _, token := range []string{s.identity, s.client.Token()} {
@@ -25,7 +25,7 @@ func (s *session) explain(attempt string, err error) error {
 	return sdk.Errorf(code, "%s: Vault at %s %.500s", attempt, s.config.Address, text)
 }
 
-// diagnose says what is wrong, in words that follow "Vault".
+// diagnose describes the problem, as a phrase that completes "Vault ...".
 func (s *session) diagnose(err error) (sdk.Code, string) {
 	var (
 		refusal     *api.ResponseError

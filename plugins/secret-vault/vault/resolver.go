@@ -63,7 +63,7 @@ func (r *Resolver) Resolve(ctx context.Context, request secret.ResolveRequest) (
 	return valueOf(fields, request.Key)
 }
 
-// session is one task's visit to Vault.
+// session is one task's login to Vault.
 type session struct {
 	*Resolver
 

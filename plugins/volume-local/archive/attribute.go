@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// attributeRecord begins the keys of the records in a header that hold extended attributes.
+	// attributeRecord is the key prefix of the PAX records that hold extended attributes.
 	attributeRecord = "SCHILY.xattr."
 
 	accessACL  = "system.posix_acl_access"
@@ -28,12 +28,13 @@ var (
 	unescapeKey = strings.NewReplacer("%25", "%", "%3D", "=")
 )
 
-// isKept reports whether an extended attribute is part of a volume's data. Others, like trusted.* and SELinux's, belong to the machine.
+// isKept reports whether an extended attribute is part of a volume's data. Others, like trusted.* and SELinux labels,
+// belong to the machine.
 func isKept(name string) bool {
 	return strings.HasPrefix(name, "user.") || name == accessACL || name == defaultACL || name == "security.capability"
 }
 
-// readAttributes returns the extended attributes of a file as the records of a header.
+// readAttributes returns a file's extended attributes as PAX records.
 func readAttributes(path string, buffer []byte) (map[string]string, error) {
 	records := map[string]string{}
 	n, err := unix.Listxattr(path, buffer)
@@ -57,7 +58,7 @@ func readAttributes(path string, buffer []byte) (map[string]string, error) {
 	return records, nil
 }
 
-// writeAttributes gives a file the extended attributes in the records of a header.
+// writeAttributes sets a file's extended attributes from PAX records.
 func writeAttributes(path string, records map[string]string) error {
 	for key, value := range records {
 		name, found := strings.CutPrefix(key, attributeRecord)
@@ -89,7 +90,7 @@ type aclEntry struct {
 	ID          uint32
 }
 
-// aclTags are the tags of entries that name nobody. An entry that names a user or a group has twice that tag.
+// aclTags are the tags of entries without an ID. For an entry that names a user or a group, the tag's value is doubled.
 var aclTags = map[string]uint16{"user": 0x01, "group": 0x04, "mask": 0x10, "other": 0x20}
 
 // encodeACL converts an ACL from the text that GNU tar and bsdtar write to the value of an extended attribute.

@@ -24,11 +24,12 @@ func decompress(ctx context.Context, from io.Reader) (io.Reader, error) {
 }
 
 func beginsGzip(r *bufio.Reader) bool {
-	start, _ := r.Peek(3) // the next read fails, too
+	start, _ := r.Peek(3) // on error, the next read fails too
 	return string(start) == "\x1f\x8b\x08"
 }
 
-// paddedGzip reads gzip's members, and ignores zeros after the last. bsdtar writes those to a pipe, and package gzip refuses them.
+// paddedGzip reads gzip members, and ignores zero padding after the last. bsdtar pads its output to a pipe, and package
+// gzip rejects that.
 type paddedGzip struct {
 	member       *gzip.Reader
 	from         *bufio.Reader

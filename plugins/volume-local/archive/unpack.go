@@ -42,7 +42,7 @@ func Unpack(ctx context.Context, top *os.File, from io.Reader, room Room) error 
 	return ctx.Err()
 }
 
-// unending is a reader that must not reach its end. Package tar accepts an archive that is cut off between two entries.
+// unending is a reader that turns EOF into an error, because package tar accepts an archive that is cut off between two entries.
 type unending struct{ io.Reader }
 
 // Read implements io.Reader.
@@ -89,7 +89,6 @@ func inside(name string) (string, error) {
 	return path.Clean("./" + name), nil
 }
 
-// unpack makes one entry.
 func (u *unpacker) unpack(ctx context.Context, h *tar.Header) error {
 	if h.Typeflag == tar.TypeChar || h.Typeflag == tar.TypeBlock || h.Typeflag == tar.TypeXGlobalHeader {
 		return nil
@@ -110,7 +109,7 @@ func (u *unpacker) unpack(ctx context.Context, h *tar.Header) error {
 	if err := u.create(ctx, folder, path.Base(name), h); err != nil {
 		return err
 	}
-	// A new entry changes the time of its folder. Undoing that each time needs no memory, and works for entries in any order.
+	// A new entry changes its folder's mtime. Restoring the mtime each time needs no memory, and works for entries in any order.
 	if err := setTime(folder, ".", before.Mtim); err != nil || h.Typeflag == tar.TypeLink {
 		return err
 	}
@@ -194,7 +193,7 @@ func (u *unpacker) writeFile(ctx context.Context, folder *os.File, name string, 
 	return errors.Join(err, file.Close())
 }
 
-// setMetadata gives an entry what its header says. The owner comes first, because changing it removes setuid bits and capabilities.
+// setMetadata applies a header's metadata to an entry. The owner comes first, because chown clears setuid bits and capabilities.
 func setMetadata(folder *os.File, name string, h *tar.Header) error {
 	if min(h.Uid, h.Gid) < 0 || int64(max(h.Uid, h.Gid)) >= math.MaxUint32 {
 		return errors.New("its owner or group is out of range")
@@ -217,7 +216,7 @@ func setMetadata(folder *os.File, name string, h *tar.Header) error {
 // setRights sets the mode and the extended attributes of an entry that isn't a symbolic link.
 func setRights(entry string, h *tar.Header) error {
 	for _, inherited := range []string{accessACL, defaultACL} {
-		_ = unix.Removexattr(entry, inherited) // there is one only if its folder has a default ACL
+		_ = unix.Removexattr(entry, inherited) // it exists only if the folder has a default ACL
 	}
 	if err := unix.Chmod(entry, uint32(h.Mode&0o7777)); err != nil { //nolint:gosec // 12 bits
 		return err

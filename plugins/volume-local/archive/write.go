@@ -38,7 +38,7 @@ func openBelow(folder *os.File, path string, flags uint64) (*os.File, error) {
 
 func descriptor(f *os.File) int { return int(f.Fd()) } //nolint:gosec // it's small
 
-// pathOf returns a path that leads to an open file, whatever has become of its name.
+// pathOf returns a path to an open file that works even if the file is renamed or deleted.
 func pathOf(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(descriptor(f)) }
 
 // Write writes what is in the folder top as an archive. The same files always give the same bytes. It leaves out sockets and device nodes.
@@ -52,7 +52,7 @@ func Write(ctx context.Context, to io.Writer, top *os.File) error {
 
 type writer struct {
 	tar    *tar.Writer
-	linked map[uint64]string // the first path of each inode that has several
+	linked map[uint64]string // the first path of each inode with several hard links
 	buffer []byte
 }
 
@@ -61,7 +61,7 @@ func (w *writer) add(ctx context.Context, folder *os.File, name, path string) er
 	if len(path) > maxPath {
 		return fmt.Errorf("read %.200q: its path has more than %d bytes", path, maxPath)
 	}
-	// With O_PATH, opening a FIFO doesn't wait. All further steps use this descriptor, so a task can't swap the file.
+	// With O_PATH, opening a FIFO doesn't block. All further steps use this file descriptor, so a task can't swap the file.
 	entry, err := openBelow(folder, name, unix.O_PATH)
 	if errors.Is(err, unix.ENOENT) {
 		return nil // a task has just deleted it

@@ -21,15 +21,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// unfinished begins the names of volumes that are being made or deleted. Recover removes them. Tasks can't name such a volume.
+// unfinished is the name prefix of volumes that are being created or deleted. Recover removes them. Tasks can't use such a name.
 const unfinished = "@new-"
 
 var errTaken = errors.New("a volume with the new name exists already")
 
-// newDraft returns a path at which to make a volume. An image there counts toward the limits like any other.
+// newDraft returns a temporary path for a new volume. An image there counts toward the limits like any other image.
 func (v *Volumes) newDraft() string { return filepath.Join(v.folder, unfinished+rand.Text()) }
 
-// makeEmpty makes an empty volume at the path draft, for the task's user. With the size 0, it has the default size.
+// makeEmpty creates an empty volume at the path draft, owned by the task's user. Size 0 means the default size.
 func (v *Volumes) makeEmpty(ctx context.Context, draft string, size int64, r volume.MountRequest) error {
 	user := v.config.payer(r)
 	done, err := v.waiting.Take(ctx, strconv.FormatInt(user, 10), 1)
@@ -93,7 +93,7 @@ func seal(draft string) (id string, _ error) {
 	return idOf(draft, info), file.Sync()
 }
 
-// publish seals a draft, and gives it its name, unless somebody has taken the name meanwhile.
+// publish seals a draft and renames it to name, unless the name has been taken meanwhile.
 func (v *Volumes) publish(ctx context.Context, draft, name string) (id string, _ error) {
 	id, err := seal(draft)
 	if err != nil {
@@ -118,7 +118,7 @@ func (v *Volumes) move(from, name string) error {
 	return errors.Join(atomicfile.SyncDir(v.folder), atomicfile.SyncDir(filepath.Dir(v.folder))) // the folder may be new, too
 }
 
-// headroom returns how much of a disk copies leave free, so that the volumes on it keep working.
+// headroom returns how many bytes of a disk a copy must leave free, so that the volumes on the disk keep working.
 func headroom(disk int64) int64 { return min(disk/20, 1<<30) }
 
 // checkDisk returns an error unless the disk has room for the given bytes, besides its headroom.

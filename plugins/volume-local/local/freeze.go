@@ -20,8 +20,8 @@ import (
 // These are the ioctls FIFREEZE and FITHAW.
 const freezeRequest, thawRequest = 0xc0045877, 0xc0045878
 
-// whileFrozen freezes the image whose top folder is open, calls do, and returns how long the image was frozen. Never
-// pass a volume that is a folder: that would freeze the machine's disk.
+// whileFrozen freezes an image's file system, calls do, and returns how long the freeze lasted. top is the image's top
+// folder. Never pass a volume that is a plain folder: that would freeze the machine's disk.
 func whileFrozen(ctx context.Context, top *os.File, do func() error) (paused time.Duration, _ error) {
 	dismiss, err := startGuard(ctx, top)
 	if err != nil {
@@ -41,7 +41,7 @@ func whileFrozen(ctx context.Context, top *os.File, do func() error) (paused tim
 
 func thaw(top *os.File) error { return unix.IoctlSetInt(int(top.Fd()), thawRequest, 0) } //nolint:gosec // a descriptor
 
-// startGuard starts a process that thaws a file system as soon as the plugin ends. The kernel doesn't do that.
+// startGuard starts a process that thaws a file system as soon as the plugin ends. The kernel would leave it frozen.
 func startGuard(ctx context.Context, top *os.File) (dismiss func(), _ error) {
 	fsfreeze, err := command(ctx, "fsfreeze")
 	if err != nil {
@@ -71,7 +71,7 @@ func moveToAgentsCgroups(pid int) {
 	own, _ := os.ReadFile("/proc/self/cgroup")
 	agents, _ := os.ReadFile("/proc/" + strconv.Itoa(os.Getppid()) + "/cgroup")
 	for line := range strings.Lines(string(agents)) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // a number, the controllers of version 1, and the path
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // ID, cgroup v1 controllers, path
 		if len(fields) < 3 || strings.Contains(string(own), line) {
 			continue
 		}

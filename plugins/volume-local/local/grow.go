@@ -18,7 +18,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// growing is an extended attribute that an image has while it's larger than its file system. It holds the previous size.
+// growing is an extended attribute that is set while an image file is larger than its file system. It holds the previous size.
 const growing = "trusted.mezzo.growing"
 
 // sizeOf returns how large an image's file system is.
@@ -29,8 +29,8 @@ func sizeOf(image string, info os.FileInfo) int64 {
 	return info.Size()
 }
 
-// grow makes an image at least as large as size. If nobody uses the image, it also finishes what an earlier call has begun. at is where
-// this agent mounts it.
+// grow makes an image at least size bytes large. If the image isn't mounted, grow also finishes an interrupted resize.
+// at is this agent's mount point for the image.
 func (v *Volumes) grow(ctx context.Context, image, at string, size int64) error {
 	info, err := os.Stat(image)
 	if err != nil {
@@ -90,8 +90,8 @@ func resizeOnline(ctx context.Context, image string) error {
 	return err
 }
 
-// resizeOffline grows a file system that isn't mounted. Interrupting that could damage it, so the programs outlive both the call and the
-// plugin. They inherit a lock, for which the next attempt waits.
+// resizeOffline grows a file system that isn't mounted. Interrupting that could damage it, so the programs outlive both
+// the call and the plugin. They inherit a file lock, which the next attempt waits for.
 func resizeOffline(ctx context.Context, image string) error {
 	file, err := os.Open(image)
 	if err != nil {
@@ -113,7 +113,7 @@ func resizeOffline(ctx context.Context, image string) error {
 		return runDetached(cmd)
 	}
 	var exit *exec.ExitError
-	if err := finish("e2fsck", "-f", "-p", image); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) { // 1: it has corrected something
+	if err := finish("e2fsck", "-f", "-p", image); err != nil && (!errors.As(err, &exit) || exit.ExitCode() != 1) { // 1: it fixed errors
 		return err
 	}
 	return finish("resize2fs", image)

@@ -15,15 +15,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
-// folderID is the extended attribute that has the ID of a volume that is a folder. Tasks can't see or change it.
+// folderID is the extended attribute that holds the ID of a folder volume. Tasks can't see or change it.
 const folderID = "trusted.mezzo.id"
 
 var errMissing = sdk.Errorf(sdk.NotFound, "this machine has no such volume")
 
 // idOf returns a volume's ID, or "" if it can't have one.
 //
-// The ID of an image is the UUID of its file system. So every image has one, even on a full disk, and keeps it when somebody copies the
-// file to a new disk. A folder gets its ID when it's first asked for.
+// The ID of an image is the UUID of its file system. So every image has an ID, even on a full disk, and keeps it when
+// somebody copies the file to a new disk. A folder gets its ID when it's first asked for.
 func idOf(path string, info os.FileInfo) string {
 	if !info.IsDir() {
 		return imageID(path)
@@ -32,7 +32,7 @@ func idOf(path string, info os.FileInfo) string {
 		random := make([]byte, 16)
 		_, _ = rand.Read(random) // it never fails
 		if unix.Setxattr(path, folderID, []byte(formatUUID(random)), unix.XATTR_CREATE) == nil && atomicfile.SyncDir(path) != nil {
-			_ = unix.Removexattr(path, folderID) // nobody may learn an ID that a power cut could take back
+			_ = unix.Removexattr(path, folderID) // never reveal an ID that a power failure could lose
 		}
 	}
 	return attribute(path, folderID)
@@ -51,14 +51,15 @@ func formatUUID(b []byte) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// renewID gives the copy of an image an ID of its own.
+// renewID gives a copied image a new ID.
 func renewID(ctx context.Context, image string) error {
-	// Without this feature, checksums depend on the UUID, and changing it takes a full check. A file system without checksums refuses it.
+	// Without this feature, checksums depend on the UUID, so changing the UUID takes a full check. A file system
+	// without checksums refuses the feature.
 	_ = run(ctx, "tune2fs", "-O", "metadata_csum_seed", image)
 	return run(ctx, "tune2fs", "-U", "random", image)
 }
 
-// find describes a volume. It returns an error if the volume is missing, or if wanted is set and differs from the volume's ID.
+// find stats a volume. It returns an error if the volume is missing, or if wanted is set and differs from the volume's ID.
 func find(path, wanted string) (os.FileInfo, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {

@@ -18,25 +18,25 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// team_share limits the data in volumes, and not their sizes: most volumes have the default size and stay nearly empty, and a limit on
-// sizes would allow only a few of them. The room that is left is divided among the mounted volumes, and ext4 withholds the rest of each
-// volume's free space. So a write fails cleanly, and the limit holds however late the next division is.
+// team_share limits the data in volumes, not their sizes: most volumes have the default size and stay nearly empty, so a limit on
+// sizes would allow only a few. The plugin periodically divides the remaining space among the mounted volumes, and has ext4 reserve
+// the rest of each volume's free space. So a write fails cleanly, and the limit holds even if the next division is late.
 
 // rationInterval is the shortest pause between two divisions.
 const rationInterval = 250 * time.Millisecond
 
-// overhead returns how much an image's journal and inodes can grow to. ext4 can't withhold those.
+// overhead returns the maximum size of an image's journal and inodes. ext4's reserve doesn't limit those.
 func overhead(size int64) int64 { return size / 32 }
 
-// account is what the volumes of one payer have.
+// account is the disk usage of one payer's volumes.
 type account struct {
 	taken     int64 // what counts against the share
-	data      int64 // what they really hold. Only that reduces the shares of others, or empty volumes could take those away.
-	unwritten int64 // what their files have, but haven't taken from the disk yet
+	data      int64 // their actual data. Only this reduces others' shares, or empty volumes could use those up.
+	unwritten int64 // bytes in their files that aren't on the disk yet
 	mounts    []*claim
 }
 
-// claim is a request for room, and how much of it is granted.
+// claim is a request for space, and how much of it is granted.
 type claim struct {
 	at            string // the mount point
 	wanted, given int64
@@ -60,14 +60,14 @@ func (v *Volumes) accounts() (all map[string]*account, data int64, _ error) {
 		a.data += max(onDisk, inFiles)
 		data += max(onDisk, inFiles)
 		a.unwritten += max(inFiles-onDisk, 0)
-		if at != "" && onDisk < file.Size { // a reserved volume has all its room already
+		if at != "" && onDisk < file.Size { // a reserved volume already has all its space
 			a.mounts = append(a.mounts, &claim{at: at, wanted: max(file.Size-inFiles, 0)})
 		}
 	}
 	return all, data, err
 }
 
-// mountPoints returns where volumes are in use, by their names.
+// mountPoints returns the mount points of the volumes in use, by volume name.
 func (v *Volumes) mountPoints() map[string]string {
 	points := map[string]string{}
 	agents, _ := os.ReadDir(v.mounts) // it's made when it's first needed
@@ -85,7 +85,7 @@ func (c Config) shareOf(disk, others int64) int64 {
 	return int64(c.TeamShare * float64(max(disk-others, 0)))
 }
 
-// leftFree returns how much of a disk the volumes leave to others, such as a master. It's less than the headroom of
+// leftFree returns how many bytes of a disk the volumes leave free for others, such as a master. That's less than the headroom of
 // copies, and less than isolator-disk keeps free, so copies and sandboxes run out of space before a volume does.
 func leftFree(disk int64) int64 { return headroom(disk) / 2 }
 
@@ -112,7 +112,7 @@ func (v *Volumes) checkShare(payer string, more int64) error {
 	return nil
 }
 
-// keepRationing divides the room again and again, until ctx ends. With many volumes, it does so less often.
+// keepRationing calls ration periodically until ctx ends. With many volumes, it does so less often.
 func (v *Volumes) keepRationing(ctx context.Context) {
 	var warned time.Time
 	for pause := rationInterval; backoff.Sleep(ctx, pause) == nil; {
@@ -125,7 +125,7 @@ func (v *Volumes) keepRationing(ctx context.Context) {
 	}
 }
 
-// ration divides the room on the disk among the payers, and each payer's part among its mounted volumes.
+// ration divides the free disk space among the payers, and each payer's part among its mounted volumes.
 func (v *Volumes) ration() error {
 	if v.config.TeamShare == 0 || len(v.mountPoints()) == 0 {
 		return nil
@@ -167,7 +167,7 @@ func divide(room int64, claims []*claim) {
 	}
 }
 
-// withhold keeps everybody, even root, from using more of a volume's free space than it was given. That lasts until it's unmounted.
+// withhold keeps everybody, even root, from using more of a volume's free space than the claim was given. That lasts until unmount.
 func (c *claim) withhold() error {
 	top, err := unix.Open(filepath.Join(c.at, contents), unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -41,10 +41,10 @@ func askedSize(options map[string]string) (int64, error) {
 	return int64(size), nil
 }
 
-// perUser returns how large the volumes of one user can be together, or 0 if there is no limit.
+// perUser returns the limit on the total size of one user's volumes, or 0 if there is no limit.
 func (c Config) perUser() int64 { return int64(cmp.Or(c.MaxSizePerUser, c.MaxTotalSize/2)) }
 
-// defaultSize returns the size of a new volume whose task asks for none. 0 stands for a folder.
+// defaultSize returns the size of a new volume if the task sets no size. 0 means a plain folder.
 func (c Config) defaultSize(disk int64) int64 {
 	if c.Size != nil {
 		return int64(*c.Size)
@@ -61,7 +61,7 @@ func (c Config) defaultSize(disk int64) int64 {
 	return max(size&^(1<<20-1), leastSize)
 }
 
-// space returns the size of the file system that has a path, and how much of it is free.
+// space returns the total and free bytes of the file system that contains path.
 func space(path string) (all, free int64, err error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(path, &fs); err != nil {
@@ -70,13 +70,13 @@ func space(path string) (all, free int64, err error) {
 	return int64(fs.Blocks) * int64(fs.Frsize), int64(fs.Bavail) * int64(fs.Frsize), nil //nolint:gosec,unconvert // the types depend on the architecture
 }
 
-// Parts of the refusals for a limit.
+// Parts of the error messages for exceeded limits.
 const (
 	tooMuch = "%s would have %d MiB, but %s is %d MiB; %s, or ask the agent's operator to raise the limit"
 	advice  = "delete some with 'mezzo job volume delete' or 'mezzo volumes local delete'"
 )
 
-// checkRoom returns an error if a user's volume may not go from one size to another. The caller holds v.creating.
+// checkRoom returns an error if a user's volume may not grow from one size to another. The caller holds v.creating.
 func (v *Volumes) checkRoom(user string, from, to int64) error {
 	disk, free, err := space(v.folder)
 	if err != nil {
@@ -127,7 +127,6 @@ func (v *Volumes) sizes(user string) (all, own int64, err error) {
 	return all, own, err
 }
 
-// attribute returns the value of an extended attribute, or "".
 func attribute(path, name string) string {
 	var value [256]byte
 	n, err := unix.Getxattr(path, name, value[:])

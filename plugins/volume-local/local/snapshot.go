@@ -19,7 +19,7 @@ import (
 
 var _ volume.Copier = (*Volumes)(nil)
 
-// SnapshotVolume copies a volume as it is at one moment.
+// SnapshotVolume makes a point-in-time copy of a volume.
 func (v *Volumes) SnapshotVolume(ctx context.Context, r volume.SnapshotVolumeRequest) (made volume.Snapshot, err error) {
 	draft := v.newDraft()
 	defer os.RemoveAll(draft) //nolint:errcheck // Recover tries again
@@ -30,7 +30,7 @@ func (v *Volumes) SnapshotVolume(ctx context.Context, r volume.SnapshotVolumeReq
 	return made, refusal(err)
 }
 
-// copyVolume keeps the volume's lock, so calls that would mount or change the volume wait.
+// copyVolume copies a volume to draft. It holds the volume's lock, so calls that would mount or change the volume wait.
 func (v *Volumes) copyVolume(ctx context.Context, r volume.SnapshotVolumeRequest, draft string) (paused time.Duration, _ error) {
 	unlock, err := v.lock(ctx, r.Volume)
 	if err != nil {
@@ -59,7 +59,6 @@ func (v *Volumes) copyVolume(ctx context.Context, r volume.SnapshotVolumeRequest
 	return 0, v.copyFolder(ctx, top, draft)
 }
 
-// copyFolder copies a volume that is a folder.
 func (v *Volumes) copyFolder(ctx context.Context, top *os.File, draft string) error {
 	if err := os.Mkdir(draft, 0o700); err != nil {
 		return err
@@ -76,7 +75,7 @@ func (v *Volumes) copyFolder(ctx context.Context, top *os.File, draft string) er
 	return err
 }
 
-// copyImage copies the image whose top folder is open.
+// copyImage copies an image to draft. top is the image's mounted top folder.
 func (v *Volumes) copyImage(ctx context.Context, image string, top *os.File, draft string) (paused time.Duration, _ error) {
 	if err := syncAll(top); err != nil { // this shortens the pause, and shows how much room the copy needs
 		return 0, err
@@ -111,10 +110,11 @@ func (v *Volumes) prepareCopy(ctx context.Context, from, to *os.File) (copyData 
 	if err := unix.Fstat(source, &file); err != nil {
 		return nil, err
 	}
-	// Shared blocks need new space when they're overwritten, so reserved volumes don't share any. This only tries the first block.
+	// Shared blocks need new space when they're overwritten, so reserved volumes don't share any. Cloning the first
+	// block tests for reflinks.
 	reflinks := !v.config.Reserve && unix.IoctlFileCloneRange(target, &unix.FileCloneRange{Src_fd: int64(source), Src_length: 64 << 10}) == nil
 	if err := v.checkShare(attribute(from.Name(), maker), file.Blocks*512+overhead(file.Size)); err != nil {
-		return nil, err // or the copy would take the room that the original needs
+		return nil, err // or the copy would take space that the original needs
 	}
 	if err := v.claimRoom(from.Name(), to, file.Size); err != nil {
 		return nil, err

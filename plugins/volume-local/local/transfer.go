@@ -68,7 +68,6 @@ func (v *Volumes) ImportVolume(ctx context.Context, t volume.Target, from io.Rea
 	return made, refusal(err)
 }
 
-// prepareImport makes the empty volume that an import fills.
 func (v *Volumes) prepareImport(ctx context.Context, t volume.Target, draft string) error {
 	size := int64(min(t.SizeBytes, math.MaxInt64))
 	if size != 0 && size < leastSize {
@@ -118,7 +117,7 @@ func (v *Volumes) fill(ctx context.Context, draft string, from io.Reader) error 
 	return syncAll(top)
 }
 
-// readBack returns the hash of a draft's export.
+// readBack returns the SHA-256 hash of a draft's export, read from the disk.
 func (v *Volumes) readBack(ctx context.Context, draft string) (string, error) {
 	if err := dropCache(ctx, draft); err != nil {
 		return "", err

@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// lock waits until no other call works on a volume's name.
+// lock locks a volume's name against other calls.
 func (v *Volumes) lock(ctx context.Context, name string) (unlock func(), _ error) {
 	return v.names.Take(ctx, name, 1)
 }
@@ -29,7 +29,7 @@ func (v *Volumes) checkUnmounted(instance, name string) error {
 	return nil
 }
 
-// checkUnused returns an error if a task or an export uses a volume. The caller has the volume's lock.
+// checkUnused returns an error if a task or an export uses a volume. The caller holds the volume's lock.
 func (v *Volumes) checkUnused(ctx context.Context, instance, name string, info os.FileInfo) error {
 	if v.exports.of(name) != notExported {
 		return errExported
@@ -42,22 +42,21 @@ func (v *Volumes) checkUnused(ctx context.Context, instance, name string, info o
 
 var errExported = errors.New("it's being exported; try again when that has ended")
 
-// exportState says how a volume is being exported.
 type exportState int
 
 const (
 	notExported  exportState = iota
 	exportedLive             // tasks may mount it
-	exportedIdle             // they may not
+	exportedIdle             // tasks may not mount it
 )
 
-// exports are the running exports. They don't keep their volumes' locks, because they can take hours.
+// exports are the running exports. They don't hold their volumes' locks, because they can take hours.
 type exports struct {
 	mu      sync.Mutex
 	running []*volume.ExportVolumeRequest
 }
 
-// begin notes an export until end is called. The caller has the volume's lock.
+// begin records an export until end is called. The caller holds the volume's lock.
 func (e *exports) begin(r *volume.ExportVolumeRequest) (end func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
