@@ -14,7 +14,7 @@ import (
 // An alias attracts requests just as a job's name does. So the policies are asked about an alias as if it were a job's name, and
 // every rule about names applies. Otherwise, anyone who may run one job could take the requests meant for other jobs.
 
-// aliasClaim is an alias that a step adds to a job.
+// aliasClaim is an alias that a step of a request adds to a job.
 type aliasClaim struct {
 	step int
 	job  *jobObject
@@ -23,7 +23,7 @@ type aliasClaim struct {
 
 type groupAlias struct{ group, alias string }
 
-// decideAliases turns the verdict on an allowed step into a denial if the step adds an alias that the caller may not take.
+// decideAliases denies each allowed step that adds an alias that the caller may not take. It updates all in place.
 func (t *Team) decideAliases(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	var claims []aliasClaim
@@ -56,14 +56,13 @@ func (t *Team) decideAliases(ctx context.Context, steps []step, all []verdict) e
 	return nil
 }
 
-// renamed returns the job under the name of the alias.
+// renamed returns a copy of the job whose name is the job name that corresponds to the alias.
 func (c aliasClaim) renamed() *jobObject {
 	v, renamed := *c.job.version, *c.job
 	v.Spec.Name, renamed.version = job.NameOfAlias(v.Spec.Name, c.alias), &v
 	return &renamed
 }
 
-// deniedJob is a job that the caller may not run.
 type deniedJob struct {
 	name string
 	verdict

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Caller is who has sent a request.
+// Caller is the sender of a request.
 type Caller struct {
 	remoteauth.Identity
 
@@ -21,14 +21,14 @@ type Caller struct {
 
 	// team is the team that the request is for, if any.
 	team string
-	// via asks the masters about a caller whose credentials the scheduler doesn't have. It's nil for all other callers.
+	// via is used to ask the masters if the scheduler doesn't have the caller's credentials. Otherwise, it's nil.
 	via Authorize
 }
 
 // Name returns the caller's name for messages.
 func (c Caller) Name() string { return cmp.Or(c.Principal, "an anonymous client") }
 
-// author returns to whom the caller's jobs are attributed.
+// author returns the principal to record as the author of the caller's jobs.
 func (c Caller) author() string {
 	if c.HeadOf != nil {
 		return c.HeadOf.Author()
@@ -36,9 +36,9 @@ func (c Caller) author() string {
 	return c.Principal
 }
 
-// Standing is a caller's place in a team, according to the configuration and the shared teams. The zero value is an outsider.
+// Standing is a caller's rights in a team, according to the configuration and the shared teams. The zero value is an outsider.
 type Standing struct {
-	// Membership is the field of that name in the policies' input.
+	// Membership is the value of the "membership" field in the policies' input.
 	Membership string
 	Viewer     bool
 	// Deploys has the names of the jobs that the caller may deploy. A name that ends with * is a prefix.
@@ -55,12 +55,12 @@ func (s Standing) IsMember() bool {
 // InTeam reports whether the caller is a member, an admin, a viewer, a deployer or a head.
 func (s Standing) InTeam() bool { return s.IsMember() || s.Viewer || len(s.Deploys)+len(s.Workers) > 0 }
 
-// Covers reports whether s gives at least the rights of another standing.
+// Covers reports whether s gives at least the same rights as other.
 func (s Standing) Covers(other Standing) bool {
 	return s.IsMember() || s.Membership == other.Membership && s.Viewer == other.Viewer && slices.Equal(s.Deploys, other.Deploys)
 }
 
-// allows replaces the allow rules when the policies don't govern jobs. It grants the same rights as the shipped policies.
+// allows is the fallback for the allow rules when the policies don't govern jobs. It grants the same rights as the shipped policies.
 func (s Standing) allows(action authorizer.Action, o object) bool {
 	if len(s.Workers) > 0 {
 		return headMay(s.Workers, action, o)

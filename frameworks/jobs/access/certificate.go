@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Certificates describes the certificates of the routes of a job that the caller may view.
+// Certificates returns the certificate status of a job's routes. j must be a job that the caller may view.
 func (t *Team) Certificates(j *job.Job) []job.CertificateStatus {
 	if len(j.Routes()) == 0 {
 		return nil

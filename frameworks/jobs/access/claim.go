@@ -14,10 +14,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A job keeps its claims when its author leaves, but loses them when its team loses the right to them. So the policies are asked about the
-// team itself: when somebody makes a claim, to learn whether it rests on the team's right, and again whenever the policies change.
+// A job keeps its claims when its author leaves, but loses them when its team loses the right to them. So the policies are also asked with
+// the team's own identity: when a user makes a claim, to learn whether the team has that right too, and again whenever the policies change.
 
-// askAsTeam returns a way to ask the masters with a team's own credentials.
+// askAsTeam returns an Authorize function that uses the team's own credentials.
 func askAsTeam(t *scheduler.Team) Authorize {
 	master := &remoteauth.Checker{Config: remoteauth.Config{Masters: t.Masters, Unavailable: job.ErrUnavailable}}
 	return func(ctx context.Context, _ string, q remoteauth.Question) (remoteauth.Answer, error) {
@@ -29,7 +29,7 @@ func askAsTeam(t *scheduler.Team) Authorize {
 	}
 }
 
-// claimant asks one revision of the policies about a team's claims. Its methods return scheduler.ErrStale if another revision answers.
+// claimant asks one revision of the policies about a team's claims. Its methods return scheduler.ErrStale if the revision has changed.
 type claimant struct {
 	team     *Team
 	revision string
@@ -58,11 +58,11 @@ func (c claimant) decide(ctx context.Context, action authorizer.Action, versions
 type ruling struct {
 	// denied has a reason for each claim that the team lacks.
 	denied map[string]string
-	// frozen is set if a rule denies all changes, as in a change freeze. That says nothing about claims, so it must not end all routes.
+	// frozen is set if a rule denies all changes, as in a change freeze. Such a denial isn't about claims, so it revokes no routes.
 	frozen bool
 }
 
-// rule returns the rulings about the jobs of some versions, by name. It leaves out the jobs whose claims are all allowed.
+// rule returns a ruling for each version's job, by job name. It omits the jobs whose claims are all allowed.
 func (c claimant) rule(ctx context.Context, versions []*job.Version) (map[string]ruling, error) {
 	rulings := map[string]ruling{}
 	for _, action := range append(slices.Clone(routeActions), authorizer.ManageFrontDoor) {
@@ -127,7 +127,7 @@ func forEachClaim(v *job.Version, action authorizer.Action) (parts []*job.Versio
 	return parts
 }
 
-// claimGrants returns the claims that some allowed steps make. Without policies, there is nothing to note.
+// claimGrants returns the claims that the allowed steps make. The result is empty if there are no policies.
 func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, verdicts []verdict) (scheduler.ClaimGrants, error) {
 	var versions []*job.Version
 	var revision string
@@ -140,7 +140,7 @@ func claimGrants(ctx context.Context, t *Team, state *job.State, steps []step, v
 		return scheduler.ClaimGrants{}, nil
 	}
 	rulings, err := newClaimant(t.team, revision).rule(ctx, versions)
-	if err == nil && len(rulings) > 0 { // the team may have lost the right only just now, and the caller with it
+	if err == nil && len(rulings) > 0 { // the team, and thus the caller, may have just lost the right
 		_, err = t.allow(ctx, state, steps)
 	}
 	grants := scheduler.ClaimGrants{}

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// claimRound is how often the revisions of the policies and the teams are looked at.
+	// claimRound is the interval for polling the revisions of the policies and the teams.
 	claimRound = 2 * time.Second
-	// claimLifetime is the longest that an answer is reused while both revisions stay the same. Policies can depend on time or on servers.
+	// claimLifetime limits how long an answer is cached while both revisions stay the same. Policies can depend on time or on servers.
 	claimLifetime = 10 * time.Minute
 )
 
@@ -32,7 +32,7 @@ type claimWatch struct {
 	checks map[string]claimCheck
 }
 
-// claimCheck is what the policies were last asked about a job.
+// claimCheck records the last policy check of a job's claims.
 type claimCheck struct {
 	asked   time.Time
 	version *job.Version
@@ -41,9 +41,9 @@ type claimCheck struct {
 	doubted []string
 }
 
-// WatchClaims takes hosts, ports and front doors from a team's jobs when the team loses the right to them, and gives hosts and ports
-// back when it has the right again. Nothing changes while the policies can't be asked. Only the leader may call it.
-// It returns when ctx ends.
+// WatchClaims revokes the hosts, ports and front doors of a team's jobs when the team loses the right to them. It
+// restores hosts and ports when the team regains the right. Nothing changes while the policies are unavailable. Only
+// the leader may call WatchClaims, which returns when ctx ends.
 func WatchClaims(ctx context.Context, t *scheduler.Team, teamsRevision func() string) {
 	w := &claimWatch{claimant: newClaimant(t, "")}
 	for backoff.Sleep(ctx, claimRound) == nil {
@@ -77,10 +77,10 @@ func (w *claimWatch) pass(ctx context.Context, teams string) error {
 	return failed
 }
 
-// check asks about a job if a check is due. A claim ends only after denials in two rounds, so a quickly undone mistake does no harm.
+// check rechecks a job's claims when due. Revoking a claim takes denials in two rounds, so a quickly undone mistake is harmless.
 func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	last := w.checks[j.Name]
-	// The authorizer can get new teams later than the scheduler, so it's asked again after a change, with pauses that double.
+	// The authorizer can learn of team changes later than the scheduler, so after a change, ask again with exponential backoff.
 	lifetime := min(last.asked.Sub(w.changed), claimLifetime)
 	if last.version == j.Current() && last.claims.Equal(j.Claims) && time.Since(last.asked) < lifetime {
 		return nil
@@ -93,7 +93,7 @@ func (w *claimWatch) check(ctx context.Context, j *job.Job) error {
 	next := j.Claims.Checked(r.denied)
 	check := claimCheck{asked: time.Now(), version: j.Current(), claims: j.Claims}
 	isNews := func(claim string) bool { return !j.Claims.HasLost(claim) && !slices.Contains(last.doubted, claim) }
-	revived := next.HasLost(job.DoorClaim) && !j.Stopped && j.Current().Spec.Task.FrontDoor != nil // by an automatic rollback
+	revived := next.HasLost(job.DoorClaim) && !j.Stopped && j.Current().Spec.Task.FrontDoor != nil // restarted by an automatic rollback
 	switch {
 	case r.frozen || next.Equal(j.Claims) && !revived:
 	case slices.ContainsFunc(next.Lost, isNews):

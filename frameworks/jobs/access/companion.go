@@ -13,11 +13,11 @@ import (
 // singleFields are the fields of the policies' input that can hold only one task's value.
 var singleFields = []string{"user", "image", "seccomp_profile"}
 
-// decideEachTask decides whether jobs may run. A pod, or a job with init steps or sidecars, must be allowed with each
-// of its tasks in the main task's place. Otherwise, a rule about task.image or labels would miss the other tasks.
+// decideEachTask decides whether jobs may run. A job with several tasks (a pod, init steps or sidecars) is checked once
+// per task, as if that task were the main task. Otherwise, a rule about task.image or labels would miss the other tasks.
 func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts []verdict, _ error) {
 	for len(verdicts) < len(objects) {
-		var copies []object // only about one question's worth, because each job can have dozens
+		var copies []object // about one question's worth, because each job can have dozens of tasks
 		starts := []int{0}
 		for n := len(verdicts); n < len(objects) && len(copies) < remoteauth.MaxObjects; n++ {
 			copies = append(copies, forEachTask(objects[n])...)
@@ -36,7 +36,7 @@ func (t *Team) decideEachTask(ctx context.Context, objects []object) (verdicts [
 	return verdicts, nil
 }
 
-// forEachTask returns a copy of a job for each of its tasks, with that task's labels and singleFields. The lists still cover all tasks.
+// forEachTask returns a copy of a job for each of its tasks, with that task's labels and singleFields. List fields still cover all tasks.
 func forEachTask(o object) (copies []object) {
 	j, isJob := o.(*jobObject)
 	if !isJob || len(j.version.Spec.Task.Containers) == 0 {

@@ -15,9 +15,9 @@ import (
 // verdict is the final decision about an object.
 type verdict struct {
 	allowed bool
-	// reason is empty if no rule has one, or if the caller's standing isn't enough.
+	// reason is empty if no rule gives a reason, or if the denial comes from the caller's standing.
 	reason string
-	// revision is that of the policies. It's empty if there are none.
+	// revision is the revision of the policies. It's empty if there are no policies.
 	revision string
 }
 
@@ -68,7 +68,8 @@ func nextBatch(objects []object) (batch []map[string]any, _ error) {
 	return batch, nil
 }
 
-// filter is like decide, given the answer to a question without objects. If that answer has a predicate, the master isn't asked again.
+// filter is like decide, but evaluates the predicate in a, the answer to a question without objects. It asks the master
+// only if a has no predicate.
 func (p *Policies) filter(ctx context.Context, c Caller, action authorizer.Action, a remoteauth.Answer, objects []object) ([]verdict, error) {
 	if a.Filter == nil {
 		return p.decide(ctx, c, action, objects)
@@ -94,7 +95,7 @@ func (p *Policies) SeesWhole(ctx context.Context, c Caller, teams []*Team) ([]bo
 	return areAllowed(verdicts), err
 }
 
-// The parts of the scheduler that have their own treatment.
+// The values of the "part" field in the policies' input.
 const (
 	Audit   = "audit"
 	Backup  = "backup"
@@ -127,7 +128,7 @@ type Permit struct {
 	part string
 }
 
-// ForScheduler decides whether a caller may get a part of the scheduler, such as its Metrics.
+// ForScheduler decides whether a caller may access a part of the scheduler, such as Metrics.
 func (p *Policies) ForScheduler(ctx context.Context, c Caller, membership, part string) (Permit, error) {
 	action := authorizer.ViewScheduler
 	if part == Backup || part == Audit { // both have what is private to each team
@@ -141,10 +142,10 @@ func (p *Policies) ForScheduler(ctx context.Context, c Caller, membership, part 
 	return Permit{verdicts[0], part}, nil
 }
 
-// Allowed reports whether the caller may go on.
+// Allowed reports whether the request may proceed.
 func (p Permit) Allowed() bool { return p.allowed }
 
-// Refuse records the denial, and returns its error. advice says who may make the request.
+// Refuse writes the denial to the audit log, and returns a 403 error. advice tells the caller who may make the request.
 func (p Permit) Refuse(ctx context.Context, advice string) error {
 	if p.reason != "" {
 		advice += ", unless the policies say otherwise: " + p.reason

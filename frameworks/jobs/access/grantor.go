@@ -15,16 +15,16 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// A head gets its rights from its job.Grantor, and only while that person has them. The scheduler keeps nobody's credentials. To ask the
-// masters about the person, it signs in as the shared team, which requires the cluster's key. For a team block, only membership counts.
+// A head has the rights of its job.Grantor, and only while that user still has them. The scheduler stores no user
+// credentials, so it asks the masters about the grantor by signing in as the shared team, which requires the cluster's
+// key. For a team block, only membership counts.
 
-// absentCaller returns a Caller for a grantor, who hasn't sent the request, so that the masters can be asked about that person.
+// absentCaller returns a Caller that represents a grantor in policy questions, although the grantor didn't send the request.
 func absentCaller(t *scheduler.Team, g *job.Grantor) Caller {
 	who := remoteauth.Identity{Principal: g.Principal, Groups: g.Groups, Claims: g.Claims}
 	return Caller{Identity: who, team: t.Name, via: askAsTeam(t)}
 }
 
-// subject returns the Subject of a question about the caller.
 func (c Caller) subject() *server.Principal {
 	if c.via == nil {
 		return nil
@@ -38,7 +38,7 @@ func (p *Policies) userOf(ctx context.Context, c Caller) (*server.Principal, err
 	return answer.User, err
 }
 
-// headGrants returns the grantors of the heads that some allowed steps run.
+// headGrants returns the grantor for each head that the allowed steps run, by job name.
 func headGrants(ctx context.Context, t *Team, steps []step) (map[string]*job.Grantor, error) {
 	var g *job.Grantor
 	if c := t.caller; c.Principal != "" {
@@ -58,17 +58,17 @@ func headGrants(ctx context.Context, t *Team, steps []step) (map[string]*job.Gra
 	return grants, err
 }
 
-// Head is a head that asks for an action on some of its workers.
+// Head describes a head's request to perform an action on some of its workers.
 type Head struct {
 	Team    *scheduler.Team
 	Job     *job.Job
 	Workers []string
 	Action  authorizer.Action
-	// StandingOf returns what somebody is in the team now.
+	// StandingOf returns a caller's current standing in the team.
 	StandingOf func(Caller) Standing
 }
 
-// WorkersOf returns the workers for which a head's grantor still has the right. If there are none, it returns a refusal.
+// WorkersOf returns the workers on which a head's grantor may still perform the action. If there are none, it returns a 403 error.
 func (p *Policies) WorkersOf(ctx context.Context, h Head) ([]string, error) {
 	g := h.Job.Grantor
 	if g == nil {

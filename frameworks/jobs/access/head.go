@@ -11,7 +11,7 @@ import (
 // grantRecord is the action in audit records for the steps of a grant.
 const grantRecord = "GRANT_DISPATCH"
 
-// headMay reports whether the token of a head with some workers is enough for an action.
+// headMay reports whether the token of a head with these workers allows an action on o.
 func headMay(workers []string, action authorizer.Action, o object) bool {
 	name, operation := o.Field("name").Text(), o.Field("operation").Text()
 	isDispatch := slices.Contains(workers, o.Field("dispatch_of").Text())
@@ -31,11 +31,11 @@ func headMay(workers []string, action authorizer.Action, o object) bool {
 	return false
 }
 
-// grants returns the steps that hand the caller's rights over workers to heads. The given steps are those that make new
-// versions, of heads, of workers or of other jobs.
+// grants returns the steps that delegate the caller's rights over workers to heads. versions has the steps that create
+// new versions of any jobs.
 //
-// The masters don't know a head's token. So the policies are asked whether the caller may do all that the token can,
-// whenever a head or one of its workers gets a new version. WorkersOf asks again at the head's requests.
+// The masters can't check a head's token. So whenever a head or one of its workers gets a new version, the policies are
+// asked whether the caller may do everything that the token allows. WorkersOf asks again for each of the head's requests.
 func (t *Team) grants(state *job.State, versions []step) (steps []step) {
 	proposed, heads := map[string]*job.Version{}, map[string]string{} // heads maps each worker to one of its heads
 	var workers []string

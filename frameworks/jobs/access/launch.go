@@ -12,7 +12,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// foreseeTasks adds what the master would deny the team when it launches some jobs. It asks with the team's own credentials.
+// foreseeTasks adds to denied the reasons why the master would reject the jobs' launches. It asks with the team's own credentials.
 func (t *Team) foreseeTasks(ctx context.Context, runs []step, denied denials) error {
 	for _, s := range runs {
 		v := s.object.(*jobObject).version //nolint:forcetypeassert // onVersion makes no others
@@ -64,7 +64,7 @@ func (t *Team) foreseeLaunch(ctx context.Context, v *job.Version) (reasons []str
 	return reasons, nil
 }
 
-// noRule stands in for the reason of a denial that has none.
+// noRule is the default reason for a denial.
 const noRule = "no rule of the policies allows it"
 
 func reasonOf(d remoteauth.Decision) string { return cmp.Or(d.Reason, noRule) }

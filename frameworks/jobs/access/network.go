@@ -10,17 +10,17 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// Routes and front doors concern all teams, so the right to change a job isn't enough for them. They have their own actions, which
-// policies don't allow unless they say so.
+// Routes and front doors affect all teams, so the right to change a job isn't enough for them. They have their own
+// actions, which are denied unless a policy explicitly allows them.
 
-// adminsOnly is the reason if the policies can't decide about those actions.
+// adminsOnly is the reason for denying a route or front door when the policies don't govern jobs.
 const adminsOnly = "only administrators may, unless policies with `governs_jobs := true` allow it; see docs/networks.md#policies"
 
-// routeActions has the actions that routes need. Policies that don't know TCP routes or wildcards must not allow them by a rule
-// for exact hosts.
+// routeActions has the actions that routes need. TCP routes and wildcards have separate actions, so that a rule written
+// for exact hosts doesn't allow them by accident.
 var routeActions = []authorizer.Action{authorizer.ClaimRoute, authorizer.ClaimTCPRoute, authorizer.ClaimWildcard}
 
-// routesFor returns those of a spec's routes that need an action.
+// routesFor returns the routes of a spec that need the given action.
 func routesFor(s *job.Spec, action authorizer.Action) (routes []job.Route) {
 	for _, r := range s.Routes {
 		switch {
@@ -33,8 +33,8 @@ func routesFor(s *job.Spec, action authorizer.Action) (routes []job.Route) {
 	return routes
 }
 
-// lacksSharedRight decides in place of policies that don't govern jobs. If nobody signs in, everybody is an
-// administrator. If there are no policies at all, nobody could grant a host to a team, so every team may claim hosts.
+// lacksSharedRight reports whether to deny a route or front door when the policies don't govern jobs. Without logins,
+// everybody is an administrator. Without any policies, nobody could grant a host to a team, so every team may claim hosts.
 func (c Caller) lacksSharedRight(action authorizer.Action, s Standing, hasPolicies bool) bool {
 	guarded := action == authorizer.ManageFrontDoor || slices.Contains(routeActions, action) && hasPolicies
 	return guarded && c.Principal != "" && s.Membership != authorizer.MembershipAdmin
@@ -64,7 +64,7 @@ func hasFrontDoor(j *job.Job) bool {
 	return j.Spec().Task.FrontDoor != nil || stable != nil && stable.Spec.Task.FrontDoor != nil
 }
 
-// decideSharedRights replaces the verdicts about the allowed steps that lack one of their sharedRights.
+// decideSharedRights denies each allowed step that lacks one of its sharedRights. It updates all in place.
 func (t *Team) decideSharedRights(ctx context.Context, steps []step, all []verdict) error {
 	state := t.state()
 	places, objects := map[authorizer.Action][]int{}, map[authorizer.Action][]object{}
@@ -90,7 +90,7 @@ func (t *Team) decideSharedRights(ctx context.Context, steps []step, all []verdi
 	return nil
 }
 
-// networkField returns one of a job's fields about the network.
+// networkField returns the value of a network-related field of the policies' input.
 func networkField(s *job.Spec, name string) authorizer.Value {
 	var texts []string
 	switch name {

@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// denials has what the policies would deny, by job.
+// denials maps a job's name to the reasons why the policies would deny the job.
 type denials map[string][]string
 
 func (d denials) add(name, text string) {
@@ -16,7 +16,7 @@ func (d denials) add(name, text string) {
 	}
 }
 
-// Plan says what Submit would do, and what the policies would deny. A caller gets the details only for jobs that the caller may view.
+// Plan says what Submit would do, and what the policies would deny. It includes details only for jobs that the caller may view.
 func (t *Team) Plan(ctx context.Context, ch Change) ([]job.Plan, error) {
 	if err := t.prepare(ctx, &ch); err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (t *Team) foresee(ctx context.Context, state *job.State, runs []step) (_ de
 	return denied, blind, nil
 }
 
-// alone returns plans that have nothing but the denials.
+// alone returns a plan for each denied job, with no details besides the denials.
 func (d denials) alone(runs []step) (plans []job.Plan) {
 	for _, s := range runs {
 		if reasons := d[s.job]; reasons != nil {
@@ -80,7 +80,8 @@ func (d denials) alone(runs []step) (plans []job.Plan) {
 	return plans
 }
 
-// censorPlans adds the denials. The plans after those of the submitted jobs are for jobs whose secrets would change.
+// censorPlans adds the denials to the plans, and hides what the caller may not view. The plans from index submitted on
+// are for other jobs whose secrets would change.
 func (t *Team) censorPlans(ctx context.Context, plans []job.Plan, submitted int, denied denials) (shown []job.Plan, _ error) {
 	state, objects := t.state(), make([]object, len(plans))
 	for n, p := range plans {

@@ -21,17 +21,17 @@ import (
 )
 
 const (
-	// freshTime is the longest that an answer about a read is used again. The scheduler doesn't learn when the policies change.
+	// freshTime limits how long an answer about a read is cached. It's short because the scheduler isn't notified of policy changes.
 	freshTime = time.Second
-	// askTime is how long a question may take, including the wait for its turn. It's less than the command line's timeout.
+	// askTime is the timeout for a question, including time in the queue. It's shorter than the command line's timeout.
 	askTime = 8 * time.Second
-	// quickTime replaces askTime if the request can go on without an answer. The masters then aren't asked again for outageTime.
+	// quickTime replaces askTime if the request can proceed without an answer. After a failure, the question isn't retried for outageTime.
 	quickTime, outageTime = time.Second, 5 * time.Second
 	// staleTime is how long, during an outage, an expired answer can still grant rights beyond the caller's standing.
 	staleTime = 5 * time.Minute
-	// questionsAtOnce limits concurrent questions to the master per principal and team. The gate doesn't limit those of streams.
+	// questionsAtOnce limits concurrent questions to the master per principal and team. Admission control doesn't cover streams.
 	questionsAtOnce = 4
-	// maxAnswers is how many answers are remembered.
+	// maxAnswers is the capacity of the answer cache.
 	maxAnswers = 2000
 )
 
@@ -52,7 +52,7 @@ type Policies struct {
 
 type answerKey [sha256.Size]byte
 
-// remembered is an answer about a read. After it has expired, only essential reads use it, and only during an outage.
+// remembered is a cached answer about a read. Once it has expired, only essential reads use it, and only during an outage.
 type remembered struct {
 	remoteauth.Answer
 
@@ -60,8 +60,8 @@ type remembered struct {
 	epoch int64
 }
 
-// inOutage returns the answer to use while nobody can decide a question. If the last answer is old, or the teams have
-// changed since, the caller may have lost the rights that it grants. Then only its denials count.
+// inOutage returns the answer to use while no master can decide a question. If the cached answer is old, or the teams
+// have changed since, the caller may have lost the rights that the answer grants, so only its denials count.
 func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	switch {
 	case r.until.IsZero():
@@ -72,13 +72,13 @@ func (r remembered) inOutage(q remoteauth.Question, epoch int64) remembered {
 	return remembered{r.Answer, time.Now().Add(outageTime), epoch}
 }
 
-// NewPolicies returns Policies that know no answers yet. Answers expire when epoch changes, as it must when the teams do.
+// NewPolicies returns Policies with an empty cache. The caller must change epoch when the teams change, which expires the cache.
 func NewPolicies(authorize Authorize, epoch *atomic.Int64) *Policies {
 	answers, _ := lru.New[answerKey, remembered](maxAnswers) // the size is valid
 	return &Policies{authorize: authorize, answers: answers, epoch: epoch}
 }
 
-// ask returns the answer to a question. An error that wraps job.ErrUnavailable means that nobody can decide now.
+// ask returns the answer to a question, from the cache if possible. The error wraps job.ErrUnavailable if no master can decide now.
 func (p *Policies) ask(ctx context.Context, c Caller, q remoteauth.Question) (remoteauth.Answer, error) {
 	if c.HeadOf != nil { // see Team.grants
 		return noRules(q), nil
@@ -153,13 +153,13 @@ func (p *Policies) askMaster(ctx context.Context, c Caller, q remoteauth.Questio
 	return answer, err
 }
 
-// recall returns the last answer to a question, if there is one, and whether it's still fresh.
+// recall returns the cached answer for a key, or the zero value, and whether the answer is still fresh.
 func (p *Policies) recall(key answerKey) (_ remembered, fresh bool) {
 	known, _ := p.answers.Get(key)
 	return known, time.Now().Before(known.until) && known.epoch == p.epoch.Load()
 }
 
-// keyOf returns the key for the answer to a question, if that can be remembered. Changes are always asked about.
+// keyOf returns the cache key for a question. Only reads of at most one object are cacheable; changes always go to the master.
 func keyOf(c Caller, q remoteauth.Question) (_ answerKey, cacheable bool) {
 	if !isRead(q.Action) || len(q.Objects) > 1 {
 		return answerKey{}, false
@@ -172,8 +172,8 @@ func isRead(action authorizer.Action) bool {
 	return action == authorizer.ViewJob || action == authorizer.ViewJobEndpoints || action == authorizer.ViewSecret || action == authorizer.ViewScheduler
 }
 
-// isEssential reports whether a read must work during an outage, because it keeps traffic flowing or helps to end the outage. It then
-// gets the last answer, or else the caller's standing decides.
+// isEssential reports whether a read must work during an outage, because it keeps traffic flowing or helps to end the
+// outage. Such a read falls back to the cached answer, or else to the caller's standing.
 func isEssential(q remoteauth.Question) bool {
 	if q.Action == authorizer.ViewScheduler && len(q.Objects) == 1 {
 		return q.Objects[0]["part"] == Metrics || q.Objects[0]["part"] == Members

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 )
 
-// forecastTime is how long a list of waiting jobs waits for one team's estimates.
+// forecastTime is how long WaitingJobs waits for a team's estimates.
 const forecastTime = time.Second
 
 // WaitingJob is a job that lacks instances.
@@ -21,15 +21,15 @@ type WaitingJob struct {
 	// Position is 0 if the job isn't in the queue, and Start is zero if there is no estimate.
 	Position int
 	Start    time.Time
-	// Launching is how many instances the scheduler is trying to place. It's 0 if the scheduler hasn't said so in time.
+	// Launching is how many instances the scheduler is trying to place. It's 0 if the scheduler didn't answer in time.
 	Launching int
 }
 
-// WaitingJobs returns the waiting jobs that the caller may view, those in the queue first. An outsider gets none instead of a refusal.
+// WaitingJobs returns the waiting jobs that the caller may view, queued jobs first. An outsider gets an empty list instead of an error.
 func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 	state := t.state()
 	jobs, err := t.visibleOf(ctx, slices.DeleteFunc(state.Jobs(), func(j *job.Job) bool { return !waits(j) }))
-	if err != nil || len(jobs) == 0 || t.team.CheckOwner() != nil { // then the stored jobs aren't this team's
+	if err != nil || len(jobs) == 0 || t.team.CheckOwner() != nil { // an owner error means that the jobs aren't this team's
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, forecastTime)
@@ -51,7 +51,7 @@ func (t *Team) WaitingJobs(ctx context.Context) ([]WaitingJob, error) {
 
 func waits(j *job.Job) bool { return !j.Stopped && (j.Queued || j.Waiting != "" && j.Wanted > 0) }
 
-// visibleOf returns those of some jobs that the caller may view.
+// visibleOf filters jobs down to those that the caller may view.
 func (t *Team) visibleOf(ctx context.Context, jobs []*job.Job) (visible []*job.Job, _ error) {
 	objects := make([]object, len(jobs))
 	for n, j := range jobs {

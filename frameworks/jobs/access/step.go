@@ -43,7 +43,7 @@ var (
 	opRestoreSecret     = operation{authorizer.ChangeSecret, "", "RESTORE_SECRET", "bring back an old value of"}
 )
 
-// replacing is the field "operation" when the policies are asked about step.relabeled.
+// replacing is the value of the "operation" field when the policies are asked about step.relabeled.
 const replacing = "replace"
 
 // step is a part of a request that has its own decision and audit record.
@@ -51,7 +51,7 @@ type step struct {
 	operation
 
 	object object
-	// target names the object in messages and records, as in "job web". Records have the detail after it.
+	// target names the object in messages and audit records, as in "job web". Audit records append detail to it.
 	target, detail string
 	// job is the name of the job that the decision depends on, if there is one.
 	job string
@@ -62,7 +62,7 @@ type step struct {
 	relabeled *job.Job
 }
 
-// running returns the version that the step runs, restarts or goes back to, or nil.
+// running returns the version that the step runs, restarts or rolls back to, or nil.
 func (s step) running() *job.Version {
 	if o, isJob := s.object.(*jobObject); isJob && (s.operation == opRun || s.operation == opRestart || s.operation == opRollBack) {
 		return o.version
@@ -83,7 +83,7 @@ func (t *Team) onStored(state *job.State, op operation, name string) step {
 	return step{operation: op, object: t.storedOrNot(state.Job(name), op.name, name), target: jobID(name), job: name, missing: notFound(name)}
 }
 
-// onVersion returns the step that gives a job a version.
+// onVersion returns the step that gives a job the new version v.
 func (t *Team) onVersion(state *job.State, op operation, v *job.Version) step {
 	o := t.proposed(v)
 	o.operation = op.name
@@ -101,7 +101,7 @@ func (t *Team) onSecret(op operation, name string) step {
 	return step{operation: op, object: t.named(name), target: "secret " + audit.ID(name)}
 }
 
-// stepsOf returns all that a change does. Its jobs must be normalized.
+// stepsOf splits a change into steps. The change's jobs must be normalized.
 func (t *Team) stepsOf(state *job.State, ch Change) (steps []step) {
 	for _, spec := range ch.Jobs {
 		j := state.Job(spec.Name)
@@ -138,7 +138,7 @@ func choose(condition bool, yes, no operation) operation {
 	return no
 }
 
-// onInstances returns a step for each job that has some of the instances.
+// onInstances returns one step for each job that owns any of the instance IDs.
 func (t *Team) onInstances(state *job.State, op operation, ids []string) (steps []step) {
 	byJob := map[string][]string{}
 	for _, id := range ids {

@@ -17,9 +17,9 @@ import (
 // hostNetwork is what policies call the agent's own network.
 const hostNetwork = "host"
 
-// demands is what the tasks of one instance ask for together.
+// demands is the combined requirements of one instance's tasks.
 type demands struct {
-	// lists has the fields of the kind task that are lists, by their names.
+	// lists has the list-valued fields of the "task" object in the policies' input, by field name.
 	lists            map[string][]string
 	amounts          map[string]float64
 	users, audiences []string
@@ -50,7 +50,7 @@ func describeTasks(tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) map[st
 	return map[string]any{"users": distinct(d.users), "audiences": distinct(d.audiences), "task": present(task)}
 }
 
-// addBackupImages adds a job's backup images to the result of describeTasks, because they get access to the volume and the secret.
+// addBackupImages adds a job's backup images to the result of describeTasks, because those images can read the volume and the secret.
 func addBackupImages(fields map[string]any, t *job.Task) {
 	task, _ := fields["task"].(map[string]any)
 	for _, b := range t.Backups() {
@@ -60,7 +60,7 @@ func addBackupImages(fields map[string]any, t *job.Task) {
 	}
 }
 
-// common returns the value that all containers have, or "".
+// common returns the value that all items of values share, or "" if they differ.
 func common(values []string) string {
 	if len(slices.Compact(slices.Clone(values))) != 1 {
 		return ""
@@ -152,7 +152,6 @@ func (d *demands) addProfile(c *mesos.ContainerInfo) {
 	d.profiles = append(d.profiles, profile)
 }
 
-// audiencesOf returns the audiences of the identity tokens that a task asks for.
 func audiencesOf(t *mesos.TaskInfo) (audiences []string) {
 	for _, v := range t.GetContainer().GetVolumes() {
 		if r := v.GetSource().GetSecret().GetReference(); r.GetName() == secret.IdentityName {

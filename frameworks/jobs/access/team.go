@@ -22,21 +22,21 @@ type Team struct {
 	standing Standing
 	// policies is nil if the request has no team.
 	policies *Policies
-	// outside is what an outsider is told in place of a denial.
+	// outside is the message that an outsider gets instead of a denial.
 	outside string
 
-	// filter is the answer about view_job, and filtered is when the request got it.
+	// filter is the cached answer about view_job, and filtered is when it was fetched.
 	filter   remoteauth.Answer
 	filtered time.Time
 }
 
-// Team returns a team for a caller. outside says that the caller doesn't belong to it, and what to do about that.
+// Team returns a caller's view of a team. outside is the message for outsiders: that they don't belong to the team, and what to do.
 func (p *Policies) Team(t *scheduler.Team, c Caller, s Standing, outside string) *Team {
 	c.team = t.Name
 	return &Team{team: t, caller: c, standing: s, policies: p, outside: outside}
 }
 
-// NoTeam returns an empty team that refuses everything with a text. It lets the audit records say what a caller without a team has tried.
+// NoTeam returns an empty team that denies everything with a message, so that the audit log shows what a caller without a team tried.
 func NoTeam(c Caller, refusal string) *Team {
 	return &Team{team: &scheduler.Team{}, caller: c, outside: refusal}
 }
@@ -57,7 +57,7 @@ func From(ctx context.Context) *Team {
 // Name returns the team's name.
 func (t *Team) Name() string { return t.team.Name }
 
-// IsOutsider reports whether only a rule of the policies can give the caller any rights to the team's jobs.
+// IsOutsider reports whether the caller has no standing in the team. Only a policy rule can give an outsider rights to its jobs.
 func (t *Team) IsOutsider() bool { return !t.standing.InTeam() }
 
 // Waiting returns why the scheduler can't run a job's instances, or "".
@@ -82,7 +82,7 @@ func (t *Team) decide(ctx context.Context, action authorizer.Action, objects []o
 	return t.policies.decide(ctx, t.caller, action, objects)
 }
 
-// sees is like decide for view_job, without reasons.
+// sees is like decide for the action view_job, but its verdicts may lack reasons.
 func (t *Team) sees(ctx context.Context, objects ...object) ([]verdict, error) {
 	if t.policies == nil {
 		return make([]verdict, len(objects)), nil
@@ -112,14 +112,14 @@ func (t *Team) explain(what string, v verdict) string {
 	return fmt.Sprintf("the policies don't let %s %s of team %s: %s", t.caller.Name(), what, t.Name(), v.reason)
 }
 
-// refuse records a denial, and returns its error.
+// refuse writes a denial to the audit log, and returns a 403 error.
 func (t *Team) refuse(ctx context.Context, action, object, what string, v verdict) error {
 	text := t.explain(what, v)
 	rest.Record(ctx, audit.Entry{Action: action, Object: object, Denied: text, Revision: v.revision})
 	return rest.NewError(http.StatusForbidden, text)
 }
 
-// conceal returns the same error for a job that is hidden from the caller as for a job that doesn't exist. An outsider
+// conceal returns the error for a job that is hidden or doesn't exist, so that the caller can't tell which. An outsider
 // gets notFound only for a name that the policies would let the outsider view.
 func (t *Team) conceal(ctx context.Context, name string, notFound error) error {
 	if !t.IsOutsider() {
@@ -136,5 +136,5 @@ func (t *Team) conceal(ctx context.Context, name string, notFound error) error {
 
 func jobID(name string) string { return "job " + audit.ID(name) }
 
-// notFound returns the error that the core has for a job that doesn't exist.
+// notFound returns the same error that the core returns for a job that doesn't exist.
 func notFound(name string) error { return fmt.Errorf("job %.130q: %w", name, job.ErrNotFound) }

@@ -10,10 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/ledger"
 )
 
-// Ledger returns what the jobs that the caller may view have used until now. Of a job that was purged, the policies see only the name.
+// Ledger returns the resource usage, up to now, of the jobs that the caller may view. For a purged job, the policies see only the name.
 func (t *Team) Ledger(ctx context.Context, now time.Time) (ledger.Ledger[job.Consumer], error) {
 	state := t.state()
-	if t.team.ID != "" && state.Owner != "" && state.Owner != t.team.ID { // the state is that of an earlier team of this name
+	if t.team.ID != "" && state.Owner != "" && state.Owner != t.team.ID { // the state belongs to an earlier team of this name
 		return nil, nil
 	}
 	whole, visible := state.Ledger(now), map[string]bool{}

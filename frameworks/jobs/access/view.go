@@ -23,11 +23,11 @@ func GroupName(id string) string { return strings.TrimPrefix(id, "/") + "/" }
 type View struct {
 	// Visible has only the jobs and groups that the caller may view.
 	Visible *job.State
-	// Whole is for what depends on all jobs, such as free ports and places in the queue. Never show what it has.
+	// Whole has all jobs, for computing things such as free ports and queue positions. Never show its content to the caller.
 	Whole *job.State
 }
 
-// View returns what the caller may see. Call Admit before you answer with it.
+// View returns what the caller may see. Call Admit before sending the view to the caller.
 func (t *Team) View(ctx context.Context) (View, error) {
 	whole := t.state()
 	hidden, err := t.hiddenJobs(ctx, whole)
@@ -88,7 +88,7 @@ func (t *Team) Admits(ctx context.Context, v View, name string) (bool, error) {
 	return err == nil && (seen[0].allowed || seen[1].allowed), err
 }
 
-// Admit refuses a caller unless Admits is true.
+// Admit returns a 403 error unless Admits is true.
 func (t *Team) Admit(ctx context.Context, v View, name string) error {
 	if admitted, err := t.Admits(ctx, v, name); admitted || err != nil {
 		return err
@@ -100,7 +100,7 @@ func (t *Team) Admit(ctx context.Context, v View, name string) error {
 	return t.refuse(ctx, "VIEW_JOB", object, "view "+object, verdict{revision: t.filter.Revision})
 }
 
-// List is View and Admit.
+// List calls View and then Admit.
 func (t *Team) List(ctx context.Context) (View, error) {
 	v, err := t.View(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func (t *Team) RecordHidden(ctx context.Context, v View, name string) {
 	}
 }
 
-// Job returns a job that the caller may view. The state is for the job's instances and its place in the queue.
+// Job returns the named job if the caller may view it. Use the returned state only for the job's instances and its queue position.
 func (t *Team) Job(ctx context.Context, name string) (*job.Job, *job.State, error) {
 	state := t.state()
 	j := state.Job(name)
@@ -145,7 +145,7 @@ func (t *Team) storedOrNot(j *job.Job, operation, name string) object {
 	return o
 }
 
-// CheckEndpoints returns an error unless the caller may get the addresses of a job. It also works while the policies can't be asked.
+// CheckEndpoints returns an error unless the caller may get a job's addresses. It also works while the policies are unavailable.
 func (t *Team) CheckEndpoints(ctx context.Context, name string) error {
 	j := t.state().Job(name)
 	seen, err := t.sift(ctx, authorizer.ViewJobEndpoints, []object{t.storedOrNot(j, "", name), t.unstored("", name)})
@@ -161,7 +161,7 @@ func (t *Team) CheckEndpoints(ctx context.Context, name string) error {
 	return notFound(name)
 }
 
-// sift is like sees, for another read.
+// sift is like sees, but for any read action.
 func (t *Team) sift(ctx context.Context, action authorizer.Action, objects []object) (all []verdict, _ error) {
 	if t.policies == nil {
 		return make([]verdict, len(objects)), nil

@@ -62,7 +62,7 @@ func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 	return visible, err
 }
 
-// onVolume decides about an operation on a volume, records it, and calls apply.
+// onVolume authorizes an operation on a volume, writes the audit record, and calls apply.
 func onVolume[T any](ctx context.Context, vs Volumes, op operation, r job.VolumeRequest, apply func(context.Context, job.VolumeRequest) (T, error)) (none T, _ error) {
 	t := vs.team
 	if _, err := t.List(ctx); err != nil {
@@ -110,7 +110,7 @@ func (vs Volumes) Export(ctx context.Context, r job.VolumeRequest, archive io.Wr
 	return vs.volumes.Export(ctx, run, archive)
 }
 
-// Import gives a volume the files of a tar archive.
+// Import replaces a volume's data with the files in a tar archive.
 func (vs Volumes) Import(ctx context.Context, r job.VolumeRequest, archive io.Reader) (job.Operation, error) {
 	r.Kind = job.ImportVolume
 	run, err := vs.begin(ctx, r)

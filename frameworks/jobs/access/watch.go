@@ -11,17 +11,18 @@ import (
 )
 
 const (
-	// goneTime is how long a job stays hidden after it was purged. Its events can be behind the state.
+	// goneTime is how long a purged job stays hidden, because its events can arrive after it has left the state.
 	goneTime = time.Minute
 	// hiddenSize is about how many bytes a Watch needs for each hidden job.
 	hiddenSize = 96
 )
 
-// Watch knows which jobs are hidden from the client of an event stream.
+// Watch tracks which jobs are hidden from the client of an event stream.
 type Watch struct {
 	// hidden maps each job to when it was last found to be hidden.
 	hidden map[string]time.Time
-	// checked is when the jobs of state were checked. versions has the versions found visible, if only the master can decide that.
+	// state is the last state whose jobs were checked, and checked is when. versions has the versions that are already
+	// checked; it's used only if each check needs a call to the master.
 	state    weak.Pointer[job.State]
 	checked  time.Time
 	versions map[weak.Pointer[job.Version]]bool
@@ -33,11 +34,11 @@ func (w *Watch) Hides(name string) bool {
 	return hidden
 }
 
-// Events returns the changes of all jobs, as scheduler.Team does. Follow says which of them the caller may get.
+// Events returns the events of all jobs, unfiltered. Use Follow and Watch.Hides to find out which events the caller may get.
 func (t *Team) Events(ctx context.Context) <-chan *job.Event { return t.team.Events(ctx) }
 
-// Follow brings a watch up to date, and returns the state that it describes, which has all jobs. names are the jobs and groups that the next
-// event is about. They need not exist.
+// Follow updates a watch, and returns the unfiltered state that the watch now describes. names lists the jobs and
+// groups that the next event is about, which don't have to exist.
 func (t *Team) Follow(ctx context.Context, w *Watch, names ...string) (*job.State, error) {
 	state, before := t.state(), len(w.hidden)+len(w.versions)
 	if time.Since(w.checked) >= freshTime {

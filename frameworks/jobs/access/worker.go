@@ -11,7 +11,7 @@ import (
 
 var opMarkIdle = operation{authorizer.DispatchJob, "idle", "MARK_IDLE", "mark idle dispatches of"}
 
-// Dispatches returns those dispatches of a job that the caller may view. The caller must be able to view the job, too.
+// Dispatches returns the dispatches of a job that the caller may view. The caller must be able to view the job itself, too.
 func (t *Team) Dispatches(ctx context.Context, name string) ([]job.DispatchStatus, error) {
 	source, state, err := t.Job(ctx, name)
 	if err != nil {
@@ -29,8 +29,8 @@ func (t *Team) Dispatches(ctx context.Context, name string) ([]job.DispatchStatu
 	return all, err
 }
 
-// MarkIdle says which dispatches of a job are idle. Only a refusal is recorded: a head sends this every few seconds, and it neither
-// starts nor stops anything.
+// MarkIdle marks which dispatches of a job are idle. Only denials go to the audit log, because a head sends this
+// request every few seconds, and it neither starts nor stops anything.
 func (t *Team) MarkIdle(ctx context.Context, name string, ids []string) error {
 	state := t.state()
 	if _, err := t.allow(ctx, state, t.only(opMarkIdle, name, "")(state)); err != nil {
