@@ -25,7 +25,7 @@ func (s *Server) from(r *http.Request, who access.Caller, team string) *http.Req
 	return rest.WithCaller(r, c)
 }
 
-// authenticate returns who has sent a request. It records wrong credentials, but not missing ones: many clients first try without.
+// authenticate identifies a request's sender. It audits wrong credentials, but not missing ones: many clients first try without any.
 func (s *Server) authenticate(r *http.Request) (access.Caller, error) {
 	identity, err := s.signIn.Authenticate(r)
 	who := access.Caller{Identity: identity, Credentials: r.Header.Get("Authorization")}
@@ -34,7 +34,7 @@ func (s *Server) authenticate(r *http.Request) (access.Caller, error) {
 	if wrong && s.wrongSecrets.allow(server.Address(r.RemoteAddr)) {
 		e := audit.OfRequest(r)
 		e.Action, e.Denied = "SIGN_IN", refused.Text
-		if name, _, ok := r.BasicAuth(); ok { // it's only a claim, so it isn't the record's principal
+		if name, _, ok := r.BasicAuth(); ok { // the name is unverified, so it isn't the record's principal
 			e.Object = "login " + audit.ID(name) + ": " + e.Object
 		}
 		rest.Record(s.from(r, access.Caller{}, "").Context(), e)
@@ -42,8 +42,8 @@ func (s *Server) authenticate(r *http.Request) (access.Caller, error) {
 	return who, err
 }
 
-// refuseWithoutTeam refuses a request that has no team. The routes of the scheduler's own API still parse the request,
-// so that the audit record says what it was for.
+// refuseWithoutTeam rejects a request that has no team. For the scheduler's own API, the handler still parses the
+// request, so that the audit record says what the caller attempted.
 func (s *Server) refuseWithoutTeam(w http.ResponseWriter, r *http.Request, who access.Caller, refusal rest.Error) error {
 	r = s.from(r, who, teamIn(r))
 	if _, pattern := s.noTeam.Routes.Handler(r); pattern != "" && !strings.Contains(r.URL.Path, "..") {
@@ -60,11 +60,11 @@ func (s *Server) refuseWithoutTeam(w http.ResponseWriter, r *http.Request, who a
 const (
 	burstOfOne, intervalOfOne = 10, time.Minute
 	burstOfAll, intervalOfAll = 100, 6 * time.Second
-	// maxAddresses is how many addresses have their own limit.
+	// maxAddresses is how many addresses have their own rate limiter.
 	maxAddresses = 1000
 )
 
-// wrongSecrets limits the audit records of wrong credentials.
+// wrongSecrets rate-limits the audit records about wrong credentials.
 type wrongSecrets struct {
 	mu        sync.Mutex
 	all       *rate.Limiter

@@ -10,7 +10,7 @@ import (
 // searchAudit searches this scheduler's audit records. Each scheduler has only its own, so the request must not go to the leader.
 func (s *Server) searchAudit(w http.ResponseWriter, r *http.Request) error {
 	params := r.URL.Query()
-	params.Del("team") // clients add it to all requests
+	params.Del("team") // clients add this parameter to all requests
 	query, err := audit.ParseQuery(params)
 	if err != nil {
 		return rest.NewError(http.StatusBadRequest, err.Error())

@@ -30,13 +30,13 @@ func bearer(r *http.Request) string {
 	return ""
 }
 
-// isFromHead reports whether a request has the token of a head, which must not go to the masters.
+// isFromHead reports whether a request has a head's token. Such a token must not be sent to the masters.
 func isFromHead(r *http.Request) bool {
 	_, ok := job.ParseHeadToken(bearer(r))
 	return ok && r.URL.Path != "/health"
 }
 
-// serveHead checks a token's signature. The rest is up to the leader: a follower may not know the task yet.
+// serveHead verifies the signature of a head's token. The leader does the other checks, because a follower may not know the task yet.
 func (s *Server) serveHead(w http.ResponseWriter, r *http.Request) error {
 	token, _ := job.ParseHeadToken(bearer(r))
 	teams := s.Roster().Teams
@@ -81,7 +81,7 @@ func (s *Server) serveHeadOf(w http.ResponseWriter, r *http.Request, t *Team, to
 	return t.serve(w, r.WithContext(access.With(scheduler.FromHead(r.Context(), head.Name, workers), guard)))
 }
 
-// refuseToken records a token that doesn't count, like other wrong credentials.
+// refuseToken rejects an invalid head token, and audits it like other wrong credentials.
 func (s *Server) refuseToken(r *http.Request, why string) error {
 	if s.wrongSecrets.allow(server.Address(r.RemoteAddr)) {
 		e := audit.OfRequest(r)

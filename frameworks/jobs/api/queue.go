@@ -26,7 +26,7 @@ type QueuedJob struct {
 	Start time.Time `json:"estimated_start,omitzero"`
 }
 
-// listQueue lists the waiting jobs of all teams, as far as the caller may view them.
+// listQueue lists the waiting jobs of all teams, limited to the jobs that the caller may view.
 func (s *Server) listQueue(w http.ResponseWriter, r *http.Request) error {
 	who, err := s.authenticate(r)
 	if err != nil {

@@ -18,7 +18,7 @@ func listVolumes(t *access.Team, r *http.Request) (any, error) {
 	return access.VolumesOf(t).List(r.Context())
 }
 
-// onVolume returns the route for a request in JSON.
+// onVolume returns a handler that decodes a job.VolumeRequest from the JSON body, and passes it to call.
 func onVolume[T any](kind job.OperationKind, call func(access.Volumes, context.Context, job.VolumeRequest) (T, error)) route {
 	return func(t *access.Team, r *http.Request) (any, error) {
 		request := job.VolumeRequest{Kind: kind}
@@ -29,7 +29,7 @@ func onVolume[T any](kind job.OperationKind, call func(access.Volumes, context.C
 	}
 }
 
-// requestIn undoes queryOf.
+// requestIn parses the query parameters that queryOf encodes.
 func requestIn(r *http.Request) (job.VolumeRequest, error) {
 	query := r.URL.Query()
 	live, err := strconv.ParseBool(cmp.Or(query.Get("live"), "false"))

@@ -31,14 +31,14 @@ func (c *Client) Volumes(ctx context.Context) (all []job.VolumeStatus, _ error) 
 	return all, err
 }
 
-// StartOperation starts a backup, a restore or a move. It starts only one, even if the leader changes meanwhile. Volumes shows how it goes.
+// StartOperation starts a backup, a restore or a move, at most once even if the leader changes meanwhile. Poll Volumes for its progress.
 func (c *Client) StartOperation(ctx context.Context, r job.VolumeRequest) (o job.Operation, err error) {
 	r.ID = cmp.Or(r.ID, scheduler.NewDispatchID())
 	err = c.Post(ctx, volumesPath+"/"+string(r.Kind), r, &o)
 	return o, err
 }
 
-// CancelOperation ends a volume's operation, unless that has already switched the jobs to the new copy.
+// CancelOperation cancels a volume's operation. It fails if the operation has already switched the jobs to the new copy.
 func (c *Client) CancelOperation(ctx context.Context, r job.VolumeRequest) (o job.Operation, err error) {
 	err = c.Post(ctx, volumesPath+"/cancel", r, &o)
 	return o, err
@@ -50,7 +50,7 @@ func (c *Client) DeleteVolume(ctx context.Context, r job.VolumeRequest) (s job.V
 	return s, err
 }
 
-// Export returns a volume's files as a tar archive. If the export breaks off, reading fails, and Volumes shows why.
+// Export returns a volume's files as a tar archive. If the export is interrupted, Read returns an error, and Volumes shows the reason.
 func (c *Client) Export(ctx context.Context, r job.VolumeRequest) (io.ReadCloser, error) {
 	answer, err := c.stream(ctx, leader.Request{Method: http.MethodGet, Path: exportPath + "?" + queryOf(r)})
 	if err != nil {
@@ -69,7 +69,7 @@ func (c *Client) Import(ctx context.Context, r job.VolumeRequest, archive io.Rea
 	return o, json.NewDecoder(answer.Body).Decode(&o)
 }
 
-// stream sends a request that can't be repeated, and that can take any time.
+// stream sends a request without retries and without a timeout.
 func (c *Client) stream(ctx context.Context, r leader.Request) (*http.Response, error) {
 	if _, err := c.Volumes(ctx); err != nil { // this finds a scheduler that works
 		return nil, err
