@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// directTimeout is how long a connection to an agent may take if there is another way. A firewall may drop it without an answer.
+	// directTimeout is the dial timeout for an agent when a tunnel is the fallback. A firewall may silently drop the connection.
 	directTimeout = 2 * time.Second
 	// detourTime is how long an instance's connections go through the master before its agent is tried again.
 	detourTime = time.Minute
-	// lingerTime is how long the tunnel of a former target stays open, for the requests that it's still answering.
+	// lingerTime is how long the tunnel to a removed target stays open, so that requests in flight can finish.
 	lingerTime = 5 * time.Minute
 )
 
-// Option changes a balancer.
+// Option configures a balancer.
 type Option func(*balancer)
 
-// Tunnel opens a local address that leads to a port of an instance, until ctx ends.
+// Tunnel opens a local address that forwards to an instance's port, until ctx ends.
 type Tunnel func(ctx context.Context, instance, port string) (address string, err error)
 
 // Through makes the balancer use tunnels to the instances whose agents it can't reach.
@@ -45,7 +45,7 @@ type place struct{ instance, port string }
 
 type detour struct {
 	place
-	// since is when the agent was last found to be out of reach. The lock of detours guards it.
+	// since is when the agent was last found unreachable. It's guarded by detours.mu.
 	since time.Time
 
 	mu sync.Mutex
@@ -54,7 +54,7 @@ type detour struct {
 	closeTunnel func()
 }
 
-// use replaces the targets.
+// use replaces the targets, keeping the tunnels of unchanged targets.
 func (ds *detours) use(targets map[string]place) {
 	if ds == nil {
 		return
