@@ -9,11 +9,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The pause grows fourfold with each attempt, so that a host fails at most five times an hour, which is Let's Encrypt's limit.
+// The backoff quadruples with each attempt, so that a host fails at most five times an hour, which is Let's Encrypt's limit.
 const (
 	firstPause   = 30 * time.Second
 	longestPause = 6 * time.Hour
-	// shortPause is the longest pause if the server was out of reach, or if the job has changed since, as after its team has repaired DNS.
+	// shortPause caps the backoff if the server was unreachable, or if the job has changed since, for example after its team fixed DNS.
 	shortPause = 15 * time.Minute
 )
 
@@ -45,7 +45,6 @@ func (a attempts) next(changed time.Time) time.Time {
 	return a.RetryAfter
 }
 
-// fail notes why the latest attempt has failed.
 func (a *attempts) fail(err error, now time.Time) {
 	a.Last, a.Problem = now, job.Shorten(err.Error())
 	a.Refused = errors.As(err, new(*acme.AuthorizationError)) || errors.As(err, new(*acme.OrderError))

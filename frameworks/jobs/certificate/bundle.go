@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// maxCertificates limits a secret's certificates. Finding their order takes a signature check for each pair.
+// maxCertificates limits the certificates in a secret, because ordering the chain takes a signature check for each pair.
 const maxCertificates = 10
 
 // bundle is a private key with its certificate and chain, in a form that the proxy is sure to load. A single unloadable
@@ -34,21 +34,21 @@ type bundle struct {
 
 func (b bundle) exists() bool { return b.PEM != "" || b.Digest != "" }
 
-// split returns the bundle with a digest in place of its text, and that text.
+// split returns a copy of the bundle with Digest in place of PEM, and the PEM text.
 func (b bundle) split() (_ bundle, text []byte) {
 	text = []byte(b.PEM)
 	b.PEM, b.Digest = "", fmt.Sprintf("%x", sha256.Sum256(text))
 	return b, text
 }
 
-// renewal returns when two thirds of the certificate's life are over.
+// renewal returns when to renew the certificate: after two thirds of its lifetime.
 func (b bundle) renewal() time.Time { return b.NotAfter.Add(-b.NotAfter.Sub(b.NotBefore) / 3) }
 
 // candidate is a bundle that has yet to be checked for a host.
 type candidate struct {
 	bundle
 
-	// names has the certificate's names in lower case. There can be thousands, and as many hosts.
+	// names is the set of the certificate's DNS names, in lowercase. It's a map because there can be thousands of names and hosts.
 	names map[string]bool
 	// summary has the first few names, for messages.
 	summary string
@@ -114,7 +114,7 @@ func parse(text []byte) (candidate, error) {
 	return assemble(key, certificates)
 }
 
-// decodeBlocks also takes files that were joined with byte order marks, with indentation, or without a last line break.
+// decodeBlocks decodes PEM blocks. It tolerates byte order marks, indentation and missing line breaks, as in concatenated files.
 func decodeBlocks(text []byte) (blocks []*pem.Block, _ error) {
 	const begin = "-----BEGIN "
 	var clean []byte
@@ -149,7 +149,7 @@ func parseKey(block *pem.Block) (crypto.Signer, error) {
 	return nil, errors.New("the private key is damaged, or isn't an RSA or ECDSA key")
 }
 
-// assemble finds the key's certificate and its chain, and encodes them anew. It leaves out roots and unrelated certificates.
+// assemble finds the key's certificate and its chain, and re-encodes them. It omits roots and unrelated certificates.
 func assemble(key crypto.Signer, encoded [][]byte) (candidate, error) {
 	if len(encoded) > maxCertificates {
 		return candidate{}, fmt.Errorf("it has more than %d certificates; keep only the host's and its chain", maxCertificates)
@@ -205,7 +205,7 @@ func chainOf(leaf *x509.Certificate, all []*x509.Certificate) []*x509.Certificat
 	}
 }
 
-// checkLoadable refuses what OpenSSL refuses at the security level that distributions set.
+// checkLoadable rejects certificates that OpenSSL would reject at the default security level of Linux distributions.
 func checkLoadable(c *x509.Certificate) error {
 	strong := []x509.SignatureAlgorithm{
 		x509.SHA256WithRSA, x509.SHA384WithRSA, x509.SHA512WithRSA, x509.SHA256WithRSAPSS, x509.SHA384WithRSAPSS, x509.SHA512WithRSAPSS,
@@ -232,13 +232,13 @@ func isStrong(key crypto.PublicKey) bool {
 	return false
 }
 
-// attributeSET is a part of a name. Package asn1 treats a type whose name ends with SET as a set.
+// attributeSET is a relative distinguished name. Package asn1 encodes a type whose name ends with SET as a set.
 type attributeSET []struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
-// isStrictDER reports whether a certificate has nothing but its fields. Package x509 skips extra bytes in many places, and OpenSSL doesn't.
+// isStrictDER reports whether a certificate has no extra bytes. Package x509 ignores extra bytes in many places, but OpenSSL doesn't.
 func isStrictDER(der []byte) bool {
 	var c struct {
 		Signed struct {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Claim is a route's wish for a certificate.
+// Claim is a route's request for a certificate.
 type Claim struct {
 	Team, Host string
 	// Secret is the team's secret with the certificate, or "" for ACME.
@@ -21,18 +21,17 @@ type Claim struct {
 	Changed time.Time
 }
 
-// Demand is what the jobs of all teams ask of the keeper.
+// Demand is the Keeper's input: the certificates that the jobs of all teams need.
 type Demand struct {
 	// Claims has a claim for each served route, oldest first. If a team names several secrets for a host, the first one wins.
 	Claims []Claim
 	// ACME is nil while ACME is off.
 	ACME *job.ACME
-	// Doors has the addresses at which the ready front doors take HTTP.
+	// Doors has the HTTP addresses of the ready front doors.
 	Doors []string
 }
 
-// DemandOf returns what the teams' states ask for. If several front doors have ACME settings, the first wins, sorted by
-// team and then by name.
+// DemandOf computes the Demand from the teams' states. If several front doors have ACME settings, the first by team and job name wins.
 func DemandOf(states map[string]*job.State) (d Demand) {
 	routes := frontdoor.Routes(states)
 	slices.SortStableFunc(routes, func(a, b frontdoor.Route) int { return a.Since.Compare(b.Since) })

@@ -21,8 +21,8 @@ const (
 	trialToken   = "mezzo-trial"
 )
 
-// awaitDoors waits until all doors answer a host's challenges, because ACME servers limit how often a check may fail. A door that can't be
-// reached only delays the order: it may be gone, or a firewall may let in the ACME server and not the scheduler.
+// awaitDoors waits until all front doors answer a host's challenges, because ACME servers rate-limit failed validations. An
+// unreachable door only delays the order: the door may be gone, or a firewall may admit the ACME server but not the scheduler.
 func awaitDoors(ctx context.Context, doors []string, host, thumbprint string) error {
 	var all errgroup.Group
 	end := time.Now().Add(doorPatience)

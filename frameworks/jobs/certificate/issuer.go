@@ -31,7 +31,7 @@ type issuer struct {
 	key      crypto.Signer
 	web      *http.Client
 
-	// signingIn keeps concurrent first orders from each creating an account.
+	// signingIn serializes registration, so that concurrent first orders don't each create an account.
 	signingIn sync.Mutex
 	// contactSent is set once the account is known to have the e-mail address.
 	contactSent bool
@@ -78,7 +78,7 @@ func (i *issuer) order(ctx context.Context, host string) (bundle, error) {
 	return issued.bundle, issued.check(host, time.Now())
 }
 
-// signIn finds the key's account, or makes it. Each order does that, so nothing breaks if the server has lost the account.
+// signIn finds or creates the key's ACME account. Every order calls it, so that orders still work if the server has lost the account.
 func (i *issuer) signIn(ctx context.Context) (*acme.Client, error) {
 	client := &acme.Client{Key: i.key, DirectoryURL: i.settings.Directory, HTTPClient: i.web, UserAgent: "mezzo", RetryBackoff: retryBackoff}
 	if _, err := client.Discover(ctx); err != nil {
@@ -101,7 +101,8 @@ func (i *issuer) signIn(ctx context.Context) (*acme.Client, error) {
 	return client, nil
 }
 
-// retryBackoff repeats a request a few times, as after a stale nonce. A rate limit ends the order, and its Retry-After goes into the store.
+// retryBackoff retries a request a few times, for example after a stale nonce. A rate limit ends the order instead, and
+// its Retry-After is stored.
 func retryBackoff(n int, _ *http.Request, response *http.Response) time.Duration {
 	const maxRetries = 5
 	if n > maxRetries || response.StatusCode == http.StatusTooManyRequests {

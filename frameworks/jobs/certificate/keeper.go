@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// round is how often the keeper looks at routes, secrets and dates.
+	// round is the interval at which the keeper checks routes, secrets and expiry dates.
 	round = 500 * time.Millisecond
-	// retention is how long a certificate from ACME outlives its host's last route. Servers limit how often they issue the same one in a week.
+	// retention is how long an ACME certificate is kept after its host's last route is gone. Servers limit duplicate certificates per week.
 	retention = 7 * 24 * time.Hour
-	// maxOutdated limits the bytes of a team's certificates that are no longer in its secrets. It equals the limit on secrets.
+	// maxOutdated limits the bytes of certificates that a team keeps after they have left its secrets. It equals the limit on secrets.
 	maxOutdated = 4 << 20
 )
 
@@ -27,15 +27,15 @@ const (
 type Keeper struct {
 	// State returns what is stored under a team's name, or under StoreName.
 	State func(name string) *job.State
-	// Commit stores a change of the state StoreName.
+	// Commit stores a change to the state named StoreName.
 	Commit func(job.Change) error
 	Demand func() Demand
 	Log    *slog.Logger
 
-	// hosts has what is stored, and what is about to be.
+	// hosts mirrors the stored hosts, including changes that are about to be committed.
 	hosts  map[string]host
 	orders *orders
-	// parsed has the secrets of the current pass, and earlier those of the one before.
+	// parsed caches the secrets parsed in the current pass. earlier is the previous pass's cache.
 	parsed, earlier map[secretName]parsedSecret
 	// texts has the certificates that hosts can refer to, by their digests.
 	texts map[string][]byte
@@ -85,7 +85,7 @@ func (k *Keeper) load() {
 	}
 }
 
-// pass stores what has changed, and returns the hosts whose certificates should be ordered now.
+// pass runs one round: it stores any changes, and returns the hosts whose certificates should be ordered now.
 func (k *Keeper) pass(now time.Time) (due []string, _ error) {
 	demand := k.Demand()
 	changes, err := k.orders.configure(demand, Read(k.State(StoreName)))
@@ -155,7 +155,7 @@ type outdatedCertificates struct {
 	sizes   map[string]int     // by team
 }
 
-// add counts a host's certificate from a secret, and reports whether its team has room for it.
+// add counts a host's outdated certificate, and reports whether the team is still within maxOutdated.
 func (o outdatedCertificates) add(h host, size int) bool {
 	key := [2]string{h.Team, h.Own.Digest}
 	if !o.counted[key] && o.sizes[h.Team]+size <= maxOutdated {
@@ -165,7 +165,7 @@ func (o outdatedCertificates) add(h host, size int) bool {
 	return o.counted[key]
 }
 
-// review brings a host's team and its certificate from a secret up to date. It reports whether the secret has that certificate now.
+// review updates a host's team, and its certificate from a secret. It reports whether the secret has a valid certificate for the host.
 func (k *Keeper) review(h *host, c Claim, now time.Time) bool {
 	if h.Own.PEM != "" { // format 5 of the store has a copy for each host
 		own, text := h.Own.split()
@@ -191,7 +191,7 @@ func (k *Keeper) review(h *host, c Claim, now time.Time) bool {
 	return true
 }
 
-// readSecret parses a secret only when it has changed.
+// readSecret returns the certificate in a secret. It parses the secret again only if its value has changed.
 func (k *Keeper) readSecret(s secretName) (candidate, error) {
 	p, done := k.parsed[s]
 	if done {
@@ -211,7 +211,7 @@ func (k *Keeper) readSecret(s secretName) (candidate, error) {
 	return p.candidate, p.err
 }
 
-// retire returns what is kept of a host without routes: what ACME has issued or refused, in case the routes come back.
+// retire returns what to keep of a host that has no routes: its ACME certificate and failed attempts, in case the routes come back.
 func retire(h host, now time.Time) host {
 	h.Own, h.OwnProblem, h.Waiting, h.Unused = bundle{}, "", "", cmp.Or(h.Unused, now)
 	if now.Sub(h.Unused) >= retention || !h.Issued.exists() && h.Attempts.Count == 0 {

@@ -26,10 +26,10 @@ const (
 	spareOrders   = 10
 )
 
-// orders decides when to order a certificate, and runs each order on its own, so that no host waits for another.
+// The orders type decides when to order a certificate. Orders run concurrently, so that no host waits for another.
 type orders struct {
 	log *slog.Logger
-	// issuer is nil while ACME is off. settings identifies its settings.
+	// issuer is nil while ACME is off. settings is a hash of the issuer's settings.
 	issuer   *issuer
 	settings string
 	// thumbprint is what the doors should answer challenges with.
@@ -50,7 +50,7 @@ func newOrders(log *slog.Logger) *orders {
 	return &orders{log: log, buckets: map[string]*rate.Limiter{}, running: map[string]chan result{}}
 }
 
-// configure follows the operator's settings, and returns the entries to store for them.
+// configure applies the operator's ACME settings, and returns the store entries to change.
 func (o *orders) configure(d Demand, stored Stored) (map[string][]byte, error) {
 	changes := map[string][]byte{}
 	if d.ACME == nil {
@@ -79,7 +79,7 @@ func (o *orders) configure(d Demand, stored Stored) (map[string][]byte, error) {
 	return changes, nil
 }
 
-// accountKey returns the stored key, or adds a new one to changes.
+// accountKey returns the stored ACME account key. If there is none, it generates a key and adds it to changes.
 func accountKey(stored Stored, changes map[string][]byte) (crypto.Signer, error) {
 	if der := stored.entries[accountKeyEntry]; der != nil {
 		return x509.ParseECPrivateKey(der)
@@ -148,7 +148,7 @@ func (o *orders) start(ctx context.Context, name string) func() {
 	}
 }
 
-// collect returns a host with the result of its order, if that has ended.
+// collect returns h updated with the result of its order, if the order has finished.
 func (o *orders) collect(name string, h host, now time.Time) host {
 	select {
 	case r := <-o.running[name]:

@@ -1,6 +1,6 @@
-// Package certificate keeps the front door's certificates: those that an ACME server issues, and those from the teams' secrets. The leading
-// scheduler runs a Keeper, which puts them into the store. Everybody else only reads them from there. Of the scheduler, the package imports
-// only packages job and frontdoor.
+// Package certificate manages the front door's certificates, which come from an ACME server or from the teams' secrets.
+// The leading scheduler runs a Keeper, which writes them to the store. All other code only reads them from the store.
+// From the scheduler's packages, this package imports only job and frontdoor.
 package certificate
 
 import (
@@ -15,8 +15,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// StoreName is the name of the state that has the certificates. They are that state's secrets, so the store replicates, encrypts and backs
-// them up like any others. No team can have this name, so no API leads to them.
+// StoreName is the name of the state that holds the certificates. They are stored as that state's secrets, so the store
+// replicates, encrypts and backs them up like other secrets. No team can have this name, so no API exposes them.
 const StoreName = "/certificates"
 
 // The names of the secrets in that state.
@@ -25,7 +25,7 @@ const (
 	// thumbprintEntry exists only while ACME is on.
 	thumbprintEntry = "thumbprint"
 	hostPrefix      = "host/"
-	// bundlePrefix and a digest name the text of a certificate from a secret. Thousands of hosts can share one.
+	// bundlePrefix plus a digest is the entry for the PEM text of a certificate from a secret. Thousands of hosts can share an entry.
 	bundlePrefix = "bundle/"
 )
 
@@ -49,8 +49,8 @@ type host struct {
 	Unused time.Time `json:"unused,omitzero"`
 }
 
-// serving returns the certificate that the doors should have, which is empty if there is none. While a host changes from a secret to ACME or
-// back, it keeps the old certificate until the new one is there.
+// serving returns the certificate that the front doors should serve, or an empty bundle. When a host switches between a
+// secret and ACME, it keeps the old certificate until the new certificate is ready.
 func (h host) serving() (b bundle, source string) {
 	switch {
 	case !h.Unused.IsZero():
@@ -86,7 +86,6 @@ func (s Stored) hostNames() (names []string) {
 // thumbprint returns the thumbprint of the ACME account's key, or "" while ACME is off.
 func (s Stored) thumbprint() string { return string(s.entries[thumbprintEntry]) }
 
-// tls returns what the doors need.
 func (s Stored) tls() frontdoor.TLS {
 	all := frontdoor.TLS{Thumbprint: s.thumbprint(), Certificates: map[string][]byte{}}
 	for _, name := range s.hostNames() {
@@ -100,7 +99,7 @@ func (s Stored) tls() frontdoor.TLS {
 	return all
 }
 
-// ForDoors returns the doors' source of certificates. state returns what is stored under StoreName. Callers must not modify the results.
+// ForDoors returns the front doors' certificate source. state must return the state named StoreName. Don't modify the results.
 func ForDoors(state func() *job.State) frontdoor.Certificates {
 	var mu sync.Mutex
 	var decoded *job.State
