@@ -22,18 +22,18 @@ import (
 // maxImagePath limits the paths that an agent reports, because the job stores them.
 const maxImagePath = 255
 
-// imageVolumesIn returns the image's VOLUME paths that, according to a status, have no mount in the task.
+// imageVolumesIn returns the image's VOLUME paths that the status reports as having no mount in the task.
 func imageVolumesIn(s *mesos.TaskStatus) (paths []string) {
 	for _, l := range s.GetLabels().GetLabels() {
 		if l.GetKey() == job.ImageVolumesLabel && len(l.GetValue()) <= job.MaxSize {
-			_ = json.Unmarshal([]byte(l.GetValue()), &paths) // it has none then
+			_ = json.Unmarshal([]byte(l.GetValue()), &paths) // a malformed label means no paths
 		}
 	}
 	paths = slices.DeleteFunc(paths, func(p string) bool { return len(p) > maxImagePath || !path.IsAbs(p) || p == "/" || p != job.OneLine(p) })
 	return paths[:min(len(paths), job.MaxVolumes)]
 }
 
-// noteImageVolumes acts on what a status says about the VOLUME paths of an instance's image.
+// noteImageVolumes records the unmounted VOLUME paths in a status, or adds volumes for them if the launch was refused.
 func (c *Core) noteImageVolumes(i *job.Instance, s *mesos.TaskStatus) {
 	e, paths := c.cache.Jobs[i.Job], imageVolumesIn(s)
 	switch {
@@ -43,7 +43,7 @@ func (c *Core) noteImageVolumes(i *job.Instance, s *mesos.TaskStatus) {
 		if more := volumesFor(&e.VersionOf(i).Spec, paths); len(more) > 0 {
 			c.cache.AddVolumes(e, i.Revision, more)
 		}
-		if !i.Launched.After(e.Amended) && !i.Dismissed { // otherwise, it would be refused again and again, without a pause
+		if !i.Launched.After(e.Amended) && !i.Dismissed { // otherwise, launches would be refused in a tight loop
 			i.Dismissed, i.Message = true, job.Shorten("replaced by one with a volume for the image's VOLUME "+strings.Join(paths, " and "))
 		}
 	}
@@ -51,7 +51,7 @@ func (c *Core) noteImageVolumes(i *job.Instance, s *mesos.TaskStatus) {
 
 var notInName = regexp.MustCompile(`[^a-zA-Z0-9]+`)
 
-// volumesFor returns the anonymous volumes that a job lacks for some paths.
+// volumesFor returns a new anonymous volume for each path at which the job has no volume yet.
 func volumesFor(s *job.Spec, paths []string) (more []job.Volume) {
 	for _, p := range paths {
 		p = path.Clean(p)
@@ -98,7 +98,7 @@ func leftBehind(s, stored *job.Spec) string {
 	return ""
 }
 
-// isForImage reports whether the scheduler has added a volume to a job.
+// isForImage reports whether the scheduler added v to the job for one of the image's VOLUME paths.
 func isForImage(s *job.Spec, v job.Volume) bool {
 	bare := job.Spec{Name: s.Name, ImageVolumePrefix: s.ImageVolumePrefix}
 	return volumesFor(&bare, []string{v.Path})[0].Name == v.Name
@@ -130,8 +130,8 @@ func (c *Core) checkAnonymous(versions []*job.Version) error {
 	return nil
 }
 
-// replaceLost restarts the indexes of a service that have lost their anonymous volumes. Their machine may come back, so
-// it waits as long as no other machine can take them.
+// replaceLost restarts the indexes of a service that have lost their anonymous volumes. The lost machine may come back,
+// so an index keeps waiting as long as no other machine can run it.
 func (c *Core) replaceLost(e *cache.Entry) {
 	s := e.Spec()
 	if !s.Task.HasVolume(isAnonymous) || !c.Fleet.Listed || e.Stopped && !e.Purge {

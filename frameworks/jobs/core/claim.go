@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// SetClaims notes what the policies say about a job's claims. It stops a front door whose team has lost the right to it, because the door
-// would keep getting the keys of all teams.
+// SetClaims records the policies' verdict on a job's claims. If the team may no longer run a front door, SetClaims
+// stops the job, which would otherwise keep receiving the keys of all teams.
 func (c *Core) SetClaims(name string, claims *job.Claims) {
 	e := c.cache.Jobs[name]
 	if e == nil {

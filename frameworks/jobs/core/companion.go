@@ -11,13 +11,13 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// The agent starts an instance's init steps one by one, and then the main task with its sidecars. The main task's statuses stand for the
-// instance. It ends once all of its tasks have ended, because only then are its ports and volumes free.
+// The agent starts an instance's init steps one by one, and then the main task with its sidecars. The instance takes its status
+// from the main task, but ends only after all of its tasks have ended, because only then are its ports and volumes free.
 
-// initRunning ends the message of an instance while one of its init steps runs.
+// initRunning is the suffix of an instance's message while an init step runs.
 const initRunning = " is running"
 
-// updateMember updates an instance that has a main task, when a status arrives for its member n.
+// updateMember applies the status of member n (an init step, the main task or a sidecar) to its instance.
 func (c *Core) updateMember(i *job.Instance, n int, s *mesos.TaskStatus) {
 	task, member := c.cache.Jobs[i.Job].TaskOf(i), i.Containers[n]
 	main := task.InitSteps()
@@ -71,8 +71,8 @@ func noteEnd(i *job.Instance, n, main int, message string, s *mesos.TaskStatus) 
 	i.Message = job.Shorten(describeMember(i, n, main) + ": " + cmp.Or(message, s.GetState().String()))
 }
 
-// outcome returns the member that decides the instance's result. That's the main task if it succeeded. Otherwise, it's
-// the first member that failed by itself, was lost, or was killed, in that order. Such a member must exist.
+// outcome returns the index of the member that decides the instance's result: the main task if it succeeded, or else
+// the first member that failed by itself, or else the first lost member, or else the main task.
 func outcome(i *job.Instance, main int) int {
 	if i.Containers[main].Phase == job.Succeeded {
 		return main
@@ -91,7 +91,7 @@ func outcome(i *job.Instance, main int) int {
 	return main
 }
 
-// endMembers ends an instance after the last status of its last member.
+// endMembers ends an instance whose members have all ended. last is the final member's status.
 func (c *Core) endMembers(i *job.Instance, main int, last *mesos.TaskStatus) {
 	decisive := i.Containers[outcome(i, main)]
 	whole := &mesos.TaskStatus{

@@ -7,8 +7,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkMemberNames refuses a job such as etcd/0 if a job etcd gives its tasks the DNS names of its indexes. In DNS, a job's name
-// wins over an index's, so the members would mistake the other job for their peer. specs has all of the team's jobs.
+// checkMemberNames rejects a job name such as etcd/0 if the job etcd tells its tasks the DNS names of its indexes. In DNS, a job's
+// name takes precedence over an index's name, so the members would mistake etcd/0 for their peer. specs has all of the team's jobs.
 func checkMemberNames(specs map[string]*job.Spec) error {
 	told := map[string]string{}
 	for name, s := range specs {

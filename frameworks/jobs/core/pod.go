@@ -13,7 +13,6 @@ import (
 // containerSize is about how many bytes an instance takes for each container, in the core and the store together.
 const containerSize = 320
 
-// stage gives a new instance of a pod its containers.
 func stage(i *job.Instance, pod *job.Task) {
 	for _, m := range pod.Members() {
 		if m.Lifecycle == job.Sidecar {
@@ -23,7 +22,7 @@ func stage(i *job.Instance, pod *job.Task) {
 	}
 }
 
-// containerOf returns the instance of a pod that has a task, and the index of the container. It returns nil for any other task.
+// containerOf maps a task ID to its pod instance and container index. It returns nil if the task isn't part of a pod.
 func (c *Core) containerOf(task string) (*job.Instance, int) {
 	dot := strings.LastIndexByte(task, '.')
 	if i := c.cache.Instances[task[:max(dot, 0)]]; i != nil && c.cache.Instances[task] == nil {
@@ -53,7 +52,7 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	i.Containers[n], i.IP = state, cmp.Or(addressOf(s), i.IP)
 	c.noteHostname(i, s)
 	if phase == job.Running && i.Started.IsZero() {
-		i.Started = c.Now // it may write to the volumes, even if the others never start
+		i.Started = c.Now // this container may write to the volumes, even if the others never start
 		c.cache.NoteStarted(i)
 		c.volumes.NoteStarted(i, c.cache.Jobs[i.Job].TaskOf(i))
 	}
@@ -64,8 +63,8 @@ func (c *Core) updateContainer(i *job.Instance, n int, s *mesos.TaskStatus) {
 	}
 }
 
-// updatePod updates an instance as if it were one task, when a status arrives for a container. If the container succeeded, the
-// pod keeps running. If it ended in any other way, the other containers are killed. The instance ends with its last container.
+// updatePod applies a container's status to the instance, as if the pod were one task. If the container succeeded, the pod
+// keeps running. If the container ended in any other way, the others are killed. The instance ends with its last container.
 func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus) {
 	phase := phaseOf(s)
 	leader := slices.MinFunc(i.Containers, func(a, b job.ContainerState) int { return precedence(a) - precedence(b) })
@@ -81,7 +80,7 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 	if leader.Phase == job.Lost && phaseOf(whole) != job.Lost {
 		whole.Reason = mesos.TaskStatus_REASON_AGENT_DRAINING.Enum()
 	}
-	// After a failure, the agent kills the rest of a group. Their statuses can arrive before that of the failed container.
+	// When a container fails, the agent kills the rest of the group. Their statuses can arrive before the failed container's status.
 	failed, isCause := !phase.Active() && phase != job.Succeeded, s.GetState() != mesos.TaskState_TASK_KILLED || s.Healthy != nil && !s.GetHealthy()
 	if failed && !i.Dismissed && (isCause || i.Phase != job.Killing) {
 		i.Message = job.Shorten(whole.GetMessage())
@@ -91,7 +90,7 @@ func (c *Core) updatePod(i *job.Instance, container string, s *mesos.TaskStatus)
 	}
 }
 
-// precedence orders containers by how much they say about their instance.
+// precedence ranks a container's state. The container with the lowest rank determines the instance's state.
 func precedence(s job.ContainerState) int {
 	n := 2 * slices.Index([]job.Phase{job.Unreachable, job.Killing, job.Starting, job.Running, job.Failed, job.Lost, job.Succeeded}, s.Phase)
 	return n + step.Rank(s.TaskState == mesos.TaskState_TASK_KILLED.String()) // a kill only results from another container's failure

@@ -2,7 +2,7 @@ package core
 
 import "github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 
-// Unrouted notes that the front doors no longer send new requests to some draining instances.
+// Unrouted records that the front doors no longer send new requests to the draining instances with these IDs.
 func (c *Core) Unrouted(ids []string) {
 	for _, id := range ids {
 		if i := c.cache.Instances[id]; i != nil && i.Phase == job.Draining && i.Unrouted.IsZero() {

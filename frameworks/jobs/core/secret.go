@@ -8,9 +8,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkLooseSecrets returns an error if a submission would remove the secret with a route's certificate or a backup's
-// repository. secrets has the team's secrets after the submission. Unlike a task's secrets, these belong to no version,
-// because changing them doesn't restart the service.
+// checkLooseSecrets returns an error if a submission would remove a secret that holds a route's certificate or a
+// backup's repository. secrets has the team's secrets after the submission. Unlike a task's secrets, such secrets
+// aren't part of a version, because changing them doesn't restart the service.
 func checkLooseSecrets(stored *cache.Cache, s job.Submission, secrets map[string][]byte) error {
 	specs := slices.Clone(s.Jobs)
 	if len(s.Secrets) > 0 {

@@ -11,12 +11,12 @@ import (
 )
 
 // The caller renders templates, and copies the content into running containers. The core stores the content, launches instances with it,
-// and replaces the instances that can't get it otherwise. The store shares a job's Renderings, so they are replaced, never modified.
+// and replaces instances that can't be updated in place. A job's Renderings are shared with the store: replace them, never modify them.
 
-// maxContainerID is longer than the IDs that agents choose.
+// maxContainerID limits the length of a container ID. The IDs that agents generate are shorter.
 const maxContainerID = 64
 
-// Rendered notes the results of a version's templates, in their order. A file with a Problem keeps its last good content.
+// Rendered records the rendered files of a version, one per template, in order. A file with a Problem keeps its last good content.
 func (c *Core) Rendered(v *job.Version, files []job.RenderedFile) {
 	e := c.cache.Jobs[v.Spec.Name]
 	if e == nil || e.Stopped || e.Version(v.Number) == nil || !e.Version(v.Number).Time.Equal(v.Time) { // it may be another job by now
@@ -53,7 +53,7 @@ func lastGood(e *cache.Entry, template job.File) (content string, found bool) {
 	return "", false
 }
 
-// containerID returns the ID in a status, with at most one parent, or nil.
+// containerID returns a status's container ID with at most one parent. It returns nil if the ID is missing or too long.
 func containerID(s *mesos.TaskStatus) *mesos.ContainerID {
 	id := s.GetContainerStatus().GetContainerId()
 	if id == nil || max(len(id.GetValue()), len(id.GetParent().GetValue())) > maxContainerID {
@@ -73,7 +73,8 @@ func noteContainer(i *job.Instance, s *mesos.TaskStatus) {
 	}
 }
 
-// Delivered records that an instance has received a generation of its files. After a problem, the instance is replaced instead.
+// Delivered records that an instance has received a generation of its files. If problem isn't empty, the delivery has
+// failed, and the instance will be replaced instead.
 func (c *Core) Delivered(id string, generation int, problem string) {
 	i := c.cache.Instances[id]
 	if i == nil || !job.Live(i) || c.cache.Jobs[i.Job].Rendering(i.Revision) == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// oldUsers returns the instances that may have used the local volumes of a job without homes, the latest last.
+// oldUsers returns the instances that may have used a job's local volumes, the latest last. It's for jobs stored without homes.
 func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	ran, _ := job.Split(e.Ended, func(i *job.Instance) bool { return !i.Started.IsZero() && e.VersionOf(i) != nil && e.Anchored(i) })
 	active, _ := job.Split(e.Instances, func(i *job.Instance) bool { return i.Phase.Active() && e.Anchored(i) })
@@ -17,8 +17,8 @@ func (c *Core) oldUsers(e *cache.Entry) []*job.Instance {
 	return slices.Concat(ran, ending, alive)
 }
 
-// renumberOld gives indexes below the count to the latest instances of a service without homes. Scaling down may have left higher
-// indexes, whose data no replacement would get. Call it before the job's first review, which would end those instances.
+// renumberOld gives indexes below the count to the latest instances of a service that was stored without homes. Scaling down may have
+// left higher indexes, whose data no replacement would get. Call it before the job's first review, which would end those instances.
 func (c *Core) renumberOld(e *cache.Entry) {
 	if e.Settled || e.Spec().Type != job.Service {
 		return
@@ -36,7 +36,7 @@ func (c *Core) renumberOld(e *cache.Entry) {
 			continue
 		}
 		if at := slices.Index(e.Ended, i); at >= 0 {
-			i = new(*i) // the store shares it
+			i = new(*i) // the store shares the instance
 			e.Ended[at] = i
 		} else {
 			c.cache.Edit(i)

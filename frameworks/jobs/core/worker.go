@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// MarkIdle notes which dispatches of a job are idle. All others are busy.
+// MarkIdle marks the dispatches with the given IDs as idle, and all other dispatches of the job as busy.
 func (c *Core) MarkIdle(name string, ids []string) error {
 	source, err := c.cache.Get(name)
 	if err != nil {
@@ -37,8 +37,8 @@ func (c *Core) dispatchesOf(name string) []*cache.Entry {
 	return c.cache.Find(func(e *cache.Entry) bool { return e.Spec().DispatchOf == name })
 }
 
-// CheckHead returns an error unless a head still needs the dispatches of some jobs. A request that a head has sent just before its end
-// must fail, or else nobody would stop the worker that it starts.
+// CheckHead returns an error unless the named head still needs dispatches of all the worker jobs. A request that a head
+// sent just before it ended must fail, because nothing would stop the worker that the request starts.
 func (c *Core) CheckHead(name string, workers ...string) error {
 	e := c.cache.Jobs[name]
 	if e == nil || slices.ContainsFunc(workers, func(worker string) bool { return !slices.Contains(c.workerJobs(e), worker) }) {
@@ -47,7 +47,7 @@ func (c *Core) CheckHead(name string, workers ...string) error {
 	return nil
 }
 
-// workerJobs returns the jobs whose dispatches a job needs. It needs none once it has ended.
+// workerJobs returns the jobs that a head dispatches. It returns nil if e isn't a head, or has ended.
 func (c *Core) workerJobs(e *cache.Entry) []string {
 	s := e.Spec()
 	switch {
@@ -61,8 +61,8 @@ func (c *Core) workerJobs(e *cache.Entry) []string {
 	return s.Task.Dispatches
 }
 
-// releaseWorkers stops and returns the dispatches that a head used to need, unless another head needs them.
-// Job.WorkerJobs is stored together with the stops, so the next leader finishes whatever this leader hasn't.
+// releaseWorkers stops and returns the dispatches that a head no longer needs, unless another head needs them.
+// Job.WorkerJobs is stored in the same change as the stops, so the next leader finishes whatever this leader hasn't.
 func (c *Core) releaseWorkers(head *cache.Entry) (stopped []*cache.Entry) {
 	before := head.WorkerJobs
 	if head.WorkerJobs = c.workerJobs(head); slices.Equal(before, head.WorkerJobs) {

@@ -8,7 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// checkWorkers checks what new versions mean for heads and their workers. specs has all jobs as they would be.
+// checkWorkers checks that the submitted heads name valid workers, and that changed workers are allowed for their
+// heads. specs has all jobs as they would be after the submission.
 func (c *Core) checkWorkers(versions []*job.Version, s job.Submission, specs map[string]*job.Spec) error {
 	for n := range s.Jobs {
 		for _, name := range s.Jobs[n].Task.Dispatches {

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// maxPaused is how many indexes of an array may wait for a retry before new indexes stop starting. With more,
-	// something is probably wrong with all of them.
+	// maxPaused is how many indexes of an array may wait for a retry before new indexes stop starting. If that many
+	// have failed, something is probably wrong with all indexes.
 	maxPaused = 100
-	// retrySize is about how many bytes a job.Retry takes, in the core and in the store.
+	// retrySize is the approximate size of a job.Retry in bytes, in the core and in the store.
 	retrySize = 80
-	// endedSize is the same for an instance that has ended.
+	// endedSize is the approximate size of an ended instance in bytes.
 	endedSize = 1 << 10
 )
 
@@ -28,7 +28,7 @@ func (rs *Runs) beginArray(e *cache.Entry, run *job.Run) {
 	}
 }
 
-// reviewArray reviews an active run with these instances.
+// reviewArray ends the active run or requests its next indexes. own has the run's instances.
 func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
 	run := e.LastRun()
 	a, v := &run.Array, e.Version(run.Version)
@@ -48,7 +48,7 @@ func (rs *Runs) reviewArray(e *cache.Entry, own []*job.Instance) {
 	}
 }
 
-// nextInArray returns up to free indexes to launch. Retries come before new ones.
+// nextInArray returns the next indexes to launch, at most free of them. Retries come before new indexes.
 func (rs *Runs) nextInArray(e *cache.Entry, free int) (indexes []int) {
 	a, paused := &e.LastRun().Array, 0
 	for _, r := range a.Again {
@@ -76,8 +76,8 @@ func listFailed(a *job.Array) string {
 	return text
 }
 
-// ArraySize returns about how many bytes the progress of a run takes, with the instances that it keeps for its indexes. That stays when the run
-// has ended.
+// ArraySize estimates the bytes used by the latest run's progress and by the ended instances kept for its indexes. This
+// memory stays in use after the run ends.
 func ArraySize(e *cache.Entry) int {
 	a := &e.LastRun().Array
 	return retrySize*(len(a.Again)+len(a.Failed)) + endedSize*max(0, len(e.Ended)-job.RecentEnded)
@@ -102,7 +102,7 @@ func (rs *Runs) countInArray(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// interruptArray records the indexes that the end of the active run interrupts, so that a later run can resume them.
+// interruptArray records which indexes are still active when the run ends, so that a later run can resume them.
 func interruptArray(e *cache.Entry) {
 	a := &e.LastRun().Array
 	for _, i := range e.Instances {
@@ -112,7 +112,7 @@ func interruptArray(e *cache.Entry) {
 	}
 }
 
-// Reprioritizes reports whether a new version changes nothing about the active run but its priority. The run then goes on.
+// Reprioritizes reports whether v changes only the priority of the active run. If so, the run continues.
 func Reprioritizes(e *cache.Entry, v *job.Version) bool {
 	run := e.LastRun()
 	if !run.Phase.Active() || v.Spec.Priority == e.Spec().Priority {

@@ -22,7 +22,7 @@ type Cache struct {
 	volumes *volume.Volumes
 
 	Jobs map[string]*Entry
-	// Instances has exactly those that haven't ended, by ID.
+	// Instances has all instances that haven't ended, by ID.
 	Instances map[string]*job.Instance
 	Secrets   map[string][]byte
 	Notes     map[string]string
@@ -31,7 +31,7 @@ type Cache struct {
 
 	// dependents maps a job's name to the jobs that depend on it.
 	dependents map[string][]*Entry
-	// pending has the jobs to review, each of them once.
+	// pending is the review queue. It has no duplicates.
 	pending []*Entry
 	// changed and edited have the jobs and the instances that this step must store.
 	changed map[string]*Entry
@@ -71,7 +71,7 @@ func (c *Cache) Remove(e *Entry) {
 	c.Out.Change.Removed = append(c.Out.Change.Removed, e.Name)
 }
 
-// Modify makes the next step store a job, without a review.
+// Modify makes the next step store a job. Unlike Touch, it doesn't queue the job for review.
 func (c *Cache) Modify(e *Entry) { c.changed[e.Name] = e }
 
 // Backlog returns how many jobs wait for a review.
@@ -95,14 +95,14 @@ func (c *Cache) Touch(e *Entry) {
 	}
 }
 
-// TouchAll touches the jobs that match.
+// TouchAll calls Touch for each job that matches.
 func (c *Cache) TouchAll(match func(*Entry) bool) {
 	for _, e := range c.Find(match) {
 		c.Touch(e)
 	}
 }
 
-// Find returns matching jobs, the one with the oldest version first.
+// Find returns the matching jobs, sorted by the time of their current version, oldest first.
 func (c *Cache) Find(match func(*Entry) bool) (found []*Entry) {
 	for _, e := range c.Jobs {
 		if match(e) {
@@ -117,7 +117,7 @@ func byAge(a, b *Entry) int {
 	return cmp.Or(a.Current().Time.Compare(b.Current().Time), cmp.Compare(a.Name, b.Name))
 }
 
-// Due reports whether a time has come. If not, the job is reviewed again then.
+// Due reports whether t has been reached. If not, it schedules a review of the job at t.
 func (c *Cache) Due(e *Entry, t time.Time) bool {
 	if t.After(c.Now) {
 		e.Wake = step.Earlier(e.Wake, t)
@@ -125,7 +125,7 @@ func (c *Cache) Due(e *Entry, t time.Time) bool {
 	return !t.After(c.Now)
 }
 
-// Spend takes one change from the budget. If there is none left, the job continues in the next step.
+// Spend takes one change from the step's budget. If the budget is used up, it requeues the job and returns false.
 func (c *Cache) Spend(e *Entry) bool {
 	if c.Budget--; c.Budget < 0 {
 		c.Touch(e)

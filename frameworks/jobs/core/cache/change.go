@@ -20,7 +20,7 @@ func clone(j job.Job) job.Job {
 	return j
 }
 
-// Collect puts copies of what has changed into the output.
+// Collect adds copies of the changed jobs and instances to the step's output.
 func (c *Cache) Collect() {
 	for _, e := range step.Sorted(c.changed) {
 		if reflect.DeepEqual(&e.Job, &e.stored) {
@@ -56,7 +56,7 @@ func (c *Cache) unstored(e *Entry, stored []*job.Version) (fresh []*job.Version)
 			fresh = append(fresh, v)
 		}
 	}
-	if len(fresh) > 0 && len(kept) > 0 { // only a new version makes a job drop old ones
+	if len(fresh) > 0 && len(kept) > 0 { // a job drops old versions only when it gets a new version
 		c.Out.Change.Kept = step.Union(c.Out.Change.Kept, map[string][]int{e.Name: kept})
 	}
 	return fresh
@@ -72,7 +72,7 @@ func (c *Cache) dropStoredHistory(j, stored *job.Job) {
 	}
 }
 
-// overlap returns the span of old that list starts with.
+// overlap finds the run of elements in old that is also a prefix of list.
 func overlap[T any](old, list []T) (s job.Span) {
 	for n := range old {
 		if s.Keep < len(list) && reflect.DeepEqual(&old[n], &list[s.Keep]) {
@@ -84,7 +84,7 @@ func overlap[T any](old, list []T) (s job.Span) {
 	return s
 }
 
-// unstoredRenderings returns the Renderings for a job.Change.
+// unstoredRenderings returns a copy of now for a job.Change, or nil if the renderings are unchanged.
 func unstoredRenderings(now, stored []*job.Rendering) []*job.Rendering {
 	if slices.Equal(now, stored) {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// trimEnded forgets all but the latest ended instances. A batch job also keeps the last instance of each index of its latest run, so that
-// people can read its output. With more than job.MaxKeptIndexes indexes, it does that only for those that have failed for good.
+// trimEnded drops all but the most recent ended instances. A batch job also keeps the last instance of each index of its latest run,
+// so that users can read the output. A job with more than job.MaxKeptIndexes indexes keeps those only for permanently failed indexes.
 func (e *Entry) trimEnded() {
 	run, recent := e.LastRun(), len(e.Ended)-job.RecentEnded
 	small := e.Spec().Type == job.Batch && *e.Spec().Count <= job.MaxKeptIndexes

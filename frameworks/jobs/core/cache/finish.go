@@ -18,7 +18,7 @@ func (e *Entry) IsLastAttempt(i *job.Instance) bool {
 	return r.When == job.OnFailure && r.Retries != nil && i.Replaced >= *r.Retries
 }
 
-// noteOutcome records that an instance of a service has ended for good, if it has.
+// noteOutcome records the outcome of a service's instance that has succeeded, or has failed with no retries left.
 func (e *Entry) noteOutcome(i *job.Instance) {
 	if e.Spec().Type == job.Service && (i.Phase == job.Succeeded || i.Phase == job.Failed && e.IsLastAttempt(i)) {
 		if e.Outcomes == nil {
@@ -26,7 +26,7 @@ func (e *Entry) noteOutcome(i *job.Instance) {
 		}
 		e.Outcomes[i.Slot()] = i.Phase
 		if delete(e.Replaced, i.Slot()); len(e.Replaced) == 0 {
-			e.Replaced = nil // as in the store
+			e.Replaced = nil // the store decodes an empty value as nil
 		}
 	}
 }

@@ -19,12 +19,12 @@ type notice struct {
 	near       bool
 }
 
-// Announce notes an inverse offer. The end can be zero.
+// Announce records an inverse offer for an agent's maintenance. end is zero if the maintenance has no planned end.
 func (fl *Fleet) Announce(offer, agent string, start, end time.Time) {
 	fl.notices[agent] = &notice{offer, start, end, fl.notices[agent] != nil && fl.notices[agent].near}
 }
 
-// Retract ends the maintenance of an inverse offer.
+// Retract cancels the maintenance that an inverse offer announced.
 func (fl *Fleet) Retract(offer string) {
 	for _, n := range fl.notices {
 		if n.offer == offer {
@@ -33,7 +33,8 @@ func (fl *Fleet) Retract(offer string) {
 	}
 }
 
-// WatchNotices starts to empty agents, and accepts their inverse offers once they're empty. It reports if any began or stopped leaving.
+// WatchNotices marks agents as leaving when their maintenance is near, and accepts the inverse offer of each such agent
+// once it's empty. It reports whether any agent began or stopped leaving.
 func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool) {
 	if len(fl.notices) == 0 {
 		return false
@@ -61,7 +62,8 @@ func (fl *Fleet) WatchNotices(instances map[string]*job.Instance) (changed bool)
 	return changed
 }
 
-// refusalTime is how long an agent gets no tasks after a refusal. The master also stops offering it, if both run 0.2.0 or later.
+// refusalTime is how long an agent gets no tasks after it refuses a launch. The master also stops offering the agent,
+// if both master and agent run 0.2.0 or later.
 const refusalTime = 30 * time.Second
 
 // refusal is why an agent refused a launch, and until when the agent gets no more launches.
@@ -81,7 +83,7 @@ func (fl *Fleet) Refuse(agent, reason string) {
 // HasRefused reports whether an agent has refused a launch recently.
 func (fl *Fleet) HasRefused(agent string) bool { return fl.refusals[agent].reason != "" }
 
-// applyRefusals marks the agents of a new list that have refused a launch recently.
+// applyRefusals copies recent refusals to a newly fetched agent list, and drops the expired refusals.
 func (fl *Fleet) applyRefusals() {
 	for id, r := range fl.refusals {
 		if a := fl.Agents[id]; a != nil && fl.Now.Before(r.until) {

@@ -7,7 +7,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// customAmount is some of a resource that isn't in AmountNames.
 type customAmount struct {
 	name   string
 	amount resource.Scalar
@@ -37,7 +36,7 @@ func (r *Room) addCustom(amounts []customAmount, sign resource.Scalar) {
 	r.Custom = changed
 }
 
-// describe names a part of the need, such as "4 revocable cpus".
+// describe formats an amount of a resource, such as "4 revocable cpus".
 func (n *Need) describe(amount resource.Scalar, name string) string {
 	if slices.Contains(n.revocable, name) {
 		name = "revocable " + name

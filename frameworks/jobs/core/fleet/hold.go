@@ -7,12 +7,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Hold reserves ports for a job even while none of its tasks has them, so that no other job gets its clients. It's derived from the store.
+// Hold reserves ports for a job even while none of its tasks uses them, so that the job's clients never reach another
+// job. Holds are derived from the store.
 type Hold struct {
 	Team, Job string
 
 	spec *job.Spec
-	// The rest is zero for a front door, which holds its ports on all agents that it matches.
+	// These fields are zero for a front door, which holds its ports on all agents that match its constraints.
 	number   int
 	home     job.Home
 	launched time.Time
@@ -43,7 +44,7 @@ func HoldsOf(team string, state *job.State) (holds []Hold) {
 	return holds
 }
 
-// holders returns a service's instances, and the ended ones that still await a successor.
+// holders returns a service's instances, plus the ended instances that haven't been replaced yet.
 func holders(j *job.Job, instances []*job.Instance) []*job.Instance {
 	present := job.IndexesOf(instances)
 	wanted := *j.Spec().Count - j.CountOutcomes(job.Succeeded) - j.CountOutcomes(job.Failed)
@@ -71,7 +72,7 @@ func keptBy(j *job.Job, i *job.Instance) (numbers []int) {
 	return numbers
 }
 
-// PortRights says which ports a team's jobs must leave alone.
+// PortRights says which ports a team's jobs may not use.
 type PortRights struct {
 	Team string
 	// Holds has the holds of all teams. It must not be modified.
@@ -83,7 +84,7 @@ type PortRights struct {
 // Forbids reports whether a port number is forbidden to the team on all agents.
 func (r *PortRights) Forbids(number int) bool { return r.Unprivileged && number < firstUnprivileged }
 
-// SetRights replaces Rights.
+// SetRights replaces Rights, and invalidates the index of holds if they have changed.
 func (fl *Fleet) SetRights(r PortRights) {
 	if !slices.Equal(r.Holds, fl.Rights.Holds) {
 		fl.held = nil
@@ -129,7 +130,8 @@ func (fl *Fleet) indexHolds() *holdIndex {
 	return index
 }
 
-// Holder returns the hold that denies a job a port on an agent, or nil. A job holds no ports on agents where it may no longer run.
+// Holder returns another job's hold that keeps the named job from using a port on an agent, or nil. A job holds no
+// ports on agents that no longer match its constraints.
 func (fl *Fleet) Holder(name string, a *Agent, number int, protocol string) *Hold {
 	if fl.held == nil {
 		fl.held = fl.indexHolds()

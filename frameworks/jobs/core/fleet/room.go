@@ -17,7 +17,7 @@ type Amounts [len(AmountNames)]resource.Scalar
 // AmountNames has the resources that jobs can use.
 var AmountNames = [...]string{"cpus", "mem", "disk", "gpus", "ports"}
 
-// Mem, GPUs and Ports are indexes into AmountNames.
+// Mem, GPUs and Ports are indexes into Amounts and AmountNames.
 const Mem, GPUs, Ports = 1, 3, 4
 
 // Plus returns the sum.
@@ -44,7 +44,7 @@ func (a Amounts) Minus(b Amounts) Amounts {
 	return a
 }
 
-// Covers reports whether there is at least as much of everything.
+// Covers reports whether a has at least as much of every resource as b.
 func (a Amounts) Covers(b Amounts) bool { return b.Minus(a) == Amounts{} }
 
 // Unlimited returns more than any quota.
@@ -55,36 +55,36 @@ func Unlimited() (all Amounts) {
 	return all
 }
 
-// LimitOf converts a quota. What it doesn't name is unlimited.
+// LimitOf converts quota limits to Amounts. Resources that aren't in limits are unlimited.
 func LimitOf(limits map[string]float64) Amounts {
 	all := Unlimited()
 	for n, name := range AmountNames {
 		if limit, found := limits[name]; found {
-			all[n], _ = resource.ParseScalar(max(0, limit)) // the master has checked it
+			all[n], _ = resource.ParseScalar(max(0, limit)) // the master has validated the quota
 		}
 	}
 	return all
 }
 
-// AmountsOf converts amounts by name. What they don't name is 0.
+// AmountsOf converts a map of resource names to Amounts. Resources that aren't in the map are 0.
 func AmountsOf(named map[string]float64) (all Amounts) {
 	for n, name := range AmountNames {
-		all[n], _ = resource.ParseScalar(max(0, named[name])) // they come from the master
+		all[n], _ = resource.ParseScalar(max(0, named[name])) // the master's amounts are valid
 	}
 	return all
 }
 
-// Room is resources that the team can use.
+// Room is a set of resources that the team can use.
 type Room struct {
 	Amounts Amounts
 	Ports   portSet
-	Taken   []int // of the ports
-	Volumes int   // persistent ones
+	Taken   []int // the ports in use
+	Volumes int   // the number of persistent volumes
 	// Custom has the other scalar resources. Copies of a Room share the map, so it's replaced, never modified.
 	Custom map[string]resource.Scalar
 }
 
-// NewRoom returns the room in some resources.
+// NewRoom converts resources to a Room.
 func NewRoom(r resource.Resources) (room Room) {
 	for n, name := range AmountNames {
 		room.Amounts[n] = r.Amount(name)
@@ -101,7 +101,7 @@ func NewRoom(r resource.Resources) (room Room) {
 	return room
 }
 
-// Need is what a task takes of a Room.
+// Need is the resources that a task takes from a Room.
 type Need struct {
 	Amounts Amounts
 	Ports   []job.Port
@@ -128,7 +128,7 @@ func NeedOf(t *job.Task) *Need {
 	return n
 }
 
-// Beyond returns what is needed besides a reservation.
+// Beyond returns the part of the need that the reserved resources don't cover.
 func (n *Need) Beyond(reserved *Room) *Need {
 	rest := *n
 	for i, amount := range reserved.Amounts {
@@ -141,7 +141,7 @@ func (n *Need) Beyond(reserved *Room) *Need {
 	return &rest
 }
 
-// Lacks returns what is missing for a task, such as "4 cpus", or nothing.
+// Lacks describes the first resource that the room has too little of, such as "4 cpus". It returns "" if the task fits.
 func (r *Room) Lacks(n *Need) string {
 	for i, amount := range n.Amounts {
 		if r.Amounts[i] < amount {
@@ -164,12 +164,11 @@ func (r *Room) Lacks(n *Need) string {
 // HasFree reports whether a task can get a port.
 func (r *Room) HasFree(port int) bool { return r.Ports.has(port) && !slices.Contains(r.Taken, port) }
 
-// gives reports whether the room can assign a number to one of a task's ports.
 func (r *Room) gives(n *Need, p job.Port, number int) bool {
 	return r.HasFree(number) && (n.Withheld == nil || !n.Withheld(number, p.Protocol))
 }
 
-// Misses counts the ports of a task that wouldn't get the number that they prefer.
+// Misses counts the task's ports whose preferred number isn't available.
 func (r *Room) Misses(n *Need) (count int) {
 	for _, p := range n.Ports {
 		if p.Prefer != 0 && !r.gives(n, p, p.Prefer) {
@@ -179,8 +178,8 @@ func (r *Room) Misses(n *Need) (count int) {
 	return count
 }
 
-// Take removes what a task needs, and returns its ports. A port that has just become free may still get requests, so
-// the numbers depend on the ID, which makes it unlikely that this port is chosen next.
+// Take subtracts a task's need from the room, and returns the assigned ports. Dynamic port numbers are derived from a
+// hash of id. That makes it unlikely that a port is reused right after it's freed, when it may still get requests.
 func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 	for i, amount := range n.Amounts {
 		r.Amounts[i] -= amount
@@ -197,7 +196,7 @@ func (r *Room) Take(n *Need, id string) (ports []job.BoundPort) {
 			ports[i].Number, r.Taken = p.Prefer, append(r.Taken, p.Prefer)
 		}
 	}
-	// Users remember the number that substitutes for a preferred one, so it depends only on the job's name.
+	// Users remember the fallback for a preferred port number, so the fallback depends only on the job's name.
 	ofInstance, ofJob := uint64(crc32.ChecksumIEEE([]byte(id))), uint64(crc32.ChecksumIEEE([]byte(job.NameOfInstance(id))))
 	for i, p := range n.Ports {
 		switch {
@@ -225,7 +224,7 @@ func (r *Room) takePort(n *Need, p job.Port, position *uint64) int {
 	return port
 }
 
-// PutBack adds what an instance has taken.
+// PutBack returns an instance's resources and ports to the room.
 func (r *Room) PutBack(i *job.Instance, n *Need) {
 	ports := r.Ports.ranges()
 	for _, p := range i.PortNumbers() {
@@ -244,22 +243,22 @@ func (r *Room) PutBack(i *job.Instance, n *Need) {
 
 // Pool is a part of an agent's resources. Pools can overlap. The zero Pool is what the team's role can use, which is Agent.Total.
 type Pool struct {
-	// Role is the one that the resources are offered to.
+	// Role is the role that the resources are offered to.
 	Role string
 	// Reserved limits the pool to what is reserved for Role, and Unreserved to what isn't reserved.
 	Reserved, Unreserved bool
 	// Reservation is the ID of a reservation for Role with persistent volumes. No other pool includes its resources.
-	// The ID alone doesn't prove who owns them, because it's in a label, which a team with another role can copy.
+	// The ID alone doesn't prove ownership, because the ID is in a label, which a team with another role can copy.
 	Reservation string
 	// Revocable is a space-separated list of resource names. For these, the pool has only revocable resources. For all
 	// other names, it has only non-revocable resources.
 	Revocable string
 }
 
-// Stock is the room in a Pool.
+// Stock is the total and the free resources of a Pool.
 type Stock struct{ Total, Free Room }
 
-// ReservationOf returns the pool of a home with persistent volumes.
+// ReservationOf returns the pool of the reservation that holds the persistent volumes at h.
 func ReservationOf(h job.Home) Pool { return Pool{Role: h.Role, Reservation: h.Reservation} }
 
 // PoolsOf returns the pools of a job. Each instance takes its resources from one of them.
@@ -279,7 +278,7 @@ func PoolsOf(s *job.Spec) (pools []Pool) {
 	return pools
 }
 
-// OtherPools returns the pools of some jobs, without the zero Pool.
+// OtherPools returns the distinct pools that the specs use, except for the zero Pool.
 func OtherPools(specs []*job.Spec) (pools []Pool) {
 	seen := map[Pool]bool{{}: true}
 	for _, s := range specs {

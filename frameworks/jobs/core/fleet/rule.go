@@ -14,9 +14,9 @@ type Rule struct {
 	job.Constraint
 
 	pattern *pattern
-	// optional rules match agents without the attribute.
+	// optional is set if agents without the attribute match, too.
 	optional bool
-	// broken describes the agents that don't match.
+	// broken describes the agents that don't match, such as "in another region".
 	broken string
 }
 
@@ -80,11 +80,11 @@ func Mismatch(rules []Rule, a *Agent) string {
 }
 
 const (
-	// stepsPerChange is how many steps of matching take as long as changing an instance.
+	// stepsPerChange is how many regexp matching steps cost as much time as one change to an instance.
 	stepsPerChange = 10_000
 	// quickMatch is the most steps that a match can take without its result being cached.
 	quickMatch = 1000
-	// maxRemembered limits the memory of patterns, in bytes.
+	// maxRemembered limits the size of the pattern cache, in bytes.
 	maxRemembered = 16 << 20
 	// MaxPlanned is how many bytes of patterns a plan keeps between jobs. A plan has its own cache, and tries each job only once.
 	MaxPlanned = 2 << 20
@@ -105,19 +105,17 @@ type pattern struct {
 	results  map[string]bool
 }
 
-// trim forgets all expressions if they take more than limit bytes.
 func (p *patterns) trim(limit int) {
 	if p.byText == nil || p.size > limit {
 		p.byText, p.size = map[string]*pattern{}, 0
 	}
 }
 
-// get returns the expression of a valid constraint.
 func (p *patterns) get(c job.Constraint) *pattern {
 	text := c.Like + c.Unlike
 	p.trim(maxRemembered)
 	if p.byText[text] == nil {
-		// A compiled character class keeps all the memory that the parser needed for it, which grows with the cost.
+		// A compiled character class keeps all the memory that the parser allocated for it, which grows with PatternCost.
 		const stepSize, leastTables, bytesPerCost = 64, 80 << 10, 8
 		tables := max(leastTables, bytesPerCost*c.PatternCost())
 		compiled, steps, _ := c.Pattern()

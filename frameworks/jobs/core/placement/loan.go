@@ -2,8 +2,8 @@ package placement
 
 import "github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 
-// Loan is an offer of room that another role lends. Only preemptible jobs may use it. It may have nothing but GPUs, so it's used together
-// with the agent's ordinary offer.
+// Loan is an offer of resources that another role lends. Only preemptible jobs may use it. A loan may contain only
+// GPUs, so it's combined with the agent's ordinary offer.
 type Loan struct {
 	// Room is what is left of the offer.
 	Room fleet.Room
@@ -11,7 +11,7 @@ type Loan struct {
 	open bool
 }
 
-// Join moves another site's loan to this site, which must have none.
+// Join moves the loan of other to s, which must not have a loan yet.
 func (s *Site) Join(other *Site) {
 	s.LoanOffer, s.Loan = other.LoanOffer, other.Loan
 	if s.Room.Amounts[fleet.Ports] > 0 { // a room has only one set of ports
@@ -40,8 +40,8 @@ func WithLoans(sites []*Site, place func()) bool {
 	return len(opened) > 0
 }
 
-// Borrow reports whether a task that is about to take its room needs the loan. If so, the task uses up the loan first. The master decides
-// in the same way: a task borrows if it doesn't fit into the ordinary offer.
+// Borrow reports whether a task needs the loan, and if so, charges the task to the loan first. Call it before
+// Room.Take. The master uses the same rule: a task borrows if it doesn't fit into the ordinary offer.
 func (s *Site) Borrow(n *fleet.Need) bool {
 	if !s.Loan.open || s.Room.Amounts.Minus(s.Loan.Room.Amounts).Covers(n.Amounts) {
 		return false

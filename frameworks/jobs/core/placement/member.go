@@ -7,7 +7,7 @@ import (
 )
 
 // countMembers makes the placer prefer the machines with the fewest members of the job. A member's data stays where the
-// member first runs, so it counts homes, whether or not their instances run. A machine can have several agents.
+// member first ran, so members count on that machine even while they aren't running. A machine can have several agents.
 func (ps *Placers) countMembers(p *Placer, d *Demand) {
 	hosts := map[int]string{}
 	for _, i := range d.Peers {
@@ -32,7 +32,7 @@ func (ps *Placers) countMembers(p *Placer, d *Demand) {
 	p.perMachine = d.PerMachine
 }
 
-// Members returns how many members of the job the candidate's machine has. It's 0 unless the job.Version HasMembers.
+// Members returns how many members of the job are on the candidate's machine. It's 0 unless Version.HasMembers is true.
 func (at *Candidate) Members() int {
 	if at.members == nil {
 		return 0

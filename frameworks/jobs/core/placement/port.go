@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// portRules says which numbers a job must get, and which it must leave to others.
+// portRules says which port numbers a job must get, and which are held for other jobs.
 type portRules struct {
 	fleet *fleet.Fleet
 	job   string
@@ -16,8 +16,8 @@ type portRules struct {
 	byMachine map[fleet.Machine][]int
 }
 
-// portRulesOf includes agents that are away, so that their absence doesn't change a job's port numbers. A system job
-// runs on every agent, regardless of which ports the other agents offer.
+// portRulesOf returns a job's port rules. It includes agents that are away, so that their absence doesn't change the
+// job's port numbers. A system job runs on every agent, regardless of which ports the other agents offer.
 func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portRules {
 	r := portRules{fleet: ps.fleet, job: s.Name}
 	if !s.Task.KeepsPorts() || p.system {
@@ -36,7 +36,7 @@ func (ps *Placers) portRulesOf(s *job.Spec, p *Placer, rules []fleet.Rule) portR
 	return r
 }
 
-// add records which of the numbers a machine offers, unless the machine is too small for an instance.
+// add records which of the task's Keep ports a machine offers, unless the machine is too small for an instance.
 func (r *portRules) add(m fleet.Machine, total *fleet.Room, n *fleet.Need) {
 	if total.Lacks(n) != "" {
 		return
@@ -52,7 +52,7 @@ func (r *portRules) add(m fleet.Machine, total *fleet.Room, n *fleet.Need) {
 	}
 }
 
-// offeredTo returns the Keep ports that are offered by the machines on which an index's volumes let it run.
+// offeredTo returns the Keep ports that an index can get, considering only the machines that its volumes allow.
 func (p *Placer) offeredTo(index int) (numbers []int) {
 	if len(p.ports.offered) == 0 {
 		return nil
@@ -67,7 +67,7 @@ func (p *Placer) offeredTo(index int) (numbers []int) {
 	return numbers
 }
 
-// candidateAt returns a site as a candidate whose Need leaves out the numbers that the job may not take there.
+// candidateAt returns a candidate for a site. Need.Withheld excludes the ports that the job may not use there.
 func (p *Placer) candidateAt(s *Site) *Candidate {
 	at, fl := s.candidateIn(p.pools, p.need), p.ports.fleet
 	if len(p.need.Ports) > 0 && (len(fl.Rights.Holds) > 0 || fl.Rights.Unprivileged) {
@@ -79,16 +79,16 @@ func (p *Placer) candidateAt(s *Site) *Candidate {
 	return at
 }
 
-// TakenPort is a number that a job waits for, and that it can't get on an agent.
+// TakenPort is a port that a job is waiting for, but can't get on Agent.
 type TakenPort struct {
 	Agent  *fleet.Agent
 	Number int
-	// Hold can be nil if a task has the port.
+	// Hold can be nil if a task is using the port.
 	Hold *fleet.Hold
 }
 
-// missingPort returns a port that the job must get, but a candidate can't give. Its Number is 0 if there is none. A
-// port with Keep must get its preferred number if the candidate offers that number, or if the number is in elsewhere.
+// missingPort returns a port that the job requires but can't get on the candidate, or the zero TakenPort. A Keep port
+// requires its preferred number if the candidate offers that number, or if the elsewhere list has it.
 func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	fl := p.ports.fleet
 	for _, port := range p.need.Ports {
@@ -106,7 +106,7 @@ func (p *Placer) missingPort(at *Candidate, elsewhere []int) TakenPort {
 	return TakenPort{}
 }
 
-// TakenPorts returns the ports that keep the job off candidates that offer them.
+// TakenPorts returns the ports that the job requires, and that candidates have but can't give to the job.
 func (p *Placer) TakenPorts() (taken []TakenPort) {
 	for _, at := range p.candidates {
 		if port := p.missingPort(at, nil); port.Number != 0 && at.total.HasFree(port.Number) {
@@ -116,14 +116,14 @@ func (p *Placer) TakenPorts() (taken []TakenPort) {
 	return taken
 }
 
-// Return is the agent that an index had before. Its clients know that agent's address.
+// Return names the agent on which an index last ran. The index's clients know that agent's address.
 type Return struct {
 	Agent string
 	// Awaited is set while the index waits for this agent, and accepts no other.
 	Awaited bool
 }
 
-// backAt returns the candidate to which an index can return, or nil.
+// backAt returns the candidate on the index's previous agent, or nil if the index can't return there.
 func (p *Placer) backAt(index int, among []*Candidate, allowed func(*Candidate) bool) *Candidate {
 	back, found := p.returns[index]
 	if !found {

@@ -16,28 +16,27 @@ type Demand struct {
 	Peers []*job.Instance
 	// Present has instances that count for max_per in a trial, besides the peers.
 	Present []*job.Instance
-	// Suspects ranks the agents where the job has just failed; see package queue. Offers of those above Tolerated are passed over.
+	// Suspects ranks the agents where the job has just failed; see package queue. Agents ranked above Tolerated are skipped.
 	Suspects  map[string]int
 	Tolerated int
 	// PerMachine, unless 0, skips the machines that already have this many members. It doesn't apply to an index with a home.
 	PerMachine int
-	// Returns has the indexes with kept ports that should go back to an agent.
+	// Returns maps each index with Keep ports to the agent that it should return to.
 	Returns map[int]Return
 	// Prospect is only for gangs.
 	Prospect prospect
 }
 
-// prospect is what a gang waits for.
 type prospect int
 
-// A gang waits for room, only for offers, or for something that will never happen.
+// A gang is waiting for resources to become free, is waiting only for offers, or can never start.
 const (
 	lacksRoom prospect = iota
 	LacksOffers
 	Hopeless
 )
 
-// Acceptable returns the offers whose agents aren't too suspect for a demand.
+// Acceptable returns the offers whose agents' rank in Suspects is no higher than Tolerated.
 func (d *Demand) Acceptable(offers []*Site) []*Site { return d.Ranked(offers, d.Tolerated) }
 
 // Ranked returns the sites whose agents' rank in Suspects is no higher than most.
@@ -48,10 +47,10 @@ func (d *Demand) Ranked(sites []*Site, most int) []*Site {
 	return slices.DeleteFunc(slices.Clone(sites), func(s *Site) bool { return d.Suspects[s.Agent.ID] > most })
 }
 
-// maxLaunches is how many tasks go into one offer. That many of the largest tasks fit into a call.
+// maxLaunches limits the tasks per offer, so that even tasks of the maximum size fit into one call to the master.
 const maxLaunches = 50
 
-// maxLaunchedPorts closes an offer earlier if the tasks have many ports. Each port takes room in several parts of a task.
+// maxLaunchedPorts limits the total ports of the tasks per offer, because each port adds to several parts of a task's message.
 const maxLaunchedPorts = 2000
 
 // Answer accepts an offer, or declines it if it has nothing to launch or release.
@@ -59,9 +58,9 @@ type Answer struct {
 	// Offer is the ordinary offer, and LoanOffer the borrowed one. One of them can be empty.
 	Offer, LoanOffer string
 	Launches         []Launch
-	// Release has reservations to give back, with their volumes.
+	// Release lists the reservations to release, along with their volumes.
 	Release []fleet.Pool
-	// Again asks for a declined offer to be repeated at once.
+	// Again asks the master to repeat a declined offer immediately.
 	Again bool
 }
 
@@ -81,7 +80,7 @@ type Launch struct {
 	VolumeIDs map[string]string
 }
 
-// Site is room on an agent.
+// Site is the resources available on one agent, with the launches placed there so far.
 type Site struct {
 	Answer
 
@@ -90,12 +89,12 @@ type Site struct {
 	Loan  Loan
 	// Ports is the number of ports that the launches use.
 	Ports int
-	// Stock has the other pools. rooms has what is left of each pool that has been looked at.
+	// Stock has the pools other than the zero Pool. rooms tracks what is left of each pool, and is filled lazily.
 	Stock map[fleet.Pool]fleet.Stock
 	rooms map[fleet.Pool]*fleet.Room
 }
 
-// Vacancies returns what is free on each agent, as if it were offered.
+// Vacancies returns a site for each agent, as if all of the agent's free resources were offered.
 func (ps *Placers) Vacancies() (sites []*Site) {
 	for _, a := range step.Sorted(ps.fleet.Agents) {
 		sites = append(sites, &Site{Agent: a, Room: a.Free, Stock: a.Pools})
@@ -103,7 +102,7 @@ func (ps *Placers) Vacancies() (sites []*Site) {
 	return sites
 }
 
-// Adopt adds a launch that was placed before the agent was offered. It returns false if there is no room for it.
+// Adopt adds a launch that was placed before the agent's offer arrived. It returns false if the launch doesn't fit.
 func (s *Site) Adopt(l Launch) bool {
 	n := fleet.NeedOf(&l.Version.Spec.Task)
 	n.Ports = nil
@@ -119,7 +118,6 @@ func (s *Site) Adopt(l Launch) bool {
 	return true
 }
 
-// roomIn returns the room that is left in a pool.
 func (s *Site) roomIn(p fleet.Pool) *fleet.Room {
 	if p == (fleet.Pool{}) {
 		return &s.Room
@@ -165,7 +163,7 @@ func totalIn(a *fleet.Agent, p fleet.Pool) *fleet.Room {
 	return new(a.Pools[p].Total)
 }
 
-// GiveBack adds the room of some instances to their sites.
+// GiveBack adds the instances' resources back to their sites, as if the instances had ended.
 func GiveBack(sites []*Site, j *job.Job, instances []*job.Instance) {
 	byAgent := map[string]*Site{}
 	for _, at := range sites {

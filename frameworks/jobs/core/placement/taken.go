@@ -2,7 +2,7 @@ package placement
 
 import "github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 
-// Taken returns what a placement takes of each agent that it uses, by the agent's ID.
+// Taken returns the resources that the placement uses, by agent ID.
 func (f Fit) Taken() map[string]fleet.Amounts {
 	left, taken := f.Spare().byAgent, map[string]fleet.Amounts{}
 	for _, before := range f.Sites {

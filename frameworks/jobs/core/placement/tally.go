@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// tally counts instances by the value of an attribute. Without a condition, it's for spread.
+// tally counts instances by the value of an attribute. A tally whose Constraint has only an Attribute implements spread.
 type tally struct {
 	job.Constraint
 
@@ -16,7 +16,7 @@ type tally struct {
 	// open has the counts of the attribute values that can take instances. least is the lowest of these counts.
 	open         []*int
 	least, total int
-	// leaving is how many of the total are being replaced, or are ending.
+	// leaving counts the instances that are being replaced or are ending.
 	leaving int
 }
 
@@ -27,7 +27,7 @@ func (t *tally) of(value string) *int {
 	return t.counts[value]
 }
 
-// admits reports whether an attribute value that has n instances can take another.
+// admits reports whether an attribute value that already has n instances can take another.
 func (t *tally) admits(n int) bool {
 	return (t.MaxPer == 0 || n < t.MaxPer) && (t.GroupBy == 0 || n <= t.least) && (!t.Same || n > 0 || t.total == 0)
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Allowance limits what a job may take of the room that it finds. A nil one allows everything.
+// Allowance limits how much of the free resources a job may take. A nil Allowance has no limit.
 type Allowance struct {
 	Total fleet.Amounts
-	// byAgent has only the agents with a limit.
+	// byAgent has the per-agent limits. Agents without an entry have no limit.
 	byAgent map[string]fleet.Amounts
 }
 
@@ -26,7 +26,7 @@ func (a *Allowance) Clone() *Allowance {
 	return &Allowance{a.Total, maps.Clone(a.byAgent)}
 }
 
-// Admits reports whether there is enough left for a task on an agent. Without an agent, only the total counts.
+// Admits reports whether the allowance covers a task on an agent. If agent is "", only the total is checked.
 func (a *Allowance) Admits(agent string, n *fleet.Need) bool {
 	if a == nil {
 		return true
@@ -35,7 +35,7 @@ func (a *Allowance) Admits(agent string, n *fleet.Need) bool {
 	return a.Total.Covers(n.Amounts) && (!limited || left.Covers(n.Amounts))
 }
 
-// Take removes what a task needs.
+// Take subtracts a task's need from the allowance.
 func (a *Allowance) Take(agent string, n *fleet.Need) {
 	if a == nil {
 		return
@@ -46,18 +46,18 @@ func (a *Allowance) Take(agent string, n *fleet.Need) {
 	}
 }
 
-// Fit is a placement that was tried on copies of some sites.
+// Fit is the result of a trial placement, which works on copies of the sites.
 type Fit struct {
-	// Sites are the originals of the group that was used.
+	// Sites has the original sites whose copies the placement used.
 	Sites []*Site
-	// Missing has the indexes that didn't fit, and placer can say why.
+	// Missing has the indexes that didn't fit. Explain uses placer to say why.
 	Missing []int
 	placer  *Placer
 	// excludes is set if the job's rules exclude one of the sites that were tried.
 	excludes bool
 }
 
-// Try places some indexes of a demand, as if the job's old instances had ended, except for d.Present.
+// Try simulates placing the given indexes of a demand. It assumes that the job's old instances have ended, except for d.Present.
 func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowance) (best Fit) {
 	s, groups := &d.Version.Spec, [][]*Site{sites}
 	excludes := false
@@ -87,7 +87,7 @@ func (ps *Placers) Try(d *Demand, indexes []int, sites []*Site, allowed *Allowan
 	return best
 }
 
-// Fill takes the room for some indexes, and returns those that don't fit.
+// Fill places the indexes, subtracting their resources, and returns the indexes that don't fit.
 func (p *Placer) Fill(s *job.Spec, indexes []int) (left []int) {
 	for _, index := range indexes {
 		at := p.BestFor(index)
@@ -122,7 +122,7 @@ func (f Fit) Counts() map[string]int {
 	return counts
 }
 
-// Choosy reports whether the instances need more from an agent than free resources, such as attributes, volumes or certain ports.
+// Choosy reports whether the instances need more from an agent than free resources, such as attributes, volumes or specific ports.
 func (f Fit) Choosy() bool {
 	p := f.placer
 	return f.excludes || !p.Uniform() || slices.ContainsFunc(p.tallies, func(t *tally) bool { return t.Same || t.MaxPer > 0 || t.GroupBy != 0 }) ||

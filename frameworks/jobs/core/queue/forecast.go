@@ -15,13 +15,14 @@ import (
 // forecastWork limits how many agents and instances one forecast looks at, because the team's launches wait for it.
 const forecastWork = 100_000
 
-// forecast simulates the queue. It assumes that instances run until their timeout, jobs start in order, and other frameworks don't change.
+// forecast simulates the queue. It assumes that instances run until their timeout, that jobs start in order, and that
+// the usage of other frameworks stays the same.
 type forecast struct {
 	*Queue
 
 	// at is the simulated time.
 	at time.Time
-	// ending has the instances that are known to end, the soonest first, and staying has the others.
+	// ending has the instances with a known end time, soonest first. staying has the other instances.
 	ending  []unit
 	staying []occupant
 	work    int
@@ -46,7 +47,7 @@ func (q *Queue) Forecast() map[string]time.Time {
 			continue
 		}
 		start, complete := f.play(e)
-		if start.Equal(q.Now) { // it waits for something other than room, so later jobs can't be forecast
+		if start.Equal(q.Now) { // the job waits for something other than room, so later jobs can't be forecast
 			break
 		}
 		if !start.IsZero() {
@@ -59,10 +60,11 @@ func (q *Queue) Forecast() map[string]time.Time {
 	return starts
 }
 
-// keepsRoomFor reports whether a waiting job would block the jobs behind it.
+// keepsRoomFor reports whether the queue would reserve room for a waiting job, and so block the jobs behind it.
 func (q *Queue) keepsRoomFor(e *cache.Entry) bool { return q.ranked || e.Spec().Queues() }
 
-// endOf returns the latest time at which an instance's room is free, or zero if there is none. In an array, the next index takes the room.
+// endOf returns the latest time at which an instance frees its resources, or zero if that's unknown. An array's
+// instance doesn't free them, because the next index takes over.
 func endOf(o occupant, now time.Time) time.Time {
 	switch s := o.spec; {
 	case s.Type == job.Batch && s.AtOnce() < *s.Count:
@@ -84,7 +86,8 @@ func (f *forecast) add(o occupant, ends time.Time) {
 	f.ending = append(f.ending, unit{occupants: []occupant{o}, ends: ends})
 }
 
-// play starts a job's missing instances as early as they fit. It returns when the first one starts, or zero, and whether all have started.
+// play simulates starting a job's missing instances as early as they fit. It returns the first instance's start time
+// (zero if none fits), and whether all instances have started.
 func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
 	d := *e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
 	s := &d.Version.Spec
@@ -102,7 +105,8 @@ func (f *forecast) play(e *cache.Entry) (first time.Time, complete bool) {
 	return first, len(d.Indexes) == 0
 }
 
-// advance moves to the first time at which a whole gang fits, or one instance of any other job. If there is none, the time doesn't move.
+// advance moves the simulated time forward until a whole gang fits, or one instance of any other job. If that never
+// happens, the time is unchanged.
 func (f *forecast) advance(d *placement.Demand) (_ placement.Fit, found bool) {
 	slices.SortStableFunc(f.ending, func(a, b unit) int { return a.ends.Compare(b.ends) })
 	needed := d.Indexes
@@ -132,7 +136,7 @@ func (f *forecast) try(d *placement.Demand, indexes []int, gone int) placement.F
 	return f.placers.Try(d, indexes, sites, quota)
 }
 
-// Missing returns how many instances each waiting job has yet to launch. That includes replacements for those that still run.
+// Missing returns how many instances each waiting job has yet to launch, including replacements for running instances.
 func (q *Queue) Missing() map[string]int {
 	missing := map[string]int{}
 	for _, e := range q.cache.Find((*cache.Entry).Wanting) {

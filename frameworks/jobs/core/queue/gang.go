@@ -16,7 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// judgeGang says why a gang waits, and records whether the queue should hold offers or book room for it.
+// judgeGang returns why a gang is waiting, and sets d.Prospect, which tells the queue whether to hold offers or book room.
 func (q *Queue) judgeGang(e *cache.Entry, d *placement.Demand) string {
 	if !q.fleet.Listed {
 		return fleet.Unlisted
@@ -98,7 +98,7 @@ func (q *Queue) placeGang(e *cache.Entry, d *placement.Demand) {
 	}
 }
 
-// launchGang adds all instances to the launches of some sites, or none.
+// launchGang places either all of a gang's instances on the sites or none, and reports whether it placed them.
 func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placement.Site) bool {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
 	f := q.placers.Try(d, d.Indexes, sites, allowed)
@@ -120,16 +120,16 @@ func (q *Queue) launchGang(e *cache.Entry, d *placement.Demand, sites []*placeme
 	return true
 }
 
-// maxExpired is how many times the pause after a failed delivery doubles.
+// maxExpired limits the exponential backoff after a failed delivery to this many doublings.
 const maxExpired = 5
 
-// gangState is how far the admission of the next gang has come. A team admits one gang at a time.
+// gangState is the admission state of the next gang. A team admits one gang at a time.
 type gangState int
 
 const (
 	// idle means that no gang is waiting just for offers.
 	idle gangState = iota
-	// holding means that the gang keeps the offers that it can use, until they are enough.
+	// holding means that the gang holds the offers that it can use, until it has enough to start.
 	holding
 	// pausing means that the gang has given its offers back, so that other frameworks get their turn.
 	pausing
@@ -137,7 +137,6 @@ const (
 	delivering
 )
 
-// gangTransitions has the states that can follow each state.
 var gangTransitions = map[gangState][]gangState{
 	idle:       {holding, pausing},
 	holding:    {idle, pausing, delivering},
@@ -148,16 +147,16 @@ var gangTransitions = map[gangState][]gangState{
 // admission collects the offers that a gang needs. None of it is stored: a new leader ends a gang that has only partly started.
 type admission struct {
 	state gangState
-	// next is the first gang that has room, or nil. The queue can choose another one in any state.
+	// next is the first gang that has room, or nil. The queue can switch to another gang in any state.
 	next *cache.Entry
-	// hold times the holding and the pauses.
+	// hold is the timer that alternates between holding offers and pausing.
 	hold gang.Hold
 	// offers has the held offers. In any state but holding, they return to the queue at its next pass.
 	offers []*placement.Site
-	// launches has the waiting launches, by agent. It's empty unless the state is delivering. They are abandoned at the deadline.
+	// launches has the launches that wait for an offer, by agent, while the state is delivering. They are abandoned at the deadline.
 	launches map[string][]placement.Launch
 	deadline time.Time
-	// expired counts the deliveries in a row that were given up.
+	// expired counts consecutive abandoned deliveries.
 	expired int
 }
 
@@ -174,10 +173,10 @@ func (g *admission) admit(state gangState) {
 	g.enter(state)
 }
 
-// Delivering reports whether launches wait for the offers of their agents.
+// Delivering reports whether a gang has been placed, but some of its launches still wait for their agents' offers.
 func (q *Queue) Delivering() bool { return q.admission.state == delivering }
 
-// watchHold starts and ends the holding of offers. It returns whether the jobs should choose from the held ones again.
+// watchHold starts and stops holding offers for the next gang. It reports whether any held offers should return to the queue.
 func (q *Queue) watchHold() (again bool) {
 	g := &q.admission
 	q.watchDelivery()
@@ -226,7 +225,7 @@ func (q *Queue) placeAhead() {
 	q.WakeAt(g.deadline)
 }
 
-// deliver puts the launches that wait into the offers of their agents.
+// deliver adds each waiting launch to its agent's offer, if that offer has arrived.
 func (q *Queue) deliver() {
 	g := &q.admission
 	if g.state != delivering {
@@ -244,7 +243,6 @@ func (q *Queue) deliver() {
 	}
 }
 
-// adopt adds a launch that waits to an offer, if it fits.
 func (q *Queue) adopt(s *placement.Site, l placement.Launch) (fits bool) {
 	withLoans(&l.Version.Spec, []*placement.Site{s}, func() { fits = s.Adopt(l) })
 	if i := q.cache.Instances[l.Instance.ID]; fits && i != nil && s.Launches[len(s.Launches)-1].Instance.Borrowed {
@@ -254,7 +252,7 @@ func (q *Queue) adopt(s *placement.Site, l placement.Launch) (fits bool) {
 	return fits
 }
 
-// watchDelivery gives up launches whose offers don't come, or whose gang is ending. The gang then returns to the queue.
+// watchDelivery abandons the waiting launches if their offers don't arrive in time or the gang is ending. The gang is then requeued.
 func (q *Queue) watchDelivery() {
 	g := &q.admission
 	if g.state != delivering {
@@ -302,7 +300,7 @@ func (q *Queue) takeHeld() {
 }
 
 // worthJoining reports, for each agent without loans, whether merging its offers would make room for more instances. The allocator repeats
-// the offer for a request only twice. Declining it for every small leftover would lose it before the other agents have enough room.
+// the offer for a request only twice, so declining to merge every small leftover would lose the offer before the other agents have room.
 func worthJoining(offers []*placement.Site, need fleet.Amounts) map[string]bool {
 	times := func(room fleet.Amounts) int {
 		most := math.MaxInt

@@ -6,12 +6,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The list of agents shows the unused guarantees of other teams as free room, but the allocator doesn't offer those.
+// The agent list shows other teams' unused guarantees as free resources, but the allocator doesn't offer those resources.
 
-// guaranteedToOthers is why a job waits although there is room.
 const guaranteedToOthers = "the free room is held back for other teams' guarantees"
 
-// heldBackFrom returns how much of the free room a job can't get.
+// heldBackFrom returns how much of the free resources a job can't get because of other teams' guarantees.
 func (q *Queue) heldBackFrom(s *job.Spec) fleet.Amounts {
 	switch {
 	case !s.CanQueue(): // it may use reservations, which no guarantee holds back
@@ -62,7 +61,7 @@ func (q *Queue) isHeldBack(s *job.Spec, instances int) bool {
 	return !left.Total.Covers(fleet.NeedOf(&s.Task).Amounts.Times(instances))
 }
 
-// returnsToLender reports whether an instance's room would be of no use to a job, because the job can't borrow it.
+// returnsToLender reports whether an instance's resources would go back to their lender, because the job s can't borrow them.
 func (q *Queue) returnsToLender(o occupant, s *job.Spec) bool {
 	return o.Borrowed && !s.Preemptible && q.heldBackFrom(s) != fleet.Amounts{}
 }

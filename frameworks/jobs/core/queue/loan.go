@@ -18,7 +18,7 @@ func (q *Queue) joinLoans() {
 	}
 	ordinary := map[string]*placement.Site{}
 	for _, s := range q.offers {
-		if s.LoanOffer == "" && s.Room.Amounts != (fleet.Amounts{}) { // not for another role
+		if s.LoanOffer == "" && s.Room.Amounts != (fleet.Amounts{}) { // an offer for another role has no room
 			ordinary[s.Agent.ID] = s
 		}
 	}
@@ -35,15 +35,15 @@ func (q *Queue) joinLoans() {
 
 func onlyLoan(s *placement.Site) bool { return s.Offer == "" && s.LoanOffer != "" }
 
-// withLoans calls place for the room that a job may use. For a preemptible job, that includes borrowed room.
+// withLoans calls place once. For a preemptible job, the sites' room includes borrowed room during the call.
 func withLoans(s *job.Spec, sites []*placement.Site, place func()) {
 	if !placement.WithLoans(loansFor(s, sites), place) {
 		place()
 	}
 }
 
-// loansFor returns the sites whose loans a job may use. At an instance's first init step, the master decides whether all of its tasks
-// borrow. That step carries the instance's GPUs, so it's sure to borrow if the ordinary offer has too few GPUs, or no CPUs at all.
+// loansFor returns the sites whose loans a job may use. The master decides at an instance's first init step whether all of its tasks
+// borrow. That step requests the instance's GPUs, so it's certain to borrow only if the ordinary offer has too few GPUs, or no CPUs.
 func loansFor(s *job.Spec, sites []*placement.Site) (usable []*placement.Site) {
 	if !s.Preemptible {
 		return nil

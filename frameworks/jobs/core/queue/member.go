@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
 )
 
-// spreadPatience is how long a new member waits for the offer of a machine that has room, and fewer members than the others.
+// spreadPatience is how long a new member waits for an offer from the machine with the fewest members that has room.
 const spreadPatience = 15 * time.Second
 
 // awaitEmptier makes new members skip offers from machines that have more members than the emptiest machine with room. Offers
@@ -30,6 +30,6 @@ func (q *Queue) awaitEmptier(e *cache.Entry, d *placement.Demand, p *placement.P
 		}
 	}
 	if d.PerMachine != e.PerMachine {
-		e.PerMachine, e.Revived = d.PerMachine, false // it needs the skipped offers again
+		e.PerMachine, e.Revived = d.PerMachine, false // the job needs the skipped offers again
 	}
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// maxLaunched limits the total size of the tasks that haven't reached the master: those for the current offers, and
-// earlier ones that wait to be sent. Each task has a copy of its job.
+// maxLaunched limits the total size in bytes of the tasks that haven't reached the master: tasks placed on the current
+// offers, and earlier tasks waiting to be sent. Each task has a copy of its job.
 const maxLaunched = 16 << 20
 
-// minLaunches is how many instances place may launch with no budget left. In a large cluster, the placer alone can use up each budget.
+// minLaunches is how many instances Queue.place may launch even if the step's budget is used up. In a large cluster,
+// creating the placer can use up the whole budget of every step.
 const minLaunches = 100
 
-// Offered notes an offer. It's never kept for later.
+// Offered adds an offer for Schedule to answer.
 func (q *Queue) Offered(o fleet.Offer) {
 	s := &placement.Site{Agent: q.fleet.NoteOffer(o)}
 	if o.Borrowed {
@@ -29,11 +30,11 @@ func (q *Queue) Offered(o fleet.Offer) {
 	q.offers = append(q.offers, s)
 }
 
-// SetUnsent notes the size of the earlier launches that the master hasn't taken yet.
+// SetUnsent records the size in bytes of the earlier launches that haven't reached the master yet.
 func (q *Queue) SetUnsent(size int) { q.unsent = size }
 
-// Rescinded forgets an offer, and reports whether it will still be answered. That happens in the next step if the offer
-// already has launches. The master then reports them as dropped.
+// Rescinded drops a rescinded offer, and reports whether the offer will still be answered. An offer that already has
+// launches is answered in the next step, and the master then reports the launches as dropped.
 func (q *Queue) Rescinded(offer string) (answered bool) {
 	gone := func(s *placement.Site) bool {
 		switch {
@@ -53,7 +54,7 @@ func (q *Queue) Rescinded(offer string) (answered bool) {
 	return slices.ContainsFunc(q.answers, func(a placement.Answer) bool { return a.Offer == offer || a.LoanOffer == offer })
 }
 
-// Schedule lets the jobs choose from the offers, and returns the answers. done is false if that takes another step.
+// Schedule lets the jobs choose from the offers, and returns the answers. done is false if it needs another step to finish.
 func (q *Queue) Schedule() (answers []placement.Answer, done bool) {
 	q.useOffers()
 	answers, q.answers, q.presentSites = q.answers, nil, nil
@@ -104,7 +105,7 @@ func (q *Queue) answer(s *placement.Site) {
 	q.answers = append(q.answers, s.Answer)
 }
 
-// placeAll is like place. What doesn't fit into ordinary room then gets borrowed room, if the job is preemptible.
+// placeAll calls place with the ordinary offers. For a preemptible job, it then tries the remaining indexes on borrowed offers.
 func (q *Queue) placeAll(e *cache.Entry, d *placement.Demand) bool {
 	done := q.place(e, d)
 	if done && len(d.Indexes) > 0 {
@@ -113,7 +114,7 @@ func (q *Queue) placeAll(e *cache.Entry, d *placement.Demand) bool {
 	return done
 }
 
-// place launches what fits. It returns false if the budget ends first.
+// place launches as many of a demand's indexes as fit. It returns false if the step's budget runs out first.
 func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 	if q.Budget <= 0 {
 		return false
@@ -134,7 +135,7 @@ func (q *Queue) place(e *cache.Entry, d *placement.Demand) bool {
 			continue
 		}
 		if q.unsent+q.launched >= maxLaunched {
-			e.Revived = false // it needs the offers that are being declined again
+			e.Revived = false // the job needs the declined offers again
 			q.cache.Touch(e)
 			break
 		}

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// returnPatience is how long an instance with kept ports waits for room on its predecessor's agent. The offers of other agents often
-	// come first, and the list of agents may still count the predecessor.
+	// returnPatience is how long an instance with Keep ports waits for room on its predecessor's agent. Offers from
+	// other agents often come first, and the agent list may still count the predecessor.
 	returnPatience = 10 * time.Second
 	// maxHolders limits how many holders of a port are named in a job's status.
 	maxHolders = 3
 )
 
-// returns says where the missing indexes of a service with kept ports ran last.
+// returns maps each missing index of a service with Keep ports to the agent on which the index last ran.
 func (q *Queue) returns(e *cache.Entry, d *placement.Demand) map[int]placement.Return {
 	s := &d.Version.Spec
 	if s.Type != job.Service || !s.Task.KeepsPorts() {
@@ -43,7 +43,7 @@ func (q *Queue) returns(e *cache.Entry, d *placement.Demand) map[int]placement.R
 	return returns
 }
 
-// holders says who has the ports that a job waits for. It names only the team's own jobs.
+// holders describes who is using the ports that a job waits for. It doesn't reveal the names of other teams' jobs.
 func (q *Queue) holders(taken []placement.TakenPort) string {
 	var text strings.Builder
 	for _, port := range taken[:min(len(taken), maxHolders)] {

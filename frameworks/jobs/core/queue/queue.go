@@ -1,4 +1,5 @@
-// Package queue decides which job gets an offer. It orders jobs by priority, books room for the first, preempts, and starts gangs whole.
+// Package queue decides which job gets an offer. It orders jobs by priority, books room for the first job, preempts
+// instances, and starts all instances of a gang together.
 package queue
 
 import (
@@ -14,10 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Launcher makes an instance for the first index of a demand, and adds it to the launches of a candidate. size is for Launch.Size.
+// Launcher creates an instance for the first index of a demand, and adds it to the candidate's launches. size becomes Launch.Size.
 type Launcher func(e *cache.Entry, d *placement.Demand, at *placement.Candidate, size int) *job.Instance
 
-// Queue gives offers to a team's jobs. None of it is stored.
+// Queue assigns offers to a team's jobs. Its state is kept only in memory.
 type Queue struct {
 	*step.State
 
@@ -35,20 +36,21 @@ type Queue struct {
 	// launched is the size of the launches in the current offers. unsent is the size of earlier launches that haven't reached the master.
 	launched, unsent int
 
-	// limit is the team's quota. By agent, others is what other frameworks use, and freed is what the team just released; see FindOthers.
+	// limit is the team's quota. others maps each agent to what other frameworks use there, and freed to what the team
+	// has just released there; see FindOthers.
 	limit         fleet.Amounts
 	others, freed map[string]fleet.Amounts
-	// unused is what was left of limit at the last list of agents. share is limit minus what other frameworks use of it.
+	// unused is the quota that was left when the agents were last listed. share is the quota minus other frameworks' usage.
 	unused, share fleet.Amounts
 	// presentSites and presentQuota cache the result of Present, until a launch or the end of the step.
 	presentSites []*placement.Site
 	presentQuota *placement.Allowance
 
-	// booking is nil if the queue has no head. planned is when the booking was made.
+	// booking is the room reserved for the first waiting job (the head), or nil. planned is when the booking was made.
 	booking  *booking
 	validity validity
 	planned  time.Time
-	// ranked is set while any job has a negative priority. Jobs with the default priority then outrank that job.
+	// ranked is set while any job has a negative priority, because jobs with the default priority then outrank that job.
 	ranked bool
 
 	admission admission
@@ -58,9 +60,9 @@ type Queue struct {
 	standing Standing
 	// guarantee is the role's guarantee minus what other frameworks use of it. It's unlimited for resources without a guarantee.
 	guarantee fleet.Amounts
-	// collectUntil is when a gang stops, or last stopped, holding offers beyond the fair share.
+	// collectUntil is the end of the current or latest period in which a gang may hold offers beyond the fair share.
 	collectUntil time.Time
-	// gatherUntil is when a gang stops waiting for the rest of its room. It's zero if none does.
+	// gatherUntil is when a gang stops waiting for the rest of its offers. It's zero if no gang is waiting.
 	gatherUntil time.Time
 	debts       map[string]debt // by agent
 	notices     notices
@@ -75,14 +77,14 @@ func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Place
 	}
 }
 
-// validity says how far the booking can be trusted. It only gets worse until the queue is planned again.
+// validity says how stale the booking is. It only increases, until the queue is planned again.
 type validity int
 
 const (
 	fresh validity = iota
-	// doubtful means that a job has changed, so that there may be another head.
+	// doubtful means that a job has changed, so a different job may now be the head of the queue.
 	doubtful
-	// overtaken means that another job may have taken the booked room, so a job behind the head can't rely on it.
+	// overtaken means that another job may have taken the booked room, so jobs behind the head can't rely on the booking.
 	overtaken
 )
 
@@ -102,7 +104,7 @@ func (q *Queue) NoteReviewed(e *cache.Entry) {
 	}
 }
 
-// Request notes missing instances, and why they are missing.
+// Request queues a job's missing instances, and records why they are waiting.
 func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 	d.Suspects, d.Tolerated = suspects(e, d.Version, q.Now), math.MaxInt
 	switch {
@@ -135,7 +137,7 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 	}
 }
 
-// flowTime is how long an array counts as flowing after an instance has changed.
+// flowTime is how long Queue.flowing stays true after one of an array's instances has changed.
 const flowTime = 3 * time.Second
 
 // flowing reports whether a job is an array whose instances keep starting and ending. Such a job doesn't say why its
@@ -145,7 +147,7 @@ func (q *Queue) flowing(e *cache.Entry, s *job.Spec) bool {
 		func(i *job.Instance) bool { return !q.cache.Due(e, i.Since.Add(flowTime)) })
 }
 
-// explainQueue says if a job has room, but lacks quota, or must leave the room to the head or to other teams.
+// explainQueue sets e.Waiting if a job would fit, but lacks quota or must leave the room to the queue's head or to other teams.
 func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.Placer) {
 	allowed := q.allowanceOf(e, &d.Version.Spec)
 	switch {
@@ -158,7 +160,7 @@ func (q *Queue) explainQueue(e *cache.Entry, d *placement.Demand, p *placement.P
 	}
 }
 
-// lacksQuota reports whether one more instance would exceed the team's limit. Other pools don't count toward it.
+// lacksQuota reports whether one more instance would exceed the team's quota. Only the zero Pool counts toward the quota.
 func (q *Queue) lacksQuota(s *job.Spec) bool {
 	if q.limit == fleet.Unlimited() || len(s.Roles)+len(s.Task.Revocable) > 0 {
 		return false
@@ -167,7 +169,7 @@ func (q *Queue) lacksQuota(s *job.Spec) bool {
 	return !quota.Admits("", fleet.NeedOf(&s.Task))
 }
 
-// ExplainPreemption says if the head only waits for other jobs' instances to end.
+// ExplainPreemption sets e.Waiting if the job is the head of the queue, and only waits for other jobs' instances to end.
 func (q *Queue) ExplainPreemption(e *cache.Entry) {
 	if b := q.booking; b != nil && b.head == e && b.soon && e.Queued && len(e.Instances) == 0 && e.Waiting != job.WaitingForOffers {
 		e.Waiting = "waiting for preempted or stopped instances to end"
@@ -195,7 +197,7 @@ const (
 // retries rotate among agents if they fail everywhere. If a service ran for a while before it failed, its agent isn't blamed.
 func suspects(e *cache.Entry, v *job.Version, now time.Time) (ranks map[string]int) {
 	ended := e.LatestEnded()
-	if v.Spec.Gang && e.LastFailure != nil { // the gang's other instances can push it off that list
+	if v.Spec.Gang && e.LastFailure != nil { // the gang's other instances can push the failure off LatestEnded
 		ended = append([]*job.Instance{e.LastFailure}, ended...)
 	}
 	for n, i := range ended {
@@ -218,7 +220,7 @@ func (q *Queue) awaitsOthers(e *cache.Entry, d *placement.Demand) bool {
 	return !q.cache.Due(e, e.LastFailure.Since.Add(retryPatience)) || !q.cache.Due(e, e.NotBefore.Add(retryPatience))
 }
 
-// awaitBetter makes a demand skip offers from agents that are more suspect than best, the best candidate with room. best can be nil.
+// awaitBetter makes a demand skip offers from agents that rank higher in Suspects than the best candidate with room. best can be nil.
 func (q *Queue) awaitBetter(e *cache.Entry, d *placement.Demand, best *placement.Candidate) {
 	if best != nil && !volume.Stateful(d.Version) && q.awaitsOthers(e, d) {
 		d.Tolerated = best.Suspicion

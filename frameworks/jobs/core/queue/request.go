@@ -14,11 +14,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The team tells the master what it's waiting for, so that the allocator keeps room for it, and reclaims what the team has lent.
-// A request is all or nothing, so it lists only the waiting instances that fit into the unmet guarantee: all of that comes back
-// within one notice period. If none fit, it lists the least that lets a job proceed: the first gang, or one instance.
+// The team tells the master what it's waiting for, so that the allocator keeps room for the team and reclaims what the team has lent.
+// A request is all or nothing, so it lists only the waiting instances that fit into the unmet guarantee, which can be reclaimed
+// within one notice period. If none fit, the request lists the minimum that lets a job proceed: the first gang, or one instance.
 
-// requestDelay is how long a request may lag behind the queue. Most jobs start sooner, and need none.
+// requestDelay is how long a request may lag behind the queue. Most jobs start within this time, and need no request.
 const requestDelay = 250 * time.Millisecond
 
 // maxRequested limits the instances of a divisible request, so that it fits into a call.
@@ -36,16 +36,16 @@ type request struct {
 	pieces []Piece
 	// jobs has the jobs whose instances are in the pieces.
 	jobs []*cache.Entry
-	// divisible is set if a part of the request could start, too.
+	// divisible is set if some of the requested instances could start without the others.
 	divisible bool
 	// due is when to rebuild the request. It's zero while the queue hasn't changed.
 	due time.Time
 	// since is when the pieces last changed, or when the allocator was last reclaiming room for them.
 	since time.Time
-	// most limits the instances in a divisible request after a larger request got nothing. 0 means no limit.
+	// most limits the instances in a divisible request, after a larger request made no progress. 0 means no limit.
 	most int
-	// passed has the jobs that are too large for the fair share, and that the allocator has given up on. Until an instance starts, the
-	// team asks for the jobs behind them.
+	// passed has the jobs that the allocator refused because they exceed the fair share. Until an instance starts, the
+	// team requests room for the jobs behind them instead.
 	passed []*cache.Entry
 }
 
@@ -56,10 +56,9 @@ func (r *request) size() (instances int) {
 	return instances
 }
 
-// noteChange schedules the request to be rebuilt, no later than latest.
 func (r *request) noteChange(latest time.Time) { r.due = step.Earlier(r.due, latest) }
 
-// noteLaunch keeps the allocator from taking back room for instances that have just started.
+// noteLaunch schedules a rebuild of the request, so that the allocator doesn't reclaim room for instances that have already started.
 func (r *request) noteLaunch(e *cache.Entry, now time.Time) {
 	if !slices.Contains(r.jobs, e) {
 		return
@@ -84,7 +83,7 @@ func (q *Queue) Pieces() []Piece {
 	}
 	if !slices.Equal(next.jobs, r.jobs) {
 		q.cache.TouchAll(func(e *cache.Entry) bool { return q.standing.explanation() != "" && e.Wanting() })
-		q.standing.BeyondShare, q.standing.Offered, q.standing.Refused = false, false, false // that was about other jobs
+		q.standing.BeyondShare, q.standing.Offered, q.standing.Refused = false, false, false // these flags were about other jobs
 	}
 	if len(next.pieces) == 0 {
 		next.most, q.standing = 0, Standing{}
@@ -131,7 +130,7 @@ func (q *Queue) undelivered() (r request) {
 		l := launches[0]
 		r.pieces = append(r.pieces, Piece{l.Instance.Agent, fleet.NeedOf(&l.Version.Spec.Task).Amounts, len(launches)})
 	}
-	r.due = q.Now // each offer can shorten it
+	r.due = q.Now // each offer can shrink the request
 	return r
 }
 
@@ -184,7 +183,7 @@ func firstDemand(e *cache.Entry) *placement.Demand {
 	return e.Demands[slices.IndexFunc(e.Demands, func(d *placement.Demand) bool { return len(d.Indexes) > 0 })]
 }
 
-// ownOccupants returns the team's instances, and those of them that don't end by themselves.
+// ownOccupants returns all of the team's instances, and the subset that doesn't end by itself: the instances of non-batch jobs.
 func (q *Queue) ownOccupants() (all, lasting []occupant) {
 	for _, e := range q.cache.Jobs {
 		own := Occupants(e)
@@ -195,7 +194,7 @@ func (q *Queue) ownOccupants() (all, lasting []occupant) {
 	return all, lasting
 }
 
-// prospects is the room that the team could have if the tasks of other teams ended.
+// prospects is the room that the team could have if all tasks of other teams ended.
 type prospects struct {
 	sites []*placement.Site
 	quota *placement.Allowance
@@ -209,7 +208,7 @@ func (q *Queue) roomBeside(staying []occupant) prospects {
 	return prospects{sites, quota}
 }
 
-// fit returns the pieces for a whole gang, or for up to n instances of another job, and takes their room.
+// fit places a whole gang, or up to n instances of another job, and returns their pieces. It subtracts their resources from room.
 func (q *Queue) fit(e *cache.Entry, n int, room prospects) (pieces []Piece) {
 	d := firstDemand(e)
 	indexes, need := d.Indexes, fleet.NeedOf(&d.Version.Spec.Task)

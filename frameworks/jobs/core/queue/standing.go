@@ -21,7 +21,7 @@ const (
 	gatherTime = 1500 * time.Millisecond
 )
 
-// Standing is what the allocator does for the team's request.
+// Standing is the allocator's status for the team's request.
 type Standing struct {
 	// Keeping is set while the allocator keeps room for the request, and TakingBack while borrowers have to make room for it.
 	Keeping, TakingBack bool
@@ -33,7 +33,6 @@ type Standing struct {
 	HeldBack, Borrowable fleet.Amounts
 }
 
-// tooLarge is the reason for waiting of a job that needs more than the allocator keeps.
 const tooLarge = "it's larger than the team's fair share, so it may wait until other teams are idle; make it smaller, or ask an operator for a guarantee"
 
 func (s Standing) explanation() string {
@@ -48,7 +47,7 @@ func (s Standing) explanation() string {
 	return ""
 }
 
-// SetGuarantee notes how much of the guarantee of the team's role is unmet, by the names of resources.
+// SetGuarantee records the unmet part of the role's guarantee, by resource name.
 func (q *Queue) SetGuarantee(unmet map[string]float64) {
 	before, unlimited := q.guarantee, fleet.Unlimited()
 	q.guarantee = fleet.LimitOf(unmet)
@@ -63,7 +62,7 @@ func (q *Queue) SetGuarantee(unmet map[string]float64) {
 	}
 }
 
-// SetStanding notes what the allocator has said about the request.
+// SetStanding records the allocator's latest status for the request.
 func (q *Queue) SetStanding(s Standing) {
 	r := &q.request
 	switch {
@@ -103,8 +102,8 @@ func (q *Queue) ExplainRequest(e *cache.Entry) {
 	}
 }
 
-// collect holds the unused offers for the requested gang. The allocator keeps only the team's fair share, and offers that share
-// once the held offers cover the rest. So unlike in placeGang, even an offer that is too small for an instance is worth holding.
+// collect holds the unused offers for the requested gang. The allocator keeps only the team's fair share, and offers it once the
+// held offers cover the rest of the gang. So unlike in placeGang, even an offer that is too small for an instance is worth holding.
 func (q *Queue) collect() {
 	e := q.collector()
 	if e == nil {
@@ -134,7 +133,6 @@ func (q *Queue) collector() *cache.Entry {
 	return nil
 }
 
-// requestedGang returns the gang that the team has asked for, or nil.
 func (q *Queue) requestedGang() *cache.Entry {
 	r := &q.request
 	if len(r.jobs) != 1 || !r.jobs[0].Wanting() || !firstDemand(r.jobs[0]).Version.Spec.Gang {
@@ -143,12 +141,12 @@ func (q *Queue) requestedGang() *cache.Entry {
 	return r.jobs[0]
 }
 
-// gathers reports whether a gang has just been offered room for an instance, so that the rest may be on its way. A gang that is known
-// to have room holds its offers in placeGang instead.
+// gathers reports whether a gang should hold offers briefly, because one instance would fit and more offers may be on
+// their way. A gang that is known to have room holds its offers in placeGang instead.
 func (q *Queue) gathers(e *cache.Entry) bool {
 	d := firstDemand(e)
 	need := fleet.NeedOf(&d.Version.Spec.Task).Amounts
-	need[fleet.Ports] = 0 // they may come in another offer
+	need[fleet.Ports] = 0 // the ports may come in another offer
 	switch {
 	case q.standing.Refused || d.Prospect == placement.LacksOffers:
 		q.gatherUntil = time.Time{}

@@ -7,8 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// SetLimit notes the quota of the team's role, and how much of it is unused, by the names of resources. It takes effect with the next list of
-// agents.
+// SetLimit records the role's quota and its unused part, by resource name. They take effect with the next agent list.
 func (q *Queue) SetLimit(limits, unused map[string]float64) {
 	q.limit, q.unused = fleet.LimitOf(limits), fleet.LimitOf(unused)
 }
@@ -21,7 +20,7 @@ type occupant struct {
 	need *fleet.Need
 }
 
-// occupantsOf returns a job's instances. It leaves out those that may use other pools, so they count like other teams' tasks.
+// occupantsOf converts instances to occupants. It omits instances that may use other pools, which count like other teams' tasks.
 func occupantsOf(e *cache.Entry, instances []*job.Instance) (all []occupant) {
 	var previous occupant
 	for _, i := range instances {
@@ -43,7 +42,7 @@ func Occupants(e *cache.Entry) []occupant {
 	return occupantsOf(e, active)
 }
 
-// Listing notes that a list of agents is about to be requested.
+// Listing must be called just before the agent list is requested.
 func (q *Queue) Listing() { clear(q.freed) }
 
 // NoteFreed remembers an instance that has ended, because the next list of agents may still count it.
@@ -53,8 +52,8 @@ func (q *Queue) NoteFreed(e *cache.Entry, i *job.Instance) {
 	}
 }
 
-// FindOthers works out how much of each listed agent, and of the quota, other frameworks use. The list gets seconds old
-// before the next one arrives, so the core counts the team's own instances itself.
+// FindOthers computes how much of each agent, and of the quota, other frameworks use. The team's own usage is counted
+// separately from its instances, because the agent list can be several seconds old.
 func (q *Queue) FindOthers() {
 	for _, e := range q.cache.Jobs {
 		for _, o := range Occupants(e) {
@@ -73,7 +72,7 @@ func (q *Queue) FindOthers() {
 	clear(q.freed)
 }
 
-// project returns the room on each agent, and the unused quota, as if the team had only the instances in staying.
+// project returns the room on each agent, and the unused quota, assuming that the team has only the instances in staying.
 func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allowance) {
 	sites, byID, quota := q.placers.Vacancies(), make(map[string]*placement.Site, len(q.fleet.Agents)), &placement.Allowance{Total: q.share}
 	for _, s := range sites {
@@ -95,7 +94,7 @@ func (q *Queue) project(staying []occupant) ([]*placement.Site, *placement.Allow
 	return sites, quota
 }
 
-// Present is like project, with all instances. Callers share it during a step, and must not modify it.
+// Present calls project with all of the team's instances. The result is cached during a step, so callers must not modify it.
 func (q *Queue) Present() ([]*placement.Site, *placement.Allowance) {
 	if q.presentSites == nil {
 		var all []occupant

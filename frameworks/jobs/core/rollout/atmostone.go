@@ -16,9 +16,9 @@ func (g goal) byIndex(e *cache.Entry) bool {
 	return volume.Stateful(g.version) || g.version.Spec.NamesMembers() || e.Spec().AtMostOne
 }
 
-// vacant returns the indexes of an at_most_one job that certainly have no task, and says what the other indexes wait for.
+// vacant filters indexes down to those that certainly have no task, for an at_most_one job. It sets e.Waiting if it drops any.
 func (ro *Rollouts) vacant(e *cache.Entry, g goal, indexes []int) []int {
-	if stranger := ro.volumes.Stranger(e.Name); stranger != "" && len(indexes) > 0 { // its index is unknown
+	if stranger := ro.volumes.Stranger(e.Name); stranger != "" && len(indexes) > 0 { // the unknown task could have any index
 		e.Waiting = cmp.Or(e.Waiting, waitingForEnd(stranger))
 		return nil
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// goal is what some instances should become.
+// goal is the desired version and count for a group of instances.
 type goal struct {
 	version *job.Version
 	count   int
-	// mixed leaves instances of other versions alone.
+	// mixed is set if instances of other versions may keep running.
 	mixed bool
 	// first is the lowest index.
 	first int
@@ -81,8 +81,8 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 	return healthy
 }
 
-// replaceBeside starts a system job's new instances beside the old ones. Each old instance serves until its agent has a
-// proven new instance. Agents that run an instance in others get no new instance.
+// replaceBeside starts a system job's new instances alongside the old instances. Each old instance serves until a new
+// instance on its agent has proven healthy. An agent that runs one of the instances in others gets no new instance.
 func (ro *Rollouts) replaceBeside(e *cache.Entry, g goal, old, proven, others []*job.Instance) {
 	replaced := map[string]bool{}
 	for _, i := range proven {
@@ -115,7 +115,7 @@ func (ro *Rollouts) outdated(e *cache.Entry, i *job.Instance, g goal) string {
 	return ""
 }
 
-// dismissStrays dismisses the instances of a system job on agents where it doesn't belong, and returns the others.
+// dismissStrays dismisses a system job's instances on agents that are leaving or no longer match, and returns the rest.
 func (ro *Rollouts) dismissStrays(g goal, all []*job.Instance) []*job.Instance {
 	rules := ro.fleet.RulesOf(&g.version.Spec)
 	return slices.DeleteFunc(all, func(i *job.Instance) bool {
@@ -128,7 +128,7 @@ func (ro *Rollouts) dismissStrays(g goal, all []*job.Instance) []*job.Instance {
 	})
 }
 
-// dismissTwins keeps one instance per agent of a system job's revision, and returns the kept instances. 0.2.0 could start two.
+// dismissTwins dismisses duplicates of a system job's revision on the same agent, and returns the rest. Mezzo 0.2.0 could start duplicates.
 func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	type place struct {
 		agent    string
@@ -145,8 +145,8 @@ func (ro *Rollouts) dismissTwins(all []*job.Instance) []*job.Instance {
 	})
 }
 
-// sortByWorth sorts the instances that should be kept longest to the front. An instance that has only just become ready may be about to
-// crash. Among equals, an instance whose index has a replacement is dismissed first, so that the other indexes' addresses keep working.
+// sortByWorth sorts the instances to keep longest to the front. A newly ready instance ranks lower, because it may be about to crash.
+// Among equals, an instance whose index has a replacement is dismissed first, so that the other indexes' addresses keep working.
 func (ro *Rollouts) sortByWorth(all []*job.Instance, s *job.Spec, replaced map[int]bool) {
 	healthyFor, order := s.Update.HealthyFor.Value(), map[string]int{job.Youngest: 1, job.Oldest: -1}[s.KillFirst]
 	rank := func(i *job.Instance) int {
@@ -177,9 +177,9 @@ func (ro *Rollouts) rebalance(e *cache.Entry) {
 	}
 }
 
-// dismissSurplus dismisses the instances whose index is outside of a goal, and returns the rest. It applies to members,
-// and to instances with local volumes or at_most_one. Scaling those down by any other rule would leave a gap in the
-// names, give a replacement another index's data, or start it beside the instance that it replaces.
+// dismissSurplus dismisses the instances whose index is beyond the goal's range, and returns the rest. It applies to
+// members, and to instances with local volumes or at_most_one. Scaling such jobs down in any other order would leave a
+// gap in the names, give a replacement another index's data, or start a replacement while its predecessor still runs.
 func (ro *Rollouts) dismissSurplus(e *cache.Entry, g goal, all []*job.Instance) []*job.Instance {
 	return slices.DeleteFunc(all, func(i *job.Instance) bool {
 		surplus := i.Index >= g.first+g.count &&
@@ -191,8 +191,8 @@ func (ro *Rollouts) dismissSurplus(e *cache.Entry, g goal, all []*job.Instance) 
 	})
 }
 
-// makeWay dismisses a stateful job's old instances while more than needed are serving. An instance that blocks its own
-// replacement must go first, even if max_unavailable is 0. But no instance goes if its replacement couldn't start.
+// makeWay dismisses a stateful job's old instances until only the needed number are serving. An instance that blocks its own
+// replacement is dismissed first, even if max_unavailable is 0. No instance is dismissed if its replacement couldn't start.
 func (ro *Rollouts) makeWay(e *cache.Entry, g goal, old, staying []*job.Instance, needed int) {
 	if len(old) == 0 {
 		return
@@ -225,8 +225,8 @@ func excludesReplacement(e *cache.Entry, i *job.Instance, g goal) bool {
 	return e.Spec().AtMostOne || g.version.Spec.NamesMembers() || i.Reservation != "" || volume.Clash(e.VersionOf(i), g.version) != nil
 }
 
-// Crowding returns a function that reports whether an old instance occupies the room that its replacement needs on the agent with their
-// local volume. The function returns false while another instance is being replaced or is ending, because that may make room.
+// Crowding returns a predicate that reports whether an old instance occupies the room that its replacement needs on the agent with
+// their local volume. The predicate is false while another instance is being replaced or is ending, because that may make room.
 func (ro *Rollouts) Crowding(e *cache.Entry, v *job.Version, old, staying []*job.Instance) func(*job.Instance) bool {
 	replaced := job.IndexesOf(staying)
 	if len(old) == 0 || !v.Spec.Task.HasVolume(job.Volume.Local) || slices.ContainsFunc(old, func(i *job.Instance) bool { return replaced[i.Index] }) ||
@@ -255,7 +255,7 @@ func (ro *Rollouts) unblock(e *cache.Entry, g goal, old []*job.Instance, vacant 
 	}
 }
 
-// placerWithout returns a placer for the time when a job has no instances but some peers.
+// placerWithout returns a placer that assumes that all of a job's instances have ended, except for peers.
 func (ro *Rollouts) placerWithout(e *cache.Entry, v *job.Version, peers []*job.Instance) *placement.Placer {
 	sites := ro.placers.Vacancies()
 	leaving := job.Without(e.Instances, peers)

@@ -24,28 +24,29 @@ const (
 	// maxDrainNotes limits the notes of all reports together.
 	maxDrainNotes = 50
 
-	// These begin the messages of the instances that a drain ends.
+	// These are the prefixes of the messages for instances that a drain ends.
 	drained    = "its agent is being drained"
 	stopsFirst = drained + ", and it stops first: "
 	NoQuota    = "the team's quota has no room for another instance"
 )
 
-// drain is an operator's request to leave an agent before the agent kills its tasks. Unlike before maintenance,
-// instances that can't move are stopped, so that they leave discovery first. Batch jobs run for as long as they can.
+// drain is an operator's request to move off an agent before the agent kills its tasks. Unlike maintenance, a drain stops
+// the instances that can't move, so that they leave service discovery first. Batch jobs run for as long as they can.
 type drain struct {
-	// offer is the inverse offer. It's valid only on the connection to the master that began at connected.
+	// offer is the ID of the inverse offer. It's valid only on one connection to the master; connected is when that connection began.
 	offer     string
 	connected time.Time
 	// start identifies the request, and began is when it arrived. end is zero while the inverse offer is valid.
 	start, began, deadline, end time.Time
 	// active is set while the agent is deactivated. Other agents of its machine get the same request.
 	active bool
-	// moving is set while the agent has instances that can move. They may depend on the other instances, so those stay until then.
+	// moving is set while the agent has movable instances. The immovable instances keep running meanwhile, as others may depend on them.
 	moving bool
-	// stuck maps each job without room elsewhere to when that began. stopped says why a job stopped an instance before replacing it.
+	// stuck maps a job's name to the time since which the job has had no room on other agents. stopped maps a job's
+	// name to the reason why an instance was stopped before being replaced.
 	stuck   map[string]time.Time
 	stopped map[string]string
-	// held says why members of jobs stay for now.
+	// held maps a job's name to the reason why its member can't leave the agent yet.
 	held map[string]string
 	// volumes lists the team's local volumes that were on the agent when the drain began.
 	volumes string
@@ -59,7 +60,7 @@ type DrainReport struct {
 	Held  string
 }
 
-// AnnounceDrain notes an inverse offer that comes before a drain. Instances that haven't moved after the timeout stop.
+// AnnounceDrain records the inverse offer that announces a drain. Instances that haven't moved within the timeout are stopped.
 func (ro *Rollouts) AnnounceDrain(offer, agent string, start time.Time, timeout time.Duration) {
 	d := ro.drains[agent]
 	if d == nil || !d.start.Equal(start) {
@@ -70,7 +71,7 @@ func (ro *Rollouts) AnnounceDrain(offer, agent string, start time.Time, timeout 
 	d.offer, d.connected, d.end = offer, ro.fleet.Connected, time.Time{}
 }
 
-// RetractDrain lets a drain end unless the master repeats it.
+// RetractDrain ends a drain after drainLinger, unless the master repeats the inverse offer.
 func (ro *Rollouts) RetractDrain(offer string) {
 	for _, d := range ro.drains {
 		if d.offer == offer {
@@ -92,7 +93,7 @@ func (ro *Rollouts) WatchDrains() {
 	}
 	for id, d := range ro.drains {
 		if ro.fleet.Connected.After(d.connected) {
-			d.end = step.Earlier(d.end, ro.fleet.Connected.Add(step.Patience)) // unless the master repeats it
+			d.end = step.Earlier(d.end, ro.fleet.Connected.Add(step.Patience)) // unless the master repeats the inverse offer
 		}
 		a := cmp.Or(ro.fleet.Agents[id], &fleet.Agent{})
 		over := !d.end.IsZero() && (a.Draining || !ro.Now.Before(d.end))
@@ -112,7 +113,6 @@ func (ro *Rollouts) WatchDrains() {
 	})
 }
 
-// drainOf returns the active drain of an instance's agent, or nil.
 func (ro *Rollouts) drainOf(i *job.Instance) *drain {
 	if d := ro.drains[i.Agent]; d != nil && d.active {
 		return d
@@ -120,9 +120,9 @@ func (ro *Rollouts) drainOf(i *job.Instance) *drain {
 	return nil
 }
 
-// awaited reports whether a drain waits for an instance. It doesn't wait for an instance that is being killed, so that
-// it can shorten the grace period. Nor does it wait for a system job without ports or routes, which isn't in discovery,
-// and which other teams' services may still need.
+// awaited reports whether a drain waits for an instance. A drain doesn't wait for an instance that is being killed, so
+// that the drain can shorten the grace period. Nor does a drain wait for a system job without ports or routes: such a
+// job isn't in service discovery, and other teams' services may still need it.
 func (ro *Rollouts) awaited(i *job.Instance) bool {
 	e := ro.cache.Jobs[i.Job]
 	kind, listed := e.Spec().Type, len(i.Ports) > 0 || e.Spec().Task.Routed != nil
@@ -138,7 +138,6 @@ func (ro *Rollouts) movesOff(e *cache.Entry, i *job.Instance) bool {
 	return ro.drainOf(i) != nil && movable(e, i)
 }
 
-// whyMoved returns the message for an instance that a drain replaces.
 func whyMoved(e *cache.Entry, i *job.Instance) string {
 	if v := volume.Clash(e.VersionOf(i), e.VersionOf(i)); v != nil {
 		return fmt.Sprintf("%sonly one instance may write to the volume %.60q", stopsFirst, v.Name)
@@ -161,7 +160,7 @@ func (ro *Rollouts) maxUnavailable(e *cache.Entry, g goal, old []*job.Instance) 
 	return u.MaxUnavailable
 }
 
-// reviewDrained stops the instances on drained agents that can't wait for a replacement. It comes after the job's demands are known.
+// reviewDrained stops the instances on drained agents that can't wait for a replacement. Call it after the job's demands are set.
 func (ro *Rollouts) reviewDrained(e *cache.Entry) {
 	if len(ro.drains) == 0 {
 		return
@@ -204,7 +203,7 @@ func whyStays(e *cache.Entry, i *job.Instance) string {
 	return why + "; " + e.MoveAdvice(i)
 }
 
-// stopIfStuck stops instances whose replacements can't start. If stopping one makes room for its replacement, they stop one at a time.
+// stopIfStuck stops instances whose replacements can't start. If stopping an instance makes room for its replacement, it stops only one.
 func (ro *Rollouts) stopIfStuck(e *cache.Entry, waiting []*job.Instance) {
 	d := ro.drainOf(waiting[0])
 	why, stuck := ro.stuck(e, func(i *job.Instance) bool { return ro.drainOf(i) == nil && !i.Launched.Before(d.began) })
@@ -253,7 +252,7 @@ func (ro *Rollouts) stuck(e *cache.Entry, replacement func(*job.Instance) bool) 
 	return why, true
 }
 
-// surging reports whether a job has extra instances while it moves. It will give back their part of the quota.
+// surging reports whether any job runs extra instances during a drain. The quota that they use will be freed again.
 func (ro *Rollouts) surging() bool {
 	return len(ro.cache.Find(func(e *cache.Entry) bool {
 		return slices.ContainsFunc(e.Instances, func(i *job.Instance) bool { return ro.movesOff(e, i) }) && len(queue.Occupants(e)) > e.Wanted
@@ -278,7 +277,7 @@ func (ro *Rollouts) DrainReports() map[string]DrainReport {
 			}
 			if why := ro.drains[i.Agent].held[i.Job]; why != "" && job.Live(i) {
 				notes[i.Agent][i.Job] = why
-				held[i.Agent] = max(held[i.Agent], i.Job+" "+why) // the same one each time
+				held[i.Agent] = max(held[i.Agent], i.Job+" "+why) // max picks the same job each time
 			}
 		}
 	}

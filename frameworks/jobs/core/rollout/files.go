@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// MaxRounds is how many times a job in a loop of templates is replaced for new files. The count resets if they don't change for Calm.
+	// MaxRounds limits how often changed files restart a job whose templates are part of a dependency cycle. The count
+	// resets once the files have been unchanged for the duration Calm.
 	MaxRounds = 3
 	Calm      = time.Hour
 )
@@ -26,13 +27,13 @@ func stale(i *job.Instance, r *job.Rendering, templates []job.File) bool {
 	return i.Templated.Undelivered
 }
 
-// inRound reports whether an instance is to be replaced for its files now.
+// inRound reports whether the current round of replacements covers an instance, because its files are stale.
 func inRound(e *cache.Entry, i *job.Instance) bool {
 	r := e.Rendering(i.Revision)
 	return r != nil && i.Templated.Launched < r.Round && stale(i, r, e.TaskOf(i).Templates())
 }
 
-// reviewTemplates drops the renderings that nothing needs, and begins rounds of replacements.
+// reviewTemplates drops unused renderings, and starts a round of replacements if files have changed.
 func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 	if len(e.Renderings) == 0 {
 		return
@@ -44,7 +45,7 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 			return !slices.ContainsFunc(needed, func(v *job.Version) bool { return v.Revision == r.Revision })
 		})
 		if len(e.Renderings) == 0 {
-			e.Renderings = nil // as in the store
+			e.Renderings = nil // the store decodes an empty value as nil
 		}
 	}
 	for _, v := range needed {
@@ -54,8 +55,8 @@ func (ro *Rollouts) reviewTemplates(e *cache.Entry) {
 	}
 }
 
-// reviewRound lets a deployment or a round finish before the next round begins. Otherwise, frequent changes would keep replacing the
-// newest instances, and never the oldest. It doesn't wait for an instance that may need the new files to become ready.
+// reviewRound starts the next round of replacements, once the current deployment or round has finished. Otherwise, frequent changes would
+// keep replacing the newest instances, and never the oldest. It starts early if an instance may need the new files to become ready.
 func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job.File) {
 	busy := e.Deployment.Phase == job.Running && (e.Waiting == "" || e.Waiting == job.WaitingForOffers)
 	waiting, stuck := false, false
@@ -79,7 +80,8 @@ func (ro *Rollouts) reviewRound(e *cache.Entry, r job.Rendering, templates []job
 	ro.cache.SetRendering(e, &r)
 }
 
-// loopThrough follows the jobs whose endpoints, when they change, restart from. If that leads to e, it returns the job that reads e.
+// loopThrough looks for a restart cycle. Starting at the job from, it follows the templates that restart a job when
+// another job's endpoints change. It returns the name of the job on that path whose template reads e, or "".
 func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool) string {
 	if from == nil || seen[from] || from.Spec().Type == job.Batch {
 		return ""
@@ -107,8 +109,8 @@ func (ro *Rollouts) loopThrough(e, from *cache.Entry, seen map[*cache.Entry]bool
 	return ""
 }
 
-// stopStale stops one instance with old files if its replacement can't start beside it, as with a static port or max_per. Unlike an update,
-// a round has no deadline and nobody waits for it, so the files would stay as they are forever.
+// stopStale stops one instance with stale files if its replacement can't start while it runs, as with a static port or
+// max_per. Unlike an update, a round has no deadline and nobody watches it, so the files would otherwise stay stale forever.
 func (ro *Rollouts) stopStale(e *cache.Entry) {
 	since := e.Blocked
 	if e.Blocked = (time.Time{}); len(e.Renderings) == 0 || !e.Wanting() {

@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// electionTime is how long a member that has stopped being ready still counts as needed. When a leader stops, the checks of all other
-// members can fail until they have chosen another.
+// electionTime is how long a member still counts as needed after it stops being ready. When a leader stops, the checks
+// of all other members can fail until they have elected a new leader.
 const electionTime = 30 * time.Second
 
 // clustered reports whether a job's instances stop one at a time, because each has its own data or name, and they may need a quorum.
@@ -18,7 +18,7 @@ func clustered(e *cache.Entry) bool {
 	return e.Wanted > 1 && (e.Current().HasMembers() || e.Spec().NamesMembers())
 }
 
-// namesMember reports whether both an instance and its goal have member_env or peers.
+// namesMember reports whether both the instance's version and the goal's version have member_env or peers.
 func (g goal) namesMember(e *cache.Entry, i *job.Instance) bool {
 	return g.version.Spec.NamesMembers() && e.VersionOf(i).Spec.NamesMembers()
 }
@@ -31,7 +31,7 @@ func withoutTaken(indexes []int, group []*job.Instance) []int {
 	return slices.DeleteFunc(indexes, func(index int) bool { return taken[index] })
 }
 
-// faltering reports whether a member has only just stopped being ready.
+// faltering reports whether a running member stopped being ready within the last electionTime.
 func (ro *Rollouts) faltering(e *cache.Entry, i *job.Instance) bool {
 	return clustered(e) && i.Phase == job.Running && !i.Serving() && !ro.cache.Due(e, i.Unready.Add(electionTime))
 }
@@ -53,9 +53,9 @@ func (ro *Rollouts) awaitedPeer(e *cache.Entry, member *job.Instance) int {
 	return -1
 }
 
-// holdsMember reports whether a member stays on a drained agent until a peer is ready, and records why. It stays past the
-// deadline, so that the drain fails. Waiting is pointless if the agent has all members, or has the awaited peer's data, too. In
-// the second case, a job that names its members still waits: it certainly needs a quorum, so the operator must decide.
+// holdsMember reports whether a member must stay on a drained agent until a peer is ready, and records why. The member stays even
+// past the deadline, which makes the drain fail. Waiting is pointless if the agent has all members, or also has that peer's data.
+// In the second case, a job with member_env or peers still waits: it certainly needs a quorum, so the operator must decide.
 func (ro *Rollouts) holdsMember(e *cache.Entry, i *job.Instance, d *drain) bool {
 	elsewhere := func(o *job.Instance) bool { return o.Agent != i.Agent }
 	if !clustered(e) || len(e.Instances) >= e.Wanted && !slices.ContainsFunc(e.Instances, elsewhere) {

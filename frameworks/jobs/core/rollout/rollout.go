@@ -47,10 +47,10 @@ var rolloutTransitions = map[job.Phase][]job.Phase{
 	job.Pending: {job.Running, job.Stopped},
 	job.Running: {job.Paused, job.Succeeded, job.Failed, job.Stopped},
 	job.Paused:  {job.Running, job.Stopped},
-	job.Failed:  {job.Succeeded}, // without a version to go back to, it keeps trying
+	job.Failed:  {job.Succeeded}, // without a version to roll back to, the deployment keeps trying
 }
 
-// SetPhase moves a deployment on. It does nothing unless rolloutTransitions allows that.
+// SetPhase moves a job's deployment to a new phase. It does nothing unless rolloutTransitions allows the transition.
 func (ro *Rollouts) SetPhase(e *cache.Entry, phase job.Phase, message string) {
 	d := &e.Deployment
 	if !slices.Contains(rolloutTransitions[d.Phase], phase) {
@@ -61,7 +61,7 @@ func (ro *Rollouts) SetPhase(e *cache.Entry, phase job.Phase, message string) {
 	ro.cache.TouchDependents(e)
 }
 
-// Begin replaces a job's deployment.
+// Begin makes d the job's deployment, and stops the previous deployment if it's still active.
 func (ro *Rollouts) Begin(e *cache.Entry, d job.Deployment, phase job.Phase) {
 	if e.Deployment.Phase.Active() {
 		ro.SetPhase(e, job.Stopped, "replaced by another deployment")
@@ -74,7 +74,7 @@ func (ro *Rollouts) Begin(e *cache.Entry, d job.Deployment, phase job.Phase) {
 	ro.cache.Touch(e)
 }
 
-// Deploy makes a version the current one.
+// Deploy makes v the job's current version, and begins its deployment.
 func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
 	v.Number, v.Time, v.Previous = 1, ro.Now, e.Stable
 	promoted := false
@@ -99,8 +99,8 @@ func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
 	ro.Begin(e, job.Deployment{ID: id, Before: serving, Trial: trial, AutoPromote: v.Spec.Update.AutoPromote}, job.Pending)
 }
 
-// ScaleStable applies a new count to the instances that serve while an update waits. It adds a copy of the stable version with that count,
-// so that a rollback keeps it, too.
+// ScaleStable applies a new count to the old instances while an update is pending or on trial. It adds a copy of the
+// stable version with the new count, so that a rollback keeps the count, too.
 func (ro *Rollouts) ScaleStable(e *cache.Entry, next *job.Version) {
 	waits := e.Deployment.Phase.Active() && (e.Deployment.Trial || e.Deployment.Phase == job.Pending)
 	if !waits || e.Stopped || !e.CanGoBack() || next.Revision != e.Current().Revision || next.Spec.Autoscale != nil || *next.Spec.Count == *e.Spec().Count {
@@ -117,7 +117,7 @@ func (ro *Rollouts) ScaleStable(e *cache.Entry, next *job.Version) {
 	ro.cache.AddVersion(e, &v)
 }
 
-// Review reviews a service or a system job.
+// Review starts and stops the instances of a service or system job as its deployment requires.
 func (ro *Rollouts) Review(e *cache.Entry) {
 	d, current, stable := &e.Deployment, e.Current(), e.Version(e.Stable)
 	if e.Spec().Type == job.System && !ro.fleet.Listed {
@@ -155,7 +155,7 @@ func (ro *Rollouts) Review(e *cache.Entry) {
 	}
 }
 
-// ReviewReplacements handles the instances that must go because of their files or a drain. Call it once the job's demands are known.
+// ReviewReplacements handles instances that must be replaced because of changed files or a drain. Call it after the job's demands are set.
 func (ro *Rollouts) ReviewReplacements(e *cache.Entry) {
 	ro.reviewTemplates(e)
 	ro.stopStale(e)
@@ -170,7 +170,7 @@ func (ro *Rollouts) Wanted(s *job.Spec) int {
 	return ro.placers.ForSpec(s, ro.placers.Vacancies(), nil).Matching()
 }
 
-// enough returns how many instances complete a deployment. Agents that never had room for a system job don't block its updates.
+// enough returns how many healthy instances complete a deployment. Agents that never had room for a system job don't block its updates.
 func enough(e *cache.Entry, wanted int) int {
 	if e.Spec().Type == job.System && e.Deployment.Before > 0 {
 		return min(wanted, e.Deployment.Before)
@@ -178,7 +178,7 @@ func enough(e *cache.Entry, wanted int) int {
 	return wanted
 }
 
-// judge fails a deployment whose instances fail or don't become healthy, and rolls it back.
+// judge fails a deployment whose instances keep failing or don't become healthy in time, and rolls it back if the job allows.
 func (ro *Rollouts) judge(e *cache.Entry, healthy, wanted int) {
 	d, u := &e.Deployment, e.Spec().Update
 	if healthy > d.Healthy {
@@ -212,7 +212,7 @@ func (ro *Rollouts) overdue(e *cache.Entry, deadline time.Duration) bool {
 	return deadline > 0 && !ro.fleet.Connected.IsZero() && ro.cache.Due(e, ro.fleet.Connected.Add(deadline)) && ro.cache.Due(e, e.Deployment.Progress.Add(deadline))
 }
 
-// whyUnhealthy says why the current version's instances aren't healthy. If their successors have no results yet, it uses the last failure.
+// whyUnhealthy says why the current version's instances aren't healthy. If they have no check results yet, it uses the last failure.
 func whyUnhealthy(e *cache.Entry) string {
 	const general = "new instances don't pass their checks"
 	why := job.WhyNotReady(e.Instances, e.Current().Revision)
@@ -238,11 +238,12 @@ func (ro *Rollouts) rollBackFailed(e *cache.Entry, why string) {
 	ro.Deploy(e, &v, ro.NewID())
 	d := &e.Deployment
 	d.Rollback, d.AutoPromote, v.Previous = true, d.Trial, cmp.Or(stable.Previous, stable.Number)
-	ro.SetPhase(e, job.Running, "") // it doesn't wait for other jobs
+	ro.SetPhase(e, job.Running, "") // a rollback doesn't wait for other jobs
 }
 
-// ChooseSecrets gives the copy of an earlier version the team's current secrets, because an old value has usually been retired for a reason.
-// The copy keeps its old values if the user asks for them, or if the secrets are the only change to undo. The note says what was chosen.
+// ChooseSecrets updates v, a copy of an earlier version, to the team's current secrets, because an old value has
+// usually been retired for a reason. v keeps its old values if old is set, or if the secrets are the only change to
+// undo. The returned note tells the user which values were chosen.
 func (ro *Rollouts) ChooseSecrets(e *cache.Entry, v *job.Version, old bool) (note string, _ error) {
 	var changed []string
 	for _, name := range slices.Sorted(maps.Keys(v.Secrets)) {

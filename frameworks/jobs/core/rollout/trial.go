@@ -18,7 +18,7 @@ func (ro *Rollouts) TrialSize(s *job.Spec) int {
 	return ro.cache.CountOf(s)
 }
 
-// InPlace reports whether the instances on trial replace old ones, because they need their volumes or their names.
+// InPlace reports whether trial instances must replace old instances, because they need the same volumes or names.
 func (ro *Rollouts) InPlace(e *cache.Entry) bool {
 	stable := e.Version(e.Stable)
 	return (volume.Clash(stable, e.Current()) != nil || e.Spec().NamesMembers()) && ro.HeldFromTrial(stable, e.Current()) == nil
@@ -32,7 +32,7 @@ func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 		return nil
 	}
 	return volume.ClashAmong(stable, next, func(v job.Volume) bool {
-		if v.Anonymous { // each index has its own
+		if v.Anonymous { // each index has its own volume
 			return false
 		}
 		homes, tried := ro.volumes.HomesOf(v.Name, next.Spec.Name), map[fleet.Machine]bool{}
@@ -47,7 +47,7 @@ func (ro *Rollouts) HeldFromTrial(stable, next *job.Version) *job.Volume {
 	})
 }
 
-// reviewTrial runs the new version beside all old instances, or else in place of the first few.
+// reviewTrial runs the trial instances alongside all old instances or, if InPlace is true, instead of the first few.
 func (ro *Rollouts) reviewTrial(e *cache.Entry) {
 	current, stable, size := e.Current(), e.Version(e.Stable), ro.TrialSize(e.Spec())
 	isTried, replaced := func(i *job.Instance) bool { return i.Revision == current.Revision && i.Trial }, 0
@@ -89,7 +89,7 @@ func (ro *Rollouts) activate(e *cache.Entry) {
 	}
 }
 
-// watchCrowded says if an instance on trial has no room beside the old one with its index.
+// watchCrowded sets e.Waiting if a trial instance has no room alongside the old instance with the same index.
 func (ro *Rollouts) watchCrowded(e *cache.Entry, old, tried []*job.Instance, size int) {
 	started := job.IndexesOf(tried)
 	old, _ = job.Split(old, func(i *job.Instance) bool { return i.Index < size && !started[i.Index] })

@@ -1,4 +1,4 @@
-// Package step has what all parts of the core share while it makes a step: the time, a budget that keeps the step short, and the effects.
+// Package step has the state that all parts of the core share during a step: the time, a budget that keeps the step short, and the effects.
 package step
 
 import (
@@ -11,19 +11,19 @@ import (
 )
 
 const (
-	// ItemSize is about how many bytes an item of a list or a map takes in memory, even if it has only three in JSON.
+	// ItemSize is the approximate memory use of a list or map item in bytes, even if the item takes only three bytes in JSON.
 	ItemSize = 64
-	// MapSize is for the map itself. Even the smallest has room for eight items.
+	// MapSize is the approximate memory use of a map itself in bytes. Even the smallest map has room for eight items.
 	MapSize = 256
-	// Limit is how many instances a step launches or ends.
+	// Limit is the budget of a step: the most instances that it launches or ends.
 	Limit = 1000
 	// LooksPerChange is how many agents or instances can be examined in the time that it takes to change one instance.
 	LooksPerChange = 100
-	// Patience is how long to wait for the master to repeat something.
+	// Patience is how long to wait for the master to repeat an offer or other information.
 	Patience = 30 * time.Second
 )
 
-// State is the step that is being made.
+// State is the state of the current step.
 type State struct {
 	Now time.Time
 	// Budget is how many more changes the step may make. It can become negative.
@@ -41,11 +41,11 @@ type Effects struct {
 	Added  int
 	Events []job.Event
 	Kill   []Task
-	// Vacated has inverse offers to accept.
+	// Vacated has the IDs of the inverse offers to accept.
 	Vacated []string
-	// Revive is set if even declined offers may be useful now.
+	// Revive is set if the master should resend declined offers, because they may be useful now.
 	Revive bool
-	// Wake is when to make the next step if nothing happens before. It can be zero, for never.
+	// Wake is when to run the next step if no event arrives sooner. Zero means never.
 	Wake time.Time
 }
 
@@ -55,7 +55,7 @@ type Task struct{ ID, Agent string }
 // Look charges the budget for examining n agents or instances.
 func (s *State) Look(n int) { s.Budget -= n / LooksPerChange }
 
-// WakeAt asks for a step at a time, unless that is zero.
+// WakeAt requests a step no later than t. It ignores the zero time.
 func (s *State) WakeAt(t time.Time) { s.Out.Wake = Earlier(s.Out.Wake, t) }
 
 // NewID returns an ID that no leader has used.
@@ -80,7 +80,7 @@ func Earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// Rank returns 1 for true, so that it sorts after false.
+// Rank converts true to 1 and false to 0, so that true sorts after false.
 func Rank(later bool) int {
 	if later {
 		return 1
@@ -100,7 +100,7 @@ func Union[T any](a, b map[string]T) map[string]T {
 // Last returns the last n items.
 func Last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
 
-// WithoutFirst is like list[1:], but clears the first item. The array would otherwise keep a job in memory even after it's purged.
+// WithoutFirst is like list[1:], but clears the first item. Otherwise, the backing array would keep a purged job in memory.
 func WithoutFirst[T any](list []*T) []*T {
 	list[0] = nil
 	return list[1:]

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Find returns the record that a request names.
+// Find returns the record of the volume that a request names.
 func (ts *Transfers) Find(request job.VolumeRequest) (*job.LocalVolume, error) {
 	return ts.find(request, func(r *job.LocalVolume) bool {
 		return ts.exists(r) && (!r.Unexpected || request.On != "") // an unexpected volume belongs to no job yet
@@ -65,7 +65,7 @@ func (ts *Transfers) Concerned(request job.VolumeRequest) (names []string, _ err
 	return slices.Compact(slices.Sorted(slices.Values(names))), nil
 }
 
-// Begin starts an operation, which the next Review returns. A repeated request gets the existing operation, without its Copies.
+// Begin starts an operation, which the next call to Review returns. Repeating a request returns the existing operation, without Copies.
 func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 	for _, r := range ts.records.Named(request.Volume) {
 		if r.Operation != nil && r.Operation.ID == request.ID {
@@ -86,7 +86,7 @@ func (ts *Transfers) Begin(request job.VolumeRequest) (Run, error) {
 	return *run, nil
 }
 
-// unmade returns a record without a key or a machine, for a volume that a restore, an import or an adoption is about to create.
+// unmade returns a new, unstored record for a volume that a restore, an import or an adoption is about to create.
 func (ts *Transfers) unmade(request job.VolumeRequest, notFound error) (*job.LocalVolume, error) {
 	_, index := job.SplitVolumeName(request.Volume)
 	if index >= 0 || request.Kind == job.RestoreVolume && len(ts.volumes.Naming(request.Volume)) == 0 {
@@ -127,7 +127,7 @@ func (ts *Transfers) begin(r *job.LocalVolume, request job.VolumeRequest) (*Run,
 	return run, nil
 }
 
-// checkSource returns an error if a volume can't have an operation now.
+// checkSource returns an error if an operation of this kind can't start on a volume now.
 func (ts *Transfers) checkSource(r *job.LocalVolume, kind job.OperationKind) error {
 	host := ts.fleet.Locate(r.At).Host
 	switch {
@@ -137,7 +137,7 @@ func (ts *Transfers) checkSource(r *job.LocalVolume, kind job.OperationKind) err
 		return errors.New(ts.records.Hindrance(r))
 	case r.State == job.VolumeRetired && kind != job.ExportVolume:
 		return fmt.Errorf("%s is a retired copy; to use it again, export it, and import that into the volume", r.Name)
-	case kind.Replaces() && kind != job.MoveVolume: // they don't read it
+	case kind.Replaces() && kind != job.MoveVolume: // these operations don't read the volume
 		return nil
 	case r.State == job.VolumeNew:
 		return fmt.Errorf("the volume %s has no data, because no instance has run with it", r.Name)
@@ -181,7 +181,7 @@ func (ts *Transfers) start(run *Run, group []*job.LocalVolume, at job.Home) {
 	ts.begun = append(ts.begun, *run)
 }
 
-// place stores the first record of a volume, so that the volume's jobs wait for the operation.
+// place stores the first record of a new volume, so that the volume's jobs wait for the operation.
 func (ts *Transfers) place(r *job.LocalVolume, at job.Home) *job.LocalVolume {
 	if leftover := ts.records.On(r.Name, ts.fleet.Locate(at)); leftover != nil && leftover.State == job.VolumeNew {
 		ts.records.Drop(leftover)
@@ -195,7 +195,7 @@ func (run *Run) readsInPlace(r *job.LocalVolume) bool {
 	return run.Kind == job.BackUpVolume && run.Series.Live || run.Kind == job.ExportVolume && (run.Request.Live || r.State == job.VolumeRetired)
 }
 
-// sizeOf returns the size for a new copy of a volume.
+// sizeOf returns the size for a new copy of a volume, or "" for the default.
 func (ts *Transfers) sizeOf(r *job.LocalVolume, request job.VolumeRequest) string {
 	if request.Size == "" && r.Size > 0 {
 		return fmt.Sprintf("%dKiB", (r.Size+1023)/1024)
@@ -208,7 +208,7 @@ func (ts *Transfers) sizeOf(r *job.LocalVolume, request job.VolumeRequest) strin
 	return size
 }
 
-// blockOf returns the block of a job's current version that stands for a local volume, or the zero value.
+// blockOf returns the volume block that declares a local volume in a job's current version, or the zero value.
 func blockOf(j *job.Job, name string) job.Volume {
 	stem, _ := job.SplitVolumeName(name)
 	for _, v := range j.Spec().Task.Volumes {
@@ -252,7 +252,7 @@ func (ts *Transfers) jobsOf(r *job.LocalVolume) (names []string) {
 	return slices.Compact(names)
 }
 
-// List returns how the team's volumes are doing, without the scratch copies.
+// List returns the status of the team's volumes, except for scratch copies.
 func (ts *Transfers) List() (all []job.VolumeStatus) {
 	for _, r := range ts.records.All() {
 		if r.State != job.VolumeScratch && (r.State != job.VolumeDeleting || !job.IsScratch(r.Name)) {

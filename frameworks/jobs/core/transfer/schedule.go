@@ -12,20 +12,20 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// failureLife is how long a record stays after the operation that should have created its volume failed, so that users can read why.
+// failureLife is how long a record is kept after the operation that should have created its volume failed, so that users can see why.
 const failureLife = time.Hour
 
-// Series is the backups of one volume.
+// Series describes the backups of one volume.
 type Series struct {
 	job.Backup
 
 	// Owner is the job with the backup block.
 	Owner job.Spec
-	// Name is the job.Backups.Series. For a system job, it has the machine's name in place of an index.
+	// Name is the value for job.Backups.Series: "JOB/INDEX", or "JOB/HOST" for a system job.
 	Name string
 }
 
-// seriesOf returns the backups of a volume, or nil if none of its jobs has a block for them.
+// seriesOf returns a volume's backup series, or nil if none of the volume's jobs has a backup block for it.
 func (ts *Transfers) seriesOf(r *job.LocalVolume) *Series {
 	var backed []*job.Job
 	for _, j := range ts.volumes.Naming(r.Name) {
@@ -71,7 +71,7 @@ func (ts *Transfers) reviewSchedules() {
 	}
 }
 
-// scheduleOf returns a job.Backups.Schedule.
+// scheduleOf returns the value for job.Backups.Schedule. It's "" if the job is stopped or has no schedule.
 func scheduleOf(j *job.Job, b *job.Backup) string {
 	if j.Stopped || b.Schedule == "" {
 		return ""
@@ -79,8 +79,8 @@ func scheduleOf(j *job.Job, b *job.Backup) string {
 	return strings.TrimSpace(b.Schedule + " " + b.TimeZone)
 }
 
-// isCurrent reports whether the schedule of a volume's backups still matches their backup block. That's cheaper than
-// finding the block again, which means looking at all homes.
+// isCurrent reports whether a volume's recorded backup schedule still matches the backup block. This check is cheaper
+// than seriesOf, which scans all homes.
 func (ts *Transfers) isCurrent(r *job.LocalVolume) bool {
 	e := ts.cache.Jobs[r.Backups.Job]
 	if e == nil || e.Stopped {
@@ -91,7 +91,7 @@ func (ts *Transfers) isCurrent(r *job.LocalVolume) bool {
 }
 
 func (ts *Transfers) reschedule(r *job.LocalVolume) {
-	next := job.Backups{Series: r.Backups.Series, Last: r.Backups.Last, Snapshots: r.Backups.Snapshots} // they outlast a purge
+	next := job.Backups{Series: r.Backups.Series, Last: r.Backups.Last, Snapshots: r.Backups.Snapshots} // these fields outlast a purge
 	if s := ts.seriesOf(r); s != nil {
 		next = r.Backups
 		next.Job, next.Schedule = s.Owner.Name, scheduleOf(&ts.cache.Jobs[s.Owner.Name].Job, &s.Backup)
@@ -106,7 +106,7 @@ func (ts *Transfers) reschedule(r *job.LocalVolume) {
 	}
 }
 
-// backUp starts a scheduled backup. If it can't start, for example because its machine is away, it stays due.
+// backUp starts a scheduled backup. If the backup can't start, for example because the machine is unreachable, it stays due.
 func (ts *Transfers) backUp(r *job.LocalVolume) {
 	run, err := ts.begin(r, job.VolumeRequest{Kind: job.BackUpVolume, Volume: r.Name, Scheduled: true})
 	if err == nil {
@@ -117,7 +117,7 @@ func (ts *Transfers) backUp(r *job.LocalVolume) {
 	}
 }
 
-// backsUpTo reports whether a backup with a secret is running.
+// backsUpTo reports whether a backup to the repository in the named secret is running.
 func (ts *Transfers) backsUpTo(secret string) bool {
 	for _, run := range ts.running {
 		if run.Kind == job.BackUpVolume && run.Series.Secret == secret {

@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// companions returns a volume, and all volumes on its machine that must move with it because an instance links them, directly or not.
+// companions returns r and all volumes on its machine that must move with r, because they share an instance, directly or transitively.
 func (ts *Transfers) companions(r *job.LocalVolume) []*job.LocalVolume {
 	group, m := []*job.LocalVolume{r}, ts.fleet.Locate(r.At)
 	for n := 0; n < len(group); n++ {
@@ -31,7 +31,7 @@ func (ts *Transfers) companions(r *job.LocalVolume) []*job.LocalVolume {
 	return group
 }
 
-// usersOf returns the users of some volumes. For a volume without a machine, they are the first indexes of the jobs that name it.
+// usersOf returns the users of the volumes. For a volume that isn't stored yet, it returns index 0 of each job that names the volume.
 func (ts *Transfers) usersOf(group []*job.LocalVolume) (users []volume.User) {
 	for _, r := range group {
 		if r.Key != "" {
@@ -87,8 +87,8 @@ func (ts *Transfers) named(group []*job.LocalVolume, request job.VolumeRequest) 
 	return nil, err
 }
 
-// besideOthers returns the usable agent that has another volume of the same instance, or nil. After a machine has died,
-// an instance's volumes are restored one by one, and must end up together.
+// besideOthers returns a usable agent that has another volume of the instance that uses r, or nil. After a machine has
+// died, an instance's volumes are restored one by one, and must end up on the same machine.
 func (ts *Transfers) besideOthers(r *job.LocalVolume) *fleet.Agent {
 	for _, u := range ts.usersOf([]*job.LocalVolume{r}) {
 		e := ts.cache.Jobs[u.Job]
@@ -122,13 +122,13 @@ func (ts *Transfers) roomiest(group []*job.LocalVolume, kind job.OperationKind) 
 	return nil, fmt.Errorf("no machine can take the volume %s: %w", group[0].Name, cmp.Or(first, errors.New("the cluster has no agents")))
 }
 
-// occupied reports whether an agent has another volume with a record's name.
+// occupied reports whether an agent has a different volume with the same name as r.
 func (ts *Transfers) occupied(r *job.LocalVolume, a *fleet.Agent) bool {
 	other := ts.records.On(r.Name, a.Machine())
 	return other != nil && other.Key != r.Key && ts.exists(other)
 }
 
-// suits returns an error if the jobs of some volumes couldn't run on another agent.
+// suits returns an error if the volumes can't be placed on the site's agent, or their jobs couldn't run there.
 func (ts *Transfers) suits(group []*job.LocalVolume, at *placement.Site, kind job.OperationKind) error {
 	a := at.Agent
 	if !ts.fleet.Usable(a.ID) {
@@ -163,7 +163,7 @@ func (ts *Transfers) misfit(j *job.Job, r *job.LocalVolume, at *placement.Site) 
 		return "it's a system job, so each machine has its own volume"
 	case r.Key != "" && s.Task.Resident():
 		return "it also has persistent volumes, which can't move"
-	case s.Type != job.Service || j.Stopped: // it can wait for room
+	case s.Type != job.Service || j.Stopped: // the job can wait for room
 		if why := fleet.Mismatch(ts.fleet.RulesOf(s), at.Agent); why != "" {
 			return "that is an agent " + why
 		}

@@ -1,8 +1,8 @@
-// Package transfer decides about the operations on local volumes: backups, restores, moves, exports, imports and adoptions. The scheduler copies the
-// data, and reports each step here.
+// Package transfer coordinates the operations on local volumes: backups, restores, moves, exports, imports and
+// adoptions. The scheduler copies the data, and reports each step to this package.
 //
-// An operation works on a scratch copy, and changes the volume's record in one step at its end. So whatever ends it before that, the jobs
-// go on with the old data.
+// An operation works on a scratch copy, and changes the volume's record in one final step. If the operation ends before
+// that step, the jobs continue with the old data.
 package transfer
 
 import (
@@ -36,7 +36,7 @@ type Transfers struct {
 	cache   *cache.Cache
 	jobs    Jobs
 
-	// running has the operations by ID. begun has those that the next Review returns.
+	// running has the operations by ID. begun has the new operations that the next call to Review returns.
 	running    map[string]*Run
 	begun      []Run
 	nextReview time.Time
@@ -47,7 +47,7 @@ type Run struct {
 	job.Operation
 
 	Request job.VolumeRequest
-	// Copies has one item, except in a move.
+	// Copies has one item per volume. Only a move can have more than one.
 	Copies []Copy
 	// Series is set for a backup or a restore.
 	Series *Series
@@ -57,20 +57,20 @@ type Run struct {
 type Copy struct {
 	// Volume is the record as it was at the start.
 	Volume job.LocalVolume
-	// From is the ID of the volume's agent. It's empty if that is away.
+	// From is the ID of the volume's agent. It's empty if the agent is unreachable.
 	From string
-	// Scratch names the operation's own copy, and At is its agent. Scratch is empty if the operation reads the volume itself.
+	// Scratch is the name of the temporary copy, and At is its agent. Scratch is empty if the operation reads the volume directly.
 	Scratch string
 	At      job.Home
-	// Size is that of a new copy, as in "20GiB", or empty for the default.
+	// Size is the size of a new copy, such as "20GiB". Empty means the default.
 	Size string
-	// Used is about how many bytes the volume has.
+	// Used is the approximate number of bytes in use on the volume.
 	Used uint64
 
 	scratchKey string
 }
 
-// New returns the operations on some volumes. Call Recover before the first step.
+// New returns a Transfers without running operations. Call Recover before the first step.
 func New(s *step.State, fl *fleet.Fleet, vs *volume.Volumes, ps *placement.Placers, c *cache.Cache, jobs Jobs) *Transfers {
 	return &Transfers{State: s, fleet: fl, volumes: vs, records: vs.Records, placers: ps, cache: c, jobs: jobs, running: map[string]*Run{}}
 }
@@ -105,7 +105,7 @@ func (ts *Transfers) Review() (begun []Run) {
 	return begun
 }
 
-// get returns an operation, or an error if it has ended. It also ends if one of its volumes is abandoned or deleted.
+// get returns a running operation. It returns an error if the operation has ended, or one of its volumes was abandoned or deleted.
 func (ts *Transfers) get(id string) (*Run, error) {
 	run := ts.running[id]
 	if run == nil {
@@ -137,7 +137,7 @@ func (ts *Transfers) Check(id string) error {
 	return nil
 }
 
-// Enter notes an operation's next step.
+// Enter records that an operation has reached the given step.
 func (ts *Transfers) Enter(id string, next job.OperationStep) error {
 	run, err := ts.get(id)
 	if err != nil || run.Step == next {
@@ -153,7 +153,8 @@ func (ts *Transfers) Enter(id string, next job.OperationStep) error {
 // JobName returns the name of the job that runs restic for an operation.
 func (run *Run) JobName() string { return "volume-" + string(run.Kind) + "/" + run.ID }
 
-// Launch starts an operation's job on the machine of its copy. volumeID is that of the copy, if it exists.
+// Launch submits an operation's restic job, and pins the job to the machine that holds the operation's copy. volumeID
+// is the ID of the scratch copy, or "" if the scratch copy doesn't exist yet.
 func (ts *Transfers) Launch(id string, spec job.Spec, volumeID string) error {
 	run, err := ts.get(id)
 	if err != nil {
@@ -170,7 +171,7 @@ func (ts *Transfers) Launch(id string, spec job.Spec, volumeID string) error {
 	return nil
 }
 
-// Stop ends the instances that use an operation's volumes, and keeps others from starting. It reports whether all are out of the way.
+// Stop ends the instances that use an operation's volumes, and blocks new instances. It reports whether the operation can proceed.
 func (ts *Transfers) Stop(id string) (stopped bool, _ error) {
 	if err := ts.Enter(id, job.StepStopping); err != nil {
 		return false, err
@@ -205,7 +206,7 @@ func (ts *Transfers) instancesOf(run *Run) (using []*job.Instance) {
 	return using
 }
 
-// Switch makes an operation's copies the volumes of all their jobs. ids has the ID of each copy. The copies that they replace are retired.
+// Switch replaces an operation's volumes with their new copies, and retires the old data. ids has the ID of each new copy.
 func (ts *Transfers) Switch(id string, ids []string) error {
 	if err := cmp.Or(ts.Check(id), ts.checkVacant(id)); err != nil {
 		return err
@@ -223,7 +224,7 @@ func (ts *Transfers) Switch(id string, ids []string) error {
 			r.State, r.Staged, r.ID, r.At, r.Written = job.VolumeArriving, cmp.Or(c.Scratch, r.Name), ids[n], c.At, true
 		})
 		for _, other := range ts.records.Named(old.Name) {
-			if other.Unexpected && run.Kind != job.MoveVolume { // its user has chosen
+			if other.Unexpected && run.Kind != job.MoveVolume { // the user has chosen the right copy
 				ts.records.Edit(other, func(r *job.LocalVolume) { r.Unexpected = false })
 			}
 		}
@@ -245,7 +246,7 @@ func (ts *Transfers) checkVacant(id string) error {
 	return nil
 }
 
-// relocate sends a volume's users to another machine, and leaves a record for the copy that stays behind.
+// relocate points a volume's users to another machine, and adds a record for retiring the copy on the old machine.
 func (ts *Transfers) relocate(r *job.LocalVolume, to job.Home) {
 	if leftover := ts.records.On(r.Name, ts.fleet.Locate(to)); leftover != nil {
 		ts.records.Drop(leftover) // the copy that is there is retired when the new one arrives
@@ -270,9 +271,9 @@ func (ts *Transfers) Arrived(id string) (why string, _ bool) {
 	return "", true
 }
 
-// Result is how an operation has ended.
+// Result is the outcome of an operation.
 type Result struct {
-	// Err is nil if it has succeeded. Note then says what else there is to know.
+	// Err is nil if the operation succeeded. In that case, Note may have details for the user.
 	Err  error
 	Note string
 	// Taken is the point in time that a new or restored backup captures. Snapshots lists the repository's content after a backup.
@@ -280,7 +281,7 @@ type Result struct {
 	Snapshots []job.Snapshot
 }
 
-// Finish ends an operation, and removes what it no longer needs. It does nothing if the operation has ended.
+// Finish ends an operation, and removes its scratch copies and its restic job. It does nothing if the operation has already ended.
 func (ts *Transfers) Finish(id string, result Result) job.Operation {
 	run := ts.running[id]
 	if run == nil {
@@ -305,7 +306,6 @@ func (ts *Transfers) Finish(id string, result Result) job.Operation {
 	return run.Operation
 }
 
-// end stores the end of a volume's operation.
 func (ts *Transfers) end(r *job.LocalVolume, phase job.Phase, message string) *job.LocalVolume {
 	o := *r.Operation
 	o.Phase, o.Step, o.Message, o.Ended = phase, "", message, ts.Now

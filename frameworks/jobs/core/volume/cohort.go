@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// maxCohort bounds the search for a cohort, which is repeated for each of its jobs while they wait.
+// maxCohort limits the size of a cohort (see cohortOf), because the search is repeated for each waiting job in the cohort.
 const maxCohort = 64
 
 // maxAmount is more than any agent has, and keeps the sum of a cohort's needs from overflowing.
 const maxAmount = math.MaxInt64 / (maxCohort * job.MaxCount)
 
-// AddUser notes the local volumes that the current version of a job names.
+// AddUser registers a job as a user of the local volumes in its current version.
 func (vs *Volumes) AddUser(j *job.Job) {
 	for _, name := range localNames(j.Spec()) {
 		if vs.users[name] == nil {
@@ -35,7 +35,7 @@ func (vs *Volumes) RemoveUser(j *job.Job) {
 	}
 }
 
-// localNames returns the stems of a job's local volumes.
+// localNames returns the job.Volume.Stem of each local volume of a job.
 func localNames(s *job.Spec) (names []string) {
 	for _, v := range s.Task.Volumes {
 		if v.Local() {
@@ -45,7 +45,7 @@ func localNames(s *job.Spec) (names []string) {
 	return names
 }
 
-// cohortOf returns a job, followed by those that share local volumes with it, directly or through others.
+// cohortOf returns a job's cohort: the job itself, followed by the jobs that share local volumes with it, directly or transitively.
 func (vs *Volumes) cohortOf(s *job.Spec) []*job.Spec {
 	cohort, seen, searched := []*job.Spec{s}, map[string]bool{s.Name: true}, map[string]bool{}
 	for n := 0; n < len(cohort); n++ {
@@ -65,8 +65,8 @@ func (vs *Volumes) cohortOf(s *job.Spec) []*job.Spec {
 	return cohort
 }
 
-// steer decides where a job's first instance goes if none of its local volumes exists yet. The rest of the cohort will have to
-// follow. So the job joins the cohort's machine if there is one, and otherwise takes a machine that suits the whole cohort.
+// steer decides where a job's first instance goes if none of its local volumes exists yet. Because the rest of the cohort must run on
+// the same machine, the job joins the cohort's machine if there is one, and otherwise takes a machine that suits the whole cohort.
 func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	first := slices.IndexFunc(claims, func(cl *Claim) bool { return cl.homes != nil })
 	if first < 0 || slices.ContainsFunc(claims, func(cl *Claim) bool { return len(cl.homes)+len(cl.Found) > 0 }) {
@@ -94,7 +94,7 @@ func (vs *Volumes) steer(claims []*Claim, s *job.Spec) {
 	}
 }
 
-// together returns how many instances of a job are sure to run on one agent.
+// together returns how many of a job's instances are certain to run on the same agent.
 func together(s *job.Spec) int {
 	if slices.ContainsFunc(s.Constraints, func(c job.Constraint) bool { return c.Same && c.Attribute == "hostname" }) {
 		return *s.Count
@@ -102,8 +102,8 @@ func together(s *job.Spec) int {
 	return min(*s.Count, 1)
 }
 
-// suitableFor returns the machines that meet the constraints of all jobs of a cohort, and have room for all. If none has room, it returns
-// those that meet the constraints. An empty result rules out nothing.
+// suitableFor returns the machines that meet the constraints of all jobs in a cohort, and have room for all of the jobs. If
+// no machine has room, it returns the machines that meet the constraints. An empty result means that any machine is allowed.
 func (vs *Volumes) suitableFor(cohort []*job.Spec) map[fleet.Machine]bool {
 	var rules []fleet.Rule
 	var need fleet.Need
@@ -133,5 +133,5 @@ func (vs *Volumes) suitableFor(cohort []*job.Spec) map[fleet.Machine]bool {
 	return matching
 }
 
-// Suits reports whether a machine suits the other jobs that would have to follow the next instance there.
+// Suits reports whether a machine suits the whole cohort, whose jobs would have to run on the same machine.
 func (cl *Claim) Suits(m fleet.Machine) bool { return len(cl.suitable) == 0 || cl.suitable[m] }

@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A service holds each volume that one of its instances has written to. Between two instances, only the hold keeps a waiting job from
-// taking the volume.
+// A service holds each volume that one of its instances has written to. While an instance is being replaced, only the
+// hold keeps a waiting job from taking the volume.
 
 // LoadHolds records the holds of a stored job. Older releases didn't store holds, so it also derives them from the instances.
 func (vs *Volumes) LoadHolds(j *job.Job, instances []*job.Instance) {
@@ -29,7 +29,6 @@ func (vs *Volumes) addHolder(j *job.Job, h job.Hold) {
 	vs.holders[id] = step.Union(vs.holders[id], map[string]*job.Job{j.Name: j})
 }
 
-// hold makes a service hold the volumes that a task writes to.
 func (vs *Volumes) hold(j *job.Job, t *job.Task) {
 	for _, v := range t.Volumes {
 		h := job.Hold{Driver: v.DriverName(), Name: v.Name, Shared: v.Shared}
@@ -48,7 +47,7 @@ func needs(j *job.Job, h job.Hold) bool {
 	return j.Spec().Type == job.Service && !j.Stopped && (j.Spec().Task.HasVolume(same) || stable != nil && stable.Spec.Task.HasVolume(same))
 }
 
-// ReviewHolds ends the holds that a job no longer needs. An idle job wants no instances, and has none.
+// ReviewHolds releases the holds that a job no longer needs. Set idle if the job neither has nor wants instances.
 func (vs *Volumes) ReviewHolds(j *job.Job, idle bool) {
 	unneeded := func(h job.Hold) bool { return idle || !needs(j, h) }
 	if slices.ContainsFunc(j.Holds, unneeded) {
@@ -65,14 +64,14 @@ func (vs *Volumes) setHolds(j *job.Job, holds []job.Hold) {
 			delete(vs.holders, id)
 		}
 	}
-	j.Holds = nil // as in the store
+	j.Holds = nil // the store decodes an empty value as nil
 	for _, h := range holds {
 		j.Holds = append(j.Holds, h)
 		vs.addHolder(j, h)
 	}
 }
 
-// findHolders notes where other services keep a version from writing to a claim's volume.
+// findHolders fills cl.holders with the other services whose holds keep v from writing to the claim's volume.
 func (vs *Volumes) findHolders(cl *Claim, v *job.Version) {
 	id := idOf(cl.Volume)
 	for _, j := range step.Sorted(vs.holders[id]) {
@@ -94,7 +93,6 @@ func (vs *Volumes) findHolders(cl *Claim, v *job.Version) {
 	}
 }
 
-// heldBy says why a job can't write to a volume that a service holds.
 func (cl *Claim) heldBy(holder string) string {
 	return fmt.Sprintf("%s writes to the volume %.100q, and keeps it until it's stopped; for separate data, give this job's volume another name",
 		holder, cl.Name)

@@ -12,26 +12,26 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// The scheduler visits each agent that has any of the team's volumes. The agent renames and deletes volumes as the
-// records require, and then lists its volumes. Only that list changes a record, so a lost answer is harmless. Each call
-// names the volume's ID, so a late call is harmless, too.
+// The scheduler visits each agent that has any of the team's volumes: the agent renames and deletes volumes as the
+// records require, and then lists its volumes. Records change only according to that list, so a lost response is
+// harmless. Each call includes the volume's ID, so a delayed call is harmless, too.
 const (
-	// usualPause is the time between visits. shortPause replaces it while something waits for a visit.
+	// usualPause is the normal interval between visits. shortPause is the interval while a launch or a chore is waiting.
 	usualPause, shortPause = 30 * time.Second, time.Second
-	// checkLife is how long a list counts as proof that a volume exists, on an agent that might not check IDs itself.
+	// checkLife is how long a volume list proves that a volume exists, on an agent that might not verify volume IDs itself.
 	checkLife = 5 * time.Second
 	// maxVisits is how many agents are visited at once.
 	maxVisits = 32
 )
 
-// Visit asks an agent to do some chores in order, and then for its list.
+// Visit asks an agent to do the chores in order, and then to list its volumes.
 type Visit struct {
 	Agent  string
 	Chores []Chore
 
-	// records has the agent's records from when the visit began. The agent's list says nothing about later records.
+	// records has the agent's records as of the start of the visit. The agent's list says nothing about newer records.
 	records []*job.LocalVolume
-	// awaited is set if a launch was waiting for the list.
+	// awaited is set if a launch was waiting for this visit's volume list.
 	awaited bool
 }
 
@@ -46,27 +46,27 @@ type Stored struct {
 	Size, Used uint64
 }
 
-// Failure is why an agent hasn't done something.
+// Failure is why an agent couldn't do a chore or list its volumes.
 type Failure struct {
 	Message string
-	// Final is set if asking again is no use: the agent or its plugin is too old, or the policies don't allow it.
+	// Final is set if retrying won't help: the agent or its plugin is too old, or the policies deny the call.
 	Final bool
 }
 
 // Findings is the result of a Visit.
 type Findings struct {
-	// Volumes has the list, by name. It's nil after a Failure.
+	// Volumes has the agent's volumes, by name. It's nil if Failure is set.
 	Volumes map[string]Stored
 	Failure Failure
 	// Undone has the chores that have failed, by their Key.
 	Undone map[string]Failure
 }
 
-// presence is what a list says about a volume.
+// presence says whether a volume is in its agent's list.
 type presence int
 
 const (
-	unknown presence = iota // there is no list, or it may leave the volume out
+	unknown presence = iota // there is no list, or the list may omit the volume
 	found
 	missing
 	replaced // the volume with its name has another ID
@@ -82,7 +82,8 @@ type sighting struct {
 	failure  string
 	// refused is set if a chore failed, and its Failure is Final.
 	refused bool
-	// vouchesUntil is when the visit stops counting for launches. It's zero if no launch waited, or if a user of the volume has ended.
+	// vouchesUntil is how long launches may rely on this visit. It's zero if no launch was waiting, or if an instance
+	// that used the volume has ended since.
 	vouchesUntil time.Time
 }
 
@@ -90,7 +91,7 @@ type sighting struct {
 type inventory struct {
 	// sightings are by the record's key.
 	sightings map[string]sighting
-	// visiting has the agents that are being visited, and wanted those for whose list a launch waits.
+	// visiting has the agents that are being visited. wanted has the agents whose volume list a launch is waiting for.
 	visiting, wanted map[string]bool
 	nextRound        time.Time
 }
@@ -105,7 +106,7 @@ func (in *inventory) lookAgain(key string) {
 	in.nextRound = time.Time{}
 }
 
-// sightingOf returns the zero sighting unless the volume's present agent has been visited.
+// sightingOf returns a volume's latest sighting, or the zero value if its current agent hasn't been visited yet.
 func (rs *Records) sightingOf(r *job.LocalVolume) sighting {
 	s, a := rs.sightings[r.Key], rs.fleet.AgentAt(r.At)
 	if a == nil || a.ID != s.agent {
@@ -158,15 +159,15 @@ func (rs *Records) Hindrance(r *job.LocalVolume) string {
 	return strings.TrimSuffix(why+": "+s.failure, ": ")
 }
 
-// unchecked says why a launch must wait for a list, or returns "". An agent that has reported a volume's ID checks that
-// ID at each launch. Other agents would create an empty volume in place of a missing one.
+// unchecked says why a launch must wait for the agent's volume list, or returns "". An agent that has reported a
+// volume's ID verifies the ID at each launch. Other agents would silently replace a missing volume with an empty volume.
 func (rs *Records) unchecked(r *job.LocalVolume) string {
 	a := rs.fleet.AgentAt(r.At)
 	if a == nil || r.State != job.VolumePresent || r.ID != "" && a.ID == r.At.Agent {
 		return ""
 	}
 	s := rs.sightingOf(r)
-	// An agent that has kept its ID has kept its folder, too. So a job isn't blocked just because that agent can't list its volumes.
+	// An agent with an unchanged ID still has its data folder, so don't block the job just because the agent can't list its volumes.
 	if rs.Now.Before(s.vouchesUntil) && (s.failure == "" || a.ID == r.At.Agent) {
 		return ""
 	}
@@ -180,7 +181,7 @@ func (rs *Records) want(agent string) {
 	}
 }
 
-// NoteEnded makes the next launch wait for a new list. Once an instance has ended, somebody can delete its volumes.
+// NoteEnded makes the next launch wait for a new volume list, because an ended instance's volumes can be deleted at any time.
 func (rs *Records) NoteEnded(i *job.Instance, t *job.Task) {
 	for _, r := range rs.Of(i, t) {
 		s := rs.sightings[r.Key]
@@ -196,7 +197,7 @@ func (rs *Records) Recheck(i *job.Instance, t *job.Task) {
 	}
 }
 
-// Visits returns the visits to begin. Call Visited for each.
+// Visits returns the visits that are due. The caller must pass the result of each visit to Visited.
 func (rs *Records) Visits() (visits []Visit) {
 	if len(rs.byKey) == 0 && !rs.surveying() || !rs.fleet.Listed || rs.Now.Before(rs.nextRound) {
 		return nil
@@ -257,7 +258,7 @@ func (rs *Records) visit(agent string, records []*job.LocalVolume) Visit {
 	return v
 }
 
-// chores returns what an agent has yet to do for a record, according to its latest list.
+// chores returns the renames and deletions that an agent still has to do for a record, according to its latest volume list.
 func (rs *Records) chores(r *job.LocalVolume) []Chore {
 	s := rs.sightingOf(r)
 	retire := Chore{Key: r.Key, Name: r.Name, ID: s.ID, To: job.RetiredName(r.Name, rs.Now)}
@@ -267,7 +268,7 @@ func (rs *Records) chores(r *job.LocalVolume) []Chore {
 		return []Chore{{Key: r.Key, Name: r.Name, ID: s.ID}}
 	case r.State == job.VolumeRetiring && s.presence == found:
 		return []Chore{retire}
-	case r.State == job.VolumeArriving && r.Staged == r.Name: // it was adopted
+	case r.State == job.VolumeArriving && r.Staged == r.Name: // an adopted volume already has its name
 	case r.State == job.VolumeArriving && s.presence == replaced:
 		return []Chore{retire, arrive}
 	case r.State == job.VolumeArriving && s.presence == missing:
@@ -291,7 +292,7 @@ func (vs *Volumes) Visited(v Visit, f Findings) {
 		before := rs.sightings[r.Key]
 		s := sight(r, v.Agent, f, rs.Now)
 		if s.presence == unknown && before.agent == s.agent && before.presence >= missing && r.State == job.VolumePresent {
-			s.presence = before.presence // a failed visit doesn't bring it back
+			s.presence = before.presence // a failed visit doesn't bring the volume back
 		}
 		if s.failure == "" && slices.ContainsFunc(v.Chores, func(c Chore) bool { return c.Key == r.Key }) {
 			s.failure = "the agent hasn't done it yet" // so that the next attempt waits
@@ -324,7 +325,7 @@ func sight(r *job.LocalVolume, agent string, f Findings, now time.Time) sighting
 	return s
 }
 
-// reconcile changes a record after a visit.
+// reconcile updates or drops a record according to the result of a visit.
 func (vs *Volumes) reconcile(r *job.LocalVolume, s sighting, f Findings) {
 	gone, unlisted := s.presence >= missing, f.Failure.Final
 	_, staged := f.Volumes[r.Staged]
@@ -366,7 +367,7 @@ func (rs *Records) noteFound(r *job.LocalVolume, s sighting) {
 	}
 }
 
-// findRetired makes records for the retired copies of the volumes that a visit was about.
+// findRetired adds records for retired copies of the visited volumes that the agent has listed.
 func (vs *Volumes) findRetired(v Visit, list map[string]Stored) {
 	originals := map[string]job.Home{}
 	for _, r := range v.records {

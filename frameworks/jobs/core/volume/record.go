@@ -10,8 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Unused is the placeholder job in the homes of a volume that was imported, retired or found. A job that names the
-// volume then finds it, just as it would find a purged job's volume.
+// Unused is a placeholder job name for the homes of a volume that was imported, retired or found. A job that later
+// names the volume finds it through these homes, just as it would find a purged job's volume.
 const Unused = "_unused"
 
 // recordSize is about how many bytes a job.LocalVolume takes, with its operation and its list of backups.
@@ -22,13 +22,13 @@ type Records struct {
 	*step.State
 
 	fleet *fleet.Fleet
-	// byKey is job.State.Volumes. byStem has the same records by job.Volume.Stem, and byName by their own names.
+	// byKey mirrors job.State.Volumes. byStem and byName index the same records by job.Volume.Stem and by volume name.
 	byKey          map[string]*job.LocalVolume
 	byStem, byName map[string]map[string]*job.LocalVolume
-	// changed is set when an instance may be able to start that couldn't before.
+	// changed is set when a waiting instance may now be able to start.
 	changed bool
 
-	// unexpected counts the records that are job.LocalVolume.Unexpected.
+	// unexpected counts the records that have Unexpected set.
 	unexpected int
 
 	inventory
@@ -57,12 +57,12 @@ func (rs *Records) index(r *job.LocalVolume) {
 // Get returns the record with a key, or nil. The caller must not modify it.
 func (rs *Records) Get(key string) *job.LocalVolume { return rs.byKey[key] }
 
-// All returns the records by name and machine.
+// All returns all records, sorted by name and machine.
 func (rs *Records) All() []*job.LocalVolume {
 	return slices.SortedFunc(maps.Values(rs.byKey), job.CompareVolumes)
 }
 
-// Named returns the records of the volumes with a name, by machine.
+// Named returns the records of the volumes with the given name, sorted by machine.
 func (rs *Records) Named(name string) []*job.LocalVolume {
 	return slices.SortedFunc(maps.Values(rs.byName[name]), job.CompareVolumes)
 }
@@ -78,7 +78,7 @@ func (rs *Records) On(name string, m fleet.Machine) (found *job.LocalVolume) {
 	return found
 }
 
-// Put stores a record. One without a key is new.
+// Put stores a record, and assigns a new key if the record has none.
 func (rs *Records) Put(r job.LocalVolume) *job.LocalVolume {
 	if r.Key == "" {
 		r.Key = rs.NewID()
@@ -92,7 +92,7 @@ func (rs *Records) Put(r job.LocalVolume) *job.LocalVolume {
 	return &r
 }
 
-// Edit stores a changed copy of a record.
+// Edit applies change to a copy of r, stores the copy and returns it.
 func (rs *Records) Edit(r *job.LocalVolume, change func(*job.LocalVolume)) *job.LocalVolume {
 	next := *r
 	change(&next)
@@ -131,7 +131,7 @@ func (rs *Records) Retire(r *job.LocalVolume) {
 	case r.State == job.VolumePresent && r.Written:
 		id := cmp.Or(rs.sightingOf(r).ID, r.ID) // other data under its name must not take the place of an empty volume
 		rs.Put(job.LocalVolume{Key: r.Key, Name: r.Name, ID: id, At: r.At, State: job.VolumeRetiring, Size: r.Size})
-	case r.InService(): // there is no data, or it isn't the team's to touch
+	case r.InService(): // there is no data, or the team doesn't own the data
 		rs.Drop(r)
 	}
 }
@@ -141,7 +141,8 @@ func (rs *Records) Delete(r *job.LocalVolume) {
 	rs.Put(job.LocalVolume{Key: r.Key, Name: r.Name, ID: r.ID, At: r.At, State: job.VolumeDeleting, Size: r.Size})
 }
 
-// Expected returns what a new instance's agent must have: for each volume that may not be created, its ID, or "" if that isn't known.
+// Expected returns the volumes that a new instance's agent must already have and may not create. It maps each name to
+// the volume's ID, or to "" if the ID is unknown.
 func (rs *Records) Expected(i *job.Instance, t *job.Task) (ids map[string]string) {
 	for _, r := range rs.Of(i, t) {
 		if r.State == job.VolumePresent || r.ID != "" {
@@ -164,7 +165,7 @@ func (rs *Records) Of(i *job.Instance, t *job.Task) (found []*job.LocalVolume) {
 	return found
 }
 
-// bind makes sure that each local volume of an instance has a record. New records get the given state.
+// bind adds a record in the given state for each of an instance's local volumes that has no record.
 func (rs *Records) bind(i *job.Instance, t *job.Task, state job.VolumeState) {
 	for _, v := range t.Volumes {
 		if v.Local() {
@@ -173,7 +174,7 @@ func (rs *Records) bind(i *job.Instance, t *job.Task, state job.VolumeState) {
 	}
 }
 
-// ensure stores a record unless its volume has one. A volume that a job uses is no longer retired.
+// ensure stores a record for a volume that has none. If the volume is retired, ensure puts it back into service.
 func (rs *Records) ensure(wanted job.LocalVolume) {
 	r := rs.On(wanted.Name, rs.fleet.Locate(wanted.At))
 	switch {
@@ -189,7 +190,7 @@ func (rs *Records) ensure(wanted job.LocalVolume) {
 	}
 }
 
-// NoteStarted stores that an instance has run. From now on, its volumes are never created again.
+// NoteStarted records that an instance has run. From now on, a missing volume of this instance is never recreated empty.
 func (vs *Volumes) NoteStarted(i *job.Instance, t *job.Task) {
 	vs.NoteUsed(i)
 	for _, r := range vs.Records.Of(i, t) {
@@ -205,8 +206,8 @@ func (vs *Volumes) NoteStarted(i *job.Instance, t *job.Task) {
 	}
 }
 
-// RecordOld creates records for the volumes from older releases, which stored none. The agents must be listed. jobOf
-// returns nil for a purged job.
+// RecordOld creates records for volumes from older releases, which stored no records. Call it only after the agents
+// have been listed. jobOf must return nil for a purged job.
 func (vs *Volumes) RecordOld(jobOf func(string) *job.Job, instances map[string]*job.Instance) {
 	unstarted := map[string]bool{}
 	for _, i := range step.Sorted(instances) {
@@ -244,12 +245,11 @@ func (vs *Volumes) recordHomes(name string, jobOf func(string) *job.Job, unstart
 	}
 }
 
-// writes reports whether a job writes to the local volume with a stem.
 func writes(s *job.Spec, stem string) bool {
 	return s.Task.HasVolume(func(v job.Volume) bool { return v.Local() && v.Written() && v.Stem() == stem })
 }
 
-// Changed reports whether jobs that wait for a volume should look again, and forgets that.
+// Changed reports whether jobs that wait for a volume should be reviewed again, and resets the flag.
 func (rs *Records) Changed() bool {
 	changed := rs.changed
 	rs.changed = false

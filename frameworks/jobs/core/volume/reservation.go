@@ -12,9 +12,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Each index of a job with persistent volumes has a reservation, which its first launch makes. The reservation's ID is stored as a home
-// first, so the cluster never has a reservation that the store doesn't know. An unneeded reservation becomes a home of the placeholder job
-// (released) until its agent stops listing it. Nothing else is ever destroyed, so restoring a backup deletes no data.
+// Each index of a job with persistent volumes has a reservation, created by its first launch. The reservation's ID is stored as a home
+// before the launch, so the cluster never has a reservation that the store doesn't know. An unneeded reservation moves to the placeholder
+// job name released until its agent stops listing it. No other reservation is ever destroyed, so restoring a backup deletes no data.
 const (
 	// residence is the volume name under which Volumes.homes stores reservations.
 	residence = ""
@@ -31,7 +31,7 @@ func (vs *Volumes) residenceOf(name string, index int) job.Home {
 // Residences returns a job's reservations, by index. The caller must not modify them.
 func (vs *Volumes) Residences(name string) []job.Home { return vs.homes[residence][name] }
 
-// reside gives a new instance its reservation. If reservation is empty, the instance makes a new one.
+// reside assigns a reservation to a new instance. If reservation is empty, the instance's launch creates a new reservation.
 func (vs *Volumes) reside(i *job.Instance, s *job.Spec, reservation string) {
 	if reservation == "" {
 		vs.Release(i.Job, i.Index)
@@ -42,7 +42,7 @@ func (vs *Volumes) reside(i *job.Instance, s *job.Spec, reservation string) {
 	vs.setHome(i.Job, residence, i.Index, h)
 }
 
-// NoteUsed stores that an instance has run.
+// NoteUsed marks an instance's reservation as used. Call it once the instance has run.
 func (vs *Volumes) NoteUsed(i *job.Instance) {
 	if h := vs.residenceOf(i.Job, i.Index); i.Reservation != "" && h.Reservation == i.Reservation {
 		h.Used = true
@@ -114,7 +114,7 @@ func (vs *Volumes) ReleasableIn(stock map[fleet.Pool]fleet.Stock) (pools []fleet
 	return pools
 }
 
-// CheckResident refuses persistent volumes for another job if too many are remembered.
+// CheckResident returns an error if a job needs its first reservation, but the team's stored homes already exceed MaxHomes.
 func (vs *Volumes) CheckResident(s *job.Spec) error {
 	if s.Task.Resident() && vs.homesSize > MaxHomes && vs.homes[residence][s.Name] == nil {
 		return fmt.Errorf("%w: the list of the team's volumes has more than %d MiB", job.ErrConflict, MaxHomes>>20)

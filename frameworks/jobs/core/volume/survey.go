@@ -12,23 +12,24 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A restored store doesn't know the volumes that were made or moved after its backup. So the scheduler surveys all agents, and makes records
-// for what it finds. Until it has heard from each, no instance with a local volume starts: it could get an empty volume, or an older copy.
+// A restored store doesn't know the volumes that were created or moved after its backup. So the scheduler surveys all
+// agents, and adds records for the volumes that it finds. Until all agents have answered, no instance with a local
+// volume starts, because the instance could get an empty volume or an older copy.
 const (
 	// surveyPatience is how long launches wait for agents that don't answer.
 	surveyPatience = 10 * time.Minute
-	// surveyLife is how long agents that come later are still surveyed.
+	// surveyLife is how long the survey continues afterward, for agents that connect late.
 	surveyLife = 24 * time.Hour
 )
 
-// survey is the part of Records that follows job.RestoredNote.
+// survey is the state of the survey after a restore. job.RestoredNote stores its progress.
 type survey struct {
-	// pending is set while launches wait. Afterward, surveyUntil is when the survey ends.
+	// pending is set while launches wait for the survey. Once pending is cleared, the survey continues until surveyUntil.
 	pending            bool
 	began, surveyUntil time.Time
 	// prefixes has the prefixes of the team's volume names. It's empty if only the policies know them.
 	prefixes []string
-	// surveyed has the agents that have answered, and tried when the others were last asked.
+	// surveyed has the agents that have answered. tried has the time of the last attempt for each agent.
 	surveyed map[string]bool
 	tried    map[string]time.Time
 }
@@ -36,7 +37,7 @@ type survey struct {
 // Resume continues the survey that a team's job.RestoredNote calls for, if any.
 func (rs *Records) Resume(note string, prefixes []string) {
 	rs.survey = survey{pending: note == job.JustRestored, prefixes: prefixes, surveyed: map[string]bool{}, tried: map[string]time.Time{}}
-	rs.surveyUntil, _ = time.Parse(time.RFC3339, note) // otherwise, there is none
+	rs.surveyUntil, _ = time.Parse(time.RFC3339, note) // any other note means no survey
 }
 
 func (rs *Records) surveying() bool { return rs.pending || !rs.surveyUntil.IsZero() }
@@ -49,7 +50,7 @@ func (rs *Records) unsurveyed() (agents []*fleet.Agent) {
 	return slices.DeleteFunc(step.Sorted(rs.fleet.Agents), func(a *fleet.Agent) bool { return rs.surveyed[a.ID] })
 }
 
-// advanceSurvey ends the wait for the agents, and later the survey. It returns the agents to ask now.
+// advanceSurvey unblocks launches and ends the survey when each is due. It returns the agents to ask now.
 func (rs *Records) advanceSurvey() (due []string) {
 	left := rs.unsurveyed()
 	rs.began = step.Earlier(rs.began, rs.Now)
@@ -86,7 +87,7 @@ func (rs *Records) awaitedSurvey() string {
 		"if that machine is lost, run: mezzo cluster leave %.200[2]s", int(surveyPatience.Minutes()), left[0].Host)
 }
 
-// noteSurvey makes records for the volumes in an agent's list that have none.
+// noteSurvey adds records for the volumes in an agent's list that don't have a record yet.
 func (vs *Volumes) noteSurvey(agent string, f Findings) {
 	rs, a := vs.Records, vs.fleet.Agents[agent]
 	if !rs.surveying() || rs.surveyed[agent] || a == nil {
@@ -112,7 +113,7 @@ func (vs *Volumes) noteSurvey(agent string, f Findings) {
 	}
 }
 
-// hasJob reports whether a job has had a volume. That job may be purged.
+// hasJob reports whether any job has used a volume, including purged jobs.
 func (vs *Volumes) hasJob(r *job.LocalVolume) bool {
 	return slices.ContainsFunc(vs.UsersOf(r), func(u User) bool { return u.Job != Unused && u.Index >= 0 })
 }

@@ -13,7 +13,7 @@ type volumeID struct{ driver, name string }
 
 func idOf(v job.Volume) volumeID { return volumeID{v.DriverName(), v.Stem()} }
 
-// writer describes how an instance writes to a volume. It counts as writing from its launch until the cluster reports its end.
+// writer describes how an instance shares a volume. An instance counts as a writer from its launch until the cluster reports its end.
 type writer struct {
 	job.Sharing
 
@@ -41,7 +41,7 @@ func (vs *Volumes) RemoveWriter(i *job.Instance, t *job.Task) {
 	}
 }
 
-// admits reports whether a new instance can write to the volume, too. A peer is an instance of its job that stays.
+// admits reports whether next may write to the volume at the same time as w. peer is set if w is live and isn't being replaced by next.
 func (w writer) admits(next writer, sameJob, peer bool) bool {
 	if !sameJob {
 		return w.shared && next.shared || w.Jobs && next.Jobs && peer
@@ -49,7 +49,7 @@ func (w writer) admits(next writer, sameJob, peer bool) bool {
 	return (w.shared || w.Peers) && next.shared || w.Peers && next.Peers && peer
 }
 
-// Clash returns a volume to which the instances of two versions of a job can't write at once, or nil.
+// Clash returns a volume that instances of two versions of a job can't write to at the same time, or nil.
 func Clash(old, next *job.Version) *job.Volume { return ClashAmong(old, next, Named) }
 
 // ClashAmong is like Clash, for the volumes that match.
@@ -81,7 +81,8 @@ func WaitingFor(i *job.Instance) string {
 		"and then restore a backup with `mezzo job volume restore`, or go on with EMPTY local volumes: mezzo job abandon %s %.200s", i.ID, i.Job, i.Host)
 }
 
-// SetStranger notes whether a task that isn't an instance may still write to a job's volumes. While any does, the job gets no new writer.
+// SetStranger records whether a task that isn't a known instance may still write to a job's volumes. While such a task
+// runs, the job starts no new writer.
 func (vs *Volumes) SetStranger(name, id string, running bool) {
 	vs.strangers[name] = slices.DeleteFunc(vs.strangers[name], func(other string) bool { return other == id })
 	if running {
