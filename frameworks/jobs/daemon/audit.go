@@ -26,7 +26,7 @@ func (c *Config) openAudit(log *slog.Logger) *audit.Auditor {
 	return audit.Open(c.DataDir, cmp.Or(c.AuditSizeMiB<<20, audit.DefaultSize), audit.Daemon{Kind: audit.Scheduler, Name: c.Advertise}, log)
 }
 
-// keepAddresses makes the leader's records name a request's client, and not the scheduler that has passed it on.
+// keepAddresses makes the leader's audit records name a request's client, instead of the scheduler that forwarded the request.
 func (c *Config) keepAddresses(api http.Handler) (http.Handler, error) {
 	if c.RaftKeyFile == "" {
 		return api, nil

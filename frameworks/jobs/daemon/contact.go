@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// contactInterval is the pause between two calls to the leading master, and contactTimeout how long one may take.
+	// contactInterval is the interval between health checks of the leading master, and contactTimeout is their timeout.
 	contactInterval = 2 * time.Second
 	contactTimeout  = 5 * time.Second
-	// handOverTime is how long the leader must have lost the masters, while another scheduler reaches them, before that scheduler
-	// takes over. So nothing changes when the masters fail or return for all schedulers at about the same time.
+	// handOverTime is how long the leader must be unable to reach the masters, while another scheduler can, before that scheduler
+	// takes over. The delay avoids a handover when the masters fail or return for all schedulers at about the same time.
 	handOverTime = 10 * time.Second
 	// maxProblem limits the text that says why a scheduler can't run jobs, in characters.
 	maxProblem = 500
@@ -30,14 +30,14 @@ const (
 // contact tracks whether a scheduler can reach the masters. The zero value is ready, and it's safe for concurrent use.
 type contact struct {
 	mu sync.Mutex
-	// failure is the latest call's error. since is when the calls began to fail, or to succeed. It's zero before the first call.
+	// failure is the latest call's error. since is when the current streak of failures or successes began, or zero before the first call.
 	failure error
 	since   time.Time
 	// ofTeams says which team's jobs can't run, and why.
 	ofTeams func() string
 }
 
-// note takes the result of a call that began at some time.
+// note records the result of a call to the masters.
 func (c *contact) note(err error, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,7 +54,7 @@ func (c *contact) isLost(now time.Time) bool {
 	return c.failure != nil && now.Sub(c.since) >= handOverTime
 }
 
-// describe adds to what a scheduler says about itself.
+// describe returns a with ReachesMasters and CannotRun filled in.
 func (c *contact) describe(a group.About, now time.Time) group.About {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,12 +67,12 @@ func (c *contact) describe(a group.About, now time.Time) group.About {
 	return a
 }
 
-// addTo returns a function like about, whose result also describes the contact.
+// addTo wraps about so that its result goes through describe.
 func (c *contact) addTo(about func() group.About) func() group.About {
 	return func() group.About { return c.describe(about(), time.Now()) }
 }
 
-// watch keeps calling the masters until ctx ends. If this scheduler leads but can't reach them, it looks for another to take over.
+// watch polls the masters until ctx ends. If this scheduler is the leader but can't reach them, it hands over to a scheduler that can.
 func (c *contact) watch(ctx context.Context, t *teams) error {
 	c.mu.Lock()
 	c.ofTeams = t.firstProblem

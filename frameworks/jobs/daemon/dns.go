@@ -18,7 +18,8 @@ func (t *teams) publicDNS() *discovery.DNS {
 	return &discovery.DNS{Domain: t.config.DNSDomain, Public: &t.public}
 }
 
-// serveTaskDNS lets the teams' tasks resolve names. Call it before the teams' first update. It returns the API's listener, which it may share.
+// serveTaskDNS starts the DNS server for tasks. Call it before the teams' first update. The API must use the returned
+// listener instead of l, because DNS over TCP may share the API's port.
 func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, t *teams, l net.Listener, log *slog.Logger) (net.Listener, error) {
 	if c.TaskDNSListen == "off" {
 		return l, nil
@@ -49,8 +50,8 @@ func (c *Config) serveTaskDNS(ctx context.Context, group *errgroup.Group, t *tea
 	return l, nil
 }
 
-// streamAddresses returns where resolvers connect over TCP, which is also where they send datagrams. shared is set if
-// the API already listens on that port on some of these addresses. own has the remaining addresses.
+// streamAddresses returns where to serve DNS over TCP, given the UDP address names and the API's address. shared is set
+// if the API already listens on that port on some of the addresses. own has the addresses that need their own listener.
 func streamAddresses(names, api netip.AddrPort) (shared bool, own []netip.AddrPort) {
 	switch {
 	case names.Port() != api.Port():

@@ -58,7 +58,7 @@ func Inspect(path string) (r Report) {
 	return r
 }
 
-// sourceOf returns the settings of a file as they are written. A file in JSON has no scope.
+// sourceOf parses a configuration file without decoding it. The scope is nil for a JSON file.
 func sourceOf(path string) (hcl.Body, *hclfile.Scope, hcl.Diagnostics) {
 	source, _ := os.ReadFile(path) // Load has read it
 	if strings.EqualFold(filepath.Ext(path), ".json") {
@@ -104,7 +104,7 @@ func (r *Report) addSettings(prefix string, v reflect.Value, body hcl.Body, scop
 	}
 }
 
-// settingOf takes a nil attribute for a default, and a nil scope for a file in JSON.
+// settingOf describes one setting. a is nil if the setting has its default value, and scope is nil for a JSON file.
 func settingOf(name string, value reflect.Value, a *hcl.Attribute, scope *hclfile.Scope) Setting {
 	s := Setting{Name: name, Source: "default"}
 	if a != nil || !value.IsZero() || value.Kind() == reflect.Bool {
@@ -119,7 +119,7 @@ func settingOf(name string, value reflect.Value, a *hcl.Attribute, scope *hclfil
 	return s
 }
 
-// loadFiles returns the results of loading the keys, certificates and secrets. Those that succeed are nil.
+// loadFiles tries to load the keys, certificates and secrets, and returns the errors. The result can contain nil entries.
 func (c *Config) loadFiles() []error {
 	log := slog.New(slog.DiscardHandler)
 	_, keys := c.StoreOptions(log)

@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 )
 
-// EncryptionKeys reads encryption_key_file, if it's set, and checks that it fits data_dir.
+// EncryptionKeys reads encryption_key_file, if it's set, and checks that the keys can decrypt the store in data_dir.
 func (c *Config) EncryptionKeys() (keys store.Keys, _ error) {
 	if path := c.EncryptionKeyFile; path != "" {
 		text, err := os.ReadFile(path)
@@ -29,7 +29,7 @@ func (c *Config) EncryptionKeys() (keys store.Keys, _ error) {
 	return keys, keys.Check(c.DataDir)
 }
 
-// isInside reports whether an existing file is in a folder or below it, wherever links lead.
+// isInside reports whether an existing file is in dir or below it, after resolving symlinks.
 func isInside(path, dir string) bool {
 	folder, err := os.Stat(dir)
 	if err != nil {

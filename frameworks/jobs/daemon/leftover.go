@@ -31,14 +31,14 @@ func (t *teams) wasRemoved(name string) bool {
 	return err == nil && slices.Contains(shared.Removed, name)
 }
 
-// withoutHosts returns the change that ends all routes of a team. If the team returns, it gets back the routes that the policies allow.
+// withoutHosts returns the change that revokes all of a team's routes. A team that is added again regains those that policies allow.
 func withoutHosts(state *job.State) (change job.Change) {
 	for _, j := range state.Jobs() {
 		if j.Claims == nil || len(j.Routes()) == 0 {
 			continue
 		}
 		next := *j
-		next.Versions, next.Renderings = nil, nil // it keeps those
+		next.Versions, next.Renderings = nil, nil // nil keeps the stored values
 		next.Claims = &job.Claims{Exempt: j.Claims.Exempt, Reason: "the team was removed"}
 		for _, r := range j.WantedRoutes() {
 			next.Claims.Lost = append(next.Claims.Lost, r.Claim())

@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// pagesOf returns the URL of a team's pages. The master's UI recognizes it by its fragment.
+// pagesOf returns the URL of a team's web UI. The master's UI recognizes such a URL by its fragment.
 func (c *Config) pagesOf(team string) string {
 	u := url.URL{Scheme: "http", Host: c.Advertise, Path: "/", RawQuery: "team=" + team, Fragment: "/jobs"}
 	if c.CertFile != "" {

@@ -26,7 +26,7 @@ import (
 const (
 	// minClusterKey is the minimum length of a key, in characters, as for raft_key_file.
 	minClusterKey = 32
-	// awaitTime is longer than a master's long poll for an unchanged document.
+	// awaitTime is the timeout for fetching a document. It must be longer than a master's long poll.
 	awaitTime = 40 * time.Second
 )
 
@@ -41,7 +41,7 @@ type documents struct {
 	teamsCurrent, listCurrent atomic.Bool
 }
 
-// openDocuments reads the cluster's key, and the copy in data_dir. It changes nothing.
+// openDocuments reads the cluster's key, and the local copy of the documents in data_dir. It writes nothing.
 func (c *Config) openDocuments() (_ *documents, err error) {
 	d, dir := &documents{}, ""
 	if c.ClusterKeyFile != "" {
@@ -135,7 +135,7 @@ func (d *documents) fetch(ctx context.Context, masters replica.Client, key docum
 	return nil
 }
 
-// explain replaces the advice for commands in an error with that for a scheduler.
+// explain returns an error's text. For an authentication error, it replaces the advice meant for CLI users with advice for a scheduler.
 func explain(err error) string {
 	if refusal, refused := errors.AsType[*leader.StatusError](err); refused && (refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusForbidden) {
 		return fmt.Sprintf(`%s refused the scheduler (%s); the masters need authentication "shared", with the key of cluster_key_file in scheduler_key_file`,
