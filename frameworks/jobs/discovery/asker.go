@@ -10,13 +10,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// View says from where a client connects, which decides what addresses work for it.
+// View is the network that a client connects from, which determines the addresses that work for the client.
 type View int
 
 const (
-	// Outside is the view of clients that aren't on the network cluster. They get an instance's agent and forwarded ports, if it has any.
+	// Outside is the view of clients that aren't on the "cluster" network. They get the agent's address and any forwarded ports.
 	Outside View = iota
-	// Inside is the view from the network cluster. Its containers have their own addresses and ports.
+	// Inside is the view from the "cluster" network, where containers have their own addresses and ports.
 	Inside
 )
 
@@ -37,9 +37,9 @@ type asker struct {
 	task string
 	// relative is set if the asker has left out the team's domain.
 	relative bool
-	// follows is set if the asker's resolver redirects the addresses of instances that end.
+	// follows is set if the asker's resolver redirects the address of an ended instance to another instance.
 	follows bool
-	// ownTeam is set if it's a task that asks for a name of its own team.
+	// ownTeam is set if the asker is a task that asks for a name of its own team.
 	ownTeam bool
 }
 
@@ -58,7 +58,7 @@ func (d *Directory) askerOf(query *dns.Msg) (a asker) {
 	return a
 }
 
-// isRemote reports whether an endpoint's address could mean something else on the machine of a task that asks.
+// isRemote reports whether an endpoint's address is local to another machine, so that it could mean something else to the asking task.
 func (a asker) isRemote(e Endpoint) bool {
 	return a.job != "" && e.behind != "" && e.behind != a.machine
 }
@@ -67,7 +67,7 @@ func (a asker) isRemote(e Endpoint) bool {
 const marathonDomain = ".marathon.mesos"
 
 // findInGroup resolves a relative name in the asker's own group, or else in the nearest enclosing group. For shop/web,
-// db means shop/db, or else the jobs in shop with the alias db. This applies only on the network cluster.
+// db means shop/db, or else the jobs in shop with the alias db. This applies only on the "cluster" network.
 func (a asker) findInGroup(state *job.State, dnsName string) []*job.Job {
 	if !a.relative || a.view != Inside {
 		return nil
@@ -98,8 +98,8 @@ func (a asker) findAll(state *job.State, dnsName string) []*job.Job {
 	return namedOrAliased(a.find(state, dnsName), aliased)
 }
 
-// namedOrAliased prefers the job with the name to the jobs with that alias, unless it's nil or stopped. Somebody who
-// may deploy only some of a team's jobs must not get the requests for another job.
+// namedOrAliased prefers the job with the name over the jobs with that alias, unless the named job is nil or stopped.
+// That way, a user who may deploy only some of a team's jobs can't take another job's requests.
 func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
 	if named == nil || named.Stopped && len(aliased) > 0 {
 		return aliased
@@ -107,7 +107,7 @@ func namedOrAliased(named *job.Job, aliased []*job.Job) []*job.Job {
 	return []*job.Job{named}
 }
 
-// findApp returns the job that Mesos-DNS gives a name, or nil. The app /shop/db is db.shop or db-shop.
+// findApp returns the job for a Mesos-DNS name, or nil. The app /shop/db is db.shop or db-shop.
 func findApp(state *job.State, name string) *job.Job {
 	if j := state.JobInDNS(name); j != nil || !strings.Contains(name, "-") {
 		return j

@@ -12,7 +12,7 @@ import (
 const (
 	// startWait is how long a query waits for an instance's address. Resolvers give up after 5 s, and musl asks again after 2.5 s.
 	startWait = 2 * time.Second
-	// maxWaiting is how many queries wait for a team's instances. Each takes about 10 KB, and anybody can send them.
+	// maxWaiting limits the queries that wait for a team's instances. Each takes about 10 KB, and anybody can send them.
 	maxWaiting = 2048
 )
 
@@ -21,8 +21,8 @@ var likeInstance = regexp.MustCompile(`^[a-z2-7]{8}-[0-9]+\.`)
 
 var errNoAddress = fmt.Errorf("%w: the instance has no address yet", job.ErrUnavailable)
 
-// instance returns the endpoint for an instance's own name. Peers that start together ask for each other too early, so it waits
-// while the instance has no address. It also waits for an unknown instance, because a follower's store can be behind.
+// instance returns the endpoint for an instance's own name. It waits while the instance has no address, because peers that
+// start together look each other up too early. It also waits for an unknown instance, because a follower's store can lag.
 func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]Endpoint, error) {
 	if d.waiting.Add(1) > maxWaiting {
 		wait = 0
@@ -54,7 +54,7 @@ func (d *Directory) instance(dnsName string, view View, wait time.Duration) ([]E
 	}
 }
 
-// isAddress reports whether what an executor has reported is an IP address.
+// isAddress reports whether the text that an executor reported is a valid IP address.
 func isAddress(reported string) bool {
 	_, err := netip.ParseAddr(reported)
 	return err == nil

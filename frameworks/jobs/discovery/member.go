@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// This file has the names that don't depend on readiness: INDEX.JOB, tasks.JOB, Compose's PROJECT-SERVICE-NUMBER, and host names. They
-// count only if no job or alias has the name.
+// This file resolves the member names, which don't depend on readiness: INDEX.JOB, tasks.JOB, Compose's
+// PROJECT-SERVICE-NUMBER, and host names. A job or an alias with the same name takes precedence.
 
 // allTasks is the first label of the name for all of a job's instances, as in Swarm.
 const allTasks = "tasks"
@@ -20,7 +20,7 @@ const allTasks = "tasks"
 // likeContainer matches the host names that containers get by default.
 var likeContainer = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// match is what one of these names resolves to at one moment.
+// match is the result of looking up a member name in one state.
 type match struct {
 	// exists is set even if the name has no instance now.
 	exists    bool
@@ -29,8 +29,8 @@ type match struct {
 	soon bool
 }
 
-// members returns the endpoints for such a name, and whether it exists. Members that start together ask for each other too early, so it
-// waits for an address.
+// members returns the endpoints for a member name, and whether the name exists. It waits for an address, because
+// members that start together look each other up too early.
 func (d *Directory) members(dnsName string, from asker) (endpoints []Endpoint, exists bool) {
 	wait := startWait
 	if from.relative {
@@ -76,8 +76,8 @@ func (a asker) match(state *job.State, dnsName string) match {
 	return m
 }
 
-// findMembersJob returns the job that follows an index or "tasks" in a name, or nil. It ignores an alias with a dot,
-// which would hide hosts in somebody's domain. It also ignores an alias that several jobs have.
+// findMembersJob returns the job for the JOB part of INDEX.JOB or tasks.JOB, or nil. It ignores an alias with a dot,
+// which would shadow hosts in an outside domain. It also ignores an alias that several jobs share.
 func (a asker) findMembersJob(state *job.State, dnsName string) *job.Job {
 	if !a.ownTeam {
 		return state.JobInDNS(dnsName)
@@ -92,8 +92,8 @@ func (a asker) findMembersJob(state *job.State, dnsName string) *job.Job {
 	return jobs[0]
 }
 
-// matchIndex chooses one instance, although an index can have two during an update. An instance resolves to itself, so
-// it can listen there.
+// matchIndex picks a single instance, although an index can have two during an update. An instance's own index resolves
+// to that instance, so that it can listen on the address.
 func (a asker) matchIndex(state *job.State, j *job.Job, index int) match {
 	if self := state.InstanceOfTask(a.task); self != nil && self.Job == j.Name && self.Index == index {
 		return match{exists: true, instances: []*job.Instance{self}}
@@ -105,7 +105,7 @@ func (a asker) matchIndex(state *job.State, j *job.Job, index int) match {
 	return match{exists: wanted, soon: wanted}
 }
 
-// holderOf returns the instance that stands for an index, or nil.
+// holderOf returns the instance that an index's name resolves to, or nil.
 func holderOf(state *job.State, j *job.Job, index int) (best *job.Instance) {
 	for i := range state.InstancesFrom(j.Name, 0) {
 		if i.Index == index && (best == nil || cmp.Or(rankOf(i)-rankOf(best), best.Launched.Compare(i.Launched)) < 0) {
@@ -115,7 +115,7 @@ func holderOf(state *job.State, j *job.Job, index int) (best *job.Instance) {
 	return best
 }
 
-// rankOf is lowest for the instance that most likely answers. One that is ending still counts, because it may hand its work to its peers.
+// rankOf is lowest for the instance most likely to answer. An ending instance still counts, as it may be handing work to its peers.
 func rankOf(i *job.Instance) int {
 	return slices.Index([]bool{i.Serving(), i.Phase == job.Draining, i.Phase == job.Running, i.Phase == job.Starting, true}, true)
 }
@@ -151,7 +151,8 @@ func findComposeName(state *job.State, name string) (_ *job.Job, index int) {
 	return nil, 0
 }
 
-// findExposing returns the job that another team's name belongs to, or nil. Clients of clustered software are sent to single members.
+// findExposing returns the job for a name in another team, or nil. It also accepts INDEX.JOB, because clustered
+// software redirects clients to single members.
 func (a asker) findExposing(state *job.State, dnsName string) *job.Job {
 	j := a.find(state, dnsName)
 	label, rest, _ := strings.Cut(dnsName, ".")

@@ -12,7 +12,7 @@ import (
 const peerWait = 800 * time.Millisecond
 
 // peers returns the endpoints for a name in the asker's own group. The jobs of a group are parts of one application, which often need
-// each other's addresses to become ready. So if none of a job's instances is ready, the others count, as they do under Docker.
+// each other's addresses to become ready. So if a job has no ready instance, its unready instances are returned, as under Docker.
 func (d *Directory) peers(dnsName string, from asker) (endpoints []Endpoint) {
 	d.await(peerWait, func(state *job.State) bool {
 		var early bool
@@ -41,7 +41,7 @@ func (d *Directory) await(wait time.Duration, look func(*job.State) bool) {
 	}
 }
 
-// peersIn is like Directory.peers. early is set if an address that the asker needs is about to be known.
+// peersIn does the lookup for Directory.peers in one state. early is set if an address that the asker needs isn't known yet.
 func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, early bool) {
 	var own []Endpoint
 	for _, j := range a.findInGroup(state, dnsName) {
@@ -65,7 +65,7 @@ func (a asker) peersIn(state *job.State, dnsName string) (endpoints []Endpoint, 
 	}
 	endpoints = shuffled(endpoints)
 	if len(own) > 0 {
-		// A server that listens on its own name takes the first address, so that must be its own, and not its predecessor's.
+		// A server that listens on its own name binds the first address, so put the asker's own address first, ahead of its predecessor's.
 		endpoints = append(own, slices.DeleteFunc(endpoints, func(e Endpoint) bool { return e.Instance == own[0].Instance })...)
 	}
 	return endpoints, early && len(endpoints) == 0

@@ -9,10 +9,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// reverseDomain ends the reverse names of IPv4 addresses. Resolvers add the team's domain to it, as to any short name.
+// reverseDomain is the suffix of reverse lookups for IPv4. Resolvers append the team's domain to it, as to any short name.
 const reverseDomain = ".in-addr.arpa"
 
-// reverse adds the name of the team's container on the network cluster that has an address, and returns the response code.
+// reverse answers a PTR query for the address of a team's container on the "cluster" network. It returns the response code.
 func (d *Directory) reverse(m *dns.Msg, dnsName, domain string) int {
 	if !d.Store.CaughtUp() {
 		return dns.RcodeServerFailure
@@ -26,13 +26,13 @@ func (d *Directory) reverse(m *dns.Msg, dnsName, domain string) int {
 	if len(found) == 0 {
 		return dns.RcodeNameError
 	}
-	// After a reboot, the address can have a new owner before the old one is known to have ended.
+	// After a reboot, a new instance can have the address before the old instance is known to have ended.
 	owner := slices.MaxFunc(found, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
 	m.Answer = []dns.RR{&dns.PTR{Hdr: header(m.Question[0].Name, dns.TypePTR), Ptr: nameOf(state, owner) + "." + d.Team + "." + domain}}
 	return dns.RcodeSuccess
 }
 
-// nameOf returns a name that resolves back to an instance, because servers check that. It prefers the index's stable name.
+// nameOf returns a name that resolves back to the instance, because servers verify reverse lookups. It prefers the index's stable name.
 func nameOf(state *job.State, i *job.Instance) string {
 	j, lasting := state.Job(i.Job), job.MemberDNSName(i.Job, i.Index)
 	if j.Spec().Type == job.Service && holderOf(state, j, i.Index) == i && state.JobInDNS(lasting) == nil {

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// maxHeld is how many of a team's queries wait for rosters to change. Each takes about 10 KB. Further ones are answered at once.
+	// maxHeld limits a team's long polls for roster changes. Each takes about 10 KB. Further queries are answered immediately.
 	maxHeld = 8192
-	// settleTime lets the changes of a busy team add up before a waiting query looks at them.
+	// settleTime batches a busy team's changes before a waiting query checks them.
 	settleTime = 50 * time.Millisecond
 )
 
-// rosters has what a Directory keeps for the resolvers that watch its jobs. The zero value is ready.
+// rosters caches the rosters for the resolvers that watch a Directory's jobs. The zero value is ready to use.
 type rosters struct {
 	// held counts the waiting queries that the team has sent.
 	held atomic.Int64
@@ -34,7 +34,7 @@ type rosters struct {
 	byJob map[string]taggedRoster
 }
 
-// taggedRoster has no record if the job is too large.
+// taggedRoster is a roster's DNS record and its version tag. record is nil if the job is too large.
 type taggedRoster struct {
 	record *dns.NULL
 	tag    string
@@ -66,7 +66,7 @@ func (d *Directory) addOrigins(m *dns.Msg, endpoints []Endpoint, dnsName string,
 	}
 }
 
-// scopeOf returns who may take over the addresses of a name. Only a job's own name and its aliases stand for any of its instances.
+// scopeOf returns which instances may take over a name's addresses. Only a job's own name and its aliases can move to any instance.
 func (a asker) scopeOf(state *job.State, dnsName string) taskdns.Scope {
 	switch {
 	case len(a.findInGroup(state, dnsName)) > 0 || len(a.findAll(state, dnsName)) > 0:
@@ -77,7 +77,7 @@ func (a asker) scopeOf(state *job.State, dnsName string) taskdns.Scope {
 	return taskdns.SameIndex
 }
 
-// memberOf reports false for an instance without an address on the network cluster.
+// memberOf returns an instance's roster entry, and false if the instance has no address on the "cluster" network.
 func memberOf(j *job.Job, i *job.Instance) (taskdns.Member, bool) {
 	address, _ := netip.ParseAddr(i.IP)
 	checksum := crc32.ChecksumIEEE([]byte(i.ID))
@@ -85,7 +85,8 @@ func memberOf(j *job.Job, i *job.Instance) (taskdns.Member, bool) {
 	return member, address.Is4() && j.TaskOf(i).OnCluster()
 }
 
-// watch answers a query with taskdns.Watch, whose value is request. It waits until the roster differs from the resolver's copy.
+// watch answers a long poll. request is the value of the query's taskdns.Watch option. It waits until the roster
+// differs from the resolver's copy.
 func (v taskView) watch(query *dns.Msg, request string) *dns.Msg {
 	m := new(dns.Msg).SetRcode(query, dns.RcodeRefused)
 	known, service, _ := strings.Cut(request, " ")
@@ -110,7 +111,7 @@ func (v taskView) watch(query *dns.Msg, request string) *dns.Msg {
 	return m
 }
 
-// awaitRoster returns a job's roster as soon as it has another tag than known, or after hold.
+// awaitRoster returns a job's roster as soon as its tag differs from known, or once hold has elapsed.
 func (d *Directory) awaitRoster(name, known string, hold time.Duration) taggedRoster {
 	for timeout := time.After(hold); ; {
 		_, changed := d.Store.State(d.Team)
@@ -127,7 +128,7 @@ func (d *Directory) awaitRoster(name, known string, hold time.Duration) taggedRo
 	}
 }
 
-// roster builds a job's roster once for each state, however many resolvers wait for it. A missing job has an empty one.
+// roster returns a job's roster, cached per state because many resolvers may wait for it. A missing job has an empty roster.
 func (d *Directory) roster(name string) taggedRoster {
 	r := &d.rosters
 	r.mu.Lock()

@@ -26,7 +26,6 @@ func (d *TaskDNS) ServeStreams(l net.Listener) error {
 	}
 }
 
-// serveStream answers the query that it reads from in, and closes the connection.
 func (d *TaskDNS) serveStream(conn net.Conn, in io.Reader) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(streamTime))
@@ -60,8 +59,8 @@ func readQuery(in io.Reader) ([]byte, error) {
 	return raw, err
 }
 
-// Share lets resolvers share an HTTP server's port. The HTTP server must use the returned listener. The first byte tells the clients
-// apart: a query's length begins with 0, 1 or 2, unlike HTTP and TLS. The HTTP server sees a resolver's connection end without a request.
+// Share serves DNS over TCP on an HTTP server's port. The HTTP server must use the returned listener. The first byte tells the protocols
+// apart: a DNS query's length begins with 0, 1 or 2, unlike HTTP and TLS. To the HTTP server, a DNS connection just ends without a request.
 func (d *TaskDNS) Share(l net.Listener) net.Listener { return sharedListener{l, d} }
 
 type sharedListener struct {
@@ -100,7 +99,7 @@ func (c *sharedConn) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// NetConn is for listener.ConnState.
+// NetConn returns the underlying connection, for listener.ConnState.
 func (c *sharedConn) NetConn() net.Conn { return c.Conn }
 
 // CloseWrite lets the HTTP server finish a response before it closes a connection with unread input.

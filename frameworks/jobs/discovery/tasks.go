@@ -20,13 +20,13 @@ type TaskDNS struct {
 	self string
 
 	mu sync.RWMutex
-	// teams has what each team sees, by the name of its key.
+	// teams has each team's view, by the name of the team's TSIG key.
 	teams map[string]taskView
 	// peers has the hosts of the other schedulers.
 	peers []string
 
 	hosts hosts
-	// sources has this machine's address toward each agent, by the agent's address.
+	// sources caches the local address that this machine uses to reach each agent, by the agent's address.
 	sources sync.Map
 }
 
@@ -59,7 +59,7 @@ func (d *TaskDNS) SetTeams(teams []*Directory) {
 	d.teams = views
 }
 
-// exposingTo returns DNS.exposing for a team's tasks. An exposed port would be of no use if the job's name didn't resolve.
+// exposingTo returns the DNS.exposing function for the client team. An exposed port would be useless if its job's name didn't resolve.
 func (d *TaskDNS) exposingTo(client string) func(team, dnsName string, from asker) *Directory {
 	return func(team, dnsName string, from asker) *Directory {
 		view, found := d.view(team + "." + d.public.Domain)
@@ -83,7 +83,7 @@ func (d *TaskDNS) SetPeers(peers []string) {
 	d.hosts.resolve(len(all), func(n int) string { return all[n] }) // so that they're known by the first launch
 }
 
-// schedulers returns the hosts of all schedulers, this one's first.
+// schedulers returns the hosts of all schedulers, starting with this scheduler.
 func (d *TaskDNS) schedulers() []string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -138,13 +138,13 @@ func (d *TaskDNS) reply(query *dns.Msg, valid, tcp bool) *dns.Msg {
 	if from.view == Inside { // there, an old address can't lead to another team's container
 		taskdns.Lasting.Add(m, "")
 	}
-	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // ours is as long
+	m.Truncate(replySize(query, tcp) - dns.Len(signature)) // the response's signature has the same length
 	m.Compress = true
 	taskdns.Sign(m, signature.Hdr.Name)
 	return m
 }
 
-// Servers returns the addresses at which an agent reaches the schedulers, this one's first.
+// Servers returns the addresses at which an agent reaches the schedulers' DNS servers, starting with this scheduler.
 func (d *TaskDNS) Servers(agent string) (all []netip.AddrPort) {
 	own, _ := netip.ParseAddrPort(d.packets.LocalAddr().String())
 	names := append([]string{agent}, d.schedulers()...)
@@ -165,7 +165,7 @@ func (d *TaskDNS) Servers(agent string) (all []netip.AddrPort) {
 	return all[:min(len(all), taskdns.MaxServers)]
 }
 
-// source returns the address from which this machine would send to another, if it has a route. It sends nothing.
+// source returns the local address from which this machine would reach an address, or the zero Addr without a route. It sends no packets.
 func (d *TaskDNS) source(to netip.Addr) (from netip.Addr) {
 	if known, found := d.sources.Load(to); found {
 		return known.(netip.Addr) //nolint:forcetypeassert // see below
