@@ -21,13 +21,13 @@ var (
 	base64URL = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 )
 
-// backendPrefix returns what the names of a job's backends begin with. The team and the job are in it for HAProxy's log.
+// backendPrefix returns the prefix of a job's backend names. It includes the team and the job, so that they appear in HAProxy's log.
 func backendPrefix(id jobID) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", id.team, id.name))
 	return fmt.Sprintf("%.30s.%.30s.%x", notInName.ReplaceAllString(id.team, "_"), notInName.ReplaceAllString(id.name, "_"), sum[:8])
 }
 
-// addRoutes adds a job's routes, and their backends. HTTP routes that lead to the same servers share one.
+// addRoutes adds a job's routes and their backends. HTTP routes with the same servers share a backend.
 func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 	var backends [][]netip.AddrPort
 	var tcpRoutes []job.Route
@@ -47,13 +47,13 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 		if r.TLS == job.TLSNone {
 			plainHTTP = "plain"
 		}
-		// With the slash at the end, /api/ is no prefix of /apix/.
+		// The trailing slash keeps /api/ from matching /apix/.
 		e.add("routes.map", fmt.Sprintf("%s/ %s.%d+%s", strings.TrimSuffix(r.String(), "/"), e.key, n, plainHTTP))
 	}
 	share := maxServers / (len(backends) + len(tcpRoutes))
 	for n, servers := range backends {
 		servers = sample(servers, share)
-		// Each request gets a new connection. An instance may close an idle one just as a request arrives, which looks like a crash.
+		// Use a new connection per request. An instance may close an idle connection just as a request arrives, which looks like a crash.
 		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d", e.key, n), "option http-server-close", servers)
 		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d-grpc", e.key, n), "timeout server 1h\ndefault-server proto h2", servers)
 	}
@@ -66,7 +66,7 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 
 func (e *entry) addBackend(file, name, settings string, servers []netip.AddrPort) {
 	e.add(file, "backend "+name+"\n"+settings)
-	if len(servers) > 1 { // with only one, there is nothing to gain from avoiding it
+	if len(servers) > 1 { // health checks are useless with a single server
 		e.add(file, "default-server check")
 	}
 	for _, s := range servers {
@@ -102,7 +102,7 @@ func targetsOf(state *job.State, name string) (all targets) {
 		specs[v.Revision] = &v.Spec
 	}
 	for i := range state.InstancesFrom(name, 0) {
-		// An executor can report anything as its address.
+		// The address comes from the executor, so it isn't trusted.
 		address, err := netip.ParseAddr(i.IP)
 		if err == nil && address.Is4() && address.IsGlobalUnicast() && i.Serving() {
 			all = append(all, target{address, i, specs[i.Revision]})
@@ -128,8 +128,7 @@ func (all targets) servers(r job.Route) (servers []netip.AddrPort) {
 	return slices.Compact(servers)
 }
 
-// portOf returns where the instances of a spec take a route's requests, or "". During an update, old instances may have another
-// port for it.
+// portOf returns the port on which a spec's instances serve a route, or "". During an update, old instances may use a different port.
 func portOf(s *job.Spec, r job.Route) string {
 	if n := slices.IndexFunc(s.Routes, r.Same); n >= 0 {
 		r = s.Routes[n]
@@ -140,7 +139,7 @@ func portOf(s *job.Spec, r job.Route) string {
 	return r.Port
 }
 
-// sample returns up to most of the servers. It chooses by hash, so that they are spread over many machines, and rarely change.
+// sample returns at most the given number of servers. It picks them by hash, so that they are spread over many machines and rarely change.
 func sample(servers []netip.AddrPort, most int) []netip.AddrPort {
 	if len(servers) <= most {
 		return servers

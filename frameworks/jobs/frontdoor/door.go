@@ -15,7 +15,7 @@ type door struct {
 
 func (d door) settings() *job.FrontDoor { return d.job.TaskOf(d.instance).FrontDoor }
 
-// doorsOf returns the running doors of all teams, and whether there is any job that should have some.
+// doorsOf returns the running front doors of all teams. installed is set if any front door job exists and isn't stopped.
 func doorsOf(states map[string]*job.State) (running []door, installed bool) {
 	for _, state := range states {
 		for _, j := range state.Jobs() {

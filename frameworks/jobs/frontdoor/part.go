@@ -9,19 +9,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A running container can get new contents for its files, but no new files, and HAProxy needs a file for each certificate. So a door has a
-// fixed number of parts, which run.sh unpacks. An entry stays in the same part, so a change usually sends only that part to the doors.
+// A running container can get new file contents, but no new files, and HAProxy needs a file per certificate. So a front door has a fixed
+// number of files, called parts, which run.sh unpacks. An entry stays in the same part, so a change usually resends only one part.
 
-// entry has the lines that a job or a certificate adds to HAProxy's files. It needs nothing from other entries.
+// entry has the lines that a job or a certificate adds to HAProxy's files. It doesn't depend on other entries.
 type entry struct {
 	team string
 	// key is unique, and chooses the entry's part.
 	key string
-	// An entry belongs either to a job, or to the certificate of some hosts.
+	// An entry is either for a job, or for a certificate. certifies lists a certificate's hosts.
 	job       jobID
 	certifies []string
 
-	file string // that of the last line
+	file string // the file that the last line was added to
 	text strings.Builder
 }
 
@@ -36,8 +36,8 @@ func (e *entry) add(file, lines string) {
 	}
 }
 
-// pack returns the parts, and the entries that there is no room for. The teams that need the least come first, so a team that fills the
-// doors loses only its own routes.
+// pack distributes entries over the parts, and also returns the entries that don't fit. Teams with the least data go
+// first, so a team that fills the front doors loses only its own routes.
 func pack(entries []*entry) (parts []string, left []*entry) {
 	sizes := map[string]int{}
 	for _, e := range entries {
@@ -63,7 +63,7 @@ func pack(entries []*entry) (parts []string, left []*entry) {
 	return parts, left
 }
 
-// findPart returns the entry's own part, or else the next one with room, or -1.
+// findPart returns the part that the entry's key hashes to, or else the next part with room. It returns -1 if all parts are full.
 func (e *entry) findPart(used []int) int {
 	own := int(crc32.ChecksumIEEE([]byte(e.key)) % job.DoorParts)
 	for offset := range len(used) {
@@ -74,7 +74,7 @@ func (e *entry) findPart(used []int) int {
 	return -1
 }
 
-// join sorts by key, so that a part stays the same when the order of the teams changes.
+// join concatenates entries in key order, so that a part stays the same when the order of the teams changes.
 func join(entries []*entry) string {
 	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.key, b.key) })
 	var part strings.Builder

@@ -1,5 +1,5 @@
-// Package frontdoor turns the routes of all teams into the files of HAProxy. It does no I/O, and of the scheduler it imports only
-// package job.
+// Package frontdoor turns the routes of all teams into HAProxy's configuration files. It does no I/O. From the
+// scheduler's packages, it imports only job.
 package frontdoor
 
 import (
@@ -24,7 +24,7 @@ type Route struct {
 type TLS struct {
 	// Thumbprint identifies the ACME account's key. The doors use it to answer HTTP-01 challenges for routes with TLSACME.
 	Thumbprint string
-	// Certificates has, by host, a certificate, its chain and its private key, in PEM. Never show them.
+	// Certificates maps each host to its certificate, chain and private key, in PEM. Never log or display the values.
 	Certificates map[string][]byte
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// Status returns how the routes of a team's job are doing.
+// Status returns the status of a job's routes.
 func (t *Table) Status(team, name string) (all []job.RouteStatus) {
 	state := t.states[team]
 	if state == nil || state.Job(name) == nil {
@@ -47,7 +47,7 @@ func (t *Table) Status(team, name string) (all []job.RouteStatus) {
 	return all
 }
 
-// readyDoors returns the doors that take requests, sorted by address. If there is none, it says why.
+// readyDoors returns the front doors that are serving, sorted by address. If there are none, problem says why.
 func (t *Table) readyDoors() (_ []door, problem string) {
 	doors, installed := doorsOf(t.states)
 	doors = slices.DeleteFunc(doors, func(d door) bool { return !d.instance.Serving() })

@@ -27,7 +27,7 @@ var (
 
 // Table is what the front doors should serve at one moment. It's never modified.
 type Table struct {
-	// Tag changes when the doors' files do.
+	// Tag is a hash that changes whenever the front doors' files change.
 	Tag []byte
 
 	states     map[string]*job.State
@@ -36,7 +36,7 @@ type Table struct {
 	certified  map[string]bool
 	// crowded has the wildcards whose certificates are left out, because they have too many exceptions.
 	crowded map[string]bool
-	// parts has the contents of the files by their paths, and omitted the jobs that there was no room for.
+	// parts maps each part's path to its content. omitted has the jobs that didn't fit into the parts.
 	parts   map[string]string
 	omitted map[jobID]bool
 }
@@ -92,7 +92,6 @@ func fill(t *template.Template, settings any) string {
 	return text.String()
 }
 
-// portSuffix returns what follows the host in a URL.
 func portSuffix(port, usual int) string {
 	if port == usual {
 		return ""
@@ -100,7 +99,6 @@ func portSuffix(port, usual int) string {
 	return ":" + strconv.Itoa(port)
 }
 
-// jobEntries returns an entry for each job that has routes.
 func (t *Table) jobEntries(thumbprint string) (entries []*entry) {
 	byJob := map[jobID][]job.Route{}
 	for _, r := range t.routes {
@@ -117,7 +115,7 @@ func (t *Table) jobEntries(thumbprint string) (entries []*entry) {
 	return entries
 }
 
-// certificateEntries returns an entry for each certificate that a route's host has. It counts for the team of the first such route.
+// certificateEntries returns an entry for each certificate that a route's host uses. The entry is charged to the first such route's team.
 func (t *Table) certificateEntries(certificates map[string][]byte) []*entry {
 	byFile, files := map[string]*entry{}, map[*byte]string{} // hosts that share a certificate share its memory, so it's hashed once
 	for _, r := range t.routes {

@@ -8,10 +8,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// A wildcard gets neither the requests nor the handshakes for a host that has its own route, whatever that route's path and certificate.
-// The wildcard's own entries list these exceptions, so that they apply even if there is no room for the other host's entries.
+// A wildcard route gets neither the requests nor the TLS handshakes for a host that has its own route, whatever that route's path
+// and certificate. The wildcard's own entries list these exceptions, so that they apply even if the other host's entries don't fit.
 
-// HAProxy refuses a list of certificates with a line of 64 KiB or 2,048 words, and would then load no team's changes.
+// HAProxy rejects a certificate list with a line of 64 KiB or 2,048 words, and would then stop loading changes for all teams.
 const (
 	maxExceptions      = 1000
 	maxExceptionsBytes = 60 << 10
@@ -20,7 +20,7 @@ const (
 // exceptions maps each wildcard to the exact hosts of routes that it would otherwise cover.
 type exceptions map[string][]string
 
-// exceptionsOf takes routes that are sorted by host.
+// exceptionsOf returns the exceptions for all wildcards. routes must be sorted by host.
 func exceptionsOf(routes []Route) exceptions {
 	all := exceptions{}
 	for n, r := range routes {
@@ -40,8 +40,8 @@ func (e *entry) addExceptions(routes []job.Route, all exceptions) {
 	}
 }
 
-// filter returns the words that tell HAProxy which handshakes get a host's certificate. Without the exceptions, it would even prefer a
-// wildcard's ECDSA certificate to an exact host's RSA certificate. fits is false if there are too many.
+// filter returns the SNI filter for a host's certificate. Without the exceptions, HAProxy would even prefer a
+// wildcard's ECDSA certificate to an exact host's RSA certificate. fits is false if there are too many exceptions.
 func (all exceptions) filter(host string, certificates map[string][]byte) (_ string, fits bool) {
 	words := []string{host}
 	for _, exact := range all[host] {
