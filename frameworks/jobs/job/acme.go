@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// letsEncrypt is the directory for an operator who gives only an e-mail address.
+// letsEncrypt is the default ACME directory.
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 
 // emailAddress only catches typos. The certificate authority decides what it accepts.
@@ -25,7 +25,7 @@ type ACME struct {
 	CA string `json:"ca,omitempty" hcl:"ca,optional"`
 }
 
-// normalizeACME removes an empty block, so that a package can fill it from variables.
+// normalizeACME checks the acme block. It removes an empty block, so that a package can fill the block from optional variables.
 func (d *FrontDoor) normalizeACME(p *problems) {
 	if d.ACME == nil || *d.ACME == (ACME{}) {
 		d.ACME = nil

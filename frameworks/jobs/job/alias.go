@@ -9,10 +9,10 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// aliasName is more lenient than a job's name, because applications have host names with underscores in their settings.
+// aliasName allows more than a job's name does, because applications' settings can have host names with underscores.
 var aliasName = regexp.MustCompile(`^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
 
-// normalizeAliases sorts the aliases, and lowers their case, which means nothing in DNS.
+// normalizeAliases checks, sorts and lowercases the aliases. DNS is case-insensitive.
 func (s *Spec) normalizeAliases(p *problems) {
 	p.between("the number of aliases", len(s.Aliases), 0, maxBlocks)
 	for n, alias := range s.Aliases {
@@ -24,7 +24,7 @@ func (s *Spec) normalizeAliases(p *problems) {
 	s.Aliases = slices.Compact(s.Aliases)
 }
 
-// JobsWithAlias returns the jobs that are directly in a group and have an alias. The group of the jobs without a slash is ".".
+// JobsWithAlias returns the jobs directly in a group that have the given alias. Jobs without a slash in their name are in the group ".".
 func (s *State) JobsWithAlias(group, alias string) (jobs []*Job) {
 	s.aliases.Root().WalkPrefix(aliasKey(group, alias, ""), func(_ []byte, name string) bool {
 		jobs = append(jobs, s.Job(name))
@@ -33,8 +33,8 @@ func (s *State) JobsWithAlias(group, alias string) (jobs []*Job) {
 	return jobs
 }
 
-// NameOfAlias returns the name of the job that would get the requests for one of a job's aliases: for shop/web, my_db is like shop/my-db, and
-// db.billing is like shop/billing/db.
+// NameOfAlias returns the job name that has the same DNS name as one of a job's aliases. For the job shop/web, the
+// alias my_db gives shop/my-db, and db.billing gives shop/billing/db.
 func NameOfAlias(name, alias string) string {
 	parts := strings.Split(strings.ReplaceAll(alias, "_", "-"), ".")
 	slices.Reverse(parts)
@@ -43,7 +43,6 @@ func NameOfAlias(name, alias string) string {
 
 func aliasKey(group, alias, job string) []byte { return []byte(group + " " + alias + " " + job) }
 
-// indexAliases returns the index of aliases after a change.
 func (s *State) indexAliases(c Change) *iradix.Tree[string] {
 	index := s.aliases
 	forget := func(name string) {

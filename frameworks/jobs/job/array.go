@@ -11,14 +11,14 @@ import (
 const (
 	// MaxArray is the largest count of an array. MaxCount of them can run at once.
 	MaxArray = 1_000_000
-	// defaultFailed and mostFailed are for Restart.MaxFailed. Each step of a run stores the failed indexes.
+	// defaultFailed and mostFailed are the default and maximum of Restart.MaxFailed. Each step stores all failed indexes.
 	defaultFailed, mostFailed = 100, 1000
 )
 
-// IsArray reports whether the job is a batch job whose indexes take turns, and fail one by one.
+// IsArray reports whether the job is an array: a batch job that runs at most MaxParallel indexes at a time, each failing independently.
 func (s *Spec) IsArray() bool { return s.MaxParallel > 0 }
 
-// AtOnce returns how many instances the job has at a time, unless it's a system job.
+// AtOnce returns how many instances of the job run at the same time. It doesn't apply to system jobs.
 func (s *Spec) AtOnce() int {
 	if s.IsParameterized() {
 		return 0
@@ -29,7 +29,6 @@ func (s *Spec) AtOnce() int {
 // FailureLimit returns MaxFailed, or its default.
 func (r *Restart) FailureLimit() int { return *cmp.Or(r.MaxFailed, new(defaultFailed)) }
 
-// normalizeCount checks the count, and the fields for arrays.
 func (s *Spec) normalizeCount(p *problems) {
 	if s.Type != Batch || s.Gang {
 		p.between("count", *s.Count, 0, MaxCount)
@@ -67,7 +66,7 @@ type Retry struct {
 	NotBefore time.Time `json:"not_before,omitzero"`
 }
 
-// Take notes the launch of an index, and returns how often it has failed before.
+// Take records the launch of an index, and returns how many times the index has failed before.
 func (a *Array) Take(index int) (failures int) {
 	if index < a.Next {
 		at := slices.IndexFunc(a.Again, func(r Retry) bool { return r.Index == index })
@@ -75,7 +74,7 @@ func (a *Array) Take(index int) (failures int) {
 		a.Again = slices.Delete(a.Again, at, at+1)
 		return failures
 	}
-	for ; a.Next < index; a.Next++ { // these wait for the agents with their volumes
+	for ; a.Next < index; a.Next++ { // skipped indexes wait for the agents with their volumes
 		a.Again = append(a.Again, Retry{Index: a.Next})
 	}
 	a.Next++

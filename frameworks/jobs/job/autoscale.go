@@ -43,7 +43,7 @@ func (a *Autoscale) WarmUpTime() time.Duration { return cmp.Or(a.WarmUp, default
 // Limit returns the allowed count that is closest to n.
 func (a *Autoscale) Limit(n int) int { return min(max(n, a.Min), a.Max) }
 
-// normalizeAutoscale must come before Count gets its default.
+// normalizeAutoscale must be called before Count gets its default.
 func (s *Spec) normalizeAutoscale(p *problems) {
 	a := s.Autoscale
 	if a == nil {

@@ -47,7 +47,7 @@ func (b *Backup) check(p *problems, v Volume) {
 	}
 }
 
-// Next returns when a backup is due next. It's the zero time without a schedule.
+// Next returns the first scheduled backup time after the given time, or the zero time if there is no schedule.
 func (b *Backup) Next(after time.Time) (time.Time, error) {
 	if b.Schedule == "" {
 		return time.Time{}, nil
@@ -65,7 +65,7 @@ func (t *Task) Backups() (all []*Backup) {
 	return all
 }
 
-// RunsRestic reports whether it's the scheduler's own job for a backup or a restore.
+// RunsRestic reports whether s is a job that the scheduler itself created for a backup or a restore.
 func (s *Spec) RunsRestic() bool {
 	return slices.ContainsFunc(s.Task.Secrets, func(secret Secret) bool { return secret.Repository })
 }
@@ -134,7 +134,7 @@ type Repository map[string]string
 
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
-	// remote matches the start of a repository that isn't a folder, such as s3: or rest:.
+	// remote matches the prefix of a remote repository, such as "s3:" or "rest:".
 	remote = regexp.MustCompile(`^[a-z0-9]{2,}:`)
 )
 
@@ -192,7 +192,7 @@ func (r Repository) check() error {
 	return nil
 }
 
-// Folder returns the folder of the machine that has the repository, or "" if it's on a server.
+// Folder returns the repository's path on the local machine, or "" for a remote repository.
 func (r Repository) Folder() string {
 	at := strings.TrimPrefix(r["RESTIC_REPOSITORY"], "local:")
 	if remote.MatchString(at) {

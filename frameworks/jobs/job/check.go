@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// ChecksAtAddress returns the Version.ChecksAtAddress of a job's next version. j is nil for a new job. If the task is unchanged,
-// its checks keep their target, so that a restart, a new secret or another count can't make its instances fail.
+// ChecksAtAddress returns the value of Version.ChecksAtAddress for a job's next version. j is nil for a new job. An unchanged task
+// keeps the earlier value, so that a restart, a new secret or a new count can't redirect its checks and make its instances fail.
 func ChecksAtAddress(j *Job, next *Spec) bool {
 	if j != nil {
 		for _, v := range slices.Backward(j.Versions) {
@@ -15,7 +15,7 @@ func ChecksAtAddress(j *Job, next *Spec) bool {
 			}
 		}
 	}
-	// Marathon's apps and pods say for each check where it goes.
+	// Marathon's apps and pods specify a target for each check.
 	return next.Meta[AppKey] == "" && !next.Task.IsPod()
 }
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// A claim is what a job takes from the whole cluster: a Route.Claim, or DoorClaim. The team needs the right to it for as long as
-// the job has it.
+// A claim is a cluster-wide resource that a job takes: a Route.Claim, or DoorClaim. The team must have the right to a
+// claim for as long as the job holds it.
 
-// DoorClaim is the claim of a front door. No host has an underscore.
+// DoorClaim is the claim of a front door. It can't collide with a host name, because those have no underscores.
 const DoorClaim = "front_door"
 
 // Claims lists a job's claims that the policies deny its team. It's never modified.
@@ -48,7 +48,7 @@ func (c *Claims) Checked(denied map[string]string) *Claims {
 	return next
 }
 
-// Renewed returns the Claims after somebody was allowed to make some claims. exempt has those that the team itself lacks. c can be nil.
+// Renewed returns the Claims after a user was allowed the claims in made. exempt is the subset that the team lacks. c can be nil.
 func (c *Claims) Renewed(made, exempt []string) *Claims {
 	next := *cmp.Or(c, &Claims{})
 	others := func(claims []string) []string {
@@ -78,7 +78,7 @@ func (j *Job) Claiming() (versions []*Version) {
 	for _, v := range j.Versions {
 		inUse := v == j.Current() || v.Number == j.Stable
 		isDoor := v.Spec.Task.FrontDoor != nil
-		if inUse && len(v.Spec.Routes) > 0 || isDoor && (inUse || j.Rendering(v.Revision) != nil) { // old doors get the keys, too
+		if inUse && len(v.Spec.Routes) > 0 || isDoor && (inUse || j.Rendering(v.Revision) != nil) { // old front doors get the keys, too
 			versions = append(versions, v)
 		}
 	}

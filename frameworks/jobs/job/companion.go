@@ -20,13 +20,13 @@ const (
 // IsPod reports whether the task only holds containers, as Marathon's pods do.
 func (t *Task) IsPod() bool { return len(t.Containers) > 0 && !t.HasCompanions() }
 
-// HasCompanions reports whether it's a main task with init steps or sidecars.
+// HasCompanions reports whether t is a main task with init steps or sidecars.
 func (t *Task) HasCompanions() bool {
 	return slices.ContainsFunc(t.Containers, func(c Container) bool { return c.Lifecycle != "" })
 }
 
-// Members returns the tasks of an instance, like Instance.Containers. A main task comes after its init steps and before its sidecars, and
-// has no Lifecycle. A job with a single task has no members.
+// Members returns an instance's tasks in the order of Instance.Containers: the init steps, the main task (without a
+// Lifecycle), and the sidecars. A job with a single task has no members.
 func (t *Task) Members() []Container {
 	if !t.HasCompanions() {
 		return t.Containers
@@ -65,7 +65,7 @@ func (t *Task) Request() Request {
 	if !t.HasCompanions() {
 		return Request{t.CPUs, t.Mem, t.Disk, t.GPUs, t.Resources}
 	}
-	// Masters round each task's amounts, and the difference must not come out of the executor's resources.
+	// Round each task's amounts as the master does, so that rounding errors don't come out of the executor's resources.
 	round := func(amount float64) float64 { return math.Round(amount*1000) / 1000 }
 	sum := Request{CPUs: MinExecutorCPUs, Mem: MinExecutorMem, Custom: map[string]float64{}}
 	for _, m := range t.Members() {
@@ -130,12 +130,12 @@ func (c *Container) normalizeCompanion(p *problems, main *Task) {
 		p.require(len(t.Health) == 0 && !choose(t.ImageHealthCheck, false), "an init step can't have a health check")
 		t.ImageHealthCheck = nil
 	}
-	t.Ports = slices.Clone(main.Ports) // for the check
+	t.Ports = slices.Clone(main.Ports) // temporarily, for validation
 	t.normalize(p)
 	t.Ports = nil
 }
 
-// settingOfInstance returns one of the task's settings that apply to all tasks of an instance, or "".
+// settingOfInstance returns the name of a setting in t that applies to the whole instance, or "" if t has none.
 func (t *Task) settingOfInstance() string {
 	for _, setting := range []struct {
 		name string
@@ -153,7 +153,7 @@ func (t *Task) settingOfInstance() string {
 	return ""
 }
 
-// checkSharing checks that a member doesn't leave the instance's network, or cover the shared folder.
+// checkSharing checks that a member doesn't leave the instance's network, or mount a volume over the shared folder.
 func (c *Container) checkSharing(p *problems, main *Task) {
 	for _, parameter := range c.Task.DockerParameters {
 		key, _, _ := strings.Cut(parameter, "=")

@@ -8,10 +8,9 @@ import (
 	"strings"
 )
 
-// dispatchMark is between the name of a parameterized job and the ID of a dispatch.
 const dispatchMark = "/dispatch-"
 
-// maxDispatchID is the longest ID, and maxParameterized leaves room for it in the name of a job.
+// maxDispatchID limits a dispatch's ID. maxParameterized limits a parameterized job's name, so that the ID can be appended.
 const (
 	maxDispatchID    = 40
 	maxParameterized = 128 - len(dispatchMark) - maxDispatchID
@@ -67,7 +66,7 @@ func (s *Spec) normalizeParameters(p *problems) {
 	}
 }
 
-// Dispatch returns the normalized job for a dispatch of this one.
+// Dispatch returns the normalized spec of the job that a dispatch of s creates.
 func (s *Spec) Dispatch(d Dispatch) (Spec, error) {
 	if err := s.CheckParameterized(); err != nil {
 		return Spec{}, fmt.Errorf("%w; to run a batch job again, use `mezzo job restart`", err)

@@ -7,5 +7,5 @@ const (
 	MaxKeptIndexes = 100
 )
 
-// LatestEnded returns the RecentEnded instances that have ended last.
+// LatestEnded returns the most recently ended instances, at most RecentEnded of them.
 func (j *Job) LatestEnded() []*Instance { return j.Ended[max(0, len(j.Ended)-RecentEnded):] }

@@ -37,8 +37,8 @@ func (t *Task) ExposesTo(team string) bool {
 	})
 }
 
-// IsReservedNetworkLabel reports whether only the scheduler may give a network a label. Such labels open ports, so they must come from the
-// settings that policies are asked about.
+// IsReservedNetworkLabel reports whether only the scheduler may set a network label. Such labels open ports, so they
+// must come from settings that the policies check.
 func IsReservedNetworkLabel(key string) bool {
 	return key == clusternet.ExposeLabel || key == clusternet.RoutedLabel || key == clusternet.FrontDoorLabel
 }
@@ -74,7 +74,7 @@ func (e *Exposure) normalizePort(p *problems, t *Task) {
 }
 
 func (e *Exposure) normalizeTeams(p *problems) {
-	// An empty list is often the result of a variable that nobody has set, so it must not open the port to all.
+	// An empty list often comes from an unset variable, so it must not open the port to all teams.
 	p.require(e.Teams == nil || len(e.Teams) > 0, `expose.teams is empty; name the teams, write ["*"] for all, or remove the block`)
 	p.require(len(e.Teams) <= maxBlocks, `expose.teams can name at most %d teams; write ["*"] for all`, maxBlocks)
 	p.require(!slices.ContainsFunc(e.Teams, func(name string) bool { return strings.TrimSpace(name) == "" }), "expose.teams has an empty name")

@@ -11,23 +11,23 @@ import (
 const (
 	DoorHTTP  = 8080
 	DoorHTTPS = 8443
-	// DoorTCP is for the first of FrontDoor.RoutePorts. The others follow it.
+	// DoorTCP is the container port for the first of FrontDoor.RoutePorts. The other route ports get consecutive numbers.
 	DoorTCP = 10000
 )
 
-// maxRoutePorts keeps a door's ports within what a label of the network can list.
+// maxRoutePorts limits a front door's TCP ports, so that their list fits into a network label.
 const maxRoutePorts = 1000
 
-// The files in a front door's sandbox, besides the parts.
+// The files in a front door's sandbox, besides those that DoorPart names.
 const (
 	DoorScript        = "front-door/run"
 	DoorConfiguration = "front-door/haproxy.cfg"
-	// DoorTCPConfiguration is only in a door with TCP ports.
+	// DoorTCPConfiguration exists only if the front door has TCP ports.
 	DoorTCPConfiguration = "front-door/tcp.cfg"
 )
 
-// The routes and the certificates are in DoorParts files of up to MaxDoorPart bytes. An agent takes 128 KiB in the call that replaces a
-// file, and a master takes 4 MiB in a task.
+// Routes and certificates are split across DoorParts files of at most MaxDoorPart bytes each, because an agent accepts
+// only 128 KiB in the call that replaces a file, and a master only 4 MiB in a task.
 const (
 	DoorParts   = 32
 	MaxDoorPart = 96 << 10
@@ -81,7 +81,7 @@ func parseRoutePorts(list string) (ports []int, _ error) {
 	return slices.Compact(ports), nil
 }
 
-// DoorPart returns the path of one of a front door's parts.
+// DoorPart returns the path of the nth file that holds a front door's routes and certificates.
 func DoorPart(n int) string { return fmt.Sprintf("front-door/part-%02d", n) }
 
 // Files returns the files that the scheduler keeps up to date in a front door, without their content. d can be nil.

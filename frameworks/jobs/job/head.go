@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The files of a head, at the root of its image, or else in its sandbox.
+// The paths of a head's files, relative to the root of its image, or to its sandbox if it has no image.
 const (
 	HeadTokenFile = ".mezzo-head/token"
 	HeadCAFile    = ".mezzo-head/ca.pem"
@@ -65,5 +65,5 @@ func (j *Job) Workers() []string {
 	return s.Task.Dispatches
 }
 
-// DispatchName returns the name of a job's dispatch with an ID.
+// DispatchName returns the job name for the dispatch of a job with the given ID.
 func DispatchName(of, id string) string { return of + dispatchMark + id }

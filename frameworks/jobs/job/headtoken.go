@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// headTokenPrefix tells a head's token from the credentials that the masters check.
+// headTokenPrefix distinguishes a head's token from the credentials that the masters check.
 const headTokenPrefix = "mezzo-head."
 
-// HeadToken is what the token of a head claims. The token has no end date: it counts for as long as its task runs.
+// HeadToken holds the claims of a head's token. The token has no expiry time: it's valid for as long as its task runs.
 type HeadToken struct {
 	Team, Task string
 }
 
-// ParseHeadToken returns what a token claims, without checking it. ok is false for other kinds of tokens.
+// ParseHeadToken returns a token's claims without verifying its signature. ok is false for other kinds of tokens.
 func ParseHeadToken(text string) (_ HeadToken, ok bool) {
 	rest, ok := strings.CutPrefix(text, headTokenPrefix)
 	encoded, _, _ := strings.Cut(rest, ".")
@@ -25,15 +25,15 @@ func ParseHeadToken(text string) (_ HeadToken, ok bool) {
 	return HeadToken{team, task}, ok
 }
 
-// Sign returns the token, with the key in its team's state.
+// Sign returns the encoded token, signed with the key in the team's state.
 func (h HeadToken) Sign(s *State) string {
 	text := headTokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(h.Team+"\x00"+h.Task))
 	mac := hmac.New(sha256.New, []byte(s.UploadKey()))
-	mac.Write([]byte(text)) // it has no space, unlike what is signed for an upload
+	mac.Write([]byte(text)) // text has no space, so it can't be confused with an upload's token
 	return text + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// Signed reports whether a text is what Sign returns.
+// Signed reports whether text is the correctly signed token for h.
 func (h HeadToken) Signed(s *State, text string) bool {
 	return s.UploadKey() != "" && hmac.Equal([]byte(text), []byte(h.Sign(s)))
 }

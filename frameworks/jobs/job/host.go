@@ -7,12 +7,12 @@ import (
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
-// InstancesWithHostname returns up to most instances whose containers have a generated host name, which must be in lowercase.
+// InstancesWithHostname returns the instances whose containers have the given generated host name, up to a limit. name must be lowercase.
 func (s *State) InstancesWithHostname(name string, most int) []*Instance {
 	return s.instancesUnder("name "+name+" ", most)
 }
 
-// InstancesAt returns up to most instances whose containers have an address. Addresses on a bridge aren't unique.
+// InstancesAt returns the instances whose containers have the given IP address, up to a limit. Addresses on a bridge aren't unique.
 func (s *State) InstancesAt(ip string, most int) []*Instance {
 	return s.instancesUnder("address "+ip+" ", most)
 }
@@ -25,8 +25,8 @@ func (s *State) instancesUnder(prefix string, most int) (found []*Instance) {
 	return found
 }
 
-// NoteHostname sets the host name of an instance with its own network, given the ID of its outermost container. It ignores a name that the
-// job has chosen, which could attract the requests for another host. Only an alias may do that, because policies check aliases.
+// NoteHostname sets the host name of an instance with its own network to the ID of its outermost container. A host name that the job chose
+// isn't recorded, because it could attract requests meant for another host. Only an alias may do that, because policies check aliases.
 func (i *Instance) NoteHostname(t *Task, container string) {
 	name := strings.ToLower(container)
 	if t.Hostname == "" && len(t.Networks) > 0 && hostname.MatchString(name) {
@@ -34,7 +34,7 @@ func (i *Instance) NoteHostname(t *Task, container string) {
 	}
 }
 
-// hostKeys returns the keys that an instance, which can be nil, has in State.hosts.
+// hostKeys returns an instance's keys in State.hosts. i can be nil.
 func hostKeys(i *Instance) (keys []string) {
 	if i == nil || !i.Phase.Active() {
 		return nil
@@ -48,7 +48,6 @@ func hostKeys(i *Instance) (keys []string) {
 	return keys
 }
 
-// indexHosts returns the index of host names and addresses after a change.
 func (s *State) indexHosts(c Change) *iradix.Tree[string] {
 	index, latest := s.hosts.Txn(), make(map[string]*Instance, len(c.Instances))
 	for _, i := range c.Instances {

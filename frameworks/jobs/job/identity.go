@@ -66,7 +66,6 @@ func (t *Task) normalizeIdentities(p *problems) {
 	}
 }
 
-// mountPaths returns the paths of the task's volumes, files and secrets.
 func (t *Task) mountPaths() map[string]bool {
 	paths := map[string]bool{}
 	for _, v := range t.Volumes {
@@ -81,7 +80,6 @@ func (t *Task) mountPaths() map[string]bool {
 	return paths
 }
 
-// setsVariable reports whether Env or a secret has a variable.
 func (t *Task) setsVariable(name string) bool {
 	_, inEnv := t.Env[name]
 	return inEnv || slices.ContainsFunc(t.Secrets, func(s Secret) bool { return s.Env == name })

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Live reports whether an instance is meant to go on.
+// Live reports whether an instance is meant to keep running: it hasn't ended, and isn't being stopped.
 func Live(i *Instance) bool {
 	return i.Phase == Starting || i.Phase == Running || i.Phase == Unreachable
 }
@@ -17,7 +17,7 @@ func OutOfTouch(i *Instance) bool {
 
 // Split returns the instances that match, and the others.
 func Split(all []*Instance, match func(*Instance) bool) (yes, no []*Instance) {
-	room := make([]*Instance, 0, len(all)) // usually, one of the two gets nearly all
+	room := make([]*Instance, 0, len(all)) // usually, one result gets nearly all instances
 	if len(all) > 0 && match(all[0]) {
 		yes = room
 	} else {
@@ -43,7 +43,7 @@ func Count(all []*Instance, match func(*Instance) bool) (n int) {
 	return n
 }
 
-// Without returns the instances that haven't ended, except for some.
+// Without returns the instances in all that haven't ended and aren't in some.
 func Without(all, some []*Instance) []*Instance {
 	skip := make(map[*Instance]bool, len(some))
 	for _, i := range some {
@@ -53,7 +53,7 @@ func Without(all, some []*Instance) []*Instance {
 	return rest
 }
 
-// IndexesOf returns the indexes that some instances have.
+// IndexesOf returns the set of the instances' indexes.
 func IndexesOf(instances []*Instance) map[int]bool {
 	taken := make(map[int]bool, len(instances))
 	for _, i := range instances {
@@ -62,7 +62,7 @@ func IndexesOf(instances []*Instance) map[int]bool {
 	return taken
 }
 
-// FreeIndexes returns the n lowest indexes from first on that no instance has, and that aren't done.
+// FreeIndexes returns the n lowest indexes, starting at first, that have no instance and aren't Done in attempts, which can be nil.
 func FreeIndexes(instances []*Instance, first, n int, attempts []byte) (free []int) {
 	if n <= 0 {
 		return nil

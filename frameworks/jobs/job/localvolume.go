@@ -52,7 +52,7 @@ const (
 	VolumeDeleting VolumeState = "deleting" // it's deleted as soon as its agent can be reached
 )
 
-// InService reports whether the record is that of a volume that jobs get, and not of a leftover or a working copy.
+// InService reports whether jobs can get the volume, as opposed to a leftover or a scratch copy.
 func (v *LocalVolume) InService() bool {
 	return v.State == VolumeNew || v.State == VolumePresent || v.State == VolumeArriving
 }
@@ -66,8 +66,8 @@ const (
 	scratchMark   = ".tmp-"
 )
 
-// RestoredNote is the note of a team whose state comes from a backup. Its value is JustRestored until the agents have
-// listed their volumes. After that, it's the time until which the scheduler still surveys agents that connect later.
+// RestoredNote is the name of the note that marks a team's state as restored from a backup. Its value is JustRestored until
+// the agents have listed their volumes. After that, it's the time until which the scheduler surveys agents that connect late.
 const RestoredNote, JustRestored = "restored", "now"
 
 // Doubt returns a warning for the users of a volume that has the same name as this Unexpected volume.
@@ -76,7 +76,7 @@ func (v *LocalVolume) Doubt() string {
 		"to choose the right copy, run: mezzo job volume adopt %.100[2]s --to MACHINE", v.At.Host, v.Name)
 }
 
-// ScratchName returns the name for an operation's own copy of a volume.
+// ScratchName returns the name for an operation's temporary copy of a volume.
 func ScratchName(name, operation string) string { return name + scratchMark + operation }
 
 // IsScratch reports whether a name is a ScratchName.
@@ -84,7 +84,7 @@ func IsScratch(name string) bool {
 	return strings.Contains(name, scratchMark) && RetiredFrom(name) == ""
 }
 
-// Stem returns what all volumes of a block have in common: the name, or for an anonymous volume, the part before the index.
+// Stem returns the common prefix of a volume block's names: the name itself, or for an anonymous volume, the part before the index.
 func (v Volume) Stem() string {
 	if v.Anonymous {
 		return v.Name + anonymousMark
@@ -113,17 +113,18 @@ func SplitVolumeName(name string) (stem string, index int) {
 	return name[:at+len(anonymousMark)], index
 }
 
-// RetiredName returns the name for a copy that is replaced now. It keeps the team's prefix, and no job gets it without asking for it.
+// RetiredName returns the new name for a copy that is retired now. The name keeps the team's prefix, and a job must
+// name it explicitly to get the copy.
 func RetiredName(name string, now time.Time) string {
 	return name + retiredMark + now.UTC().Format("20060102-150405")
 }
 
-// RetiredFrom returns the name that a volume had before it got a RetiredName, or "" if it has none.
+// RetiredFrom undoes RetiredName. It returns "" if name isn't a retired name.
 func RetiredFrom(name string) string {
 	return name[:max(0, strings.LastIndex(name, retiredMark))]
 }
 
-// SortedVolumes returns the records by name and machine.
+// SortedVolumes returns the volume records, sorted by name and machine.
 func (s *State) SortedVolumes() []*LocalVolume {
 	return slices.SortedFunc(maps.Values(s.Volumes), CompareVolumes)
 }
@@ -133,7 +134,6 @@ func CompareVolumes(a, b *LocalVolume) int {
 	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.At.Host, b.At.Host), cmp.Compare(a.Key, b.Key))
 }
 
-// mergeVolumes is like Merge, for records.
 func mergeVolumes(old, changes map[string]*LocalVolume) map[string]*LocalVolume {
 	if len(changes) == 0 {
 		return old

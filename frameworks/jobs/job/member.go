@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// NameVariable has the lasting name of an instance of a service.
+// NameVariable is the environment variable that holds the stable DNS name of a service's instance.
 const NameVariable = "MEZZO_NAME"
 
 const (
 	// maxMemberText limits the total size of a job's placeholders once they are expanded. Each launch has a copy.
 	maxMemberText = 32 << 10
-	// maxDNSName is the length of the longest name in DNS.
+	// maxDNSName is the maximum length of a DNS name.
 	maxDNSName = 253
 )
 
@@ -29,13 +29,13 @@ type Peers struct {
 	Separator string `json:"separator,omitempty" hcl:"separator,optional"`
 }
 
-// placeholder matches what is meant as a placeholder. Other braces, such as those of JSON, are text.
+// placeholder matches placeholders such as {name}. Other braces, such as JSON's, are literal text.
 var placeholder = regexp.MustCompile(`\{[a-z]+\}`)
 
-// MemberDNSName returns the lasting name of an index in DNS, without its team and domain: 0.db.shop for the first of shop/db.
+// MemberDNSName returns the stable DNS name of an index, without its team and domain: 0.db.shop for index 0 of shop/db.
 func MemberDNSName(name string, index int) string { return strconv.Itoa(index) + "." + DNSName(name) }
 
-// ParseIndex returns the index in the first label of a MemberDNSName. It accepts only one way to write each.
+// ParseIndex parses the first label of a MemberDNSName. It accepts only the canonical form, so "01" is invalid.
 func ParseIndex(label string) (index int, ok bool) {
 	index, err := strconv.Atoi(label)
 	return index, err == nil && index >= 0 && strconv.Itoa(index) == label
@@ -56,7 +56,7 @@ func (v *Version) HasMembers() bool {
 	return v.Spec.Type == Service && (v.Spec.Task.Resident() || v.Spec.Task.HasVolume(own))
 }
 
-// ListedPeers returns how many indexes the job's tasks are told about, which is 0 unless they have Peers.
+// ListedPeers returns how many indexes the job's Peers variables list, or 0 if no task has Peers.
 func (s *Spec) ListedPeers() int {
 	if !s.anyTask(func(t *Task) bool { return len(t.Peers) > 0 }) {
 		return 0
@@ -64,7 +64,7 @@ func (s *Spec) ListedPeers() int {
 	return *s.Count
 }
 
-// MemberVariables returns the values of the task's MemberEnv and Peers for an index. domain is that of the team's names.
+// MemberVariables returns the values of the task's MemberEnv and Peers variables for an index. domain is the team's DNS domain.
 func (s *Spec) MemberVariables(index int, domain string) map[string]string {
 	fill := func(format string, index int) string {
 		name := MemberDNSName(s.Name, index) + "." + domain
@@ -87,7 +87,7 @@ func (s *Spec) MemberVariables(index int, domain string) map[string]string {
 func (l Peers) format() string    { return cmp.Or(l.Format, "{name}") }
 func (l Peers) separator() string { return cmp.Or(l.Separator, ",") }
 
-// Reference returns what stands for a variable of MemberEnv or Peers in Task.Args.
+// Reference returns the text that refers to a MemberEnv or Peers variable in Task.Args, such as "$(PEERS)".
 func Reference(variable string) string { return "$(" + variable + ")" }
 
 // FillReferences replaces the references to variables in arguments, because an image may have no shell to do that.
@@ -106,7 +106,6 @@ func FillReferences(args []string, env map[string]string) []string {
 	return filled
 }
 
-// checkMembers checks MemberEnv and Peers in all tasks of a job.
 func (s *Spec) checkMembers(p *problems) {
 	size := s.Task.checkMemberVariables(p, s)
 	for n := range s.Task.Containers {
@@ -116,7 +115,7 @@ func (s *Spec) checkMembers(p *problems) {
 		maxMemberText>>10)
 }
 
-// checkMemberVariables returns the most bytes that the variables and their references can take.
+// checkMemberVariables checks a task's MemberEnv and Peers, and returns an upper bound for their expanded size in bytes.
 func (t *Task) checkMemberVariables(p *problems, s *Spec) (size int64) {
 	if len(t.MemberEnv)+len(t.Peers) == 0 {
 		return 0

@@ -7,13 +7,12 @@ import (
 	"unicode/utf8"
 )
 
-// maxLine is the most bytes that OneLine returns.
 const maxLine = 480
 
-// outOfMemory matches Mesos's message for a kill for memory, which goes on with the kernel's counters.
+// outOfMemory matches Mesos's message for an out-of-memory kill, including the kernel's counters that follow.
 var outOfMemory = regexp.MustCompile(`(?s)Memory limit exceeded: Requested: (\S+) Maximum Used: .*`)
 
-// RaiseMem ends the message for a task that has reached its limit for memory.
+// RaiseMem is the suffix of the message for a task that has reached its memory limit.
 const RaiseMem = "raise the task's mem"
 
 // overDisk matches Mesos's message for a task that has written more than its disk resource.
@@ -63,7 +62,7 @@ func withoutMiddle(line string) string {
 // MaxMessage limits a message, in bytes of JSON, because a job stores the messages of its ended instances and runs.
 const MaxMessage = 500
 
-// Shorten returns a message as one short line. It's a copy, so that the rest doesn't stay in memory.
+// Shorten returns a message as one short line. The result is a copy, so it doesn't keep the full message in memory.
 func Shorten(message string) string { return Beginning(OneLine(message), MaxMessage) }
 
 // Beginning returns a copy of the longest prefix of text that fits in size bytes when it's stored as JSON.

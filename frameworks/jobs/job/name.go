@@ -15,8 +15,8 @@ func InstanceDNSName(i *Instance) string {
 	return i.ID[strings.LastIndexByte(i.ID, '.')+1:] + "." + DNSName(i.Job)
 }
 
-// InstanceInDNS returns the instance with an InstanceDNSName, and its job. If the name has no instance, it returns nil and one of the
-// jobs that it could belong to, if there are any.
+// InstanceInDNS returns the instance with the given InstanceDNSName, and its job. If there is no such instance, it
+// returns a nil instance, and a job that the name could belong to, if any.
 func (s *State) InstanceInDNS(dnsName string) (_ *Instance, j *Job) {
 	label, rest, _ := strings.Cut(dnsName, ".")
 	matches := s.names.Root().Iterator()
@@ -30,7 +30,7 @@ func (s *State) InstanceInDNS(dnsName string) (_ *Instance, j *Job) {
 	return nil, j
 }
 
-// InstanceOfTask returns the instance that a task is, or whose pod it belongs to. It returns nil if that instance has ended.
+// InstanceOfTask returns the instance that a task ID belongs to, including the tasks of a pod. It returns nil if the instance has ended.
 func (s *State) InstanceOfTask(id string) *Instance {
 	if i := s.instanceWithID(id); i != nil {
 		return i
@@ -46,8 +46,8 @@ func (s *State) instanceWithID(id string) *Instance {
 	return nil
 }
 
-// DNSKeyNote is the note that has the team's DNSKey.
+// DNSKeyNote is the name of the note that stores the team's DNSKey.
 const DNSKeyNote = "dns-key"
 
-// DNSKey returns the key with which the team's tasks ask for names, or "".
+// DNSKey returns the key that the team's tasks use for DNS queries, or "".
 func (s *State) DNSKey() string { return s.Notes[DNSKeyNote] }

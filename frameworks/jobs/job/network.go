@@ -19,14 +19,14 @@ type Site struct {
 	Default string
 	// TeamDefault is the team's default network, which is for all jobs. If it's set, it replaces Default.
 	TeamDefault string
-	// HasCluster is set if an agent has Mezzo's network cluster.
+	// HasCluster is set if an agent has Mezzo's "cluster" network.
 	HasCluster bool
 }
 
-// OnCluster reports whether the task is on Mezzo's network cluster. A CNI network of the same name doesn't count.
+// OnCluster reports whether the task is on Mezzo's "cluster" network. A CNI network of the same name doesn't count.
 func (t *Task) OnCluster() bool { return t.ClusterNetwork || t.needsCluster() }
 
-// needsCluster reports whether the task has a setting that works only on Mezzo's network cluster.
+// needsCluster reports whether the task has a setting that works only on Mezzo's "cluster" network.
 func (t *Task) needsCluster() bool { return len(t.Routed)+len(t.Expose) > 0 || t.FrontDoor != nil }
 
 // InnerPorts returns an instance's ports with the numbers that they have inside its container.
@@ -38,7 +38,7 @@ func (t *Task) InnerPorts(i *Instance) []BoundPort {
 	return ports
 }
 
-// checkNetworks comes after everything that can add a network.
+// checkNetworks must be called after every step that can add a network.
 func (s *Spec) checkNetworks(p *problems) {
 	t := &s.Task
 	p.require(!s.HostNetwork || len(t.Networks) == 0, `the network "host" doesn't go with other networks, or with blocks that need the network %q`, clusternet.Name)
@@ -56,8 +56,8 @@ const (
 	hostnameNeedsNetworks = "hostname needs networks; on the agent's network, a task has the agent's host name"
 )
 
-// ChooseNetwork decides what the names of a normalized spec's networks mean, and gives it the default network if that applies. stored is nil
-// for a new job. Clients normalize, too, but only the scheduler knows the site and the stored job. A second call changes nothing.
+// ChooseNetwork resolves the special network names in a normalized spec, and applies the default network. stored is nil for a new job.
+// It's separate from Normalize, which clients call too, because only the scheduler knows the site and the stored job. It's idempotent.
 func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	t, before := &s.Task, &Spec{}
 	if stored != nil && !stored.Purge {
@@ -81,8 +81,8 @@ func (s *Spec) ChooseNetwork(site Site, stored *Job) error {
 	return s.chooseInnerPorts()
 }
 
-// chooseHostNetwork replaces the name "host" if it means the agents' network, so that a task with Networks always has a network of its own.
-// Marathon's apps have a mode for that instead. before is the job's stored spec.
+// chooseHostNetwork turns the network name "host" into HostNetwork if it means the agents' network, so that a task with
+// Networks always has its own network. Marathon's apps use a network mode for this instead. before is the job's stored spec.
 func (s *Spec) chooseHostNetwork(site Site, before *Spec) error {
 	t := &s.Task
 	isAgents := (site != Site{} || before.HostNetwork) && !slices.Contains(before.Task.Networks, hostNetwork)
@@ -127,7 +127,7 @@ func (s *Spec) DefaultNetwork(site Site) string {
 	return name
 }
 
-// keepsAgentsNetwork reports whether a job is on its agents' network without having asked for it. Its clients expect it there.
+// keepsAgentsNetwork reports whether a stored job is on its agents' network by default. The job stays there for its clients' sake.
 func keepsAgentsNetwork(j *Job) bool {
 	return j != nil && !j.Purge && len(j.Spec().Task.Networks) == 0 && !j.Spec().HostNetwork
 }
@@ -165,8 +165,8 @@ func (t *Task) KeepsPorts() bool {
 	return slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Keep })
 }
 
-// normalizeKeptPorts makes an old instance give up its ports before its replacement starts. Otherwise, an update would never end on one
-// machine, and would change the address on several.
+// normalizeKeptPorts makes an old instance release its Keep ports before its replacement starts. Otherwise, an update
+// would never finish in a cluster of one machine, and would change the service's address in a larger cluster.
 func (s *Spec) normalizeKeptPorts(p *problems) {
 	if s.Type != Service || !s.Task.KeepsPorts() {
 		return

@@ -21,7 +21,7 @@ const (
 	AdoptVolume OperationKind = "adoption"
 )
 
-// Replaces reports whether the operation gives the volume's jobs another copy.
+// Replaces reports whether the operation switches the volume's jobs to a different copy.
 func (k OperationKind) Replaces() bool {
 	return k == RestoreVolume || k == MoveVolume || k == ImportVolume || k == AdoptVolume
 }
@@ -99,7 +99,7 @@ var (
 	snapshotID  = regexp.MustCompile(`^([0-9a-f]{4,64}|latest)?$`)
 )
 
-// Check returns an error if the request makes no sense for any volume.
+// Check returns an error if the request is malformed. It doesn't look at the volume.
 func (r *VolumeRequest) Check() error {
 	var problem string
 	switch {

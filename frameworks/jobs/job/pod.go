@@ -47,7 +47,7 @@ type ContainerState struct {
 // TaskID returns the ID of a container's task.
 func (i *Instance) TaskID(container string) string { return i.ID + "." + container }
 
-// TaskIDs returns the instance's ID, or for a pod, those of the tasks that haven't ended.
+// TaskIDs returns the IDs of an instance's tasks that haven't ended. For a single task, it always returns the instance's ID.
 func (i *Instance) TaskIDs() (ids []string) {
 	if len(i.Containers) == 0 {
 		return []string{i.ID}
@@ -69,7 +69,7 @@ func (t *Task) AllSecrets() []Secret {
 	return all
 }
 
-// The least that a master accepts for an executor.
+// The minimum resources that a master accepts for an executor.
 const (
 	MinExecutorCPUs = 0.01
 	MinExecutorMem  = 32
@@ -131,7 +131,7 @@ func (c *Container) normalize(p *problems, pod *Task) {
 	for _, m := range c.Mounts {
 		p.require(m.Path != "" && filepath.IsLocal(m.Folder), "mount %.40q needs a path, and a folder in the pod's sandbox", m.Path)
 	}
-	t.Ports, t.Networks = pod.Ports, pod.Networks // for the check
+	t.Ports, t.Networks = pod.Ports, pod.Networks // temporarily, for validation
 	t.normalize(p)
 	t.Ports, t.Networks = nil, nil
 }

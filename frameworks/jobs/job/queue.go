@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// GangPort is the name of the port where the instances of a gang meet on the agents' network.
+	// GangPort is the name of the rendezvous port of a gang on the agents' network.
 	GangPort = "gang"
 	// gangRetries is the default of Restart.Retries for a gang.
 	gangRetries = 3
 	maxPriority = 1000
-	// maxVariable is how long Linux lets a variable be. TF_CONFIG lists a whole gang, with up to peerSize bytes for each besides the job's name.
+	// maxVariable is Linux's size limit for an environment variable. TF_CONFIG lists all of a gang's instances, each
+	// taking up to peerSize bytes plus the job's name.
 	maxVariable, peerSize = 128 << 10, 64
 )
 
-// normalizeQueue checks the fields for gangs and the queue. It adds to the task, so it comes before that is normalized.
+// normalizeQueue checks the fields for gangs and the queue. It can add a port, so call it before the task is normalized.
 func (s *Spec) normalizeQueue(p *problems) {
 	t := &s.Task
 	p.between("priority", s.Priority, -maxPriority, maxPriority)
@@ -36,16 +37,16 @@ func (s *Spec) normalizeQueue(p *problems) {
 	}
 }
 
-// RetryLimit returns the number in Retries.
+// RetryLimit returns Retries, or 0 if it isn't set.
 func (r *Restart) RetryLimit() int { return *cmp.Or(r.Retries, new(0)) }
 
-// CanQueue reports whether room can be kept for the job.
+// CanQueue reports whether the queue is able to reserve room for this kind of job.
 func (s *Spec) CanQueue() bool {
 	t := &s.Task
 	return s.Type != System && len(s.Roles)+len(t.Revocable)+len(t.Request().Custom) == 0 && !t.IsPod() && !t.Resident()
 }
 
-// Queues reports whether room is kept for the job when it's the first in the queue.
+// Queues reports whether the queue reserves room for the job when the job is first in line.
 func (s *Spec) Queues() bool { return s.Gang || s.Priority != 0 }
 
 // InOrder compares jobs by which gets room first: system jobs, then by priority, services before batch jobs, and then by age.

@@ -37,7 +37,7 @@ func (t *Task) PersistentSize() (size float64) {
 	return size
 }
 
-// CheckPersistent refuses a next version with other persistent volumes.
+// CheckPersistent returns an error if next changes the job's persistent volumes.
 func (j *Job) CheckPersistent(next *Spec) error {
 	byPath := func(s *Spec) []Persistent {
 		return slices.SortedFunc(slices.Values(s.Task.Persistent), func(a, b Persistent) int { return strings.Compare(a.Path, b.Path) })
@@ -48,7 +48,7 @@ func (j *Job) CheckPersistent(next *Spec) error {
 	return nil
 }
 
-// Residences returns the homes of a job's reservations, by index. The empty name returns those that are being given back.
+// Residences returns the homes of a job's reservations, by index. For the name "", it returns the reservations that are being released.
 func (s *State) Residences(job string) []Home { return s.Homes[job+" "] }
 
 // OnlyRoles returns Roles if the job can't use unreserved resources, and otherwise nil.

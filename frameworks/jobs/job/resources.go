@@ -7,7 +7,6 @@ import (
 
 var resourceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_./-]{0,62}$`)
 
-// normalizeResources checks the custom and the revocable resources.
 func (t *Task) normalizeResources(p *problems) {
 	p.between("the number of resources", len(t.Resources), 0, maxBlocks)
 	for name, amount := range t.Resources {

@@ -2,7 +2,7 @@ package job
 
 import "slices"
 
-// The values of Restart.When. Normalize leaves Always out, so that the jobs of earlier releases don't change.
+// The values of Restart.When. Normalize replaces Always with "", so that jobs stored by earlier releases don't appear changed.
 const (
 	Always    = "always"
 	OnFailure = "failure"
@@ -21,7 +21,7 @@ func (r *Restart) checkPolicy(p *problems, t Type) {
 // Predecessors returns the jobs of After and AfterStart. A name can appear twice.
 func (s *Spec) Predecessors() []string { return slices.Concat(s.After, s.AfterStart) }
 
-// CountOutcomes returns how many instances of the current version have ended for good in a phase.
+// CountOutcomes returns how many indexes of the current version have permanently ended in the given phase.
 func (j *Job) CountOutcomes(phase Phase) (n int) {
 	for slot, outcome := range j.Outcomes {
 		if outcome == phase && slot.Of(j.Current().Revision) {

@@ -56,7 +56,7 @@ func (r Route) Claim() string {
 	return r.Host
 }
 
-// IsWildcard reports whether a route's host stands for many.
+// IsWildcard reports whether a route's host is a wildcard, such as *.example.com.
 func IsWildcard(host string) bool { return strings.HasPrefix(host, "*.") }
 
 // WildcardOf returns the wildcard that stands for an exact host: *.example.com for shop.example.com. It's "" if there is none.
@@ -73,14 +73,14 @@ const (
 	maxRoutePath = 256
 )
 
-// Hosts and paths go into the proxy's files, so they have no character that means anything there.
+// Hosts and paths go into the proxy's configuration, so these patterns exclude all characters that are special there.
 var (
 	// The last label begins with a letter, which rules out IP addresses.
 	routeHost = regexp.MustCompile(`^(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	routePath = regexp.MustCompile(`^(/[A-Za-z0-9._~-]+)+$`)
 )
 
-// Valid reports whether the host and the path are as Normalize leaves them.
+// Valid reports whether the host and the path are valid and normalized.
 func (r Route) Valid() bool {
 	if r.IsTCP() {
 		return r.Host == "" && r.Path == ""
@@ -95,7 +95,7 @@ func validPath(path string) bool {
 	return path == "/" || len(path) <= maxRoutePath && routePath.MatchString(path) && !dotted
 }
 
-// RoutedPort returns the port in an instance's container that a Route.Port means, or 0.
+// RoutedPort resolves a Route.Port to the port number inside an instance's container. It returns 0 if there is no such port.
 func (t *Task) RoutedPort(port string, i *Instance) uint16 {
 	n := t.PortIndex(port)
 	if n < 0 {
@@ -108,7 +108,7 @@ func (t *Task) RoutedPort(port string, i *Instance) uint16 {
 	return uint16(number) //nolint:gosec // it's a port
 }
 
-// portNumber returns 0 for a text that isn't the number of a port.
+// portNumber parses a port number. It returns 0 if text isn't valid.
 func portNumber(text string) uint16 {
 	number, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *Spec) normalizeRoutes(p *problems) {
 	t.Routed = slices.Compact(t.Routed)
 }
 
-// joinCluster makes the network cluster the task's default, and refuses any other.
+// joinCluster puts the task on the "cluster" network, and reports a problem if the task names any other network.
 func (t *Task) joinCluster(p *problems, what string) {
 	if len(t.Networks) == 0 {
 		t.Networks = []string{clusternet.Name}
@@ -164,7 +164,7 @@ func (r *Route) normalizeTCP(p *problems, t *Task) {
 	r.Port = r.PortIn(t)
 }
 
-// PortIn returns the route's Port. A TCP route without one leads to its own number, if the task has no ports.
+// PortIn returns the route's Port. For a TCP route, the default is TCPPort if the task has no ports.
 func (r Route) PortIn(t *Task) string {
 	if r.IsTCP() && r.Port == "" && len(t.Ports) == 0 {
 		return strconv.Itoa(r.TCPPort)
@@ -252,7 +252,7 @@ func (j *Job) RoutedSince(r Route) (since time.Time) {
 			break
 		}
 	}
-	if j.Resumed.After(since) { // while it was stopped, another job may have taken them
+	if j.Resumed.After(since) { // while the job was stopped, another job may have taken the route
 		return j.Resumed
 	}
 	return since
@@ -266,12 +266,12 @@ func (j *Job) HasHadRoutes() bool {
 const (
 	// doorPatience is how long a draining instance waits for the front doors. A door that can't be reached must not hold up updates.
 	doorPatience = 30 * time.Second
-	// doorReload is how long a door may need to load the files that it has got.
+	// doorReload is how long a front door may need to reload after it receives new files.
 	doorReload = 2 * time.Second
 )
 
-// DrainEnd returns when to stop a draining instance. If it has routes, its time for finishing requests begins when the front doors have
-// dropped it.
+// DrainEnd returns when to stop a draining instance. For an instance with routes, the drain period starts only once the
+// front doors have stopped routing to it.
 func (j *Job) DrainEnd(i *Instance) time.Time {
 	drain := j.Spec().Update.Drain.Value()
 	switch {

@@ -57,10 +57,10 @@ type Templated struct {
 	Parent string `json:"parent,omitempty"`
 }
 
-// ValidName reports whether a job can have a name.
+// ValidName reports whether name is a valid job name.
 func ValidName(name string) bool { return len(name) <= 128 && jobName.MatchString(name) }
 
-// Templates returns the files that are templates, or those of a front door. Rendering.Files has the same order.
+// Templates returns the task's template files, followed by a front door's generated files. Rendering.Files has the same order.
 func (t *Task) Templates() (all []File) {
 	for _, f := range t.FileBlocks {
 		if f.Template {
@@ -78,7 +78,7 @@ func (j *Job) Rendering(revision int) *Rendering {
 	return nil
 }
 
-// Templating returns a version of each revision that has templates, and has instances or may get some.
+// Templating returns one version for each revision that has templates, and that has instances or may start some.
 func (j *Job) Templating(instances []*Instance) (all []*Version) {
 	if j.Stopped {
 		return nil
@@ -106,7 +106,7 @@ func (r *Rendering) Size() (size int) {
 	return size
 }
 
-// Deliverable returns the files that a running instance has yet to get, and the signals that it gets then.
+// Deliverable returns the files that a running instance has yet to receive, and the signals to send after delivering them.
 func (r *Rendering) Deliverable(templates []File, has Templated) (files []RenderedFile, signals []string) {
 	for n, f := range r.Files {
 		if t := templates[n]; f.Since > has.Delivered && t.OnChange != OnChangeRestart {
@@ -139,7 +139,7 @@ func (j *Job) TemplateNotes(instances []*Instance) (notes []string) {
 	return slices.Compact(notes)
 }
 
-// Behind returns the hosts of the serving instances that lack the latest files, each with the generation that the instance has.
+// Behind maps the host of each serving instance with outdated files to the generation that the instance has.
 func (j *Job) Behind(instances []*Instance) map[string]int {
 	hosts := map[string]int{}
 	for _, i := range instances {
@@ -173,7 +173,7 @@ func (r *Rendering) notes(s *Spec) (notes []string) {
 	return notes
 }
 
-// normalizeTemplates doesn't look at the content. Package jobfile checks that.
+// normalizeTemplates checks the template settings of the task's files. Package jobfile checks their content.
 func (s *Spec) normalizeTemplates(p *problems) {
 	for _, c := range s.Task.Containers {
 		p.require(len(c.Task.Templates()) == 0 || c.Lifecycle != "", "the files of a pod can't be templates")

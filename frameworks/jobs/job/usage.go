@@ -45,10 +45,10 @@ func (c Consumer) Compare(other Consumer) int {
 // Overflow implements ledger.Key.
 func (c Consumer) Overflow() Consumer { return Consumer{Person: c.Person} }
 
-// meter counts what a team's instances hold. State.Apply updates it, so the end of an instance and its usage are stored together, and
-// no failover can lose one of them or count it twice.
+// The meter type accumulates the resource usage of a team's instances. State.Apply updates it, so an instance's end and
+// its usage are stored together, and a failover can neither lose the usage nor count it twice.
 type meter struct {
-	// until is zero before counting begins. The ledger has all usage up to until, plus that of the instances that ended later.
+	// until is zero before metering starts. The ledger has all usage up to until, plus the usage of instances that ended later.
 	until  time.Time
 	ledger ledger.Ledger[Consumer]
 }
@@ -56,7 +56,7 @@ type meter struct {
 // Metered returns the time of the last Change.Metered. It's zero while usage isn't counted.
 func (s *State) Metered() time.Time { return s.meter.until }
 
-// Ledger returns what the team's jobs have used until now, including the instances that still run and the jobs that were purged.
+// Ledger returns the usage of the team's jobs up to now, including running instances and purged jobs.
 func (s *State) Ledger(now time.Time) ledger.Ledger[Consumer] {
 	if s.meter.until.IsZero() {
 		return nil
@@ -68,7 +68,6 @@ func (s *State) Ledger(now time.Time) ledger.Ledger[Consumer] {
 	return s.meter.ledger.Add(now, uses...)
 }
 
-// meterAfter returns the meter after a change.
 func (s *State) meterAfter(c Change) meter {
 	switch {
 	case len(c.Ledger) > 0:
@@ -86,7 +85,7 @@ func (s *State) meterAfter(c Change) meter {
 		case old == nil:
 		case holds(old) && !holds(i):
 			ended = append(ended, s.useOf(old, cmp.Or(c.EndedAt[i.ID], c.Time)))
-		case !holds(old) && holds(i) && c.Time.After(s.meter.until): // it counts again from now on, not from its launch
+		case !holds(old) && holds(i) && c.Time.After(s.meter.until): // count the instance again from now, not from its launch
 			return meter{c.Time, s.Ledger(c.Time)}
 		}
 	}
@@ -105,7 +104,7 @@ func (s *State) instance(job, id string) *Instance {
 	return nil
 }
 
-// holds reports whether an instance has resources. Those of an unreachable agent don't count.
+// holds reports whether an instance is holding resources. Instances on an unreachable agent don't count.
 func holds(i *Instance) bool { return i.Phase.Active() && i.Phase != Unreachable && !OutOfTouch(i) }
 
 // useOf returns an instance's usage up to a time, minus what the ledger already has. The result can be empty.

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// withSundayFirst rewrites a schedule whose week ends with Sunday, as in 7, 5-7 or FRI-SUN. The library knows Sunday only as 0.
+// withSundayFirst rewrites weekdays that end with Sunday, as in 7, 5-7 or FRI-SUN, because the cron library knows Sunday only as 0.
 func withSundayFirst(schedule string) string {
 	fields := strings.Fields(schedule)
 	if len(fields) != 5 || strings.HasPrefix(schedule, "@") {
@@ -21,7 +21,7 @@ func withSundayFirst(schedule string) string {
 	return strings.Join(fields, " ")
 }
 
-// listDays lists the days of a valid range that ends with Sunday. For anything else, it returns "".
+// listDays expands a valid range that ends with Sunday into a list of days, such as "5,6,0". For anything else, it returns "".
 func listDays(item string) string {
 	const sunday = 7
 	days, every, stepped := strings.Cut(item, "/")
@@ -44,7 +44,7 @@ func listDays(item string) string {
 	return strings.Join(list, ",")
 }
 
-// weekday returns the number in a text, or that of a day's name, or -1.
+// weekday parses a day's number or three-letter name. It returns -1 for anything else.
 func weekday(text string) int {
 	if n, err := strconv.Atoi(text); err == nil {
 		return n

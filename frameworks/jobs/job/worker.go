@@ -41,7 +41,7 @@ type IdleDispatches struct {
 	Idle []string `json:"idle"`
 }
 
-// DispatchID returns the ID of the dispatch that has started the job. The job must be one.
+// DispatchID returns the ID of the dispatch that created the job. The job must be a dispatch.
 func (s *Spec) DispatchID() string { return strings.TrimPrefix(s.Name, s.DispatchOf+dispatchMark) }
 
 // StatusOfDispatch describes a job that is a dispatch. waiting is why it lacks instances.
