@@ -9,25 +9,25 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// withoutDefaults returns a copy of a normalized job without the settings that Complete would fill in. Many defaults depend on other
-// settings, so it finds them by leaving out one field after the other.
+// withoutDefaults returns a copy of a normalized job without the settings that Complete would fill in. Many defaults
+// depend on other settings, so it finds them by trial: it clears one field at a time.
 func withoutDefaults(s *job.Spec) *job.Spec {
 	r := reduction{spec: clone(s), want: encode(completed(s))}
 	r.reduceFields(nil)
 	return r.spec
 }
 
-// reduction is a job from which defaults are being removed. Completing its spec always gives want.
+// reduction holds a job while its defaults are being removed. Invariant: encode(completed(spec)) equals want.
 type reduction struct {
 	spec *job.Spec
 	want []byte
 }
 
-// fieldPath leads from a job to a field, by the index of each field on the way. In a list, it selects that field in all
-// items, so that the work doesn't grow with the square of the list's length.
+// fieldPath locates a field in a job, as a sequence of struct field indexes. In a list, the path selects the field in
+// all items, so that the work isn't quadratic in the list's length.
 type fieldPath []int
 
-// in returns the fields of a job that the path leads to. The empty path leads to the job.
+// in returns the fields of s that the path selects. The empty path selects s itself.
 func (p fieldPath) in(s *job.Spec) []reflect.Value {
 	values := []reflect.Value{reflect.ValueOf(s)}
 	for _, index := range p {
@@ -60,7 +60,7 @@ func (r *reduction) reduceFields(parent fieldPath) {
 	}
 }
 
-// reduce clears the fields at a path that have their default.
+// reduce clears the fields at a path that have their default value, unless that would change the completed job.
 func (r *reduction) reduce(path fieldPath) {
 	if !slices.ContainsFunc(path.in(r.spec), func(v reflect.Value) bool { return !v.IsZero() }) {
 		return
@@ -80,7 +80,7 @@ func (r *reduction) reduce(path fieldPath) {
 	}
 }
 
-// completed returns a copy of a job with its defaults. Even an invalid job gets most of them.
+// completed returns a copy of a job with its defaults filled in. Even an invalid job gets most defaults.
 func completed(s *job.Spec) *job.Spec {
 	s = clone(s)
 	_ = Complete(s)
@@ -88,7 +88,7 @@ func completed(s *job.Spec) *job.Spec {
 }
 
 func encode(s *job.Spec) []byte {
-	data, _ := json.Marshal(s) // Normalize has done the same
+	data, _ := json.Marshal(s) // can't fail: Normalize has encoded the job, too
 	return data
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// readEnvFiles returns the variables in the files that an attribute names.
 func (f *File) readEnvFiles(a *hcl.Attribute, scope *hcl.EvalContext) (map[string]string, hcl.Diagnostics) {
 	value, problems := a.Expr.Value(scope)
 	if problems.HasErrors() || value.IsNull() {
@@ -40,7 +39,7 @@ func (f *File) readEnvFiles(a *hcl.Attribute, scope *hcl.EvalContext) (map[strin
 	return env, nil
 }
 
-// readEnvFile adds a file's variables. As under Docker Compose, they can refer to earlier ones, and to the command's environment.
+// readEnvFile adds a file's variables to env. As in Docker Compose, values can refer to earlier variables and to the process's environment.
 func (f *File) readEnvFile(path string, env map[string]string) error {
 	if f.dir == "" {
 		return errors.New("packages can't read your files")

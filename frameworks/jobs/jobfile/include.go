@@ -18,7 +18,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// include implements the function file. HCL normalizes the Unicode in strings, so other content gets a placeholder; see restore.
+// include implements the HCL function file(). HCL normalizes the Unicode in strings, so content that is binary or not
+// normalized is replaced with a placeholder; see restore.
 func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	if f.dir == "" {
 		return cty.NilVal, errors.New("packages can't read your files")
@@ -43,7 +44,8 @@ func (f *File) include(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	return cty.StringVal(standIn), nil
 }
 
-// restore replaces the placeholders in a job with their files' content. JSON text can't be binary, so only files can have such content.
+// restore replaces the placeholders from include with the real content. JSON strings can't be binary, so binary content
+// is allowed only as the content of a task's file.
 func (f *File) restore(s *job.Spec) error {
 	if len(f.standIns) == 0 {
 		return nil

@@ -24,7 +24,7 @@ func tokensOfScalar(v reflect.Value) hclwrite.Tokens {
 	return hclwrite.TokensForValue(cty.BoolVal(v.Bool()))
 }
 
-// tokensOfText writes a text of several lines as a heredoc, if that keeps it as it is.
+// tokensOfText formats a string as a heredoc if it has several lines and a heredoc preserves it exactly. Otherwise, it quotes the string.
 func tokensOfText(text string) hclwrite.Tokens {
 	invisible := func(r rune) bool { return r != '\n' && r != '\t' && !unicode.IsPrint(r) }
 	hasLines := strings.Count(text, "\n") >= 2 && strings.HasSuffix(text, "\n")

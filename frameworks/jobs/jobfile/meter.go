@@ -15,9 +15,9 @@ const (
 	// bytesPerStep is how many bytes of text cost one step, and stepsPerNumber is the cost of printing a number.
 	bytesPerStep   = 16
 	stepsPerNumber = 8
-	// maxNumberBits limits the binary exponent of a number, which decides how long it is in print.
+	// maxNumberBits limits a number's binary exponent, and thus its printed length.
 	maxNumberBits = 64
-	// maxValueDepth limits lists in lists. Comparing them takes quadratic time.
+	// maxValueDepth limits the nesting of lists, because comparing nested lists takes quadratic time.
 	maxValueDepth = 6
 )
 
@@ -32,10 +32,10 @@ func (m *meter) spend(steps int) {
 	}
 }
 
-// rule returns an error for a value that would be expensive where it's used.
+// rule returns an error if a value would be too expensive to use as an operand.
 type rule func(cty.Value) error
 
-// attach makes the operands of a node metered. It refuses the kinds of nodes that it doesn't know.
+// attach wraps a node's operands so that evaluating them is metered. It rejects unknown kinds of nodes.
 func (m *meter) attach(n hclsyntax.Node) error {
 	switch e := n.(type) {
 	case *hclsyntax.LiteralValueExpr, hclsyntax.ChildScope:
@@ -116,7 +116,7 @@ func (e metered) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	return v, nil
 }
 
-// charge pays for a value, with all that is in it.
+// charge spends steps in proportion to a value's size, including its elements.
 func (m *meter) charge(v cty.Value, depth int) error {
 	switch m.spend(1); {
 	case depth > maxValueDepth:
@@ -162,7 +162,7 @@ func checkKeys(path hcl.Traversal) error {
 	return nil
 }
 
-// primitive refuses lists, because finding one type for both results of a condition takes quadratic time.
+// primitive rejects lists, because unifying the types of a conditional's two results takes quadratic time.
 func primitive(v cty.Value) error {
 	if v.CanIterateElements() {
 		return errors.New("a condition can only choose between texts, numbers, true and false")

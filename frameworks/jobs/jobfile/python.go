@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/python"
 )
 
-// pythonModules returns the function python_modules. Packages may use it, because it reads nothing of the user's.
+// pythonModules returns the HCL function python_modules. Packages may use it, because it reads none of the user's files.
 func pythonModules() function.Function {
 	return function.New(&function.Spec{
 		VarParam: &function.Parameter{Name: "module", Type: cty.String},

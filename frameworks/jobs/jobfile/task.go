@@ -22,7 +22,7 @@ type TaskBlock struct {
 	Rest    hcl.Body       `hcl:",remain"`
 }
 
-// decodeJobs decodes the job blocks, which are all that a body may have.
+// decodeJobs decodes the job blocks in a body. Anything else in the body is an error.
 func (f *File) decodeJobs(body hcl.Body, scope *hcl.EvalContext) ([]job.Spec, hcl.Diagnostics) {
 	content, problems := body.Content(&hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{{Type: "job", LabelNames: []string{"name"}}}})
 	specs := make([]job.Spec, len(content.Blocks))
@@ -32,7 +32,7 @@ func (f *File) decodeJobs(body hcl.Body, scope *hcl.EvalContext) ([]job.Spec, hc
 	return specs, problems
 }
 
-// decodeJob decodes the task blocks by itself, because HCL's schemas have no optional labels.
+// decodeJob decodes a job block. It handles the task blocks separately, because HCL's schemas have no optional labels.
 func (f *File) decodeJob(block *hcl.Block, scope *hcl.EvalContext, s *job.Spec) hcl.Diagnostics {
 	rest := *block.Body.(*hclsyntax.Body) //nolint:forcetypeassert // parse makes no others
 	all := rest.Blocks
@@ -101,7 +101,7 @@ func (f *File) decodeTask(b *hclsyntax.Block, scope *hcl.EvalContext) (c job.Con
 	return c, problems
 }
 
-// enabledBlocks returns a copy of a body without the blocks that have `enabled = false`, and without that attribute in the others.
+// enabledBlocks returns a copy of a body without the blocks that have `enabled = false`. It strips the attribute from the remaining blocks.
 func enabledBlocks(body *hclsyntax.Body, scope *hcl.EvalContext) (_ *hclsyntax.Body, problems hcl.Diagnostics) {
 	result := *body
 	result.Blocks = nil
