@@ -79,7 +79,7 @@ func (t *translation) addChecks() {
 
 func rooted(path string) string { return "/" + strings.TrimPrefix(path, "/") }
 
-// addHealthChecks puts first the check that most needs to run on the agent. The scheduler runs the other checks.
+// addHealthChecks adds the health checks, starting with the check that most needs to run on the agent. The scheduler runs the rest.
 func (t *translation) addHealthChecks() {
 	for n, h := range t.HealthChecks {
 		c, all := t.healthCheck(h), t.task.Health
@@ -119,7 +119,7 @@ func (t *translation) healthCheck(h healthCheck) job.Check {
 	return c
 }
 
-// aim sets the port of a check.
+// aim sets a check's port from a port number or a port index.
 func (t *translation) aim(c *job.Check, field string, p checkedPort) {
 	if p.Port != 0 {
 		if n := slices.IndexFunc(t.task.Ports, func(o job.Port) bool { return o.Protocol != "udp" && (o.To == p.Port || o.Static == p.Port) }); n >= 0 {
@@ -161,7 +161,7 @@ func shellLine(words []string) string {
 	return strings.Join(each(words, func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }), " ")
 }
 
-// checkResult describes an Instance.Watched.
+// checkResult converts the value of Instance.Watched to Marathon's format.
 func checkResult(c *job.Check, result *int) object {
 	switch {
 	case c == nil || result == nil:

@@ -19,7 +19,7 @@ type warning struct {
 	Message string `json:"message"`
 }
 
-// A response has up to maxWarnings, and repeats the first maxWarningHeaders as headers. Proxies have 4 KiB for those.
+// A response has up to maxWarnings warnings, and repeats the first maxWarningHeaders as headers. Proxies allow only 4 KiB of headers.
 const maxWarnings, maxWarningHeaders = 1000, 8
 
 func (ch *change) warn(id string, warnings ...warning) {
@@ -40,7 +40,7 @@ func (c *call) withWarnings(ch *change, answer object) object {
 	return answer
 }
 
-// readKnown decodes the request's body without the fields that into lacks.
+// readKnown decodes the request's body, and returns a warning for each field that the target type doesn't have.
 func (c *call) readKnown(into any) ([]warning, error) {
 	var fields object
 	if err := c.read(&fields); err != nil {
@@ -101,7 +101,7 @@ func typeOfField(t reflect.Type, name string) reflect.Type {
 	return nil
 }
 
-// refuseUnsupported returns an error for a field of Marathon that we lack, and that an app must not run without.
+// refuseUnsupported returns an error if an app sets a Marathon field that Mezzo doesn't support and can't safely ignore.
 func refuseUnsupported(fields object) error {
 	for path := range strings.FieldsSeq("executor container/appc container/docker/credential") {
 		var value any = fields

@@ -10,10 +10,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// mesosName matches the names that Mesos-DNS and DC/OS resolve. The second group is there to tell them from names such as org.apache.mesos.Log.
+// mesosName matches the names that Mesos-DNS and DC/OS resolve. The second group detects false matches such as org.apache.mesos.Log.
 var mesosName = regexp.MustCompile(`(?i)((?:[\w-]+\.)+(?:mesos|thisdcos\.directory))(\.?[\w-])?`)
 
-// warnOfNames warns of the names in an app that don't resolve here. resolves says whether the app's tasks can resolve those of jobs.
+// warnOfNames warns about host names in an app that Mezzo doesn't resolve. resolves says whether the app's tasks can resolve job names.
 func (d *definition) warnOfNames(t *job.Task, resolves bool) {
 	d.warnOfVIPs()
 	seen := map[string]bool{}
@@ -32,7 +32,7 @@ func (d *definition) warnOfNames(t *job.Task, resolves bool) {
 	}
 }
 
-// eachText calls a function with the texts of a task that can have a host name.
+// eachText calls f with each string in a task that may contain a host name.
 func eachText(t *job.Task, prefix string, f func(field, text string)) {
 	f(prefix+"cmd", t.Command)
 	f(prefix+"args", strings.Join(t.Args, " "))

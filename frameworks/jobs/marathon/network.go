@@ -38,8 +38,9 @@ func (d *definition) completeNetworks() {
 	}
 }
 
-// applyDefaultNetwork puts a change's apps and pods on the network cluster, if that is the team's default and they name no other network.
-// Those that already run elsewhere stay there. An app keeps its mode, and so its kind of ports, so that its file means the same as before.
+// applyDefaultNetwork puts a change's apps and pods on the "cluster" network, if it's the team's default and they name
+// no other network. Apps that already run on another network stay there. An app keeps its network mode, and thus its
+// kind of ports, so its file means the same as before.
 func (c *call) applyDefaultNetwork(ch *change) {
 	if c.team.Site().TeamDefault != clusternet.Name {
 		return
@@ -58,7 +59,7 @@ func (c *call) applyDefaultNetwork(ch *change) {
 	}
 }
 
-// target is a port of a definition. If it has no host port, it's not among the task's ports, and has only a number.
+// target is a port in an app's definition. A port without a host port isn't among the task's ports, and has only a number.
 type target struct {
 	name   string
 	number int
@@ -111,12 +112,11 @@ func (t *translation) addMappings() {
 	}
 }
 
-// variable returns the name of a port's variable.
 func variable(port string) string {
 	return "PORT_" + strings.ToUpper(strings.ReplaceAll(port, "-", "_"))
 }
 
-// addPort adds a port. The task also finds it in a variable that is named after the declared number.
+// addPort adds a port to the task. If declared isn't 0, the variable PORT_<declared> also gets the port's number.
 func (t *translation) addPort(p port, declared int, numbers job.Port) {
 	index := strconv.Itoa(len(t.targets))
 	numbers.Name, numbers.Protocol = cmp.Or(p.Name, "port"+index), strings.Replace(p.Protocol, "udp,tcp", "tcp,udp", 1)
@@ -131,7 +131,7 @@ func (t *translation) addPort(p port, declared int, numbers job.Port) {
 	}
 }
 
-// firstInnerPort is where the numbers begin for ports that have neither a host port nor a container port.
+// firstInnerPort is the first number assigned to ports that have neither a host port nor a container port.
 const firstInnerPort = 20000
 
 // addInnerPort adds a port that is only reachable at the container's address.

@@ -23,7 +23,7 @@ func podRoutes() []route {
 	}
 }
 
-// scope says whether a request leaves out the team's apps or its pods. Groups, deployments and the queue have both.
+// scope says whether a request excludes the team's apps or its pods. Groups, deployments and the queue include both.
 type scope struct{ noApps, noPods bool }
 
 func scopeOf(path string) scope {
@@ -132,7 +132,7 @@ func (c *call) killPodInstances(j *job.Job) (any, error) {
 	return lazily(chosen, func(i *job.Instance) object { return killedInstance(j, i) }), nil
 }
 
-// forPod returns the same action for a pod, if that is what it's about.
+// forPod returns the pod variant of an action if pod is set.
 func (a action) forPod(pod bool) action {
 	if pod {
 		a.Action = strings.Replace(a.Action, "Application", "Pod", 1)

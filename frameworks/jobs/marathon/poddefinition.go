@@ -155,7 +155,7 @@ func (p *pod) definition() *definition {
 	return &definition{ID: p.ID, Instances: p.Scaling.Instances, pod: p}
 }
 
-// stored returns what to encode for a definition.
+// stored returns the value to encode when a definition is stored.
 func (d *definition) stored() any {
 	if d.pod == nil {
 		return d
@@ -165,7 +165,7 @@ func (d *definition) stored() any {
 	return storedPod{&p}
 }
 
-// parsePod returns the definition of the pod with some fields.
+// parsePod parses a pod's JSON fields, and fills in the defaults.
 func parsePod(fields object) (*definition, error) {
 	app, p := defaults(), &pod{ExecutorResources: resources{CPUs: 0.1, Mem: 32, Disk: 10}}
 	p.Scaling.Kind, p.Scaling.Instances, p.Scheduling.KillSelection = "fixed", 1, app.KillSelection

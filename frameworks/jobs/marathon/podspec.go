@@ -21,7 +21,7 @@ type podTranslation struct {
 	role     string
 }
 
-// maxContainers limits the work before the job is checked.
+// maxContainers limits a pod's containers, to bound the work that is done before the job is validated.
 const maxContainers = 32
 
 // validName matches the names of containers, endpoints and volumes.
@@ -46,7 +46,7 @@ func (d *definition) podSpec(role string) (job.Spec, error) {
 	return s, t.problems.err
 }
 
-// rounded returns an amount as the master counts it, so that the parts of a pod add up.
+// rounded rounds an amount as the master does, so that the parts of a pod add up.
 func rounded(amount float64) float64 { return math.Round(amount*1000) / 1000 }
 
 // check applies the rules that pods have and apps don't.
@@ -78,7 +78,7 @@ func (t *podTranslation) check() {
 
 func number(port *int) int { return *cmp.Or(port, new(0)) }
 
-// transport returns the Protocol of the job's port. Marathon takes any word, and people write "http".
+// transport returns the protocol for the job's port. Marathon accepts any word, such as "http", so everything but "udp" means TCP.
 func (e endpoint) transport() string {
 	isUDP := func(protocol string) bool { return strings.EqualFold(protocol, "udp") }
 	switch others := slices.DeleteFunc(slices.Clone(e.Protocol), isUDP); len(others) {
@@ -90,7 +90,7 @@ func (e endpoint) transport() string {
 	return "tcp,udp"
 }
 
-// podPaths turns the fields of an app into those of a pod or a container.
+// podPaths maps an app's field paths to a pod's or a container's, for error messages.
 var podPaths = strings.NewReplacer(
 	"/instances", "scaling/instances", "/upgradeStrategy", "scheduling/upgrade", "/constraints", "scheduling/placement/constraints",
 	"/acceptedResourceRoles", "scheduling/placement/acceptedResourceRoles", "/killSelection", "scheduling/killSelection",
@@ -98,7 +98,7 @@ var podPaths = strings.NewReplacer(
 	"/container/", "", "/env/", "environment/", "/healthChecks", "healthCheck", "/fetch", "artifacts",
 )
 
-// asApp returns the job of an app that has the pod's networks and endpoints. at is where the app's fields are in the pod.
+// asApp translates app to a job, after adding the pod's networks and endpoints. at is the prefix for field paths in errors and warnings.
 func (t *podTranslation) asApp(at string, app object) (s job.Spec) {
 	path := func(field any) string { return at + strings.TrimPrefix(podPaths.Replace(fmt.Sprint(field)), "/") }
 	app["id"], app["networks"], app["requirePorts"] = t.problems.ID, t.Networks, t.joins(hostMode)
@@ -132,7 +132,7 @@ func (t *podTranslation) asApp(at string, app object) (s job.Spec) {
 	return s
 }
 
-// scheduling returns the app for the pod itself.
+// scheduling returns an app definition with the pod-level settings.
 func (t *podTranslation) scheduling() object {
 	s, volumes := t.Scheduling, []object{}
 	for _, v := range t.Volumes {
@@ -150,7 +150,7 @@ func (t *podTranslation) scheduling() object {
 	}
 }
 
-// overlay returns the pod's labels or variables together with a container's.
+// overlay merges the pod's labels or variables with a container's. The container's take precedence.
 func overlay[T any](pod, container map[string]T) map[string]T {
 	all := map[string]T{}
 	maps.Copy(all, pod)
@@ -190,7 +190,7 @@ func (t *podTranslation) container(at string, c *podContainer) job.Container {
 	return out
 }
 
-// mounts adds the mounts of the pod's folders to out, and returns the others as an app's volumes.
+// mounts adds a container's ephemeral and persistent mounts to out, and returns its secret and host mounts as an app's volumes.
 func (t *podTranslation) mounts(at string, c *podContainer, out *job.Container) (volumes []volume) {
 	for _, m := range c.VolumeMounts {
 		n := slices.IndexFunc(t.Volumes, func(v podVolume) bool { return v.Name == m.Name })
@@ -238,7 +238,7 @@ func (t *podTranslation) healthChecks(at string, c *podContainer) []healthCheck 
 	return []healthCheck{h}
 }
 
-// renameVariables replaces the variables of an app with those of a container. declared has those from the pod's definition.
+// renameVariables replaces an app's generated variables with the equivalents for a pod's container. declared has the user's own variables.
 func (t *podTranslation) renameVariables(c *job.Container, declared object) {
 	env, aliases := map[string]string{"MARATHON_CONTAINER_ID": c.Name}, map[string]string{"MARATHON_APP_VERSION": c.Task.EnvAliases["MARATHON_APP_VERSION"]}
 	for _, e := range t.endpoints() {

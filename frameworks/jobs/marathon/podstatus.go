@@ -9,7 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// timed adds the times that each kind of status has.
+// timed adds the timestamp fields that every kind of status has.
 func timed(since time.Time, status object) object {
 	status["statusSince"], status["lastUpdated"], status["lastChanged"] = stamp(since), stamp(since), stamp(since)
 	return status
@@ -122,7 +122,7 @@ func killedInstance(j *job.Job, i *job.Instance) object {
 	}
 }
 
-// podChanged adds the events about an instance of a pod, which t describes.
+// podChanged adds the events for a change to a pod's instance. t is the instance in Marathon's format.
 func (s *stream) podChanged(t task, before *job.Instance, e job.Event) {
 	i := e.Instance
 	for n, c := range i.Containers {

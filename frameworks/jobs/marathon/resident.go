@@ -18,7 +18,7 @@ type persistent struct {
 	Constraints [][]string `json:"constraints,omitempty"`
 }
 
-// volume returns the volume at a path in the sandbox. field is where the definition has it.
+// volume converts p to a persistent volume at a path in the sandbox. field is the JSON path for error messages.
 func (p *persistent) volume(path, field string) (job.Persistent, error) {
 	if p.Type != "" && !strings.EqualFold(p.Type, "root") || p.MaxSize != 0 || p.ProfileName != "" || len(p.Constraints) > 0 {
 		return job.Persistent{}, invalid(field, "only the type root is supported, without maxSize, profileName and constraints")
@@ -32,7 +32,7 @@ type residency struct {
 	TaskLostBehavior                 string `json:"taskLostBehavior"`
 }
 
-// completeResident gives an app with persistent volumes its other defaults. given has the fields that it was decoded from.
+// completeResident fills in the defaults that differ for an app with persistent volumes. given has the app's original JSON fields.
 func (d *definition) completeResident(given object) {
 	if !slices.ContainsFunc(d.Container.Volumes, func(v volume) bool { return v.Persistent != nil }) {
 		return
@@ -60,7 +60,7 @@ func (t *translation) addPersistent(v volume) {
 	t.task.Persistent, t.err = append(t.task.Persistent, p), cmp.Or(t.err, err)
 }
 
-// addPlacement adds the roles and the order of kills. role is the team's.
+// addPlacement translates acceptedResourceRoles and killSelection. role is the team's role.
 func (t *translation) addPlacement(s *job.Spec, role string) {
 	if slices.ContainsFunc(t.AcceptedResourceRoles, func(r string) bool { return r != "*" }) {
 		s.Roles = slices.Compact(slices.Sorted(slices.Values(t.AcceptedResourceRoles)))
@@ -71,7 +71,7 @@ func (t *translation) addPlacement(s *job.Spec, role string) {
 	t.require(s.KillFirst != "", "killSelection", "must be YOUNGEST_FIRST or OLDEST_FIRST")
 }
 
-// checkPlacement refuses in a dry run what a submission would.
+// checkPlacement runs a submission's checks of persistent volumes and roles, so that a dry run fails in the same way.
 func (c *call) checkPlacement(ch *change) error {
 	for _, s := range ch.Jobs {
 		if j := c.state.Job(s.Name); j != nil {
@@ -100,7 +100,7 @@ func localVolumesOf(j *job.Job, i *job.Instance) (all []localVolume) {
 	return all
 }
 
-// withSuspended returns a job's instances, and then the ended ones that still have persistent volumes.
+// withSuspended returns a job's instances, followed by the ended instances that still have persistent volumes.
 func (c *call) withSuspended(j *job.Job) []*job.Instance {
 	all, homes, v := c.state.Instances(j.Name), c.state.Residences(j.Name), j.Current()
 	if len(homes) == 0 {
