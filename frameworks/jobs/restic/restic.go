@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// Folder is where the task has the volume.
+	// Folder is the volume's mount path in the restic task.
 	Folder = "/volume"
-	// DefaultImage is the one that restic's authors publish.
+	// DefaultImage is restic's official image.
 	DefaultImage = "restic/restic:0.18.0"
 )
 
@@ -60,10 +60,10 @@ func Job(team string, run transfer.Run, repository job.Repository, taken time.Ti
 	return s, err
 }
 
-// Output is what a task has printed.
+// Output is the parsed stdout of a restic task.
 type Output struct {
 	Progress job.Progress
-	// Note says what there is to know about a task that has succeeded.
+	// Note has remarks for the user about a task that succeeded.
 	Note string
 	// Snapshots has the latest backups of the volume, the newest last.
 	Snapshots []job.Snapshot
@@ -99,7 +99,7 @@ func ReadOutput(text string) (out Output) {
 	return out
 }
 
-// ReadFailure returns why a task has failed, from the end of its stderr. It's empty if that says nothing.
+// ReadFailure returns why a task failed, given the end of its stderr. It returns "" if stderr is empty.
 func ReadFailure(text string) string {
 	var first, last, verdict string
 	for line := range strings.Lines(text) {
@@ -118,7 +118,7 @@ func ReadFailure(text string) string {
 	return redact(verdict + " (" + strings.Replace(first, "ignoring error for ", "", 1) + ")")
 }
 
-// plain returns the words in a line that newer versions of restic write as JSON.
+// plain extracts the message from a line that newer versions of restic write as JSON. It returns other lines unchanged.
 func plain(line string) string {
 	var message struct {
 		Message string `json:"message"`
@@ -135,5 +135,5 @@ func plain(line string) string {
 
 var credentials = regexp.MustCompile(`://[^/\s]*@`)
 
-// redact removes the credentials from URLs. Whoever may view a job sees why its backup has failed.
+// redact removes credentials from URLs, because anyone who may view a job can see why its backup failed.
 func redact(text string) string { return credentials.ReplaceAllString(text, "://") }
