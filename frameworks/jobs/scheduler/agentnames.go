@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// noHost stands for an agent without a valid name or address. It never resolves (RFC 6761).
+	// noHost is the placeholder for an agent without a valid name or address. It never resolves (RFC 6761).
 	noHost = "invalid"
-	// maxAttribute limits an attribute's value, in bytes. Jobs' regular expressions run over it.
+	// maxAttribute limits an attribute's value, in bytes, because jobs' regular expressions are matched against the value.
 	maxAttribute = 4 << 10
 )
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,253}$`)
 
-// checkNames replaces or drops invalid values that an agent reports about itself. Its host name and address go into the
-// templates, variables and endpoints of tasks on other agents, where a newline or a quote could become code. If only
-// one of the two is valid, it replaces the other. If neither is, the agent gets no tasks.
+// checkNames replaces or drops invalid values that an agent reports about itself. The host name and address go into the
+// templates, variables and endpoints of tasks on other agents, where a newline or a quote could inject code. If only
+// one of the two is valid, it's used for both. If neither is valid, the agent gets no tasks.
 func checkNames(a *fleet.Agent) {
 	host, address := validHost(a.Host), validHost(a.Address)
 	a.Closed = a.Closed || host == "" && address == ""
@@ -33,7 +33,7 @@ func checkNames(a *fleet.Agent) {
 	a.Attributes["hostname"] = a.Host
 }
 
-// validHost returns a host name or an IP address as it is, and "" for any other text.
+// validHost returns text if it's a host name or an IP address, and "" otherwise.
 func validHost(text string) string {
 	ip, err := netip.ParseAddr(text)
 	if hostName.MatchString(text) || err == nil && (ip.Zone() == "" || hostName.MatchString(ip.Zone())) { // a zone can be any text

@@ -17,11 +17,11 @@ import (
 const (
 	// launchPatience is how long the task that runs restic may wait for room.
 	launchPatience = 10 * time.Minute
-	// progressPause is the time between two looks at that task's progress.
+	// progressPause is the interval for polling the restic task's progress.
 	progressPause = time.Second
 )
 
-// backUp waits for other backups to the same repository, because restic locks the repository while it removes old backups.
+// backUp runs a backup. It first waits for other backups to the same repository, because restic locks the repository while pruning.
 func (o *operation) backUp(ctx context.Context) error {
 	done, err := o.session.repositories.Take(ctx, o.Series.Secret, 1)
 	if err != nil {
@@ -39,7 +39,7 @@ func (o *operation) backUp(ctx context.Context) error {
 	return err
 }
 
-// restore fills a new volume while the jobs keep running with the old one.
+// restore restores a backup into a new volume while the jobs keep running with the old volume, and then switches over.
 func (o *operation) restore(ctx context.Context) error {
 	c := o.Copies[0]
 	agent := o.agent(c.At.Agent)
@@ -61,7 +61,7 @@ func (o *operation) restore(ctx context.Context) error {
 	return o.replace(ctx, volumes[c.Scratch].ID)
 }
 
-// runRestic starts the operation's job, and waits for its end. id is that of the volume that it mounts, if that exists.
+// runRestic starts the operation's restic job, and waits for it to end. id is the ID of the volume to mount, or "" for a new volume.
 func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, error) {
 	t := o.session.team
 	repository, err := job.RepositoryIn(t.State().Secrets, o.Series.Secret)
@@ -90,7 +90,7 @@ func (o *operation) runRestic(ctx context.Context, id string) (restic.Output, er
 	return restic.Output{}, errors.New("restic: " + strings.Replace(why, job.RaiseMem, "raise mem in the backup block", 1))
 }
 
-// awaitRun waits for the first instance of the operation's job to end, and returns it. A retry would find that instance's files.
+// awaitRun returns the restic job's first instance once it has ended. Retries don't count: they would find the first instance's files.
 func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 	var looked time.Time
 	for began := time.Now(); ; {
@@ -113,11 +113,11 @@ func (o *operation) awaitRun(ctx context.Context) (*job.Instance, error) {
 	}
 }
 
-// measure records restic's progress. Older versions of restic report none for a restore, so it uses the new volume's size.
+// measure records restic's progress. For a restore it uses the new volume's size, because older restic versions report no progress.
 func (o *operation) measure(ctx context.Context, framework string, i *job.Instance) {
 	agent := o.agent(i.Agent)
 	if o.Kind == job.RestoreVolume {
-		volumes, _ := agent.list(ctx) // it's only for the progress bar
+		volumes, _ := agent.list(ctx) // the size is only for the progress bar
 		o.done.Store(volumes[o.Copies[0].Scratch].Used)
 	} else if p := restic.ReadOutput(agent.tail(ctx, framework, i.ID, "stdout")).Progress; p.Total > 0 {
 		o.done.Store(p.Done)

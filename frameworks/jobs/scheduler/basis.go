@@ -9,14 +9,14 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// ErrStale means that a request wasn't carried out, because a job is no longer as its Basis says.
+// ErrStale means that a request wasn't carried out, because a job has changed since the request's Basis was recorded.
 var ErrStale = errors.New("the job has changed meanwhile")
 
-// Basis has the jobs that the decision about a request depends on, by name, as they were at the time of the decision.
+// Basis records the state of the jobs that the decision about a request depended on, by job name.
 type Basis map[string]edition
 
-// edition identifies a job's state at one time. It's zero if there is no job. A job that is purged and run again has
-// the same version numbers as before, but different times.
+// edition identifies a job's state at one time. It's zero if there is no job. It includes the version's time, because a
+// job that is purged and run again reuses the version numbers.
 type edition struct {
 	version int
 	created time.Time
@@ -30,19 +30,20 @@ func editionOf(j *job.Job) edition {
 	return edition{j.Current().Number, j.Current().Time.UTC().Round(0), j.Stopped}
 }
 
-// Add adds a job, which is nil if there is none with the name.
+// Add records a job's current state. j is nil if no job has the name.
 func (b Basis) Add(name string, j *job.Job) { b[name] = editionOf(j) }
 
 type basisKey struct{}
 
-// WithBasis makes a team's methods return ErrStale, and change nothing, unless the jobs are still as they were.
+// WithBasis returns a context with which a team's methods return ErrStale, and change nothing, if a job in b has changed.
 func WithBasis(ctx context.Context, b Basis) context.Context {
 	return context.WithValue(ctx, basisKey{}, b)
 }
 
 type headKey struct{}
 
-// FromHead makes a team's methods fail, and change nothing, if the head no longer has these workers when the call gets its turn.
+// FromHead returns a context with which a team's methods fail, and change nothing, if the head no longer has these
+// workers when the call reaches the core.
 func FromHead(ctx context.Context, name string, workers []string) context.Context {
 	return context.WithValue(ctx, headKey{}, func(c *core.Core) error { return c.CheckHead(name, workers...) })
 }

@@ -18,7 +18,7 @@ import (
 // defaultUser runs the tasks that get no user from their job, their team, their image or policies.
 const defaultUser = "nobody"
 
-// errChosen ends a session whose framework was made with another role or user.
+// errChosen ends a session because the team's role or user has changed since its framework was created.
 var errChosen = errors.New("the team has another role or user")
 
 // FrameworkRole returns the role of the team's tasks.
@@ -29,7 +29,7 @@ func (t *Team) FrameworkRole() string {
 	return cmp.Or(t.choice().Role, resource.DefaultRole)
 }
 
-// DefaultUser returns who runs a task that names no user and has no image.
+// DefaultUser returns the user for a task that has neither a user nor an image.
 func (t *Team) DefaultUser() string { return cmp.Or(t.User, t.LocalUser, t.choice().User, defaultUser) }
 
 func (t *Team) choice() job.Choice {
@@ -39,8 +39,8 @@ func (t *Team) choice() job.Choice {
 	return t.State().Choice
 }
 
-// choose waits until the master says which role and user the team can have, unless the configuration names them. The team keeps
-// its current role and user for as long as policies allow. If they change, choose stores them and returns errChosen.
+// choose asks the master which role and user the team can have, retrying until it answers, unless the configuration sets both. The
+// team keeps its current role and user for as long as policies allow. If either changes, choose stores them and returns errChosen.
 func (s *session) choose(ctx context.Context) error {
 	t := s.team
 	if t.Principal == "" || t.Role != "" && t.User+t.LocalUser != "" {

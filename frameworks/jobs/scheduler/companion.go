@@ -12,10 +12,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// launchInOrder returns the operations that launch a main task and its companions: a group for each init step, and one for the rest. The
-// agent keeps the order, so the instance has all of its resources from the start, and goes on while no scheduler leads.
+// launchInOrder returns the operations that launch a main task and its companions: a task group for each init step, and
+// another for the rest. The agent enforces the order, so the instance has all of its resources from the start, and
+// proceeds even without a leading scheduler.
 //
-// The executor has the instance's ID, and what the tasks share: the network, the ports, the GPUs and the persistent volumes.
+// The executor has the instance's ID, and owns what the tasks share: the network, the ports, the GPUs and the persistent volumes.
 func (t *Team) launchInOrder(l placement.Launch, used resource.Resources) (ops []*mesos.Offer_Operation) {
 	whole := task{&l.Version.Spec.Task, &l.Instance, l.Version}
 	executor := &mesos.ExecutorInfo{
@@ -54,7 +55,7 @@ func setLabel(info *mesos.TaskInfo, key, value string) {
 	info.Labels = &mesos.Labels{Labels: labels}
 }
 
-// memberLaunch returns the launch of one of an instance's tasks as if it were the only one.
+// memberLaunch returns a copy of l that describes only the member m, as if m were the instance's only task.
 func memberLaunch(l placement.Launch, m job.Container) placement.Launch {
 	v, whole := *l.Version, &l.Version.Spec.Task
 	v.Spec.Task = m.Task
@@ -72,7 +73,7 @@ func (t *Team) describeMember(whole placement.Launch, m job.Container, used reso
 	l.Instance.ID, l.Peers = l.Instance.TaskID(m.Name), nil
 	info := t.describeTask(l, used)
 	if m.Lifecycle != "" {
-		// With this name, commands such as `mezzo logs` find it as JOB/NAME, and the main task as JOB.
+		// With this name, commands such as `mezzo logs` find the member as JOB/NAME, and the main task as JOB.
 		info.Name, info.Discovery = new(job.DNSName(l.Instance.Job+"/"+m.Name)), nil
 		// A program that reads PORT must not take the main task's port.
 		_, set := m.Task.Env["PORT"]

@@ -15,10 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// tableLifetime is how long a table is used while the store doesn't change. Certificates can expire meanwhile.
+// tableLifetime is how long the routing table is cached if the store doesn't change. It's limited because certificates can expire.
 const tableLifetime = time.Minute
 
-// Doors has what the teams share about routes and ports. Set its fields before the first call. It's then safe for concurrent use.
+// Doors holds the route and port state that all teams share. Set its fields before first use. It's then safe for concurrent use.
 type Doors struct {
 	Store *store.Store
 	// Certificates can be nil.
@@ -36,7 +36,7 @@ type Doors struct {
 	holds holdCache
 }
 
-// current returns the table for what is stored.
+// current returns the routing table for the stored state, and rebuilds the cached table if necessary.
 func (d *Doors) current() *frontdoor.Table {
 	d.tableMu.Lock()
 	defer d.tableMu.Unlock()
@@ -55,7 +55,7 @@ func (d *Doors) current() *frontdoor.Table {
 // claim reserves a request's routes against other requests, until the routes are stored.
 type claim struct{ team *Team }
 
-// take returns an error if another job has one of the submission's routes, or is about to.
+// take reserves a submission's routes. It returns an error if another job has or is reserving one of the routes.
 func (c *claim) take(s job.Submission) error {
 	d, wanted := c.team.Doors, frontdoor.Claims(c.team.Name, s)
 	if d == nil || len(wanted) == 0 {
@@ -82,7 +82,7 @@ func (c *claim) release() {
 	}
 }
 
-// takeForRollback takes the routes of the version that a job would go back to. j can be nil.
+// takeForRollback reserves the routes of the version that a job would roll back to. j can be nil.
 func (c *claim) takeForRollback(j *job.Job, r job.Rollback) error {
 	if j == nil || r.Target(j) == nil {
 		return nil // the core says what is missing
@@ -98,7 +98,7 @@ func (t *Team) checkRoutes(s job.Submission) error {
 	return frontdoor.Conflict(frontdoor.Routes(t.Store.States()), t.Name, s)
 }
 
-// RouteStatus returns how a job's routes are doing.
+// RouteStatus returns the status of a job's routes.
 func (t *Team) RouteStatus(j *job.Job) []job.RouteStatus {
 	if t.Doors == nil || len(j.WantedRoutes()) == 0 {
 		return nil
@@ -126,7 +126,7 @@ func (s *session) watchDoors(ctx context.Context) error {
 	}
 }
 
-// unrouted returns the IDs of the draining instances that all doors have just dropped.
+// unrouted returns the IDs of the draining instances that no front door routes to anymore, and that aren't yet marked as Unrouted.
 func (t *Team) unrouted() (ids []string) {
 	var waiting []*job.Instance
 	state := t.State()
@@ -152,7 +152,7 @@ func (t *Team) unrouted() (ids []string) {
 	return ids
 }
 
-// doorLabels returns the labels that let front doors reach a task, or make it a front door. Such a task is only on the network cluster.
+// doorLabels returns the labels for a task that has routes or is a front door. Such a task uses only the "cluster" network.
 func (t task) doorLabels() map[string]string {
 	labels := map[string]string{}
 	var ports []uint16
@@ -169,7 +169,7 @@ func (t task) doorLabels() map[string]string {
 	return labels
 }
 
-// doorForwards returns which ports of its machine lead to a front door.
+// doorForwards returns the port mappings from the machine to a front door's container.
 func doorForwards(d *job.FrontDoor) (all []clusternet.Forward) {
 	forward := func(outer, inner int) {
 		//nolint:gosec // Normalize has checked the ports

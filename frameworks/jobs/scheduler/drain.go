@@ -14,12 +14,11 @@ import (
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// noReports is the JSON of no reports.
 const noReports = "{}"
 
 // frameworkLabels has the framework's labels that change.
 type frameworkLabels struct {
-	// drains and borrowing are the values that the master has, or will have.
+	// drains and borrowing are the values that were last sent to the master.
 	drains    string
 	borrowing bool
 	// user is the framework's original user, if the team has another user now. The master refuses updates without the original.
@@ -42,13 +41,13 @@ func (s *session) announce(o *mesos.InverseOffer) {
 	s.core.Fleet.Announce(id, agent, start, end)
 }
 
-// sendLabels sends the framework's labels if they have changed. They report drain progress, and whether the team wants borrowed offers.
+// sendLabels sends the framework's labels if they have changed. The labels report drain progress, and whether the team wants to borrow.
 func (s *session) sendLabels(borrowing bool) {
 	reports := map[string]evacuate.Report{}
 	for agent, r := range s.core.Rollouts.DrainReports() {
 		reports[agent] = evacuate.Report(r)
 	}
-	text, _ := json.Marshal(reports) // its times fit into nanoseconds
+	text, _ := json.Marshal(reports) // can't fail: the times are in range
 	if string(text) == cmp.Or(s.labels.drains, noReports) && borrowing == s.labels.borrowing || s.backlog.full() {
 		return
 	}
@@ -73,7 +72,7 @@ func (l frameworkLabels) message() *mesos.Labels {
 
 var firstUser = regexp.MustCompile(`'FrameworkInfo.user' .* from '(.+)' to '`)
 
-// reportRejected reports whether a rejected call came from sendLabels, and repeats it if it only had the wrong user.
+// reportRejected reports whether a rejected call came from sendLabels. If the call only had the wrong user, it schedules a retry.
 func (s *session) reportRejected(call *calls.Call, err error) bool {
 	if reports, _ := evacuate.Reports(call.GetUpdateFramework().GetFrameworkInfo()); reports == nil {
 		return false

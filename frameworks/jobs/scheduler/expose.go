@@ -24,7 +24,7 @@ func (t *Team) checkExposures(specs []job.Spec) error {
 	return nil
 }
 
-// principalOf returns what the network calls an entry of Exposure.Teams.
+// principalOf returns the principal by which the network identifies an entry of Exposure.Teams.
 func (t *Team) principalOf(team string) (principal string, found bool) {
 	switch {
 	case team == job.AllTeams:
@@ -35,7 +35,7 @@ func (t *Team) principalOf(team string) (principal string, found bool) {
 	return t.PrincipalOf(team)
 }
 
-// withExposures tells the network cluster which of a task's ports other teams may reach.
+// withExposures adds the label that tells the "cluster" network which of a task's ports other teams may reach.
 func (t *Team) withExposures(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	exposures := t.exposures(l)
 	for _, network := range info.GetContainer().GetNetworkInfos() {
@@ -47,7 +47,7 @@ func (t *Team) withExposures(l placement.Launch, info *mesos.TaskInfo) *mesos.Ta
 	return info
 }
 
-// exposures leaves out the teams that have been removed since the job was submitted, and those that have no principal.
+// exposures returns a task's exposed ports. It omits teams that have no principal, or were removed after the job was submitted.
 func (t *Team) exposures(l placement.Launch) (all []clusternet.Exposure) {
 	task := &l.Version.Spec.Task
 	for _, e := range task.Expose {

@@ -28,18 +28,18 @@ const (
 	// maxSyncWorkers is how many agents receive files at once. Each agent receives one instance's files at a time.
 	maxSyncWorkers  = 32
 	deliveryTimeout = 30 * time.Second
-	// A delivery has failed for good after maxRefusals refusals, or after any errors for retryDeadline. An agent that stays away becomes
-	// unreachable sooner, and its instances get their files when it's back.
+	// A delivery counts as failed after maxRefusals refusals, or after failing in any way for retryDeadline. An agent
+	// that is down becomes unreachable before then, and its instances get their files when the agent is back.
 	maxRefusals     = 3
 	retryDeadline   = 5 * time.Minute
 	maxRetryBackoff = 15 * time.Second
 )
 
-// fileSyncer copies rendered templates into running containers, through sessions with the team's own rights. It compares what is
-// stored with what each instance is known to have, so the next leader can continue its work. An instance may get a signal twice.
+// fileSyncer copies rendered templates into running containers, using nested container sessions with the team's own rights. It compares
+// the stored files with what each instance is known to have, so the next leader can continue the work. An instance may get a signal twice.
 type fileSyncer struct {
 	session *session
-	// pending has the instances that are behind, and busy the agents that are getting files.
+	// pending has the deliveries for instances with outdated files, by instance ID. busy has the agents that are receiving files.
 	pending map[string]*delivery
 	busy    map[string]bool
 }
@@ -55,7 +55,7 @@ type delivery struct {
 	failing, next      time.Time
 }
 
-// refusedError is a failure that waiting is unlikely to repair.
+// refusedError is a failure that a retry is unlikely to fix.
 type refusedError struct{ error }
 
 func (s *session) syncFiles(ctx context.Context) error {
@@ -87,7 +87,6 @@ func (s *session) syncFiles(ctx context.Context) error {
 	}
 }
 
-// due returns the deliveries to try now, by agent.
 func (f *fileSyncer) due(state *job.State, now time.Time) map[string][]*delivery {
 	known, due := f.pending, map[string][]*delivery{}
 	f.pending = map[string]*delivery{}
@@ -128,13 +127,13 @@ func (f *fileSyncer) syncAgent(ctx context.Context, all []*delivery) {
 			t.Log.Warn("cannot update an instance's files", "instance", d.instance.ID, "error", err)
 		}
 		if final {
-			_, _ = ask(ctx, t, func(c *core.Core) (none struct{}, _ error) { // it fails only if the session has ended
+			_, _ = ask(ctx, t, func(c *core.Core) (none struct{}, _ error) { // fails only if the session has ended
 				c.Delivered(d.instance.ID, d.generation, problem)
 				return none, nil
 			})
 		}
 		if err != nil && !errors.As(err, new(refusedError)) {
-			return // the others would wait for the same timeout
+			return // the remaining deliveries would hit the same timeout
 		}
 	}
 }
@@ -156,7 +155,8 @@ func (d *delivery) recordAttempt(err error, now time.Time, connected bool) (prob
 	return err.Error(), !d.instance.Templated.Undelivered && (d.refusals >= maxRefusals || now.Sub(d.failing) >= retryDeadline)
 }
 
-// commands returns the arguments of the sessions that make a delivery. Only a front door's files need several. The last has the signals.
+// commands returns the arguments for each session of a delivery. Only a front door's files are large enough to need
+// several sessions. The last session sends the signals.
 func (d *delivery) commands() (all [][]string) {
 	var pairs []string
 	size := 0
@@ -171,7 +171,6 @@ func (d *delivery) commands() (all [][]string) {
 	return append(all, append(jobproto.ReplaceArguments(d.signals), pairs...))
 }
 
-// send has an agent's runtime replace the files, and send the signals.
 func (t *Team) send(ctx context.Context, d *delivery) error {
 	for _, arguments := range d.commands() {
 		if err := t.replaceFiles(ctx, d.instance, arguments); err != nil {
@@ -220,7 +219,6 @@ func (t *Team) replaceFiles(ctx context.Context, i *job.Instance, arguments []st
 	return refusedError{errors.New(cmp.Or(strings.TrimSpace(output), "the agent's runtime has ended the session"))}
 }
 
-// readOutput returns the beginning of what a session has printed.
 func readOutput(body io.Reader) (output string, _ error) {
 	const most = 16 << 10
 	for records := recordio.NewReader(body, most); len(output) < most; {

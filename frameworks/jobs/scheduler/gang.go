@@ -11,10 +11,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// meetingPort is where the instances of a gang with networks meet, unless the job has a port named job.GangPort. It's PyTorch's default.
+// meetingPort is the rendezvous port of a gang's instances, unless the job has a port named job.GangPort. It's PyTorch's default.
 const meetingPort = 29500
 
-// withRank adds the variables of an instance of a gang to its launch. Those that the job sets itself win.
+// withRank adds the gang's environment variables to an instance's launch. Variables that the job sets take precedence.
 func (t *Team) withRank(l placement.Launch) placement.Launch {
 	if len(l.Peers) > 0 {
 		v, env := *l.Version, gangVariables(l, t.Domain)
@@ -24,7 +24,7 @@ func (t *Team) withRank(l placement.Launch) placement.Launch {
 	return l
 }
 
-// gangVariables returns what tells an instance its rank and its peers. domain is that of the team's names in DNS.
+// gangVariables returns the environment variables that tell an instance its rank and its peers. domain is the team's DNS domain.
 func gangVariables(l placement.Launch, domain string) map[string]string {
 	t := &l.Version.Spec.Task
 	named, workers := t.PortIndex(job.GangPort), make([]string, len(l.Peers))
@@ -34,7 +34,7 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 		if named >= 0 {
 			port = cmp.Or(t.Ports[named].To, peer.Ports[named].Number)
 		}
-		if len(t.Networks) > 0 { // its address there isn't known until it runs
+		if len(t.Networks) > 0 { // the peer's container address isn't known until it runs
 			host = job.InstanceDNSName(peer) + "." + domain
 		}
 		workers[n] = net.JoinHostPort(host, strconv.Itoa(port))
@@ -47,9 +47,9 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 	own, _, _ := net.SplitHostPort(workers[l.Instance.Index])
 	env := map[string]string{
 		"RANK": rank, "NODE_RANK": rank, "WORLD_SIZE": size, "MASTER_ADDR": host, "MASTER_PORT": port,
-		// torchrun reads its options from these, and sets the ones above again for each of its processes.
+		// torchrun reads its options from the PET_ variables, and overrides the variables above for each of its processes.
 		"PET_NODE_RANK": rank, "PET_NNODES": size, "PET_NPROC_PER_NODE": strconv.Itoa(max(1, t.GPUs)), "PET_MASTER_ADDR": host, "PET_MASTER_PORT": port,
-		// Otherwise, the rendezvous c10d tells the peers a host name that they may not be able to resolve.
+		// Without PET_LOCAL_ADDR, the c10d rendezvous gives the peers a host name that they may not be able to resolve.
 		"PET_LOCAL_ADDR": own,
 		"TF_CONFIG":      string(config),
 	}
@@ -68,8 +68,8 @@ func gangVariables(l placement.Launch, domain string) map[string]string {
 	return env
 }
 
-// ncclInterfaces returns the interfaces that NCCL may use on the agent with an address, as prefixes of their names. By itself, NCCL
-// would also use the bridges and veths of other tasks, which don't lead to other machines.
+// ncclInterfaces returns the value of NCCL_SOCKET_IFNAME for the agent with the given address. By default, NCCL would
+// also use the bridges and veths of other tasks, which don't lead to other machines.
 func ncclInterfaces(address string) string {
 	if net.ParseIP(address).IsLoopback() { // a cluster on one machine, which may have no other interface
 		return "lo"

@@ -13,7 +13,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// withHeadToken gives a task with dispatches what it needs to call the API. Variables that the job sets itself stay.
+// withHeadToken gives a head the token, CA and variables that it needs to call the API. Variables that the job sets take precedence.
 func withHeadToken(t *Team, l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	spec := &l.Version.Spec
 	if !spec.IsHead() {
@@ -66,7 +66,7 @@ func checkReach(s *job.Spec, api string) error {
 		job.ErrInvalid, s.Name, u.Host, s.Task.Networks[0])
 }
 
-// countWorkers returns how many jobs some heads name as workers. Each name costs several policy questions, even if no such job exists.
+// countWorkers returns how many distinct worker jobs the specs name. Each name costs several policy queries, even if no such job exists.
 func countWorkers(specs []job.Spec) int {
 	named := map[string]bool{}
 	for n := range specs {

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
 
-// holdCache has the holds on ports of all teams. It's safe for concurrent use.
+// holdCache caches the port holds of all teams. It's safe for concurrent use.
 type holdCache struct {
 	mu       sync.Mutex
 	all      []fleet.Hold
@@ -18,7 +18,7 @@ type holdCache struct {
 	outdated <-chan struct{}
 }
 
-// current returns the holds for what is stored. It looks only at the teams that have changed.
+// current returns the holds for the stored state. It recomputes them only for the teams that have changed.
 func (c *holdCache) current(s *store.Store) []fleet.Hold {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,7 +42,7 @@ func (c *holdCache) current(s *store.Store) []fleet.Hold {
 	return c.all
 }
 
-// portRights returns which ports a team's jobs must leave alone now.
+// portRights returns which ports a team's jobs currently may not use.
 func portRights(t *Team) fleet.PortRights {
 	r := fleet.PortRights{Team: t.Name, Unprivileged: t.LacksLowPorts != nil && t.LacksLowPorts()}
 	if t.Doors != nil {

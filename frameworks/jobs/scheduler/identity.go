@@ -8,8 +8,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// withClaims labels a task with its team and job, which the master puts into identity tokens, and loggers into their records. A job can't
-// set these labels itself.
+// withClaims labels a task with its team and job. The master copies these labels into identity tokens, and loggers copy
+// them into log records. A job can't set these labels itself.
 func (t *Team) withClaims(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	info.Labels = withoutClaims(info.GetLabels())
 	claims := labelsOf(map[string]string{team.TeamLabel: t.Name, team.JobLabel: l.Instance.Job})

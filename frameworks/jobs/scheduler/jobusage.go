@@ -13,7 +13,7 @@ import (
 const (
 	// mostMeasured limits the instances in a job.Measurement, because each can cost a request to an agent.
 	mostMeasured = 50
-	// measureTime is how long Usage waits for the agents.
+	// measureTime is the timeout for the requests that Usage sends to the agents.
 	measureTime = 5 * time.Second
 )
 

@@ -11,14 +11,14 @@ import (
 // eventBuffer is how many events a listener can be behind.
 const eventBuffer = 2048
 
-// listeners has the channels of those who follow a team's events. It's safe for concurrent use.
+// listeners has a channel for each subscriber to a team's events. It's safe for concurrent use.
 type listeners struct {
 	mu  sync.Mutex
 	all []chan *job.Event
 }
 
-// add returns a channel that gets events until ctx ends. If this scheduler isn't the leader, the channel is closed at
-// once. add checks that under the lock, so that the end of a session can't miss the channel.
+// add returns a channel that receives events until ctx ends. If this scheduler isn't the leader, the channel is closed
+// immediately. add calls leads under the lock, so that a session that is ending can't miss the new channel.
 func (ls *listeners) add(ctx context.Context, leads func() bool) <-chan *job.Event {
 	events := make(chan *job.Event, eventBuffer)
 	ls.mu.Lock()
@@ -32,7 +32,7 @@ func (ls *listeners) add(ctx context.Context, leads func() bool) <-chan *job.Eve
 	return events
 }
 
-// send passes an event on, and drops the listeners that are too far behind.
+// send delivers an event to all listeners, and drops the listeners whose buffer is full.
 func (ls *listeners) send(ev *job.Event) {
 	ls.drop(func(l chan *job.Event) bool {
 		select {

@@ -11,7 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// noteAgents keeps the ports of the agents for addMachineProbe. Only one goroutine may call it.
+// noteAgents records each agent's port for addMachineProbe. Only one goroutine may call it.
 func (p *prober) noteAgents(agents []*fleet.Agent) {
 	ports := make(map[string]int, len(agents))
 	for _, a := range agents {
@@ -22,8 +22,8 @@ func (p *prober) noteAgents(agents []*fleet.Agent) {
 	}
 }
 
-// addMachineProbe watches the machine of an instance that has clients on the network cluster, but no forwarded port to
-// probe. It probes the agent's own port instead. known is the instance's existing probe, or nil.
+// addMachineProbe probes the agent's own port, for an instance that has clients on the "cluster" network but no
+// forwarded port to probe. known is the instance's existing probe, or nil.
 func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
 	key, ports := probeKey{i.ID, job.Reachable}, p.agentPorts.Load()
 	switch {
@@ -38,7 +38,7 @@ func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
 	}
 }
 
-// isRefusal reports whether a machine has answered that nothing listens on a port.
+// isRefusal reports whether err is "connection refused", on Unix or Windows.
 func isRefusal(err error) bool {
 	const onWindows = syscall.Errno(10061) // WSAECONNREFUSED
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, onWindows)

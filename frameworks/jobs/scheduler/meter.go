@@ -11,14 +11,15 @@ import (
 // meterInterval is how often running instances are added to the stored ledger. Reports include them in between, too.
 const meterInterval = time.Hour
 
-// startMeter begins to count the team's usage, unless an earlier leader has.
+// startMeter starts metering the team's usage, unless an earlier leader already has.
 func (t *Team) startMeter(commit store.Commit) {
 	if t.State().Metered().IsZero() {
 		_ = commit(t.Name, job.Change{Metered: time.Now().UTC()}) // if this fails, so does the session
 	}
 }
 
-// meter keeps adding running instances to the ledger, except at the start or without a master, when they may have ended long ago.
+// meter periodically adds running instances to the ledger. It doesn't do so at startup or while there is no master,
+// because instances that seem to be running may then have ended long ago.
 func (s *session) meter(ctx context.Context) error {
 	for {
 		select {

@@ -15,14 +15,14 @@ import (
 
 // Names says how a team's tasks resolve the names of jobs; see package taskdns.
 type Names struct {
-	// Servers returns the schedulers' DNS servers, as the agent with an address reaches them. It's nil if there are none.
+	// Servers returns the schedulers' DNS addresses, as seen from the agent with the given address. It's nil without DNS servers.
 	Servers func(agent string) []netip.AddrPort
 	// Public is set if other teams may see the team's names. Tasks on an agent's network can use each other's
 	// resolvers, so they get a resolver only if Public is set.
 	Public bool
 }
 
-// makeDNSKey stores the key with which the team's tasks ask for names, if there is none yet.
+// makeDNSKey generates and stores the key that the team's tasks use for DNS queries, unless the key exists.
 func (t *Team) makeDNSKey(commit store.Commit) {
 	if t.Names.Servers != nil && t.State().DNSKey() == "" {
 		_ = commit(t.Name, job.Change{Notes: map[string]string{job.DNSKeyNote: rand.Text()}}) // if this fails, so does the session
@@ -34,7 +34,7 @@ func (t *Team) ResolvesNames(task *job.Task) bool {
 	return t.Names.Servers != nil && (len(task.Networks) > 0 || t.Names.Public)
 }
 
-// withNames lets a task of a launch resolve the names of jobs, unless it sets the variable for that itself.
+// withNames sets jobproto.ResolverVariable so that a task can resolve job names. A job that sets the variable itself gets no resolver.
 func (t *Team) withNames(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
 	task, env := &l.Version.Spec.Task, info.GetCommand().GetEnvironment()
 	if dropResolverVariable(info) {
@@ -78,7 +78,7 @@ func dropResolverVariable(info *mesos.TaskInfo) (found bool) {
 	return found
 }
 
-// NameProblem says why the instances of a job can't find each other, if it's a gang that needs names for that.
+// NameProblem says why a gang's instances can't resolve each other's names, or returns "".
 func (t *Team) NameProblem(s *job.Spec, instances []*job.Instance) string {
 	cutOff := func(i *job.Instance) bool { return t.Names.Servers == nil || len(t.Names.Servers(i.Address)) == 0 }
 	if !s.Gang || len(s.Task.Networks) == 0 || !slices.ContainsFunc(instances, cutOff) {

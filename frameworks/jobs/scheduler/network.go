@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 )
 
-// Site returns what decides the networks of the team's jobs.
+// Site returns the settings that determine the default network of the team's jobs.
 func (t *Team) Site() job.Site {
 	site := job.Site{Default: t.DefaultNetwork, HasCluster: t.hasCluster.Load()}
 	if t.OwnNetwork != nil {
@@ -35,14 +35,14 @@ func (t *Team) ChooseNetworks(s *job.Submission) error {
 	return nil
 }
 
-// noteNetwork records that some agents have the network cluster. That stays recorded while those agents are away.
+// noteNetwork records whether any agent has the "cluster" network. The flag stays set even if those agents disconnect.
 func (t *Team) noteNetwork(agents []*fleet.Agent) {
 	if slices.ContainsFunc(agents, func(a *fleet.Agent) bool { return a.Attributes[clusternet.Attribute] == "true" }) {
 		t.hasCluster.Store(true)
 	}
 }
 
-// networkNotes returns what may surprise the authors of some jobs about their networks, by job.
+// networkNotes returns warnings about the jobs' networks, by job name.
 func (t *Team) networkNotes(specs []job.Spec) map[string][]string {
 	notes, inside := map[string][]string{}, namesOnCluster(t.State(), specs)
 	for n := range specs {
@@ -57,7 +57,7 @@ func (t *Team) networkNotes(specs []job.Spec) map[string][]string {
 	return notes
 }
 
-// firstOutsideHint returns the first outsideHint about some jobs, or "".
+// firstOutsideHint returns the first non-empty outsideHint for the specs, or "".
 func (t *Team) firstOutsideHint(specs []job.Spec) string {
 	if !slices.ContainsFunc(specs, func(s job.Spec) bool { return !s.Task.OnCluster() }) {
 		return ""
@@ -71,7 +71,7 @@ func (t *Team) firstOutsideHint(specs []job.Spec) string {
 	return ""
 }
 
-// namesOnCluster returns the DNS names of the jobs that are on the network cluster once some specs are stored.
+// namesOnCluster returns the DNS names of the jobs that will be on the "cluster" network once specs are stored.
 func namesOnCluster(state *job.State, specs []job.Spec) map[string]bool {
 	names := map[string]bool{}
 	for _, j := range state.Jobs() {
@@ -85,7 +85,7 @@ func namesOnCluster(state *job.State, specs []job.Spec) map[string]bool {
 	return names
 }
 
-// outsideHint warns if a job outside the network cluster seems to connect to one of the jobs inside. It would only see a refused connection.
+// outsideHint returns a warning if a job outside the "cluster" network seems to connect to a job inside. Its connections would be refused.
 func outsideHint(s *job.Spec, inside map[string]bool, domain string) string {
 	task := &s.Task
 	if task.OnCluster() {

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// operationPoll is how often an operation looks at what it waits for.
+	// operationPoll is the polling interval of an operation that is waiting.
 	operationPoll = 200 * time.Millisecond
-	// unmountTime is how long an agent may take to let go of a volume whose tasks have ended.
+	// unmountTime is how long an agent may take to unmount a volume whose tasks have ended.
 	unmountTime = 30 * time.Second
 )
 
@@ -40,13 +40,13 @@ func (o *operation) progress() job.Progress {
 	return job.Progress{Done: o.done.Load(), Total: o.total.Load()}
 }
 
-// Write counts the bytes of an archive.
+// Write adds len(p) to the operation's progress, and discards the data.
 func (o *operation) Write(p []byte) (int, error) {
 	o.done.Add(uint64(len(p)))
 	return len(p), nil
 }
 
-// carry does an operation's work, and stores its result. The work is interrupted if the operation is canceled, or a machine is lost.
+// carry runs work for an operation, and stores the result. It cancels work if the operation is canceled or a machine is lost.
 func (s *session) carry(ctx context.Context, run transfer.Run, work func(context.Context, *operation) error) (job.Operation, error) {
 	t, o := s.team, &operation{Run: run, session: s}
 	t.operations.Store(run.ID, o)
@@ -121,10 +121,9 @@ func (o *operation) export(ctx context.Context, to io.Writer) error {
 	return err
 }
 
-// load carries out an import.
 func (o *operation) load(ctx context.Context, archive io.Reader) error {
 	c := o.Copies[0]
-	o.total.Store(0) // only the client knows
+	o.total.Store(0) // only the client knows the archive's size
 	made, err := o.agent(c.At.Agent).create(ctx, c.Scratch, c.Size, io.TeeReader(archive, o))
 	if err != nil {
 		return fmt.Errorf("unpack the archive on %s: %w", c.At.Host, err)
@@ -132,7 +131,7 @@ func (o *operation) load(ctx context.Context, archive io.Reader) error {
 	return o.replace(ctx, made.ID)
 }
 
-// adopt gives the jobs the volume of the same name that already exists on the target.
+// adopt switches the jobs to an existing volume of the same name on the target machine.
 func (o *operation) adopt(ctx context.Context) error {
 	c := o.Copies[0]
 	volumes, err := o.agent(c.At.Agent).list(ctx)
@@ -179,7 +178,7 @@ func (o *operation) checkMovable(ctx context.Context) error {
 	return nil
 }
 
-// copyOver sends a volume to its target, and returns the ID of the copy. The target reads the copy back from its disk.
+// copyOver sends a volume to its target machine, verifies the checksum that the target reads back from disk, and returns the copy's ID.
 func (o *operation) copyOver(ctx context.Context, c transfer.Copy) (id string, _ error) {
 	archive, err := o.agent(c.From).export(ctx, c.Volume.Name, c.Volume.ID, true)
 	for began := time.Now(); leader.IsStatus(err, http.StatusConflict) && time.Since(began) < unmountTime && backoff.Sleep(ctx, operationPoll) == nil; {
@@ -203,7 +202,7 @@ func (o *operation) copyOver(ctx context.Context, c transfer.Copy) (id string, _
 	return made.ID, nil
 }
 
-// replace switches the jobs of a restore, an import or an adoption to the copy with an ID. The jobs have kept running until now.
+// replace stops the volume's jobs, and switches them to the copy with the given ID. It's the last step of a restore, import or adoption.
 func (o *operation) replace(ctx context.Context, id string) error {
 	if err := o.stopJobs(ctx); err != nil {
 		return err

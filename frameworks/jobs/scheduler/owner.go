@@ -20,7 +20,7 @@ func (t *Team) CheckOwner() error {
 	return nil
 }
 
-// takeOwnership marks the stored state as the team's. If it has another team's data, takeOwnership waits until ctx ends.
+// takeOwnership marks the stored state as belonging to this team. If the state has another team's data, it blocks until ctx ends.
 func (t *Team) takeOwnership(ctx context.Context, commit store.Commit) error {
 	if err := t.CheckOwner(); err != nil {
 		t.report(err.Error())

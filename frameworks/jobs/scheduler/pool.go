@@ -13,7 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
-// reservationLabel is the key of the label that has the ID of an instance's reservation.
+// reservationLabel is the key of the label that holds the ID of an instance's reservation.
 const reservationLabel = "mezzo_jobs_instance"
 
 var format = wire.Format{RefinedReservations: true, AllocationInfo: true}
@@ -43,7 +43,7 @@ func usable(all []*mesos.Resource) resource.Resources {
 	})
 }
 
-// inPool returns the part of usable resources that is in a pool.
+// inPool returns the resources in r that belong to a pool. r must come from usable.
 func (t *Team) inPool(r resource.Resources, p fleet.Pool) resource.Resources {
 	if p.Reservation != "" {
 		return r.Filter(func(x resource.Resource) bool {
@@ -57,7 +57,7 @@ func (t *Team) inPool(r resource.Resources, p fleet.Pool) resource.Resources {
 	})
 }
 
-// stock returns the room in some pools, and in all reservations. It returns nil if there are none.
+// stock returns the total and free room of the given pools and of all instance reservations. It returns nil if there are none.
 func (t *Team) stock(total, free resource.Resources, pools []fleet.Pool) (all map[fleet.Pool]fleet.Stock) {
 	pools = slices.Clip(pools)
 	for x := range total.DynamicallyReserved().All() {
@@ -76,8 +76,8 @@ func (t *Team) stock(total, free resource.Resources, pools []fleet.Pool) (all ma
 	return all
 }
 
-// take returns a launch's resources, the operations that must come before it, and what is left of the offer. An instance with persistent
-// volumes uses its reservation, which grows or shrinks to what it needs now. Ports aren't reserved.
+// take returns the resources that a launch uses, the operations that must precede the launch, and the rest of the offer. An instance
+// with persistent volumes uses its reservation, which grows or shrinks to the instance's current needs. Ports aren't reserved.
 func (t *Team) take(offered resource.Resources, l placement.Launch) (used resource.Resources, ops []*mesos.Offer_Operation, left resource.Resources) {
 	id, pool := l.Instance.Reservation, t.inPool(offered, l.Pool)
 	if id == "" {
@@ -90,7 +90,7 @@ func (t *Team) take(offered resource.Resources, l placement.Launch) (used resour
 	if volumes.IsEmpty() {
 		space = spec.Task.PersistentSize()
 	}
-	pool, _ = pool.Add(own) // they are parts of one offer
+	pool, _ = pool.Add(own) // can't fail: both are parts of one offer
 	picked := pick(pool, l, space)
 	fresh := picked.Unreserved().Filter(func(x resource.Resource) bool { return x.Kind == resource.KindScalar })
 	reserved, _ := fresh.PushReservation(resource.Reservation{ // the role is valid
@@ -114,7 +114,7 @@ func (t *Team) take(offered resource.Resources, l placement.Launch) (used resour
 	return used, ops, left
 }
 
-// carve makes volumes of the disk space in a new reservation.
+// carve creates the wanted persistent volumes from a new reservation's disk space, and also returns the remaining resources.
 func (t *Team) carve(reserved resource.Resources, wanted []job.Persistent, id string) (volumes, rest resource.Resources) {
 	var parts []resource.Resource
 	rest = reserved
@@ -134,7 +134,7 @@ func (t *Team) carve(reserved resource.Resources, wanted []job.Persistent, id st
 	return volumes, rest
 }
 
-// giveUp returns the operations that destroy the volumes among some reserved resources, and unreserve everything.
+// giveUp returns the operations that destroy the persistent volumes in reserved, and then unreserve all of its resources.
 func giveUp(reserved resource.Resources) (ops []*mesos.Offer_Operation) {
 	if volumes := reserved.PersistentVolumes(); !volumes.IsEmpty() {
 		ops = append(ops, &mesos.Offer_Operation{

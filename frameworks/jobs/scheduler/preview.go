@@ -13,11 +13,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-// firstPreviewPort is where the ports of a preview begin. It's the first of an agent's default ports.
+// firstPreviewPort is the first port number in a preview. It's the start of an agent's default port range.
 const firstPreviewPort = 31000
 
-// Preview returns the tasks of one instance of a version, so that the policies can be asked about them. There is at least one. They have no
-// agent, and placeholders for secrets. The executor is nil unless there are several.
+// Preview returns the tasks that one instance of a version would have, for policy checks. There is at least one task.
+// The tasks have no agent, and their secrets are placeholders. executor is nil unless the tasks form a task group.
 func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos.ExecutorInfo) {
 	l := placement.Launch{Instance: job.Instance{ID: strings.ReplaceAll(v.Spec.Name, "/", "_") + ".plan", Job: v.Spec.Name}, Version: new(*v)}
 	task := &v.Spec.Task
@@ -42,7 +42,7 @@ func (t *Team) Preview(v *job.Version) (tasks []*mesos.TaskInfo, executor *mesos
 // ample returns an offer that has room for any instance of a task.
 func (t *Team) ample(task *job.Task) resource.Resources {
 	role := t.FrameworkRole()
-	amount, _ := resource.ParseScalar(1e11) // it's in range
+	amount, _ := resource.ParseScalar(1e11) // the value is in range
 	parts := []resource.Resource{{Name: "ports", Kind: resource.KindRanges, Ranges: resource.Ranges{{Begin: 1, End: math.MaxUint16}}, Role: role}}
 	for _, name := range slices.AppendSeq([]string{"cpus", "mem", "disk", "gpus"}, maps.Keys(task.Request().Custom)) {
 		revocable := slices.Contains(task.Revocable, name)

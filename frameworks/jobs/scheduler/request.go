@@ -22,7 +22,7 @@ import (
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// The master takes a REQUEST call of at most 1,000 entries and 64 KiB. A larger gang asks for only a part of its room.
+// The master accepts a REQUEST call of at most 1,000 entries and 64 KiB. A larger gang requests only part of its resources.
 const maxRequestEntries, maxRequestSize = 1000, 63 << 10
 
 // request is the framework's latest REQUEST call.
@@ -30,12 +30,12 @@ type request struct {
 	pieces []queue.Piece
 	// current is false until the call has been made for this subscription.
 	current bool
-	// waiting is set while there are pieces. Unlike the rest, it's read outside of the loop.
+	// waiting is set while pieces isn't empty. It's the only field that is read outside the session's loop.
 	waiting atomic.Bool
 }
 
-// sendRequest tells the master what the team waits for, if that has changed. Even an empty request matters: without any, the allocator
-// assumes that the team wants all of its guarantee.
+// sendRequest tells the master what the team waits for, if that has changed. Even an empty request must be sent,
+// because the allocator otherwise assumes that the team wants all of its guarantee.
 func (s *session) sendRequest(pieces []queue.Piece) {
 	r := &s.request
 	if r.current && slices.Equal(pieces, r.pieces) || s.backlog.full() {
@@ -89,7 +89,7 @@ func (s *session) watchRequest(ctx context.Context) error {
 	}
 }
 
-// unmetGuarantee returns what is unused of the guarantee of the lowest role that has one.
+// unmetGuarantee returns the unused part of the guarantee of the most deeply nested role that has a guarantee.
 func unmetGuarantee(roles []roleQuota) map[string]float64 {
 	var lowest roleQuota
 	for _, role := range roles {
@@ -104,7 +104,7 @@ func unmetGuarantee(roles []roleQuota) map[string]float64 {
 	return unmet
 }
 
-// standing returns what the allocator does for the team's request.
+// standing fetches the allocator's status for the team's request.
 func (t *Team) standing(ctx context.Context) (s queue.Standing, _ error) {
 	var shares struct {
 		Roles []allocator.Share `json:"roles"`
@@ -148,7 +148,6 @@ func (t *Team) ownRoles(ctx context.Context) ([]roleQuota, error) {
 	return slices.DeleteFunc(all.Roles, func(role roleQuota) bool { return !strings.HasPrefix(t.FrameworkRole()+"/", role.Name+"/") }), err
 }
 
-// getJSON decodes the master's answer to a GET request.
 func getJSON(ctx context.Context, masters *leader.Client, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()

@@ -11,13 +11,13 @@ import (
 	calls "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
-// Two searches for unknown tasks are at least searchPause apart, and searchPausePerAgent longer for each agent.
+// The minimum interval between searches for unknown tasks is searchPause, plus searchPausePerAgent for each agent.
 const searchPause, searchPausePerAgent = 5 * time.Second, 50 * time.Millisecond
 
-// returns decides when to reconcile all of the team's tasks again. The reconciliation after subscribing covers only the agents that are
-// connected then. After a restore, other agents come back with instances newer than the backup, which nobody would report otherwise.
+// The returns type tracks agents that reconnect, to decide when to reconcile all of the team's tasks again (a search). The reconciliation
+// after subscribing covers only connected agents. After a restore, other agents may return with unreported instances newer than the backup.
 type returns struct {
-	// seen has the IDs of the agents that had come back in an earlier list. It's nil before the first list.
+	// seen has the IDs of the agents that an earlier agent list showed as reregistered. It's nil before the first list.
 	seen map[string]bool
 	// unsearched is how many agents have come back since the last search. next is the earliest time for another search.
 	unsearched int
@@ -26,7 +26,7 @@ type returns struct {
 	closed map[string]bool
 }
 
-// reopened takes a list of the agents, and returns the IDs of those that were closed in the last one, and no longer are.
+// reopened returns the IDs of the agents that were closed in the previous agent list, and are open in this list.
 func (r *returns) reopened(agents []*fleet.Agent) map[string]bool {
 	reopened, closed := map[string]bool{}, map[string]bool{}
 	for _, a := range agents {
@@ -40,7 +40,7 @@ func (r *returns) reopened(agents []*fleet.Agent) map[string]bool {
 	return reopened
 }
 
-// searchDue takes a list of the agents, and reports whether to ask now.
+// searchDue reports whether to reconcile all tasks now, given the latest agent list.
 func (r *returns) searchDue(agents []*fleet.Agent, now time.Time) bool {
 	isFirst := r.seen == nil
 	if isFirst {
@@ -62,8 +62,8 @@ func (r *returns) searchDue(agents []*fleet.Agent, now time.Time) bool {
 	return true
 }
 
-// askAbout asks the master about tasks whose agent has come back. A new leader doesn't know which tasks a rebooted machine has lost, so
-// it reports nothing by itself, and the next regular question can be half a minute away.
+// askAbout reconciles tasks whose agent has reconnected. A new master doesn't know which tasks a rebooted machine has
+// lost, so it sends no updates by itself, and the next periodic reconciliation can be half a minute away.
 func (s *session) askAbout(tasks []step.Task) {
 	const perCall = 1000
 	for some := range slices.Chunk(tasks, perCall) {
@@ -75,16 +75,16 @@ func (s *session) askAbout(tasks []step.Task) {
 	}
 }
 
-// vanished delays a status which says that an agent doesn't know a volume's writer. After a restore, that agent may run
-// a newer instance that still writes, and the core must learn about it before starting another. An instance with
-// at_most_one counts as a writer. The zero value is ready.
+// The vanished type delays a TASK_GONE status for a volume's writer. After a restore, the agent may run a newer
+// instance that still writes, and the core must learn about that instance before starting another. An instance with
+// at_most_one counts as a writer. The zero value is ready to use.
 type vanished struct {
-	// searched has the agents that a search has covered, and held the tasks that have been asked about again, by their IDs.
+	// searched has the IDs of the agents that a full reconciliation has covered. held has the IDs of the tasks whose status is delayed.
 	searched, held map[string]bool
 }
 
-// holdBack returns the calls to send instead of passing a status to the core, or nil. The master answers in order:
-// first with all tasks that it knows, and then with this status again.
+// holdBack returns the reconciliation calls to send instead of passing a status to the core, or nil. The master answers
+// in order: first with all tasks that it knows, and then with this status again.
 func (v *vanished) holdBack(status *mesos.TaskStatus, state func() *job.State) (questions []*calls.Call) {
 	task, agent := status.GetTaskId().GetValue(), status.GetAgentId().GetValue()
 	if status.GetState() != mesos.TaskState_TASK_GONE || status.GetReason() != mesos.TaskStatus_REASON_RECONCILIATION {
@@ -113,7 +113,7 @@ func isWriter(state *job.State, task string) bool {
 	return j != nil && (j.Spec().AtMostOne || j.TaskOf(i).HasVolume(job.Volume.Exclusive))
 }
 
-// reconcile returns the call that asks about some tasks, or about all if there are none.
+// reconcile returns a RECONCILE call for the given tasks. Without tasks, the call covers all of the framework's tasks.
 func reconcile(tasks ...*calls.Call_Reconcile_Task) *calls.Call {
 	return &calls.Call{Type: calls.Call_RECONCILE.Enum(), Reconcile: &calls.Call_Reconcile{Tasks: tasks}}
 }

@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	// maxRoles limits a team's roles besides its own. Each adds to the list of agents.
+	// maxRoles limits a team's roles besides its own, because each role makes the agent list larger.
 	maxRoles = 32
-	// roleRetry is how long a role that was denied isn't asked for again.
+	// roleRetry is how long to wait before asking again for a denied role.
 	roleRetry = 30 * time.Second
 )
 
-// reserveIn returns the role of new reservations. Nothing can be reserved for the default role.
+// reserveIn returns the role for new reservations. That's the team's role, unless it's the default role, which can't have reservations.
 func (t *Team) reserveIn() string {
 	if role := t.FrameworkRole(); role != resource.DefaultRole {
 		return role
@@ -33,7 +33,7 @@ func (t *Team) reserveIn() string {
 	return "jobs-" + t.Name
 }
 
-// pools returns the pools, besides the team's own, that its stored jobs and the jobs in more use.
+// pools returns the pools that the team's stored jobs and the extra specs in more use, except for the zero Pool.
 func (t *Team) pools(more []job.Spec) []fleet.Pool {
 	var specs []*job.Spec
 	for _, j := range t.State().Jobs() {
@@ -60,7 +60,7 @@ func (t *Team) otherRoles(more []job.Spec) []string {
 	return slices.Sorted(maps.Keys(roles))
 }
 
-// obstacle asks the master why the team can't use a role, or reserve resources for it. It returns "" if it can.
+// obstacle returns why the master wouldn't let the team use a role (and reserve resources for it, if reserve is set), or "".
 func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string, error) {
 	if err := resource.ValidateRole(role); err != nil {
 		return err.Error(), nil //nolint:nilerr // that is the answer
@@ -79,8 +79,8 @@ func (t *Team) obstacle(ctx context.Context, role string, reserve bool) (string,
 	return allowed.CannotReserve, nil
 }
 
-// CheckRoles refuses normalized jobs that need a role, or reservations, that policies deny the team. It doesn't ask again for what a job has
-// already, so that the job can still be scaled down.
+// CheckRoles rejects normalized jobs that need a role or reservations that policies deny the team. It skips stored jobs
+// whose roles are unchanged, so that they can still be scaled down.
 func (t *Team) CheckRoles(ctx context.Context, specs []job.Spec) error {
 	cleared, counted, reserves := map[string]bool{t.FrameworkRole(): true}, false, false
 	for _, s := range specs {
@@ -144,21 +144,21 @@ func (t *Team) allowedAmong(ctx context.Context, roles []string) (allowed []stri
 	return allowed, nil
 }
 
-// setRoles changes the framework's other roles.
+// setRoles updates the roles that the framework has besides the team's own role.
 func (s *session) setRoles(roles []string) {
 	if slices.Equal(roles, s.roles) {
 		return
 	}
 	update := &calls.Call_UpdateFramework{FrameworkInfo: s.team.FrameworkInfo()}
 	update.FrameworkInfo.Roles, s.roles = append(update.FrameworkInfo.Roles, roles...), roles
-	if s.labels.drains, s.labels.borrowing = "", false; s.suppressed { // as in the update
+	if s.labels.drains, s.labels.borrowing = "", false; s.suppressed { // the update clears the labels
 		update.SuppressedRoles = update.FrameworkInfo.Roles
 	}
 	s.framework.Send(&calls.Call{Type: calls.Call_UPDATE_FRAMEWORK.Enum(), UpdateFramework: update})
 }
 
-// rejected handles a call that the master didn't take. UPDATE_FRAMEWORK is invalid if the team's user has changed since the framework's
-// first subscription. The next session then subscribes with the roles.
+// rejected handles a call that the master rejected. UPDATE_FRAMEWORK is rejected if the team's user has changed since
+// the framework first subscribed. In that case the session ends, and the next session subscribes with the new roles.
 func (s *session) rejected(call *calls.Call, err error) {
 	if s.reportRejected(call, err) {
 		return

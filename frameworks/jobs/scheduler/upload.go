@@ -18,14 +18,14 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// makeUploadKey stores the key for the tokens of the team's uploads, if there is none yet.
+// makeUploadKey generates and stores the key that signs the team's upload tokens, unless the key exists.
 func (t *Team) makeUploadKey(commit store.Commit) {
 	if t.Uploads != nil && t.State().UploadKey() == "" {
 		_ = commit(t.Name, job.Change{Notes: map[string]string{job.UploadKeyNote: rand.Text()}}) // if this fails, so does the session
 	}
 }
 
-// checkUploads makes sure that a majority of the schedulers has some jobs' uploads. Uploads of stored versions were checked before.
+// checkUploads makes sure that a majority of the schedulers has the jobs' uploads. It skips uploads that stored versions already use.
 func (t *Team) checkUploads(ctx context.Context, jobs []job.Spec) error {
 	var checked map[string]bool
 	for n := range jobs {
@@ -66,7 +66,7 @@ func (t *Team) withUploads(l placement.Launch, info *mesos.TaskInfo) *mesos.Task
 	return info
 }
 
-// ownURLs returns where an agent may reach this scheduler's API. It guesses if the API listens on all addresses and advertises none.
+// ownURLs returns this scheduler's API URLs for an agent. It guesses them if the API listens on all addresses and advertises none.
 func (t *Team) ownURLs(agent string) (all []string) {
 	api, err := url.Parse(t.Store.API())
 	if err != nil || api.Hostname() != "" && !net.ParseIP(api.Hostname()).IsUnspecified() {
@@ -85,7 +85,7 @@ func (t *Team) ownURLs(agent string) (all []string) {
 	return all
 }
 
-// uploadVolumes mounts the uploads that have an absolute path, from where the agent has unpacked them.
+// uploadVolumes returns a mount for each upload with an absolute path. The source is the sandbox folder that the agent unpacks to.
 func (t task) uploadVolumes() (all []*mesos.Volume) {
 	for _, u := range t.Uploads {
 		if !path.IsAbs(u.Path) {

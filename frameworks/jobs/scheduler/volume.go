@@ -32,12 +32,12 @@ func (vs Volumes) List(ctx context.Context) ([]job.VolumeStatus, error) {
 	return all, err
 }
 
-// Jobs returns the names of the jobs whose data a request reads or changes. Some may be purged.
+// Jobs returns the names of the jobs whose data a request reads or changes, including purged jobs.
 func (vs Volumes) Jobs(ctx context.Context, r job.VolumeRequest) ([]string, error) {
 	return ask(ctx, vs.team, func(c *core.Core) ([]string, error) { return c.Transfers.Concerned(r) })
 }
 
-// Begin starts an operation on a volume. An export or an import must go on with Export or Import; the others go on by themselves.
+// Begin starts a volume operation. For an export or import, call Export or Import next. Other operations run in the background.
 func (vs Volumes) Begin(ctx context.Context, r job.VolumeRequest) (transfer.Run, error) {
 	r.ID = cmp.Or(r.ID, NewDispatchID())
 	agents, err := vs.team.listAgents(ctx, vs.team.pools(nil)...) // the target may have joined a moment ago
@@ -60,13 +60,13 @@ func (vs Volumes) Delete(ctx context.Context, r job.VolumeRequest) (job.VolumeSt
 	return ask(ctx, vs.team, func(c *core.Core) (job.VolumeStatus, error) { return c.Transfers.Delete(r) })
 }
 
-// Export writes the archive of an export that has begun.
+// Export writes the archive for an export that was started with Begin.
 func (vs Volumes) Export(ctx context.Context, run transfer.Run, archive io.Writer) error {
 	_, err := vs.stream(ctx, run, func(ctx context.Context, o *operation) error { return o.export(ctx, archive) })
 	return err
 }
 
-// Import reads the archive of an import that has begun, and gives the volume's jobs its files.
+// Import replaces a volume's data with an archive, for an import that was started with Begin.
 func (vs Volumes) Import(ctx context.Context, run transfer.Run, archive io.Reader) (job.Operation, error) {
 	return vs.stream(ctx, run, func(ctx context.Context, o *operation) error { return o.load(ctx, archive) })
 }
@@ -90,7 +90,7 @@ func (vs Volumes) stream(ctx context.Context, run transfer.Run, work func(contex
 	return ended, nil
 }
 
-// tendVolumes starts the visits and the operations that a step has decided on.
+// tendVolumes starts the agent visits and volume operations in a step's output, each in its own goroutine.
 func (s *session) tendVolumes(ctx context.Context, out core.Output) {
 	for _, v := range out.Visits {
 		s.background.Go(func() {
@@ -104,7 +104,7 @@ func (s *session) tendVolumes(ctx context.Context, out core.Output) {
 			job.BackUpVolume: (*operation).backUp, job.RestoreVolume: (*operation).restore, job.MoveVolume: (*operation).move,
 			job.AdoptVolume: (*operation).adopt,
 		}[run.Kind]
-		if work == nil { // its request carries it out
+		if work == nil { // the HTTP handler runs an export or import
 			continue
 		}
 		s.background.Go(func() {

@@ -25,7 +25,7 @@ import (
 // callTimeout is how long an agent may take for a call that copies no data.
 const callTimeout = 20 * time.Second
 
-// noRoute is an agent's answer for a route that it lacks, and tooOld what users are told instead.
+// noRoute is an agent's response for a route that it doesn't have. tooOld is the message that users get instead.
 const noRoute, tooOld = "404 Not Found.", "the agent is too old to copy volumes; upgrade it"
 
 // volumeAgent manages the local volumes of one agent, through the master and with the team's own rights.
@@ -49,7 +49,7 @@ type agentError struct{ *leader.StatusError }
 func (e agentError) Error() string { return strings.TrimSpace(e.Text) }
 func (e agentError) Unwrap() error { return e.StatusError }
 
-// decode reads an answer, and closes it. into can be nil.
+// decode parses a JSON response, and closes its body. If into is nil, it only checks the status.
 func decode(response *http.Response, into any) error {
 	body, err := leader.Read(response)
 	if status, answered := errors.AsType[*leader.StatusError](err); answered {
@@ -96,14 +96,13 @@ func (a volumeAgent) list(ctx context.Context) (map[string]volume.Stored, error)
 	return all, nil
 }
 
-// visit does a visit's chores, and then lists the volumes.
 func (a volumeAgent) visit(ctx context.Context, chores []volume.Chore) volume.Findings {
 	f := volume.Findings{Undone: map[string]volume.Failure{}}
 	for _, c := range chores {
 		if _, failed := f.Undone[c.Key]; failed {
 			continue
 		}
-		if err := a.do(ctx, c); err != nil && !isMissing(err) { // the list shows that
+		if err := a.do(ctx, c); err != nil && !isMissing(err) { // the list will show a missing volume
 			f.Undone[c.Key] = failureOf(err)
 		}
 	}
@@ -128,7 +127,8 @@ func failureOf(err error) volume.Failure {
 	return volume.Failure{Message: err.Error(), Final: old || leader.IsStatus(err, http.StatusForbidden)}
 }
 
-// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. No volume with the name may exist.
+// checkCopies returns an error if the agent or the policies wouldn't let the team copy volumes. It probes by renaming
+// the named volume, which must not exist.
 func (a volumeAgent) checkCopies(ctx context.Context, name string) error {
 	err := a.do(ctx, volume.Chore{Name: name, To: name + "0"})
 	if isMissing(err) {
@@ -137,7 +137,6 @@ func (a volumeAgent) checkCopies(ctx context.Context, name string) error {
 	return err
 }
 
-// isMissing reports whether an agent has answered that it has no such volume.
 func isMissing(err error) bool {
 	return leader.IsStatus(err, http.StatusNotFound) && err.Error() != tooOld
 }
@@ -149,13 +148,13 @@ type copied struct {
 	Paused float64 `json:"paused_seconds"`
 }
 
-// snapshot copies a volume as it is at one moment.
+// snapshot makes a point-in-time copy of a volume, under the name to.
 func (a volumeAgent) snapshot(ctx context.Context, v job.LocalVolume, to string) (c copied, err error) {
 	err = a.call(ctx, http.MethodPost, a.path("snapshot", v.Name, "id", v.ID, "to", to), &c)
 	return c, err
 }
 
-// export returns a volume's files as a tar archive. With idle, no task may use the volume.
+// export returns a volume's files as a tar archive. If idle is set, the export fails while a task uses the volume.
 func (a volumeAgent) export(ctx context.Context, name, id string, idle bool) (io.ReadCloser, error) {
 	response, err := a.masters.Do(ctx, leader.Request{Method: http.MethodGet, Path: a.path("export", name, "id", id, "idle", strconv.FormatBool(idle))})
 	if err != nil {
@@ -167,7 +166,6 @@ func (a volumeAgent) export(ctx context.Context, name, id string, idle bool) (io
 	return response.Body, nil
 }
 
-// create makes a volume from a tar archive.
 func (a volumeAgent) create(ctx context.Context, name, size string, archive io.Reader) (c copied, _ error) {
 	var bytes sdk.Bytes
 	if size != "" {
@@ -205,7 +203,7 @@ func (a volumeAgent) tail(ctx context.Context, framework, task, file string) str
 	return piece.Data
 }
 
-// volumeLabels returns the labels that keep an agent from creating the volumes of a launch anew.
+// volumeLabels returns the labels that keep an agent from replacing a launch's missing volumes with new, empty volumes.
 func volumeLabels(l placement.Launch) map[string]string {
 	labels := map[string]string{}
 	for name, id := range l.VolumeIDs {

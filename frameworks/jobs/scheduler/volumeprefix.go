@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// NameVolumes replaces Volume.TeamPrefix with the prefix itself, after Normalize. So a stored job always has the real names.
+// NameVolumes adds the team's prefix to volumes that have TeamPrefix, so that stored jobs have the real names. Call it after Normalize.
 func (t *Team) NameVolumes(ctx context.Context, s *job.Submission) error {
 	var asking []*job.Volume
 	var keeping []*job.Spec
@@ -51,7 +51,8 @@ func (t *Team) NameVolumes(ctx context.Context, s *job.Submission) error {
 	return nil
 }
 
-// fullName prefers a name under which the volume has data already. A change of the team's prefix must not give a database an empty volume.
+// fullName returns a volume's name with the team's prefix. It prefers a prefix under which the volume already has data,
+// so that changing the team's prefix doesn't give a database an empty volume.
 func (t *Team) fullName(name, prefix string, used map[string]bool) string {
 	for _, p := range slices.Concat([]string{prefix}, t.listedPrefixes(), t.usualPrefixes()) {
 		if known := p + strings.TrimPrefix(name, p); used[known] {

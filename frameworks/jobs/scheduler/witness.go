@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// witnessTimeout is how long the master, and then an agent, may take to answer. maxQuestions is how many agents are asked at once.
+	// witnessTimeout applies to each call to the master or an agent. maxQuestions limits the concurrent calls to agents.
 	witnessTimeout = 2 * time.Second
 	maxQuestions   = 32
 	// reconnectTime is how long running agents may take to find a new master.
@@ -34,9 +34,9 @@ const (
 	agentSilent
 )
 
-// witness asks the master about the agents of instances that this leader has never reached. To the scheduler, a firewall looks just like a
-// machine that has died, perhaps together with the last leader. The master can tell them apart, because agents connect to it.
-// It's safe for concurrent use.
+// witness asks the master about the agents of instances that this leader has never reached. The scheduler can't tell a
+// firewall from a dead machine, which may have died together with the previous leader. The master can, because agents
+// connect to the master. A witness is safe for concurrent use.
 type witness struct {
 	questions singleflight.Group
 	asking    atomic.Int32
@@ -46,7 +46,7 @@ type witness struct {
 	mostMissing bool
 }
 
-// noteAgents takes the latest list. If most agents are missing, the master is probably new. Only one goroutine may call it.
+// noteAgents processes the latest agent list. If most agents are missing, the master is probably new. Only one goroutine may call it.
 func (w *witness) noteAgents(agents []*fleet.Agent, now time.Time) {
 	missing := 0
 	for _, a := range agents {
@@ -63,7 +63,7 @@ func (w *witness) noteAgents(agents []*fleet.Agent, now time.Time) {
 	}
 }
 
-// ask returns whether an agent answers the master. Calls about the same agent share one question.
+// ask returns whether an agent answers the master. Concurrent calls for the same agent share one request.
 func (w *witness) ask(ctx context.Context, masters *leader.Client, agent string) verdict {
 	answer, _, _ := w.questions.Do(agent, func() (any, error) {
 		defer w.asking.Add(-1)
@@ -79,7 +79,7 @@ func (w *witness) ask(ctx context.Context, masters *leader.Client, agent string)
 	return v
 }
 
-// masterAnswers reports whether the leading master answers in time. Otherwise, an agent's silence would mean nothing.
+// masterAnswers reports whether the leading master answers in time. If it doesn't, an agent's silence means nothing.
 func masterAnswers(ctx context.Context, masters *leader.Client) bool {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, 5*witnessTimeout) // long enough to get past a dead master
@@ -88,7 +88,6 @@ func masterAnswers(ctx context.Context, masters *leader.Client) bool {
 	return err == nil && time.Since(began) < witnessTimeout
 }
 
-// callAgent calls an agent through the master.
 func callAgent(ctx context.Context, masters *leader.Client, agent string) verdict {
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
@@ -105,7 +104,7 @@ func callAgent(ctx context.Context, masters *leader.Client, agent string) verdic
 	return undecided
 }
 
-// needsWitness reports whether only the master can tell what a probe's failure means. A machine that refuses a connection is alive.
+// needsWitness reports whether a failed probe needs the master's verdict. A machine that refuses a connection is known to be alive.
 func (b *probe) needsWitness() bool {
 	return b.err != nil && b.condition == job.Reachable && !b.passed && b.verdict != agentAnswers && !(b.met && isRefusal(b.err))
 }
