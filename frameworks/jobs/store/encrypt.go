@@ -30,13 +30,13 @@ const (
 	keyIDFile = "key-id"
 )
 
-// keyID returns the ID of the key of a store's folder, or "" if it isn't encrypted.
+// keyID returns the ID of the key that encrypts a store's folder, or "" if the folder isn't encrypted.
 func keyID(dataDir, name string) string {
-	id, _ := os.ReadFile(filepath.Join(dataDir, name, keyIDFile)) // whoever can't read it can't open the store
+	id, _ := os.ReadFile(filepath.Join(dataDir, name, keyIDFile)) // if the file is unreadable, so is the store
 	return string(id)
 }
 
-// Check returns an error if the store in dataDir needs another key. It changes nothing, so a scheduler can be running.
+// Check returns an error if the store in dataDir needs a key that isn't in k. It only reads, so it's safe while a scheduler runs.
 func (k Keys) Check(dataDir string) error {
 	if id := keyID(dataDir, storeDir); id != "" {
 		if _, err := k.find(id); err != nil {
@@ -46,7 +46,7 @@ func (k Keys) Check(dataDir string) error {
 	return nil
 }
 
-// finishCopy completes or undoes whatever encrypt has begun, even if it was killed.
+// finishCopy completes or rolls back the copy that encrypt began, even after a crash.
 func finishCopy(dataDir string) error {
 	in := func(name string) string { return filepath.Join(dataDir, name) }
 	if _, err := os.Lstat(in(storeDir)); errors.Is(err, os.ErrNotExist) && keyID(dataDir, copyDir) != "" {
@@ -89,7 +89,7 @@ func (f *folder) encrypt() error {
 	return f.open(dir)
 }
 
-// stableKeys are what the database has beside the log: the folder's own values, and then Raft's.
+// stableKeys are the keys in the database's stable store: the folder's own keys, and then Raft's.
 var stableKeys = []string{"id", "group", "CurrentTerm", "LastVoteTerm", "LastVoteCand"}
 
 func (f *folder) copyTo(dir string) (err error) {
@@ -169,7 +169,7 @@ func (s encryptedSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c
 	return &encryptedSink{sink, e}, nil
 }
 
-// Open implements raft.SnapshotStore. The size is that of the content, which a follower compares with what it gets.
+// Open implements raft.SnapshotStore. It reports the plaintext's size, which a follower compares with the bytes that it receives.
 func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, file, err := s.SnapshotStore.Open(id)
 	if err != nil {
@@ -188,7 +188,7 @@ func (s encryptedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 type encryptedSink struct {
 	raft.SnapshotSink
 
-	// message is nil once it has ended. Raft closes a sink twice.
+	// message is nil after the first Close. Raft closes a sink twice.
 	message *encrypter
 }
 
@@ -206,8 +206,8 @@ func (s *encryptedSink) Close() error {
 	return s.SnapshotSink.Close()
 }
 
-// An encrypted backup is JSON too, because clients expect that. Its format makes releases without encryption refuse it. The record inside has
-// a format of its own.
+// An encrypted backup is JSON too, because clients expect JSON. Its format number makes releases without encryption
+// reject it. The encrypted record has its own format number.
 const encryptedBackup = `{"mezzo_jobs":4,"encrypted":"`
 
 // IsEncrypted reports whether a backup is encrypted.

@@ -9,8 +9,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
-// HandOver asks another voter that passes fit to become the leader, and returns its address. It returns "" if there is
-// none, or if this scheduler isn't the leader. The other voter can still lose the election.
+// HandOver asks another voter for which fit returns true to become the leader, and returns its address. It returns ""
+// if there is no such voter, or if this scheduler isn't the leader. The other voter can still lose the election.
 func (s *Store) HandOver(ctx context.Context, fit func(group.About) bool) (address string) {
 	if s.transport == nil || s.raft.State() != raft.Leader {
 		return ""

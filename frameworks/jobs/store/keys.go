@@ -35,7 +35,7 @@ const (
 
 var errDamaged = errors.New("the encrypted data is damaged")
 
-// Keys encrypt what a scheduler writes. The first one encrypts, and all of them decrypt. Without any, nothing is encrypted.
+// Keys encrypt what a scheduler writes. The first key encrypts, and any key can decrypt. Without keys, nothing is encrypted.
 type Keys []key
 
 type key struct {
@@ -113,7 +113,7 @@ type encrypter struct {
 	pending []byte
 }
 
-// encrypter begins a message. There must be a key.
+// encrypter starts an encrypted message by writing its header. k must not be empty.
 func (k Keys) encrypter(w io.Writer) (*encrypter, error) {
 	salt := make([]byte, saltSize)
 	_, _ = rand.Read(salt) // it never fails
@@ -135,7 +135,7 @@ func (e *encrypter) Write(data []byte) (n int, err error) {
 	return n, err
 }
 
-// flush writes a chunk. One more call after the last Write ends the message.
+// flush seals and writes the pending chunk. Call it once after the last Write to end the message.
 func (e *encrypter) flush() error {
 	sealed := e.Seal(e.pending[:0], e.nextNonce(), e.pending, nil)
 	e.pending = sealed[:0]
@@ -148,11 +148,11 @@ type decrypter struct {
 
 	from           io.Reader
 	buffer, unread []byte
-	// left is how many bytes from still has.
+	// left is how many bytes remain to be read from the source.
 	left int64
 }
 
-// decrypter returns a reader for the plaintext of size bytes, and the plaintext's size. Unencrypted data passes through unchanged.
+// decrypter returns a reader for the plaintext, and the plaintext's size. size is r's length. Unencrypted data passes through unchanged.
 func (k Keys) decrypter(r io.Reader, size int64) (io.Reader, int64, error) {
 	buffered := bufio.NewReaderSize(r, headerSize)
 	header, _ := buffered.Peek(headerSize) // the next read has the same error

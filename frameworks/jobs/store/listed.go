@@ -25,13 +25,13 @@ var ErrLastMember = errors.New("the only other scheduler has left, and doesn't a
 
 // List is the shared list of schedulers.
 type List struct {
-	// Peers has their Raft addresses.
+	// Peers has the schedulers' Raft addresses.
 	Peers []string
-	// Current is set while the masters confirm the list. An old copy can lack schedulers that have joined since, so it removes nobody.
+	// Current is set while the masters confirm the list. A stale copy may lack newer schedulers, so it's never used to remove members.
 	Current bool
 }
 
-// followList makes the members follow the shared list.
+// followList keeps the Raft membership in sync with the shared list.
 func (s *Store) followList(ctx context.Context) {
 	o := s.options
 	if len(s.servers()) == 0 && !s.isFounder() {
@@ -67,7 +67,7 @@ func (s *Store) isFounder() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// foundIfFirst founds the group if this scheduler has the founder's file, and all listed ones say that they have no group.
+// foundIfFirst bootstraps the Raft group if this scheduler has the founder file, and all listed schedulers report that they have no group.
 func (s *Store) foundIfFirst(ctx context.Context, list List) error {
 	if !s.isFounder() || !list.Current || !slices.Contains(list.Peers, s.options.Address) || s.mayHaveGroup(ctx, list.Peers) {
 		return nil
@@ -94,7 +94,7 @@ func (s *Store) adjustToList(ctx context.Context, list List) error {
 	return nil
 }
 
-// withMembers returns some addresses, followed by those of all other members.
+// withMembers returns addresses, followed by the addresses of all other members.
 func (s *Store) withMembers(addresses []string) []string {
 	all := slices.Clone(addresses)
 	for _, m := range s.servers() {
@@ -105,7 +105,7 @@ func (s *Store) withMembers(addresses []string) []string {
 	return all
 }
 
-// canSpare reports whether a majority of the other voters answers, and one of those is going to stay.
+// canSpare reports whether a member can be removed: a majority of the other voters must answer, and at least one of them must be listed.
 func (s *Store) canSpare(id raft.ServerID, peers []peer, list List) bool {
 	var voters, answering, staying int
 	for _, m := range s.servers() {

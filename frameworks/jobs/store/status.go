@@ -4,14 +4,14 @@ import "github.com/hashicorp/raft"
 
 // Status is what a scheduler knows about its group without asking the others.
 type Status struct {
-	// HasLeader is set if there is a leader, and this scheduler has caught up. Leads is set if it's that leader.
+	// HasLeader is set if there is a leader, and this scheduler has caught up. Leads is set if this scheduler is also the leader.
 	HasLeader, Leads bool
 	// Applied is the index of the last entry of the log that has been applied.
 	Term, Applied uint64
 	Voters        int
 }
 
-// Status returns at once, even without a leader.
+// Status returns this scheduler's status. It doesn't block, even without a leader.
 func (s *Store) Status() Status {
 	api, self := s.Leader()
 	status := Status{HasLeader: api != "" && s.CaughtUp(), Term: s.raft.CurrentTerm(), Applied: s.raft.AppliedIndex()}

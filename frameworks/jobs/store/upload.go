@@ -9,7 +9,7 @@ import (
 
 // This file has what uploads need from the store. The uploads themselves are stored outside the log.
 
-// Majority returns how many schedulers are a majority of those that vote.
+// Majority returns the quorum size: a majority of the voting schedulers.
 func (s *Store) Majority() int {
 	voters := 0
 	for _, m := range s.servers() {
@@ -39,13 +39,13 @@ func (k Keys) Encrypt(w io.Writer, r io.Reader) (int64, error) {
 	return size, message.flush()
 }
 
-// Decrypt returns the content of size bytes that Encrypt has written, and the content's size.
+// Decrypt reverses Encrypt. size is r's length. It returns a reader for the plaintext, and the plaintext's size.
 func (k Keys) Decrypt(r io.Reader, size int64) (io.Reader, int64, error) { return k.decrypter(r, size) }
 
 // IsOutdated reports whether output of Encrypt should be encrypted again, because the first key has changed.
 func (k Keys) IsOutdated(r io.Reader) bool {
 	start := make([]byte, len(magic)+idSize)
-	_, _ = io.ReadFull(r, start) // what is shorter isn't encrypted
+	_, _ = io.ReadFull(r, start) // shorter data isn't encrypted
 	return len(k) > 0 && !bytes.Equal(start, []byte(magic+k[0].id))
 }
 
