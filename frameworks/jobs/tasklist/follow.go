@@ -7,7 +7,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-// update reports the tasks that have ended or started since the last look.
+// update reports the tasks that have ended or started since the last poll.
 func (l *lister) update(jobs []*api.Status) error {
 	l.looks++
 	if err := l.sendEnds(jobs); err != nil {
@@ -27,7 +27,7 @@ func (l *lister) update(jobs []*api.Status) error {
 	return nil
 }
 
-// sendEnds reports the open tasks that have ended. An unreachable instance counts as ended once another one has its index.
+// sendEnds reports the open tasks that have ended. An unreachable instance counts as ended once another instance has its index.
 func (l *lister) sendEnds(jobs []*api.Status) error {
 	active := map[string]bool{}
 	for _, s := range jobs {
@@ -55,7 +55,7 @@ func replaced(s *api.Status, i *job.Instance) bool {
 	return job.OutOfTouch(i) && slices.ContainsFunc(s.Instances, func(o *job.Instance) bool { return o.Index == i.Index && !job.OutOfTouch(o) })
 }
 
-// next returns the instances to report now. Without All, an instance's successor has to wait for its end.
+// next returns the instances to report now. Without All, a replacement is reported only after its predecessor has ended.
 func (l *lister) next(s *api.Status) []*job.Instance {
 	unseen, _ := job.Split(l.known(s), func(i *job.Instance) bool { return !l.seen[i.ID] })
 	switch {
@@ -86,7 +86,7 @@ func (l *lister) goesOn(jobs []*api.Status) bool {
 	return slices.ContainsFunc(jobs, func(s *api.Status) bool { return len(l.next(s)) > 0 || !isOver(s) && !l.indexIsDone(s) })
 }
 
-// indexIsDone reports whether the one index that is followed won't run again, although others do.
+// indexIsDone reports whether the followed index of a batch job won't run again, even if other indexes still run.
 func (l *lister) indexIsDone(s *api.Status) bool {
 	index := l.Index
 	if !l.All && l.last != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// pause is the time between two looks at the jobs that are followed.
+// pause is the interval for polling the followed jobs.
 const pause = 300 * time.Millisecond
 
 type lister struct {
@@ -25,7 +25,7 @@ type lister struct {
 
 	client *api.Client
 	report func(jobtask.Task) error
-	// instance is set if the query names one. Name is then that of its job.
+	// instance is set if the query names an instance. Name is then the name of the instance's job.
 	instance string
 	// seen has the IDs of the instances that have been reported or passed over.
 	seen map[string]bool
@@ -33,11 +33,11 @@ type lister struct {
 	open []jobtask.Task
 	// last is the instance that was chosen last, as it was last seen.
 	last *job.Instance
-	// width is the length of the longest label, and looks counts the looks at the jobs.
+	// width is the length of the longest label. looks counts the polls so far.
 	width, looks int
 }
 
-// List calls report for each task that a query means. With Follow, it goes on until no more will start and all have ended.
+// List calls report for each task that matches a query. With Follow, it continues until all tasks have ended and no more will start.
 func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.Task) error) error {
 	q.Name = strings.TrimPrefix(q.Name, "/")
 	q.All, q.Follow = q.All || q.group() != "", q.Follow && !q.Previous
@@ -60,7 +60,7 @@ func List(ctx context.Context, client *api.Client, q Query, report func(jobtask.
 	return nil
 }
 
-// resolve returns the jobs that the name means.
+// resolve returns the jobs that the query's Name refers to.
 func (l *lister) resolve(ctx context.Context) ([]*api.Status, error) {
 	jobs, err := l.load(ctx)
 	if l.group() == "" && len(jobs) == 1 && len(jobs[0].Parameters) > 0 && jobs[0].DispatchOf == "" { // only its dispatches run
@@ -96,7 +96,6 @@ func (l *lister) checkInstance() error {
 	return nil
 }
 
-// find returns the instance with an ID, or nil.
 func find(s *api.Status, id string) *job.Instance {
 	for _, i := range slices.Concat(s.Instances, s.Ended, []*job.Instance{s.LastFailure}) {
 		if i != nil && i.ID == id {
@@ -132,7 +131,7 @@ func (l *lister) load(ctx context.Context) (jobs []*api.Status, err error) {
 	return jobs, nil
 }
 
-// await returns the jobs after a pause. It waits for schedulers that are away.
+// await polls the jobs after a pause. It retries while the schedulers are unavailable.
 func (l *lister) await(ctx context.Context) ([]*api.Status, error) {
 	for {
 		if err := backoff.Sleep(ctx, pause); err != nil {
@@ -149,7 +148,7 @@ func (l *lister) await(ctx context.Context) ([]*api.Status, error) {
 	}
 }
 
-// begin reports the tasks that the query means now.
+// begin reports the tasks that currently match the query.
 func (l *lister) begin(jobs []*api.Status) error {
 	var tasks []jobtask.Task
 	for _, s := range jobs {
@@ -187,7 +186,7 @@ func (l *lister) first(s *api.Status) ([]*job.Instance, error) {
 	return []*job.Instance{find(s, l.From)}, nil
 }
 
-// take notes that some instances are chosen, and returns their tasks.
+// take marks the chosen instances as seen, and returns their tasks.
 func (l *lister) take(s *api.Status, chosen []*job.Instance) (all []jobtask.Task, err error) {
 	for _, i := range chosen {
 		tasks, err := l.tasks(s, i)

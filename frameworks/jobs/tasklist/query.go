@@ -15,23 +15,23 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
 )
 
-// AnyIndex is the Index of a Query that names none.
+// AnyIndex is the Query.Index that matches every index.
 const AnyIndex = -1
 
-// Query says which tasks are meant. Without All, that's one task at a time.
+// Query selects tasks. Without All, it selects one task at a time.
 type Query struct {
 	// Name is a job, a group with a slash at its end, the ID of an instance, or the ID of one of its tasks.
 	Name  string
 	Index int
 	// Task is the name of a task in an instance that has several.
 	Task string
-	// Previous asks for the instance before the current one.
+	// Previous selects the instance before the current instance.
 	All, Previous, Follow bool
 	// From is the instance with which to begin, and FromFramework the framework that it must belong to.
 	From, FromFramework string
 }
 
-// known returns the instances that the scheduler remembers and that have the query's index, in the order of their launches.
+// known returns the job's active and ended instances that match the query's index, in launch order.
 func (q Query) known(s *api.Status) []*job.Instance {
 	all := slices.DeleteFunc(slices.Concat(s.Ended, s.Instances), func(i *job.Instance) bool { return !q.hasIndex(i) })
 	slices.SortStableFunc(all, func(a, b *job.Instance) int { return a.Launched.Compare(b.Launched) })
@@ -63,7 +63,7 @@ func (q Query) choose(s *api.Status) (chosen []*job.Instance) {
 	return chosen
 }
 
-// stillCounts reports whether an ended instance is part of the job as it's now, and not of an earlier run or a larger count.
+// stillCounts reports whether an ended instance belongs to the job's current run or count, rather than to an earlier run or a larger count.
 func stillCounts(s *api.Status, i *job.Instance) bool {
 	if s.Type == job.Batch {
 		return i.Run == s.LastRun().Number
@@ -120,7 +120,7 @@ func (q Query) whyNone(s *api.Status) error {
 	return fmt.Errorf("job %s has no %s; see `mezzo job status -o wide %[1]s`", s.Name, what)
 }
 
-// tasks returns the tasks of an instance that the query means.
+// tasks returns the tasks of an instance that match the query.
 func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err error) {
 	base := jobtask.Task{ID: i.ID, Framework: s.Framework, Agent: i.Agent, Ended: !i.Phase.Active()}
 	if q.All {
@@ -153,7 +153,7 @@ func (q Query) tasks(s *api.Status, i *job.Instance) (tasks []jobtask.Task, err 
 	return nil, fmt.Errorf("choose one of the tasks of instance %s with --task: %s", i.ID, strings.Join(names, ", "))
 }
 
-// group returns the name if it's that of a group, or "".
+// group returns Name if it names a group, or "".
 func (q Query) group() string {
 	if strings.HasSuffix(q.Name, "/") {
 		return q.Name
@@ -169,7 +169,7 @@ func isOver(s *api.Status) bool {
 	case s.Type == job.Batch:
 		return s.Stopped || !s.LastRun().Phase.Active()
 	}
-	left := s.Wanted // it leaves out the instances that have succeeded
+	left := s.Wanted // Wanted excludes the instances that have succeeded
 	for _, outcome := range s.Outcomes {
 		if outcome == job.Failed {
 			left--
