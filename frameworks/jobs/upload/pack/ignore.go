@@ -20,12 +20,12 @@ const ownIgnoreFile = ".mezzoignore"
 type ignorer struct {
 	all      bool
 	patterns *gitignore.Matcher
-	// prefix is the source's path in its repository, if the files above it apply.
+	// prefix is the source's path in its repository. It's empty unless the ignore files of parent folders apply.
 	prefix string
 }
 
-// newIgnorer reads the ignore files between the top of a repository and a folder in it, as Git does. If they ignore the
-// folder itself, as with the output of a build, the user clearly wants it anyway, so they don't apply.
+// newIgnorer reads the ignore files from the top of the repository down to root, as Git does. If they ignore root
+// itself, as with build output, the user clearly wants it anyway, so they are skipped.
 func newIgnorer(root string, all bool) (*ignorer, error) {
 	alone := &ignorer{all: all, patterns: gitignore.New("")}
 	top := repositoryOf(root)
@@ -62,7 +62,7 @@ func repositoryOf(folder string) string {
 	}
 }
 
-// enter reads the patterns in a folder. local is its path on this machine, and name that in the archive.
+// enter reads the ignore files in a folder. local is the folder's path on this machine, and name is its path in the archive.
 func (i *ignorer) enter(local, name string) error {
 	files := []string{".gitignore", ownIgnoreFile}
 	if i.all {
@@ -70,7 +70,7 @@ func (i *ignorer) enter(local, name string) error {
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(filepath.Join(local, file))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // going on could send secrets
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // continuing could upload secrets
 			return fmt.Errorf("find out which files to leave out: %w", err)
 		}
 		text = bytes.ReplaceAll(bytes.TrimPrefix(text, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))

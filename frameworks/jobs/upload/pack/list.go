@@ -27,7 +27,7 @@ type entry struct {
 	path string
 }
 
-// listing has what goes into an archive, in its order.
+// listing has the entries of an archive, in order.
 type listing struct {
 	root    string
 	ignored *ignorer
@@ -74,7 +74,6 @@ func list(ctx context.Context, o Options) (*listing, error) {
 
 func (l *listing) local(name string) string { return filepath.Join(l.root, filepath.FromSlash(name)) }
 
-// addFolder adds what is in a folder, sorted by name.
 func (l *listing) addFolder(ctx context.Context, folder string) error {
 	children, err := os.ReadDir(l.local(folder))
 	if err != nil {
@@ -128,7 +127,7 @@ func (l *listing) addLink(name string) error {
 		return unreadable(name, err)
 	}
 	end, err := filepath.EvalSymlinks(link)
-	if err != nil { // it leads nowhere yet
+	if err != nil { // the link is dangling
 		if end = to; !filepath.IsAbs(to) {
 			end = filepath.Join(filepath.Dir(link), to)
 		}

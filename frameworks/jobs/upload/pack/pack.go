@@ -43,9 +43,9 @@ type Archive struct {
 	Files int
 	// File is the name of the only entry, if the source is a file.
 	File string
-	// Warnings name what has been left out without being asked for.
+	// Warnings describe what was skipped without the user asking for it.
 	Warnings []string
-	// Largest has the largest files and folders at the top.
+	// Largest has the largest top-level files and folders.
 	Largest []Part
 }
 
@@ -102,7 +102,7 @@ func writeFile(archive *tar.Writer, content io.Writer, e entry) error {
 	}
 	defer file.Close()
 	r := bufio.NewReader(file)
-	if runtime.GOOS == "windows" { // it has no executable bit
+	if runtime.GOOS == "windows" { // Windows has no executable bit
 		if start, _ := r.Peek(4); strings.HasPrefix(string(start), "#!") || string(start) == "\x7fELF" {
 			e.Mode = executableMode
 		}
