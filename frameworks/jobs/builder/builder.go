@@ -17,6 +17,9 @@ import (
 	"strings"
 	"time"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -140,11 +143,31 @@ func (b *Builder) Open(ctx context.Context, name string) (*Image, error) {
 	if err := b.run(ctx, dir, args); err != nil {
 		return nil, err
 	}
-	image, err := readImage(ctx, filepath.Join(dir, file), userDigests())
+	image, err := readImage(filepath.Join(dir, file))
 	if err != nil {
 		return nil, fmt.Errorf("read the image that %s has saved: %w", b, err)
 	}
 	return image, nil
+}
+
+// Image is an image that a builder has saved. Its layers stay on disk, and are compressed while they're read, always in the same way.
+type Image struct {
+	v1.Image
+	// ID is the digest of the manifest, and Platform is such as "linux/amd64".
+	ID, Platform string
+}
+
+func readImage(path string) (*Image, error) {
+	image, err := tarball.ImageFromPath(path, nil)
+	if err != nil {
+		return nil, err
+	}
+	config, err := image.ConfigFile()
+	if err != nil {
+		return nil, err
+	}
+	digest, err := image.Digest()
+	return &Image{Image: image, ID: digest.String(), Platform: config.OS + "/" + config.Architecture}, err
 }
 
 func (b *Builder) run(ctx context.Context, dir string, args []string) error {
