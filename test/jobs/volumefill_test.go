@@ -65,6 +65,7 @@ func TestVolumeFollowsItsUpload(t *testing.T) {
 		}
 		run("first")
 		id := run("second", folder+" has changed", "mezzo cp")
+		says(t, s.exec(id, "cat", "/data/conf", "/state"), 0, "second\nsecond\n")
 		says(t, s.exec(id, "sh", "-c", "echo row >>/data/conf && echo row >>/state"), 0)
 		id = run("third")
 		says(t, s.exec(id, "cat", "/data/conf", "/state"), 0, "second\nrow\nsecond\nrow\n")

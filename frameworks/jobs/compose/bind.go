@@ -96,11 +96,11 @@ func (s *service) folderVolume(v *types.ServiceVolumeConfig, name string, k key)
 	volume := s.addVolumeFor(v, name)
 	switch entries, err := os.ReadDir(v.Source); {
 	case errors.Is(err, fs.ErrNotExist):
-		s.inform(k, "%s doesn't exist, so it becomes the new volume %s", name, volume.Name)
+		s.inform(k, "%s doesn't exist, so it becomes the volume %s, which keeps any files from earlier runs", name, volume.Name)
 	case err != nil:
 		s.refuse(k, "%v; the folder's files go into a volume, so you must be able to read them", err)
 	case len(entries) == 0 && len(s.writers[v.Source]) < 2: // several writers need the upload for its owner
-		s.inform(k, "the empty folder %s becomes the volume %s", name, volume.Name)
+		s.inform(k, "the empty folder %s becomes the volume %s, which keeps any files from earlier runs", name, volume.Name)
 	case v.ReadOnly:
 		s.inform(k, "the folder %s becomes the volume %s, which %q fills", name, volume.Name, s.writers[v.Source][0].name)
 		s.fillers = append(s.fillers, s.writers[v.Source][0])

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -35,7 +36,7 @@ type filler struct {
 	uid, gid int  // of the command's user
 	isRoot   bool // in the container
 	trusted  bool // the image may choose owners
-	ownsAll  bool // the files aren't the image's, so their owners mean nothing in the container
+	isSeed   bool // the files aren't the image's, so their owners mean nothing in the container
 	buffer   []byte
 	files    int
 }
@@ -150,6 +151,13 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 			return err
 		}
 	}
+	if f.isSeed {
+		files, err := f.list(from, math.MaxInt64)
+		if err != nil {
+			return err
+		}
+		mark(top, files, files)
+	}
 	if err := to.MkdirAll(copied, 0o700); err != nil {
 		return err
 	}
@@ -257,7 +265,7 @@ func (f *filler) copyBytes(out io.Writer, in io.Reader) error {
 // copyAttributes sets the owner, the mode and the time. No file becomes a setuid or setgid program.
 func (f *filler) copyAttributes(info fs.FileInfo, to *os.Root, name string) error {
 	uid, gid := f.uid, f.gid
-	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted && !f.ownsAll {
+	if s, ok := info.Sys().(*syscall.Stat_t); ok && f.trusted && !f.isSeed {
 		uid, gid = int(s.Uid), int(s.Gid)
 	}
 	if err := unlessRefused(to.Lchown(name, uid, gid)); err != nil || info.Mode().Type() == fs.ModeSymlink {

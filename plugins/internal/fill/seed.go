@@ -7,23 +7,40 @@ import (
 	"hash/crc64"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
-// ErrChanged means that a volume doesn't get the files of its seed. The task can use the volume as it is.
-var ErrChanged = errors.New("the volume keeps its files instead of the uploaded ones, because a task has changed something in it")
+// Notice is an error that says why a volume doesn't have exactly the files of its seed. The task can use the volume as it is.
+type Notice string
 
-// seedAttribute is the extended attribute of a volume's top folder that has the summary of its last seed.
-const seedAttribute = "user.mezzo.seed"
+func (n Notice) Error() string { return string(n) }
 
-// Seed copies a folder of the sandbox to a volume, if that is empty or still has exactly the files of an earlier seed. Both are
-// descriptors. The first files belong to the user, and later files to the volume's owner.
+// The notices of Seed and SeedFile.
+const (
+	ErrChanged  Notice = "the volume keeps its files instead of the uploaded ones, because a task may have changed something in it"
+	ErrEmpty    Notice = "the volume keeps its files, because the upload is empty"
+	ErrConflict Notice = "the volume keeps its files, because the upload has a file in place of a folder, or the reverse"
+	ErrLeftover Notice = "the volume is updated, but also keeps the files that the upload no longer has"
+)
+
+// These extended attributes of a volume's top folder have summaries. They're set only right after a seed was copied, because files
+// that merely match a seed may be a task's, which someone has fetched and uploaded.
+const (
+	seedAttribute  = "user.mezzo.seed"  // the last seed
+	filesAttribute = "user.mezzo.files" // that seed, and what is left of earlier ones
+)
+
+// Seed copies a folder of the sandbox to a volume, if that is empty or has only the unchanged files of earlier seeds. Both are
+// descriptors. The first files belong to the user, and later files to the volume's owner. No file is deleted, because the volume may
+// have its only copy.
 func Seed(volume, folder int, u User) error { return seed(volume, folder, u, (*filler).moveFiles) }
 
 // SeedFile is like Seed, for a folder whose only file is mounted by itself. The file keeps its inode, because other containers
@@ -33,11 +50,11 @@ func SeedFile(volume, folder int, u User) error {
 }
 
 // replacer puts the files of a volume's draft in place of the old files.
-type replacer func(f *filler, volume *os.Root, old []string) error
+type replacer func(f *filler, volume *os.Root, old listing) error
 
 func seed(volume, folder int, u User, replace replacer) error {
 	f := newFiller(u)
-	f.ownsAll = true
+	f.isSeed = true
 	if err := f.fillEmpty(volume, folder); err != nil {
 		return err
 	}
@@ -68,28 +85,45 @@ func (f *filler) update(from, to *os.Root, replace replacer) error {
 	}
 	defer top.Close() //nolint:errcheck // only read
 	waitForLock(top)
-	last := lastSeed(top)
-	next, _, err := f.summarize(from, math.MaxInt64)
-	if err != nil || next == last {
+	lastSeed, lastFiles := stored(top, seedAttribute), stored(top, filesAttribute)
+	next, err := f.list(from, math.MaxInt64)
+	if err != nil || next.sum() == lastSeed {
 		return err
 	}
-	switch found, _, err := f.summarize(to, max(last.size, next.size)); {
+	old, err := f.list(to, max(lastFiles.size, next.sum().size))
+	switch found := old.sum(); {
 	case err != nil:
 		return ErrChanged // it's too large, or a task is changing it right now
-	case found == next:
-	case found != last:
+	case found == next.sum():
+		return nil
+	case found != lastFiles && found != lastSeed: // the user may have deleted the leftovers
 		return ErrChanged
-	default:
-		if err := f.replaceUnchanged(from, to, last, replace); err != nil {
-			return err
-		}
+	case next.bytes() == 0 && old.bytes() > 0:
+		return ErrEmpty
 	}
-	_ = unix.Fsetxattr(int(top.Fd()), seedAttribute, []byte(next.String()), 0) // without it, the volume is never updated
+	all := maps.Clone(old)
+	maps.Copy(all, next)
+	if all.hasConflict() {
+		return ErrConflict
+	}
+	if err := f.replaceUnchanged(from, to, old, replace); err != nil {
+		return err
+	}
+	mark(int(top.Fd()), next, all)
+	if len(all) > len(next) {
+		return ErrLeftover
+	}
 	return nil
 }
 
+// mark ignores errors, after which the volume is never updated.
+func mark(top int, seed, all listing) {
+	_ = unix.Fsetxattr(top, filesAttribute, []byte(all.sum().String()), 0)
+	_ = unix.Fsetxattr(top, seedAttribute, []byte(seed.sum().String()), 0)
+}
+
 // replaceUnchanged copies the seed to a draft first. So a full disk damages nothing, and the last check comes just before the change.
-func (f *filler) replaceUnchanged(from, to *os.Root, last summary, replace replacer) error {
+func (f *filler) replaceUnchanged(from, to *os.Root, old listing, replace replacer) error {
 	if err := errors.Join(to.RemoveAll(draft), to.Mkdir(draft, 0o700)); err != nil {
 		return err
 	}
@@ -97,23 +131,14 @@ func (f *filler) replaceUnchanged(from, to *os.Root, last summary, replace repla
 	if err := f.copyFolder(from, to, ".", draft); err != nil {
 		return err
 	}
-	found, old, err := f.summarize(to, last.size)
-	if err != nil || found != last {
+	if found, err := f.list(to, old.sum().size); err != nil || found.sum() != old.sum() {
 		return ErrChanged
 	}
 	return replace(f, to, old)
 }
 
-// moveFiles keeps the folders that the seed still has or that had no files, because other containers may have mounts on them.
-func (f *filler) moveFiles(volume *os.Root, old []string) error {
-	for _, name := range old {
-		for ; name != "."; name = path.Dir(name) {
-			info, err := volume.Lstat(path.Join(draft, name))
-			if err == nil && info.IsDir() == isFolder(volume, name) || volume.Remove(name) != nil {
-				break
-			}
-		}
-	}
+// moveFiles keeps the volume's folders, because other containers may have mounts on them.
+func (f *filler) moveFiles(volume *os.Root, _ listing) error {
 	return fs.WalkDir(volume.FS(), draft, func(source string, entry fs.DirEntry, err error) error {
 		f.countFile()
 		name := strings.TrimPrefix(source, draft+"/")
@@ -132,11 +157,12 @@ func isFolder(root *os.Root, name string) bool {
 	return err == nil && info.IsDir()
 }
 
-func (f *filler) rewriteFiles(volume *os.Root, old []string) error {
+func (f *filler) rewriteFiles(volume *os.Root, old listing) error {
 	if len(old) != 1 {
 		return ErrChanged
 	}
-	in, err := volume.OpenFile(path.Join(draft, old[0]), os.O_RDONLY|unix.O_NONBLOCK, 0)
+	name := slices.Collect(maps.Keys(old))[0]
+	in, err := volume.OpenFile(path.Join(draft, name), os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return err
 	}
@@ -145,7 +171,7 @@ func (f *filler) rewriteFiles(volume *os.Root, old []string) error {
 	if err != nil {
 		return err
 	}
-	out, err := volume.OpenFile(old[0], os.O_WRONLY|unix.O_NONBLOCK, 0)
+	out, err := volume.OpenFile(name, os.O_WRONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return err
 	}
@@ -163,10 +189,41 @@ func (s summary) String() string {
 	return strconv.FormatInt(s.size, 10) + " " + strconv.FormatUint(s.checksum, 16)
 }
 
-// lastSeed returns the summary that a volume has stored. Without one, no folder matches the result.
-func lastSeed(top *os.File) summary {
+// listing has the summary of each of a folder's files, by name.
+type listing map[string]summary
+
+func (l listing) sum() (all summary) {
+	for _, file := range l {
+		all.size += file.size
+		all.checksum += file.checksum
+	}
+	return all
+}
+
+// bytes returns the size of the files' contents.
+func (l listing) bytes() (size int64) {
+	for name, file := range l {
+		size += file.size - int64(len(name))
+	}
+	return size
+}
+
+// hasConflict reports whether a file's name is also that of another file's folder.
+func (l listing) hasConflict() bool {
+	for name := range l {
+		for folder := path.Dir(name); folder != "."; folder = path.Dir(folder) {
+			if _, isFile := l[folder]; isFile {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// stored returns a summary that a volume has stored. Without one, no folder matches the result.
+func stored(top *os.File, attribute string) summary {
 	var buffer [64]byte
-	n, _ := unix.Fgetxattr(int(top.Fd()), seedAttribute, buffer[:])
+	n, _ := unix.Fgetxattr(int(top.Fd()), attribute, buffer[:])
 	first, second, _ := strings.Cut(string(buffer[:max(n, 0)]), " ")
 	size, sizeErr := strconv.ParseInt(first, 10, 64)
 	checksum, checksumErr := strconv.ParseUint(second, 16, 64)
@@ -176,8 +233,9 @@ func lastSeed(top *os.File) summary {
 	return summary{size, checksum}
 }
 
-// summarize also returns the names of the files. It gives up beyond a size, so that a launch never reads a whole database.
-func (f *filler) summarize(folder *os.Root, limit int64) (s summary, names []string, err error) {
+// list gives up beyond a size, so that a launch never reads a whole database.
+func (f *filler) list(folder *os.Root, limit int64) (files listing, err error) {
+	files = listing{}
 	hash := crc64.New(crc64.MakeTable(crc64.ECMA)) // SHA-256 would make every container's mezzo-init larger
 	err = fs.WalkDir(folder.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		f.countFile()
@@ -191,14 +249,16 @@ func (f *filler) summarize(folder *os.Root, limit int64) (s summary, names []str
 		if err != nil {
 			return err
 		}
-		if s.size += int64(len(name)) + info.Size(); s.size > limit {
+		size := int64(len(name)) + info.Size()
+		if limit -= size; limit < 0 {
 			return ErrChanged
 		}
-		names = append(names, name)
-		return f.hashFile(hash, folder, name, info)
+		hash.Reset()
+		err = f.hashFile(hash, folder, name, info)
+		files[name] = summary{size, hash.Sum64()}
+		return err
 	})
-	s.checksum = hash.Sum64()
-	return s, names, err
+	return files, err
 }
 
 func (f *filler) hashFile(hash io.Writer, folder *os.Root, name string, info fs.FileInfo) error {

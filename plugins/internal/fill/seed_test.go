@@ -62,9 +62,9 @@ func TestUnchangedVolumeFollowsItsSeed(t *testing.T) {
 	t.Parallel()
 	volume := t.TempDir()
 	for _, seed := range []files{
-		{"same": "1", "changes": "old", "gone/deep/file": "1", "becomes-folder": "1", "becomes-file/a": "1"},
-		{"same": "1", "changes": "new", "new/file": "1", "becomes-folder/a": "1", "becomes-file": "1"},
-		{"same": "1", "new/other": "longer than before"},
+		{"same": "1", "changes": "old"},
+		{"same": "1", "changes": "new", "new/file": "1"},
+		{"same": "1", "changes": "longer than before", "new/file": "2"},
 	} {
 		must(t, launch(t, fill.Seed, volume, seed))
 		if got := read(t, volume); !maps.Equal(got, seed) {
@@ -72,8 +72,43 @@ func TestUnchangedVolumeFollowsItsSeed(t *testing.T) {
 		}
 		must(t, os.MkdirAll(filepath.Join(volume, "mount-point"), 0o755))
 	}
-	if entries, _ := os.ReadDir(volume); len(entries) != 3 {
-		t.Errorf("the volume has %v, want mount-point, new and same", entries)
+	if entries, _ := os.ReadDir(volume); len(entries) != 4 {
+		t.Errorf("the volume has %v, want changes, mount-point, new and same", entries)
+	}
+}
+
+func TestUpdateDeletesNothing(t *testing.T) {
+	t.Parallel()
+	volume := t.TempDir()
+	step := func(seed files, notice error, want files) {
+		t.Helper()
+		err := launch(t, fill.Seed, volume, seed)
+		if got := read(t, volume); !errors.Is(err, notice) || !maps.Equal(got, want) {
+			t.Fatalf("after %v: got %v and %v, want %v and %v", seed, err, got, notice, want)
+		}
+	}
+	first := files{"logo": "1", "ignored/photo": "1"}
+	step(first, nil, first)
+	step(files{}, fill.ErrEmpty, first)
+	step(files{".gitkeep": "", "logo": ""}, fill.ErrEmpty, first)
+	step(files{"ignored": "a file"}, fill.ErrConflict, first)
+	step(files{"logo/inner": "1"}, fill.ErrConflict, first)
+	step(files{"logo": "2"}, fill.ErrLeftover, files{"logo": "2", "ignored/photo": "1"})
+	step(files{"logo": "2"}, nil, files{"logo": "2", "ignored/photo": "1"})
+	step(files{"logo": "3"}, fill.ErrLeftover, files{"logo": "3", "ignored/photo": "1"})
+	must(t, os.RemoveAll(filepath.Join(volume, "ignored")))
+	step(files{"logo": "4"}, nil, files{"logo": "4"})
+}
+
+func TestFetchedFilesStayTheTasks(t *testing.T) {
+	t.Parallel()
+	volume := t.TempDir()
+	must(t, launch(t, fill.Seed, volume, files{"db": "sample"}))
+	write(t, volume, files{"db": "rows"})
+	must(t, launch(t, fill.Seed, volume, files{"db": "rows"}))
+	err := launch(t, fill.Seed, volume, files{"db": "sample"})
+	if got := read(t, volume)["db"]; got != "rows" {
+		t.Errorf("got %q and %v", got, err)
 	}
 }
 
@@ -107,9 +142,9 @@ func TestVolumeWithoutSummary(t *testing.T) {
 		t.Errorf("files of unknown origin: got %v", err)
 	}
 	must(t, launch(t, fill.Seed, volume, files{"conf": "old"}))
-	must(t, launch(t, fill.Seed, volume, files{"conf": "new"}))
-	if got := read(t, volume)["conf"]; got != "new" {
-		t.Errorf("got %q", got)
+	err := launch(t, fill.Seed, volume, files{"conf": "new"})
+	if got := read(t, volume)["conf"]; !errors.Is(err, fill.ErrChanged) || got != "old" {
+		t.Errorf("got %q and %v", got, err)
 	}
 }
 

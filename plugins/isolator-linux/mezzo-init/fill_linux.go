@@ -73,7 +73,7 @@ func fillFromSeed(plan *initproto.Plan, v initproto.Mount, volume, seed tree, fi
 		user.UID, user.GID = uid, gid
 	}
 	err := fillFrom(int(volume), int(seed), user)
-	if errors.Is(err, fill.ErrChanged) {
+	if _, isNotice := errors.AsType[fill.Notice](err); isNotice {
 		complain(v.Target + ": " + err.Error())
 		return nil
 	}

@@ -61,13 +61,15 @@ func (r *root) fillFromSeed(volume int, s seed, user fill.User) error {
 	if s.IsFile {
 		fillFrom = fill.SeedFile
 	}
-	if err := fillFrom(volume, folder, user); !errors.Is(err, fill.ErrChanged) {
+	err = fillFrom(volume, folder, user)
+	notice, isNotice := errors.AsType[fill.Notice](err)
+	if !isNotice {
 		return err
 	}
 	stderr, err := plainfile.OpenOwn(filepath.Join(r.Sandbox, "stderr"), os.O_WRONLY|os.O_APPEND)
 	if err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(stderr, "%s: %v\n", s.Folder.Destination, fill.ErrChanged) // the task can run without the notice
+	_, _ = fmt.Fprintf(stderr, "%s: %v\n", s.Folder.Destination, notice) // the task can run without the notice
 	return stderr.Close()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +40,9 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 	current := *up
 	err := u.prepareOne(ctx, s, &current)
 	unchanged := err == nil && current.Digest == earlier.Digest
-	sends := err == nil && up.Sync && !unchanged || idle
+	source := sourceOf(u.dir, current)
+	blank := isBlank(source)
+	sends := err == nil && up.Sync && !unchanged && !blank || idle
 	if !sends {
 		up.Digest, up.File = earlier.Digest, earlier.File
 	}
@@ -51,21 +54,37 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 	case unchanged, volume.ReadOnly, err != nil && idle: // sending reports that error
 	case err != nil:
 		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume.Name, up.Source, err)
+	case blank:
+		warn("warning: %s: %s is empty or has only dotfiles, so the volume %s keeps its files. To send it anyway, run: %s",
+			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))
 	case sends:
 		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it; `mezzo logs --stderr %[1]s` then says so. "+
-			"To overwrite what a service has written, run: %[4]s", s.Name, up.Source, volume.Name, copyCommand(s.Name, u.dir, current))
+			"No file is deleted. To overwrite what a service has written, run: %[4]s",
+			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))
 	default:
 		warn("note: %s: %s has changed since it filled the volume %s. To send it, give the upload sync = true, or run: %s",
-			s.Name, up.Source, volume.Name, copyCommand(s.Name, u.dir, current))
+			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))
 	}
 }
 
-// copyCommand returns the command that copies a packed upload into a running job.
-func copyCommand(name, dir string, up job.Upload) string {
-	source := up.Source
-	if !filepath.IsAbs(source) {
-		source = filepath.Join(dir, source)
+func sourceOf(dir string, up job.Upload) string {
+	if filepath.IsAbs(up.Source) {
+		return up.Source
 	}
+	return filepath.Join(dir, up.Source)
+}
+
+// isBlank reports whether a file is empty, or a folder has only dotfiles, as in a fresh checkout that lacks the ignored files.
+func isBlank(source string) bool {
+	if info, err := os.Stat(source); err != nil || !info.IsDir() {
+		return err == nil && info.Size() == 0
+	}
+	entries, err := os.ReadDir(source)
+	return err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") })
+}
+
+// copyCommand returns the command that copies a packed upload into a running job.
+func copyCommand(name, source string, up job.Upload) string {
 	if up.File != "" { // a mounted file can be written to, but not replaced
 		return fmt.Sprintf("mezzo exec -i %s -- sh -c 'cat >%q' <%q", name, up.Path, source)
 	}

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestBlankUploads(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, c := range []struct {
+		name, content              string
+		folderIsBlank, fileIsBlank bool
+	}{
+		{".gitkeep", "", true, true},
+		{".env", "A=1", true, false},
+		{"photo", "1", false, false},
+	} {
+		file := filepath.Join(dir, c.name)
+		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if isBlank(dir) != c.folderIsBlank || isBlank(file) != c.fileIsBlank {
+			t.Errorf("with %s: the folder is blank: %t, the file: %t", c.name, isBlank(dir), isBlank(file))
+		}
+	}
+}
