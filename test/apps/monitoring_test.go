@@ -61,7 +61,9 @@ func saveMonitoringImage(t *testing.T, dir, as, program string, others ...string
 	check(err)
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
 		OS: runtime.GOOS, Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"},
-		Config: v1.Config{User: "nobody", Entrypoint: []string{"/bin/" + as}, WorkingDir: "/" + as, Volumes: map[string]struct{}{"/" + as: {}}},
+		Config: v1.Config{
+			User: "nobody", Entrypoint: []string{"/bin/" + as}, WorkingDir: "/" + as, Volumes: map[string]struct{}{"/" + as: {}},
+		},
 	})
 	check(err)
 	image, err = mutate.AppendLayers(image, layer)
@@ -174,6 +176,6 @@ print(hmac.new(sys.stdin.read().split()[0].encode(), b"mezzo scheduler login v1\
 		as admin job restart --team mezzo-monitoring monitoring
 		eventually "ask 'up @ $then'"
 		eventually "day store/loop '[.failures[].value] | add >= 3'"`,
-		`^before: \{"monitored":false\} status 200$`, `^alert: shop store/loop$`, `^other team: .* status 40[34]$`, `^same name: .* status 404$`,
-		`^leaked: 0$`, `^login: 200 200 403 403 40[34]$`)
+		`^before: \{"monitored":false\} status 200$`, `^alert: shop store/loop$`, `^other team: .* status 40[34]$`,
+		`^same name: .* status 404$`, `^leaked: 0$`, `^login: 200 200 403 403 40[34]$`)
 }

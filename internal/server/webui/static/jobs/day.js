@@ -43,7 +43,8 @@ function Use({ title, day, series, name, text }) {
 }
 
 const reasons = {
-  memory: 'out of memory', disk: 'out of disk space', health_check: 'killed by a health check', timeout: 'timed out', preempted: 'preempted',
+  memory: 'out of memory', disk: 'out of disk space', health_check: 'killed by a health check', timeout: 'timed out',
+  preempted: 'preempted',
 };
 
 function Failures({ day, series }) {
@@ -58,7 +59,9 @@ function Failures({ day, series }) {
 export function Day({ name }) {
   const { data: day } = usePoll(urlOf(pathOf('day', name)), 30_000);
   if (!day) return null;
-  if (!day.monitored) return html`<p><small>To see the last day here, an administrator can run <code>mezzo install monitoring</code>.</small></p>`;
+  if (!day.monitored) {
+    return html`<p><small>To see the last day here, an administrator can run <code>mezzo install monitoring</code>.</small></p>`;
+  }
   if (day.problem) return html`<p><small>The last day isn't available: ${day.problem}.</small></p>`;
   const shared = { day, series: day.series ?? {} };
   return html`<div class="tiles day">
