@@ -93,6 +93,10 @@ func TestExecOnce(t *testing.T) {
 		t.Errorf("got %s", r)
 	}
 	says(t, s.as("alice", "job", "exec-once", "app/web", "--", "true"), 0)
+	piped := s.Script(t, dir, "echo input | mezzo --principal alice --secret-file login job exec-once app/web -- cat 2>&1")
+	if !strings.Contains(piped, "gets no input") {
+		t.Errorf("got %q, want a warning", piped)
+	}
 	says(t, s.as("alice", "job", "exec-once", "app/gone", "--", "true"), 125, "not found")
 	says(t, s.as("ci", "job", "exec-once", "app/web", "--", "true"), 125, "needs the right to stop jobs")
 

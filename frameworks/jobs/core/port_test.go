@@ -1,7 +1,9 @@
 package core
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/step"
@@ -93,6 +95,23 @@ func TestKeptPortNamesNoOtherTeam(t *testing.T) {
 	w.SetAgents(agents)
 	w.step()
 	w.contains(w.state.Job("web").Waiting, "; a task of another team or framework has port 80 on a0")
+}
+
+// The list of agents can be older than the end of an instance.
+func TestUpdateBlamesNobodyForItsOwnPort(t *testing.T) { //nolint:paralleltest // guarded does that
+	w := guarded(t)
+	w.db(1, "v1", localVolume+`; no_port_check = true; port "http" { prefer = 1050; keep = true }`, "")
+	stale := w.list()
+	w.report(step.Sorted(w.tasks)[0].Instance.ID, mesos.TaskState_TASK_KILLED, nil)
+	w.step()
+	w.time = w.time.Add(3 * time.Second)
+	w.Advance(w.time)
+	w.SetAgents(stale)
+	w.step()
+	why := w.state.Job("db").Waiting
+	if !strings.Contains(why, "the job's previous instance has port 1050") || strings.Contains(why, "abandon") {
+		t.Errorf("the job waits because %q", why)
+	}
 }
 
 func TestWaitingJobNeverTakesAKeptPort(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/url"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -29,10 +30,18 @@ func newExecOnce(a *app) (c *cobra.Command) {
 			if err != nil {
 				return exitError{exitNotRun, err}
 			}
+			warnOfInput()
 			return oneOff{app: a, spec: spec, login: loginFlags(c, a.login)}.run(ctx)
 		})
 	c.Long = c.Short + execOnceHelp
 	return c
+}
+
+// warnOfInput keeps a command such as `psql <dump.sql` from seeming to succeed.
+func warnOfInput() {
+	if in, err := os.Stdin.Stat(); err == nil && (in.Mode()&os.ModeNamedPipe != 0 || in.Mode().IsRegular() && in.Size() > 0) {
+		warn("warning: the command gets no input; to send it some, use `mezzo exec -i`")
+	}
 }
 
 func oneOffFor(ctx context.Context, a *app, name string, command []string) (job.Spec, error) {

@@ -233,9 +233,13 @@ func (p *Placer) ExplainFor(index int) string {
 		return fmt.Sprintf("it shares the volume %.100q with %s, so they must fit on one machine, and %.200s would be an agent %.200s",
 			name, owner, m.Host, why)
 	}
+	move := fmt.Sprintf("to take the data elsewhere, run: mezzo job volume move %.100s --to MACHINE", name)
 	remedies := volume.Remedies(name, owner, m.Host)
-	if p.rejected[m] != "" || len(p.byMachine[m]) > 0 {
-		remedies = fmt.Sprintf("to take the data elsewhere, run: mezzo job volume move %.100s --to MACHINE; %s", name, remedies)
+	switch {
+	case p.rejected[m] != "":
+		remedies = move + "; " + remedies
+	case len(p.byMachine[m]) > 0: // the machine is only full, which is no reason to give up data
+		remedies = move
 	}
 	return fmt.Sprintf("instance %d needs its local volume %.100q on %.200s, an agent %.200s; %s", index, name, m.Host, why, remedies)
 }

@@ -44,27 +44,36 @@ func (q *Queue) returns(e *cache.Entry, d *placement.Demand) map[int]placement.R
 }
 
 // holders describes who is using the ports that a job waits for. It doesn't reveal the names of other teams' jobs.
-func (q *Queue) holders(taken []placement.TakenPort) string {
+func (q *Queue) holders(e *cache.Entry, taken []placement.TakenPort) string {
 	var text strings.Builder
 	for _, port := range taken[:min(len(taken), maxHolders)] {
-		fmt.Fprintf(&text, "; %s has port %d on %.100s", holderOf(q, port), port.Number, port.Agent.Host)
+		fmt.Fprintf(&text, "; %s has port %d on %.100s", holderOf(q, e, port), port.Number, port.Agent.Host)
 	}
 	return text.String()
 }
 
-func holderOf(q *Queue, port placement.TakenPort) string {
+func holderOf(q *Queue, e *cache.Entry, port placement.TakenPort) string {
 	h := port.Hold
 	if h != nil && h.IsDoor() {
 		return "the front door"
 	}
 	q.Look(len(q.cache.Instances))
 	for _, i := range q.cache.Instances {
-		if i.Agent == port.Agent.ID && slices.ContainsFunc(i.Ports, func(p job.BoundPort) bool { return p.Number == port.Number }) {
+		if isBound(i, port) {
 			return "the job " + i.Job
 		}
 	}
 	if h != nil && h.Team == q.fleet.Rights.Team {
 		return "the job " + h.Job
 	}
+	for _, i := range e.Ended { // the agent list may still count it
+		if isBound(i, port) && q.Now.Before(i.Since.Add(returnPatience)) {
+			return "the job's previous instance"
+		}
+	}
 	return "a task of another team or framework"
+}
+
+func isBound(i *job.Instance, port placement.TakenPort) bool {
+	return i.Agent == port.Agent.ID && slices.ContainsFunc(i.Ports, func(p job.BoundPort) bool { return p.Number == port.Number })
 }

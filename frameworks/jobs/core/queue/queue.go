@@ -132,7 +132,7 @@ func (q *Queue) Request(e *cache.Entry, d *placement.Demand) {
 			q.awaitEmptier(e, d, p)
 			q.explainQueue(e, d, p)
 		} else if !e.Stalled || e.Waiting == "" {
-			e.Waiting = p.ExplainFor(d.Indexes[0]) + q.holders(p.TakenPorts())
+			e.Waiting = p.ExplainFor(d.Indexes[0]) + q.holders(e, p.TakenPorts())
 		}
 	}
 }
