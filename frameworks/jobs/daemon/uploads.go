@@ -42,6 +42,7 @@ func (c *Config) openUploads(s *store.Store, trust *tls.Config, log *slog.Logger
 		Dir: upload.Dir(c.DataDir), Keys: s.Keys(), MaxSize: one << 20, Quota: team << 20,
 		ImageQuota: cmp.Or(c.TeamImagesMiB, defaultTeamImagesMiB) << 20,
 		Used:       upload.UsedIn(s),
+		History:    upload.HistoryIn(s),
 	}
 	if err := folder.Recover(); err != nil {
 		log.Warn("cannot check all uploads", "error", err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
@@ -83,22 +84,54 @@ func (s *State) ImageTags() map[string]string {
 	return tags
 }
 
-// UsedImages returns the digests of the manifests that the team's tags and the stored versions of its jobs have.
+// UsedImages returns the digests of the manifests that must be kept: those of the team's tags, and of the versions that its jobs need.
 func (s *State) UsedImages() map[string]bool {
 	used := map[string]bool{}
 	for _, digest := range s.ImageTags() {
 		used[digest] = true
 	}
 	for _, j := range s.Jobs() {
-		for _, v := range j.Versions {
-			for _, name := range v.Spec.Task.ClusterImages() {
-				if _, digest, _ := strings.Cut(*name, "@"); ValidDigest(digest) {
-					used[digest] = true
-				}
-			}
+		for _, digest := range imageDigests(s.neededVersions(j)) {
+			used[digest] = true
 		}
 	}
 	return used
+}
+
+// neededVersions returns the versions that run or may start, and those that a rollback without a number goes back to.
+func (s *State) neededVersions(j *Job) []*Version {
+	numbers := []int{j.Current().Number, j.Current().Number - 1, j.Current().Previous, j.Stable, j.LastRun().Version}
+	if stable := j.Version(j.Stable); stable != nil {
+		numbers = append(numbers, stable.Previous) // it's the previous version again if the update fails
+	}
+	running := map[int]bool{}
+	for i := range s.InstancesFrom(j.Name, 0) {
+		running[i.Revision] = running[i.Revision] || i.Phase.Active()
+	}
+	return slices.DeleteFunc(slices.Clone(j.Versions), func(v *Version) bool {
+		return !running[v.Revision] && !slices.Contains(numbers, v.Number)
+	})
+}
+
+// ImageHistory returns the digests of the manifests of all stored versions, starting with the oldest version. They can repeat.
+func (s *State) ImageHistory() []string {
+	var versions []*Version
+	for _, j := range s.Jobs() {
+		versions = append(versions, j.Versions...)
+	}
+	slices.SortStableFunc(versions, func(a, b *Version) int { return a.Time.Compare(b.Time) })
+	return imageDigests(versions)
+}
+
+func imageDigests(versions []*Version) (digests []string) {
+	for _, v := range versions {
+		for _, name := range v.Spec.Task.ClusterImages() {
+			if _, digest, _ := strings.Cut(*name, "@"); ValidDigest(digest) {
+				digests = append(digests, digest)
+			}
+		}
+	}
+	return digests
 }
 
 // ImageTag is a name that keeps an image until it's removed.

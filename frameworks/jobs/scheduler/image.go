@@ -64,6 +64,19 @@ func checkImages(ctx context.Context, t *Team, jobs []job.Spec) error {
 	return nil
 }
 
+// checkRollbackImages refuses a rollback to a version whose image has been deleted, before any instance is stopped for it.
+func checkRollbackImages(ctx context.Context, t *Team, name string, r job.Rollback) error {
+	j := t.State().Job(name)
+	if j == nil || r.Target(j) == nil {
+		return nil // the core says so
+	}
+	earlier := r.Target(j)
+	if err := checkImages(ctx, t, []job.Spec{earlier.Spec}); err != nil {
+		return fmt.Errorf("roll back to version %d: %w", earlier.Number, err)
+	}
+	return nil
+}
+
 // SetTag makes the tag of one of the team's images stand for its digest, or removes the tag if there is no digest.
 func SetTag(ctx context.Context, t *Team, image job.ClusterImage) error {
 	if image.Digest != "" {

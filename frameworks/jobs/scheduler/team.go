@@ -257,6 +257,9 @@ func (t *Team) Plan(ctx context.Context, s job.Submission) ([]job.Plan, error) {
 
 // Rollback deploys an earlier version of a job. expect is as in a Submission.
 func (t *Team) Rollback(ctx context.Context, name string, r job.Rollback, expect map[string]int) (job.Receipt, error) {
+	if err := checkRollbackImages(ctx, t, name, r); err != nil {
+		return job.Receipt{}, err
+	}
 	routes := &claim{t}
 	defer routes.release()
 	return t.change(ctx, expect, granting(ctx, func(c *core.Core) (job.Receipt, error) {

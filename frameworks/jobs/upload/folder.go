@@ -18,6 +18,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -49,8 +50,10 @@ type Folder struct {
 	MaxSize, Quota int64
 	// ImageQuota limits a team's images together.
 	ImageQuota int64
-	// Used returns the digests that a team's stored jobs have. For its images, it returns those of the manifests.
+	// Used returns the digests that a team's stored jobs have. For its images, it returns those of the manifests that must be kept.
 	Used func(team string) map[string]bool
+	// History returns the digests of the manifests that are kept as long as there is room, oldest first. It's only called for images.
+	History func(team string) []string
 
 	accounts sync.Map // *account, by the team's name
 	// manifests has those that have been read since the last sweep, by their paths.
@@ -234,7 +237,7 @@ func (f *Folder) reserve(team, digest string, size int64) (release func(), _ err
 	used, err := f.withBlobs(team, f.Used(team))
 	taken := f.deleteUnused(team, used, time.Time{})
 	if taken+a.arriving+charge > quota && err == nil {
-		taken = f.deleteUnused(team, used, time.Now().Add(-shortGrace))
+		taken = f.makeRoom(team, used, quota-a.arriving-charge)
 	}
 	if taken+a.arriving+charge > quota && (!used[digest] || a.arriving > quota) {
 		return nil, noRoom(team, taken+a.arriving, quota, size)
@@ -244,6 +247,24 @@ func (f *Folder) reserve(team, digest string, size int64) (release func(), _ err
 		defer f.lock(team).Unlock()
 		a.arriving -= charge
 	}, nil
+}
+
+// makeRoom deletes a team's unused uploads, and then the images of its oldest versions, until the rest takes at most target bytes.
+// It returns how much room the rest takes.
+func (f *Folder) makeRoom(team string, used map[string]bool, target int64) (taken int64) {
+	before := time.Now().Add(-shortGrace)
+	kept, spare, _ := f.withHistory(team, used) // an old image whose manifest can't be read counts as unused
+	taken = f.deleteUnused(team, kept, before)
+	for _, digest := range slices.Backward(spare) {
+		if taken <= target {
+			break
+		}
+		path := f.path(team, digest)
+		if info, err := os.Stat(path); err == nil && info.ModTime().Before(before) && os.Remove(path) == nil {
+			taken -= max(info.Size(), minCharge)
+		}
+	}
+	return taken
 }
 
 func (f *Folder) quota(team string) int64 {
@@ -275,8 +296,9 @@ func (f *Folder) Sweep(now time.Time) {
 	f.manifests.Clear()
 	for _, team := range f.teams() {
 		a := f.lock(team)
-		if used, err := f.withBlobs(team, f.Used(team)); err == nil {
-			f.deleteUnused(team, used, now.Add(-grace))
+		used, usedErr := f.withBlobs(team, f.Used(team))
+		if kept, _, err := f.withHistory(team, used); err == nil && usedErr == nil {
+			f.deleteUnused(team, kept, now.Add(-grace))
 		}
 		a.Unlock()
 	}

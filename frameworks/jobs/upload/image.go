@@ -44,6 +44,14 @@ func UsedIn(s *store.Store) func(string) map[string]bool {
 	}
 }
 
+// HistoryIn returns Folder.History for a store.
+func HistoryIn(s *store.Store) func(string) []string {
+	return func(name string) []string {
+		state, _ := s.State(strings.TrimSuffix(name, imagesSuffix))
+		return state.ImageHistory()
+	}
+}
+
 func isImages(name string) bool { return strings.HasSuffix(name, imagesSuffix) }
 
 // manifest is what the schedulers need to know about an image.
@@ -128,6 +136,24 @@ func (f *Folder) withBlobs(team string, used map[string]bool) (_ map[string]bool
 	return all, errs
 }
 
+// withHistory adds the parts of older images to the result of withBlobs. spare has what it has added, starting with the newest image's.
+func (f *Folder) withHistory(team string, used map[string]bool) (kept map[string]bool, spare []string, errs error) {
+	if !isImages(team) || f.History == nil {
+		return used, nil, nil
+	}
+	kept = maps.Clone(used)
+	for _, digest := range slices.Backward(f.History(team)) {
+		parts, err := f.withBlobs(team, map[string]bool{digest: true})
+		errs = errors.Join(errs, err)
+		for _, part := range slices.Sorted(maps.Keys(parts)) {
+			if !kept[part] {
+				kept[part], spare = true, append(spare, part)
+			}
+		}
+	}
+	return kept, spare, errs
+}
+
 // ImageSize returns the size of an image's config and layers, or 0 if this scheduler can't read its manifest.
 func (f *Folder) ImageSize(team, digest string) int64 {
 	m, _ := f.manifest(ImagesOf(team), digest)
@@ -144,8 +170,8 @@ func (g *Group) SpreadImage(ctx context.Context, image job.ClusterImage) error {
 		}
 	}
 	if errors.Is(err, uploaduri.ErrMissing) {
-		return fmt.Errorf("%w: the schedulers don't have image %s, or not all of it; build it again, or send it with `mezzo image push`",
-			job.ErrInvalid, image)
+		return fmt.Errorf("%w: the schedulers don't have image %s, or not all of it (old versions lose their images when the team "+
+			"needs the room); build it again, or send it with `mezzo image push`", job.ErrInvalid, image)
 	} else if err != nil {
 		return fmt.Errorf("check image %s: %w", image, err)
 	}

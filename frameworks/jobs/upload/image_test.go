@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -49,7 +50,7 @@ func newRegistry(t *testing.T, keys store.Keys) registry {
 	t.Cleanup(func() { leading.Wait(); s.Close() })
 	commits := make(chan store.Commit, 1)
 	leading.Go(func() { s.Lead(t.Context(), func(ctx context.Context, c store.Commit) { commits <- c; <-ctx.Done() }) })
-	folder := &Folder{Dir: Dir(t.TempDir()), Keys: keys, ImageQuota: 64 << 20, Used: UsedIn(s)}
+	folder := &Folder{Dir: Dir(t.TempDir()), Keys: keys, ImageQuota: 64 << 20, Used: UsedIn(s), History: HistoryIn(s)}
 	r := registry{Group: &Group{Folder: folder, Store: s, Log: log}, t: t, commit: <-commits}
 	for _, team := range []string{"ml", "shop"} {
 		must(t, r.commit(team, job.Change{Notes: map[string]string{job.UploadKeyNote: "key of " + team}}))
@@ -264,7 +265,7 @@ func TestLayersStayWhileTheyAreUsed(t *testing.T) {
 	r.push("ml", withLayer(t, base))
 	r.setTag(tagged, tagged.Digest)
 	sidecar := job.Task{Containers: []job.Container{{Task: job.Task{Image: earlier.String()}}}}
-	versions := []*job.Version{{Number: 1, Spec: job.Spec{Name: "web", Task: sidecar}}, {Number: 2, Spec: job.Spec{Name: "web"}}}
+	versions := []*job.Version{{Number: 1, Spec: job.Spec{Name: "web", Task: sidecar}}, {Number: 3, Spec: job.Spec{Name: "web"}}}
 	must(t, r.commit("ml", job.Change{Jobs: []*job.Job{{Name: "web", Versions: versions}}}))
 	r.sweepLeaves(1 + 3 + 3) // the base, and the layer, config and manifest of each image
 	must(t, r.pull(tagged))
@@ -278,6 +279,46 @@ func TestLayersStayWhileTheyAreUsed(t *testing.T) {
 	must(t, r.pull(earlier))
 	must(t, r.commit("ml", job.Change{Removed: []string{"web"}}))
 	r.sweepLeaves(0)
+}
+
+func TestOldVersionsMakeRoom(t *testing.T) {
+	t.Parallel()
+	r, base, images := newRegistry(t, nil), randomImage(t, 100), ImagesOf("ml")
+	web, pushed := &job.Job{Name: "web", Stable: 4}, map[int]stored{}
+	for n := 1; n <= 8; n++ {
+		pushed[n] = r.push("ml", withLayer(t, base))
+		spec := job.Spec{Name: "web", Task: job.Task{Image: pushed[n].String()}}
+		web.Versions = append(web.Versions, &job.Version{Number: n, Revision: n, Time: time.Unix(int64(n), 0), Spec: spec})
+	}
+	web.Version(4).Previous = 3
+	running := &job.Instance{ID: "web.1", Job: "web", Version: 1, Revision: 1, Phase: job.Running}
+	must(t, r.commit("ml", job.Change{Jobs: []*job.Job{web}, Instances: []*job.Instance{running}}))
+	r.sweepLeaves(1 + 8*3)
+	r.ImageQuota = r.Limits(images).Used
+	offer := func(files int64) error { return r.Check(images, "sha256:"+strings.Repeat("0", 64), files*minCharge) }
+	fails(t, offer(1), "don't fit") // a rollback may just have checked them
+	files, err := filepath.Glob(filepath.Join(r.dir(images), "*"))
+	must(t, err)
+	for _, file := range files {
+		must(t, os.Chtimes(file, time.Time{}, time.Now().Add(-2*shortGrace)))
+	}
+	lose := func(want ...int) {
+		t.Helper()
+		for n, image := range pushed {
+			if gone := len(r.lacking([]reference{{images, image.layers[0]}, {images, image.layers[1]}})) > 0; gone != slices.Contains(want, n) {
+				t.Errorf("version %d has lost a layer: %v", n, gone)
+			}
+		}
+	}
+	must(t, offer(3))
+	lose(2)
+	must(t, offer(9))
+	fails(t, offer(10), "don't fit")
+	lose(2, 5, 6)
+	fails(t, r.SpreadImage(t.Context(), pushed[2].ClusterImage), "old versions lose their images")
+	if lacking := r.lacking(r.allReferences(t.Context())); len(lacking) > 0 {
+		t.Errorf("the scheduler would copy %v again", lacking)
+	}
 }
 
 func TestImagesHaveTheirOwnQuota(t *testing.T) {
