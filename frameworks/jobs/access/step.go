@@ -107,6 +107,7 @@ func (t *Team) stepsOf(state *job.State, ch Change) (steps []step) {
 		j := state.Job(spec.Name)
 		v := &job.Version{Spec: spec, ImageDefaults: job.ImageDefaults(j)}
 		v.Spec.DropDefaults(v.ImageDefaults)
+		v.DockerArguments = job.DockerArguments(j, &v.Spec)
 		steps = append(steps, t.onVersion(state, ch.operationFor(j, v.Spec), v))
 	}
 	steps = append(steps, t.grants(state, steps)...)

@@ -95,3 +95,27 @@ func TestStoredTasksKeepTheirChecksOnLoopback(t *testing.T) {
 	w.web(1, "one", "")
 	expect("[5 false]")
 }
+
+func TestStoredTasksKeepTheMeaningOfTheirArguments(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	expect := func(want string) {
+		t.Helper()
+		w.pass(60)
+		v := w.state.Job("web").Current()
+		w.equal([]any{v.Number, v.DockerArguments}, want)
+	}
+	w.web(1, "one", "")
+	expect("[1 true]")
+	w.compact()
+	w.state.Job("web").Current().DockerArguments = false
+	w.restart()
+	w.web(1, "one", "")
+	expect("[1 false]")
+	w.done(w.Submit(job.Submission{Jobs: []job.Spec{w.state.Job("web").Current().Spec}, Restart: true}))
+	expect("[2 false]")
+	w.web(2, "one", "")
+	expect("[3 false]")
+	w.web(2, "two", "")
+	expect("[4 true]")
+}

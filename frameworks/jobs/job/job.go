@@ -126,6 +126,9 @@ type Version struct {
 	// ChecksAtAddress sends the agent's HTTP and TCP checks to the address that clients get, unless they ask for loopback. Tasks that an
 	// earlier release has stored don't have it, because their servers may listen only on loopback.
 	ChecksAtAddress bool `json:"checks_at_address,omitempty"`
+	// DockerArguments makes `args` and `entrypoint` mean the same with a pull secret as without one. Tasks that an earlier release has
+	// stored don't have it, because they could run another command.
+	DockerArguments bool `json:"docker_arguments,omitempty"`
 	// Sharing is nil in format 3 and older; see Shares.
 	Sharing *Sharing `json:"sharing,omitempty"`
 	// Secrets has the values that the Spec refers to, so that a rollback can undo a bad value. Never show them.

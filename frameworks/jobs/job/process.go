@@ -1,6 +1,7 @@
 package job
 
 import (
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,19 @@ var hostname = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])
 // PullsWithSecret reports whether the task's image needs a secret.
 func (t *Task) PullsWithSecret() bool {
 	return slices.ContainsFunc(t.Secrets, func(s Secret) bool { return s.Pull })
+}
+
+// DockerArguments returns the Version.DockerArguments of a job's next version. j is nil for a new job. If the task is unchanged, it keeps
+// its command, so that a restart, a new secret or another count can't make it run something else.
+func DockerArguments(j *Job, next *Spec) bool {
+	if j != nil {
+		for _, v := range slices.Backward(j.Versions) {
+			if reflect.DeepEqual(v.Spec.Task.WithoutBackups(), next.Task.WithoutBackups()) {
+				return v.DockerArguments
+			}
+		}
+	}
+	return true
 }
 
 // checkProcess checks the settings that replace those of an image.

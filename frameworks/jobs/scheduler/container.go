@@ -50,7 +50,7 @@ func (t task) hasArguments() bool { return t.Image != "" && len(t.Args)+len(t.En
 
 // needsArgumentsLabel reports whether the task needs jobproto.DockerArgumentsLabel. Without any entrypoint, it runs the same either way.
 func (t task) needsArgumentsLabel() bool {
-	return t.hasArguments() && !t.likeDocker() && !slices.Equal(t.Entrypoint, []string{""})
+	return t.version.DockerArguments && t.hasArguments() && !t.likeDocker() && !slices.Equal(t.Entrypoint, []string{""})
 }
 
 func (t task) linux() *mesos.LinuxInfo {

@@ -38,6 +38,15 @@ func TestPullSecret(t *testing.T) {
 	}
 }
 
+func TestStoredTaskWithPullSecretHasNoArgumentsLabel(t *testing.T) {
+	t.Parallel()
+	stored := job.Task{Image: "x", Args: []string{"a"}, Secrets: []job.Secret{{Name: "key", Pull: true}}}
+	old := task{Task: &stored, version: &job.Version{ImageDefaults: true}, instance: &job.Instance{}}
+	if labels := old.labels(); labels[jobproto.DockerArgumentsLabel] != "" {
+		t.Errorf("got %v", labels)
+	}
+}
+
 func TestOnlyTheLoginForTheImagesRegistryIsSent(t *testing.T) {
 	t.Parallel()
 	secrets := map[string][]byte{

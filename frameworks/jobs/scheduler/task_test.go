@@ -15,7 +15,7 @@ import (
 // launchOf returns the task of a job that is given in JSON, without its name and braces.
 func launchOf(t *testing.T, fields string, imageDefaults bool, teamUser string) *mesos.TaskInfo {
 	t.Helper()
-	v := &job.Version{ImageDefaults: imageDefaults}
+	v := &job.Version{ImageDefaults: imageDefaults, DockerArguments: imageDefaults}
 	if err := json.Unmarshal([]byte(`{"name": "web", `+fields+`}`), &v.Spec); err != nil {
 		t.Fatal(err)
 	}
