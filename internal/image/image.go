@@ -89,6 +89,7 @@ type Job struct {
 	// Appc describes an appc image further; nil for others.
 	Appc *Appc
 	// DockerConfig are the task's own credentials, in the format of Docker's config.json. If it's empty, those in Sources are used.
+	// See also At.
 	DockerConfig string
 	// Logins are the answers of the agent's credential helpers, by the registry's canonical name.
 	Logins map[string]Login

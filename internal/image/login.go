@@ -80,6 +80,19 @@ func (j Job) registries() []string {
 	return []string{endpoint.Canonical(registry)}
 }
 
+// At returns the job as it applies to one registry: without the task's credentials, if they are a team's login for another registry.
+func (j Job) At(registry string) Job {
+	var file map[string]json.RawMessage
+	var only string
+	if json.Unmarshal([]byte(j.DockerConfig), &file) != nil || json.Unmarshal(file[endpoint.TeamLoginKey], &only) != nil {
+		return j
+	}
+	if only != endpoint.Canonical(registry) {
+		j.DockerConfig = ""
+	}
+	return j
+}
+
 // helperConfig is what a config.json says about helpers.
 type helperConfig struct {
 	Store   string            `json:"credsStore"`
@@ -120,17 +133,18 @@ func Logins(ctx context.Context, job Job, log *slog.Logger) map[string]Login {
 	return (&Store{config: Config{Log: log}}).logins(ctx, job)
 }
 
-// logins asks the agent's credential helpers for a job, unless the task has its own credentials.
+// logins asks the agent's credential helpers about the registries for which the task has no credentials of its own.
 func (s *Store) logins(ctx context.Context, job Job) map[string]Login {
 	var config helperConfig
-	if job.DockerConfig != "" {
+	registries := slices.DeleteFunc(job.registries(), func(registry string) bool { return job.At(registry).DockerConfig != "" })
+	if len(registries) == 0 {
 		return nil
 	}
 	if text, err := job.Sources.ReadDockerConfig(); err != nil || json.Unmarshal(text, &config) != nil {
 		return nil // the pull reads the file too, and reports the error
 	}
 	logins := map[string]Login{}
-	for _, registry := range job.registries() {
+	for _, registry := range registries {
 		name, skipped := config.helperFor(registry, job.Sources)
 		if name == "" {
 			logins[registry] = Login{Skipped: skipped}

@@ -96,6 +96,43 @@ func TestCredentialHelpers(t *testing.T) {
 	})
 }
 
+func TestTeamLoginIsForOneRegistry(t *testing.T) {
+	t.Setenv("PATH", awkward.Helpers(t)+":"+os.Getenv("PATH"))
+	t.Setenv("HELPER_SECRET", "pass")
+	t.Setenv("HOME", t.TempDir())
+	private, origin := awkward.Serve(t, build(t, "a"), awkward.Quirks{Password: "pass"}), newHub(t)
+	auths := func(host, password string) string {
+		return fmt.Sprintf(`"auths": {%q: {"username": "user", "password": %q}}`, host, password)
+	}
+	login := func(host, password string) string {
+		return fmt.Sprintf(`{%s, "mezzoLoginFor": %q}`, auths(host, password), host)
+	}
+	for _, agent := range []string{auths(private.Host, "pass"), `"credsStore": "password"`} {
+		for name, c := range map[string]struct{ image, task, says string }{
+			"a mirror":             {origin.host + "/team/app", login(origin.host, "x"), ""},
+			"the default registry": {"team/app", login("docker.io", "x"), ""},
+			"the login's registry": {private.Name(), login(private.Host, "x"), "check the task's credentials"},
+			"a pull secret":        {"team/app", "{" + auths("docker.io", "x") + "}", "check the task's credentials"},
+		} {
+			s := open(t, t.TempDir(), func(config *image.Config) {
+				config.Sources.Registry, config.Sources.DockerConfig = private.Host, "{"+agent+"}"
+				config.Sources.Mirrors = map[string]string{origin.host: private.Host}
+			})
+			if _, err := pullNow(t, s, image.Request{Name: c.image, DockerConfig: c.task}); c.says != "" {
+				mustFail(t, name, err, c.says)
+			} else if err != nil {
+				t.Errorf("%s, with %s: %v", name, agent, err)
+			}
+		}
+	}
+	s := open(t, t.TempDir())
+	if _, err := pullNow(t, s, image.Request{Name: private.Name(), DockerConfig: login(private.Host, "pass")}); err != nil {
+		t.Fatal(err)
+	}
+	_, err := pullNow(t, s, image.Request{Name: private.Name(), DockerConfig: login("docker.io", "x")})
+	mustFail(t, "another team", err, "401")
+}
+
 func TestDockercfg(t *testing.T) {
 	t.Parallel()
 	r := awkward.Serve(t, build(t, "a"), awkward.Quirks{Password: "pass"})

@@ -54,6 +54,7 @@ func storedLogin(secrets map[string][]byte, image string) []byte {
 	if json.Unmarshal(secrets[job.LoginSecret(registry)], &login) != nil {
 		return nil
 	}
-	config, _ := json.Marshal(map[string]map[string]job.Login{"auths": {registry: login}}) // it has only strings
+	file := map[string]any{"auths": map[string]job.Login{registry: login}, endpoint.TeamLoginKey: registry}
+	config, _ := json.Marshal(file) // it has only strings
 	return config
 }

@@ -54,9 +54,9 @@ func TestOnlyTheLoginForTheImagesRegistryIsSent(t *testing.T) {
 		job.LoginSecret("ghcr.io"):   []byte(`{"identitytoken": "c"}`),
 	}
 	for image, want := range map[string]string{
-		"redis:7":                     `{"auths":{"docker.io":{"username":"a","password":"b"}}}`,
-		"index.docker.io/acme/app":    `{"auths":{"docker.io":{"username":"a","password":"b"}}}`,
-		"ghcr.io/acme/app":            `{"auths":{"ghcr.io":{"identitytoken":"c"}}}`,
+		"redis:7":                     `{"auths":{"docker.io":{"username":"a","password":"b"}},"mezzoLoginFor":"docker.io"}`,
+		"index.docker.io/acme/app":    `{"auths":{"docker.io":{"username":"a","password":"b"}},"mezzoLoginFor":"docker.io"}`,
+		"ghcr.io/acme/app":            `{"auths":{"ghcr.io":{"identitytoken":"c"}},"mezzoLoginFor":"ghcr.io"}`,
 		"ghcr.io:5000/acme/app":       "",
 		"ghcr.io.example.com/app":     "",
 		"example.com/ghcr.io/acme/ap": "",

@@ -85,7 +85,7 @@ func (p *puller) findAt(ctx context.Context, ref name.Reference, optional bool) 
 			return nil, err
 		}
 	}
-	keys, err := newKeychain(p.job)
+	keys, err := newKeychain(p.job.At(registry))
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (p *puller) explain(registry string, err error) error {
 	} else if answer, ok := errors.AsType[*transport.Error](err); ok {
 		switch answer.StatusCode {
 		case http.StatusUnauthorized, http.StatusForbidden:
-			advice = "the image doesn't exist, or is private: " + loginAdvice(p.job, registry)
+			advice = "the image doesn't exist, or is private: " + loginAdvice(p.job.At(registry), registry)
 		case http.StatusNotFound:
 			advice = "check the image's name and tag"
 		}
