@@ -26,6 +26,9 @@ import (
 // schedulerDialTime is short, because another scheduler can answer instead of one whose machine is down.
 const schedulerDialTime = 3 * time.Second
 
+// maxSchedulers limits the servers that a task can make a pull ask. A cluster has far fewer.
+const maxSchedulers = 16
+
 // findInCluster looks for an image that the job schedulers keep.
 func (p *puller) findInCluster(ctx context.Context, ref name.Reference) (found *source, err error) {
 	servers, err := p.newSchedulers(ctx)
@@ -63,6 +66,9 @@ func (p *puller) newSchedulers(ctx context.Context) (*schedulers, error) {
 	s := &schedulers{wire: newWire(p, clusterimage.Host), access: clusterimage.Parse(p.job.DockerConfig)}
 	if len(s.access.Schedulers) == 0 {
 		return nil, fmt.Errorf("an image in %s is private: only the jobs of the team in its name can use it", clusterimage.Host)
+	}
+	if count := len(s.access.Schedulers); count > maxSchedulers {
+		return nil, fmt.Errorf("the task names %d job schedulers for its image, and the limit is %d", count, maxSchedulers)
 	}
 	for _, text := range s.access.Schedulers {
 		api, err := url.Parse(text)
