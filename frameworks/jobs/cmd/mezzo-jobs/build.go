@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
@@ -112,9 +113,12 @@ func (b *imageBuilds) buildTask(ctx context.Context, spec *job.Spec, t *job.Task
 	return nil
 }
 
-// send sends the layers that the scheduler lacks.
+// send sends the layers that the scheduler lacks. Meanwhile, the scheduler may delete the first images, which no job has yet. So send
+// goes back over them, newest first. If they don't fit together, the error then names the quota.
 func (b *imageBuilds) send(ctx context.Context) error {
-	for _, push := range b.pushes {
+	again := slices.Clone(b.pushes[:max(len(b.pushes)-1, 0)])
+	slices.Reverse(again)
+	for _, push := range slices.Concat(b.pushes, again) {
 		if err := sendImage(ctx, b.client, push); err != nil {
 			return err
 		}
