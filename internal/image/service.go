@@ -48,7 +48,7 @@ var errNotOpen = sdk.Errorf(sdk.Unavailable, "the store of images isn't open")
 
 // OpenImages implements isolator.ImageStore.
 func (s *Service) OpenImages(ctx context.Context, r isolator.OpenImagesRequest, opened func(), pulled func(time.Duration)) error {
-	// A plugin that is being replaced, or the plugin of a killed agent, could still remove layers.
+	// Lock the folder first: a plugin that is being replaced, or whose agent was killed, may still be removing layers.
 	lock := filepath.Join(r.Settings.Folder, containersFolder)
 	if err := os.MkdirAll(lock, 0o700); err != nil {
 		return s.fail(fmt.Errorf("make the folder for images: %w", err))

@@ -16,7 +16,7 @@ type Caller struct {
 
 	// Credentials is the value of the request's Authorization header.
 	Credentials string
-	// HeadOf is set if the credentials are the token of one of this job's tasks.
+	// HeadOf is the job whose task token the caller has presented, or nil.
 	HeadOf *job.Job
 
 	// team is the team that the request is for, if any.

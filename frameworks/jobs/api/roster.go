@@ -101,8 +101,8 @@ func (r *Roster) standing(who access.Caller, t *Team, endpoints bool) access.Sta
 	return t.standing(who, endpoints)
 }
 
-// membership returns a caller's membership for a part of the scheduler that concerns all teams. An anonymous client is
-// an admin if all teams are open to it.
+// membership returns the caller's role for a scheduler-wide endpoint, such as the metrics. An anonymous caller is
+// an admin if every team admits anonymous callers.
 func (r *Roster) membership(who access.Caller, part string) string {
 	open := who.Principal == "" && len(r.Teams) > 0 && !slices.ContainsFunc(r.Teams, func(t *Team) bool { return !t.admits(who) })
 	switch {

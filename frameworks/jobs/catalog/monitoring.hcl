@@ -153,12 +153,12 @@ job "monitoring" {
         route: {receiver: people, group_by: [alertname, team, job_name], group_wait: 10s}
         receivers:
           - name: people
-        %{ if var.webhook != "" }
+        %{if var.webhook != ""}
             webhook_configs:
               - url: |-
                   ${var.webhook}
-        %{ endif }
-        %{ if var.smtp != "" }
+        %{endif}
+        %{if var.smtp != ""}
             email_configs:
               - send_resolved: true
                 require_tls: ${var.smtp_tls}
@@ -172,7 +172,7 @@ job "monitoring" {
                   ${var.smtp_user}
                 auth_password: |-
                   ${var.smtp_password}
-        %{ endif }
+        %{endif}
       END
     }
   }

@@ -111,7 +111,7 @@ func TestFilesThatAreTemplates(t *testing.T) {
 	write("bad.tpl", "one\ntwo ${")
 	const good = `content = file("good.tpl"); template = true; `
 	for _, test := range []struct{ kind, block, want string }{
-		{"service", good, `[{f ${length(endpoints("web"))}  true restart }]`},
+		{"service", good, `[{f ${length(endpoints("web"))}   true restart }]`},
 		{"batch", good, "true none }"},
 		{"service", good + `on_change = "signal"`, "true signal SIGHUP}"},
 		{"service", good + `signal = "SIGUSR2"`, "true signal SIGUSR2}"},

@@ -66,7 +66,7 @@ func (g *Group) AuthenticatePull(r *http.Request) (Pull, error) {
 	return Pull{}, errNoPullToken
 }
 
-// ServePull responds with a part of an image, if the token's manifest has it.
+// ServePull serves the manifest that the token was issued for, or a blob that is listed in that manifest.
 func (g *Group) ServePull(w http.ResponseWriter, r *http.Request, p Pull) error {
 	ctx, cancel := Briefly(r.Context())
 	defer cancel()
