@@ -43,6 +43,28 @@ func TestVolumeIsFilledOnce(t *testing.T) {
 	}
 }
 
+// A batch job sends its upload with every run, but only with sync does that replace the files of an untouched volume.
+func TestVolumeIsUpdatedOnlyWithSync(t *testing.T) {
+	t.Parallel()
+	s, image := newTemplateSite(t, "crun"), pushImage(t, v1.Config{User: "app"})
+	for name, settings := range map[string]string{"own": "", "crun": `user = "nobody";  labels = { runtime = "crun" }`} {
+		folder := t.TempDir()
+		run := func(text string, sync bool, want string) {
+			cluster.Write(t, folder, "conf", text+"\n")
+			says(t, s.run(name, fmt.Sprintf(`type = "batch"
+			task {
+				image = %q;  %s
+				command = "grep %s /data/conf"
+				upload %q {;  path = "/data";  sync = %t;  }
+				volume "/data" {;  name = %q;  team_prefix = true;  size = "16MiB";  }
+			}`, image, settings, want, folder, sync, name)), 0)
+		}
+		run("first", false, "first")
+		run("second", false, "first")
+		run("third", true, "third")
+	}
+}
+
 // A volume follows its upload until a task writes to it. That holds for a folder and for a single file, with both runtimes.
 func TestVolumeFollowsItsUpload(t *testing.T) {
 	t.Parallel()

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,6 +72,11 @@ func (t task) labels() map[string]string {
 	}
 	for path, owner := range t.Owners() {
 		added[jobproto.OwnerLabel+path] = string(owner)
+	}
+	for _, u := range t.Uploads {
+		if u.Sync {
+			added[jobproto.SyncLabel+path.Clean(u.Path)] = "true"
+		}
 	}
 	if t.Image != "" {
 		added[job.ImageUserLabel] = strconv.FormatBool(t.version.UsesImageUser())

@@ -23,7 +23,7 @@ import (
 // the container. Increase it if an older agent couldn't understand the new records. Every agent must read all versions up
 // to its own.
 const (
-	PlanVersion   = 19
+	PlanVersion   = 20
 	StatusVersion = 1
 )
 
@@ -153,6 +153,8 @@ type Mount struct {
 	Mode uint32
 	// Owner is nil, or has the UID and the GID in the container for a SecretFile, or for the files that fill a volume.
 	Owner []uint32
+	// Sync lets the sandbox's files update a volume that they have filled before.
+	Sync bool
 }
 
 // Rlimit is a limit of setrlimit(2). Resource is its number.

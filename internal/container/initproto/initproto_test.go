@@ -37,6 +37,7 @@ func drawPlan(t *rapid.T) *Plan {
 		p.Mounts = append(p.Mounts, Mount{
 			text("source"), text("target"), text("type"), text("data"), number("flags"), rapid.Bool().Draw(t, "unmapped"), rapid.Bool().Draw(t, "fill"),
 			rapid.Uint32Max(0o777).Draw(t, "mode"), []uint32{rapid.Uint32().Draw(t, "uid"), rapid.Uint32().Draw(t, "gid")},
+			rapid.Bool().Draw(t, "sync"),
 		})
 		p.Rlimits = append(p.Rlimits, Rlimit{rapid.Uint32().Draw(t, "limit"), number("soft"), number("hard")})
 		p.JoinNamespaces = append(p.JoinNamespaces, Namespace{text("ns"), number("flag")})

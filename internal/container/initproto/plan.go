@@ -126,6 +126,7 @@ func (w *writer) mounts(mounts []Mount) {
 		w.bool(m.Fill)
 		w.uint(uint64(m.Mode))
 		w.numbers(m.Owner)
+		w.bool(m.Sync)
 	}
 }
 
@@ -134,7 +135,7 @@ func (r *reader) mounts() []Mount {
 	for range r.count() {
 		mounts = append(mounts, Mount{
 			Source: r.str(), Target: r.str(), Type: r.str(), Data: r.str(), Flags: r.uint(), Unmapped: r.bool(), Fill: r.bool(), Mode: uint32(r.uint() & 0o777),
-			Owner: r.numbers(),
+			Owner: r.numbers(), Sync: r.bool(),
 		})
 	}
 	return mounts

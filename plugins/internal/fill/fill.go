@@ -23,6 +23,7 @@ type User struct {
 	UID, GID int  // on the machine
 	IsRoot   bool // in the container
 	Trusted  bool // the image may choose owners
+	Syncs    bool // the task wants its seed to update a volume that isn't empty
 }
 
 // draft is the staging folder in a volume. A launch that is killed in mid-copy leaves a volume that still counts as empty.

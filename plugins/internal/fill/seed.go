@@ -38,9 +38,9 @@ const (
 	filesAttribute = "user.mezzo.files" // that seed, and what is left of earlier ones
 )
 
-// Seed copies a folder of the sandbox to a volume, if that is empty or has only the unchanged files of earlier seeds. Both are
-// descriptors. The first files belong to the user, and later files to the volume's owner. No file is deleted, because the volume may
-// have its only copy.
+// Seed copies a folder of the sandbox to an empty volume. Both are descriptors. With u.Syncs, it also updates a volume that has only
+// the unchanged files of earlier seeds. The first files belong to the user, and later files to the volume's owner. No file is deleted,
+// because the volume may have its only copy.
 func Seed(volume, folder int, u User) error { return seed(volume, folder, u, (*filler).moveFiles) }
 
 // SeedFile is like Seed, for a folder whose only file is mounted by itself. The file keeps its inode, because other containers
@@ -55,7 +55,7 @@ type replacer func(f *filler, volume *os.Root, old listing) error
 func seed(volume, folder int, u User, replace replacer) error {
 	f := newFiller(u)
 	f.isSeed = true
-	if err := f.fillEmpty(volume, folder); err != nil {
+	if err := f.fillEmpty(volume, folder); err != nil || !u.Syncs {
 		return err
 	}
 	var s unix.Stat_t

@@ -55,7 +55,7 @@ func launch(t *testing.T, fillFrom func(volume, folder int, u fill.User) error, 
 	to, err := os.Open(volume)
 	must(t, err)
 	defer to.Close()
-	return fillFrom(int(to.Fd()), int(from.Fd()), fill.User{UID: os.Getuid(), GID: os.Getgid()})
+	return fillFrom(int(to.Fd()), int(from.Fd()), fill.User{UID: os.Getuid(), GID: os.Getgid(), Syncs: true})
 }
 
 func TestUnchangedVolumeFollowsItsSeed(t *testing.T) {

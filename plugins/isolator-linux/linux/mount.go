@@ -106,13 +106,15 @@ func addMounts(l *initclient.Launch) (err error) {
 	}
 	for _, v := range r.Volumes {
 		var owner []uint32
+		var syncs bool
 		owner, v.Mount.Options = jobproto.CutOwner(v.Mount.Options)
+		syncs, v.Mount.Options = jobproto.CutSync(v.Mount.Options)
 		made, err := initMounts([]isolator.Mount{v.Mount})
 		if err != nil {
 			return err
 		}
 		m := made[0]
-		m.Owner = owner
+		m.Owner, m.Sync = owner, syncs
 		if m.Unmapped, m.Fill = v.Unmapped, v.Fill; m.Type == initproto.SecretFile {
 			m.Source, m.Data, m.Mode = "secret", string(v.Content), v.Mode
 		}

@@ -20,18 +20,19 @@ import (
 type seed struct {
 	Folder isolator.Mount
 	IsFile bool // the folder has one file, and the container gets only that
+	Syncs  bool // see fill.User
 }
 
 // noteSeed remembers the last of the earlier mounts if it's a part of the sandbox that a volume covers. It returns what to mount
 // of the volume.
-func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills bool) isolator.Mount {
+func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills, syncs bool) isolator.Mount {
 	last := len(earlier) - 1
 	if last < 0 || earlier[last].Destination != volume.Destination || !strings.HasPrefix(earlier[last].Source, r.Sandbox+"/") {
 		return volume
 	}
 	from := earlier[last]
 	if !isFile(from.Source) {
-		r.Seeds[volume.Destination] = seed{Folder: from}
+		r.Seeds[volume.Destination] = seed{Folder: from, Syncs: syncs}
 		return volume
 	}
 	volume.Source = filepath.Join(volume.Source, filepath.Base(from.Source))
@@ -39,7 +40,7 @@ func (r *root) noteSeed(earlier []isolator.Mount, volume isolator.Mount, fills b
 		return from
 	}
 	from.Source = filepath.Dir(from.Source)
-	r.Seeds[volume.Destination] = seed{Folder: from, IsFile: true}
+	r.Seeds[volume.Destination] = seed{Folder: from, IsFile: true, Syncs: syncs}
 	return volume
 }
 
@@ -54,6 +55,7 @@ func (r *root) fillFromSeed(volume int, s seed, user fill.User) error {
 		return err
 	}
 	defer unix.Close(folder) //nolint:errcheck // it only names the folder
+	user.Syncs = s.Syncs
 	if user.IsRoot {
 		user.UID, user.GID = r.ownerAt(s.Folder.Destination)
 	}

@@ -30,6 +30,8 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 		if owner, m.Options = jobproto.CutOwner(m.Options); owner != nil && c.Root.KeepOwners {
 			c.Root.Owners[m.Destination] = owner
 		}
+		var syncs bool
+		syncs, m.Options = jobproto.CutSync(m.Options)
 		// Only mounts that the kernel has locked could hide a folder for good.
 		if m.Type == "bind" && slices.ContainsFunc(r.Confinement.HiddenInVolumes, func(hidden string) bool {
 			return strings.HasPrefix(hidden, strings.TrimSuffix(m.Source, "/")+"/")
@@ -47,7 +49,7 @@ func (c *Container) addVolumes(r isolator.LaunchRequest) (mounts []isolator.Moun
 			if v.Fill {
 				c.Root.Empty = append(c.Root.Empty, m)
 			}
-			m = c.Root.noteSeed(mounts, m, v.Fill)
+			m = c.Root.noteSeed(mounts, m, v.Fill, syncs)
 		}
 		mounts = append(mounts, m)
 	}

@@ -54,10 +54,10 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 	case unchanged, volume.ReadOnly, err != nil && idle: // sending reports that error
 	case err != nil:
 		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume.Name, up.Source, err)
-	case blank:
+	case blank && up.Sync:
 		warn("warning: %s: %s is empty or has only dotfiles, so the volume %s keeps its files. To send it anyway, run: %s",
 			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))
-	case sends:
+	case up.Sync:
 		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it; `mezzo logs --stderr %[1]s` then says so. "+
 			"No file is deleted. To overwrite what a service has written, run: %[4]s",
 			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))

@@ -55,7 +55,17 @@ func (m *merged) addSecretFiles(s *containerizer.Spec) error {
 		m.volumes = append(m.volumes, isolator.Mount{Type: isolator.SecretMount, Source: strconv.Itoa(len(m.secrets)), Destination: v.Path, Options: options})
 		m.secrets = append(m.secrets, secretFile{string(v.Secret), modes[v.Path]})
 	}
+	m.addSync(s.Labels)
 	return m.addOwners(s.Labels)
+}
+
+// addSync tells the runtime which volumes a task's labels allow it to update.
+func (m *merged) addSync(labels map[string]string) {
+	for i, v := range m.volumes {
+		if m.named[v.Source] && labels[jobproto.SyncLabel+v.Destination] == "true" {
+			m.volumes[i].Options = append(slices.Clone(v.Options), jobproto.SyncOption)
+		}
+	}
 }
 
 // addOwners tells the runtime the owners that a task's labels name for its volumes.
