@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -108,4 +109,29 @@ func TestFilesGetTheirOwner(t *testing.T) {
 	}
 	update { healthy_for = "0s" }`, image, folder)), 0)
 	says(t, s.exec(s.serving("root", 1).Instances[0].ID, "stat", "-c", "%u:%g", "/data", "/key"), 0, "4321:7\n4321:8\n")
+}
+
+// A Compose service's writable file stays where the deployed job has it. A team without local volumes gets a copy.
+func TestWhereAComposeFileIsKept(t *testing.T) {
+	t.Parallel()
+	const inCopy, inVolume = "writes to it don't last", "is kept in the volume"
+	s, dir := startSharedSite(t), t.TempDir()
+	s.join("")
+	cluster.Write(t, dir, "conf", "x")
+	check := func(verb, name string, scale int, mode, want string) {
+		t.Helper()
+		text := fmt.Sprintf("{name: %s, services: {web: {image: 127.0.0.1:1/web, scale: %d, volumes: ['./conf:/conf:%s']}}}",
+			name, scale, mode)
+		if r := s.as("alice", "job", verb, cluster.Write(t, dir, "compose.yaml", text)); !strings.Contains(r.Stderr, want) {
+			t.Errorf("%s %s: got %s, want %q", verb, text, r, want)
+		}
+	}
+	says(t, s.apply(`team "shop" { members = ["alice"] }`, "--yes"), 0)
+	check("run", "copy", 0, "ro", "read-only")
+	check("plan", "copy", 1, "rw", inCopy)
+	check("run", "volume", 0, "rw", inVolume)
+	check("plan", "volume", 2, "rw", inVolume)
+	check("plan", "new", 1, "rw", inVolume)
+	says(t, s.apply("team \"shop\" {\n members = [\"alice\"]\n volumes = [\"nfs/shop-\"]\n}", "--yes"), 0)
+	check("plan", "new", 1, "rw", inCopy)
 }

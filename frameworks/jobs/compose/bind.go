@@ -17,11 +17,28 @@ import (
 // claimFolders records what the service writes to. A service that only reads such a path must see the changes, so it can't get a copy.
 func (s *service) claimFolders() {
 	for n, v := range s.config.Volumes {
-		if v.Type == types.VolumeTypeBind && !v.ReadOnly && s.isUsers(v.Source, s.model.written[s.name].Volumes[n].Source) {
+		switch info, err := os.Stat(v.Source); {
+		case v.Type != types.VolumeTypeBind || !s.isUsers(v.Source, s.model.written[s.name].Volumes[n].Source):
+		case err == nil && info.Mode().IsRegular() && s.storageFor(v.Target) == InCopy:
+			s.copied = append(s.copied, v.Target)
+		case !v.ReadOnly:
 			source := filepath.Clean(v.Source)
 			s.writers[source] = append(s.writers[source], s)
 		}
 	}
+}
+
+// storageFor decides where a mounted file is. Most such files are settings that merely lack :ro, so they must not tie replicas to one
+// machine, or make a route lose requests during updates. Call it before the service is translated.
+func (s *service) storageFor(target string) Storage {
+	if storage, chosen := s.storage[Mount{s.spec.Name, target}]; chosen {
+		return storage
+	}
+	x, deploy := s.decodeExtension(extension{}), s.config.Deploy
+	if s.config.GetScale() > 1 || deploy != nil && deploy.Mode == "global" || x.Autoscale != nil || len(x.Routes) > 0 {
+		return InCopy
+	}
+	return InVolume
 }
 
 // isUsers reports whether a path is specific to the user's machine, like ./data, rather than valid on any machine, like /var/log.
@@ -47,8 +64,11 @@ func (s *service) bind(v *types.ServiceVolumeConfig, written string, k key) {
 	mustExist := v.Bind != nil && !bool(take(&v.Bind.CreateHostPath)) && s.has(k.with("bind", "create_host_path"))
 	name := s.shortName(v.Source, written)
 	info, err := os.Stat(v.Source)
-	switch {
-	case err == nil && info.Mode().IsRegular() && len(s.writers[v.Source]) > 0 && !s.hasVolumeFor(name):
+	switch copied := slices.Contains(s.copied, v.Target); {
+	case copied && !v.ReadOnly:
+		s.upload(v.Source, v.Target, false)
+		s.inform(k, "each instance gets its own copy of the file %s, so writes to it don't last; to keep them, mount a folder instead", name)
+	case !copied && err == nil && info.Mode().IsRegular() && len(s.writers[v.Source]) > 0 && !s.hasVolumeFor(name):
 		s.fileVolume(v, name, k)
 	case err == nil && info.Mode().IsRegular() && !within("/proc", v.Source) && !within("/sys", v.Source):
 		s.upload(v.Source, v.Target, true)

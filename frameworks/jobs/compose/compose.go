@@ -32,7 +32,21 @@ type Options struct {
 	Env []string
 	// FixedMemory is for teams whose policies allow no memory limit above the request. Each service then gets all that it can use.
 	FixedMemory bool
+	// Storage says where some mounted files must be, because of what the cluster runs or allows.
+	Storage map[Mount]Storage
 }
+
+// Mount is a path in a job's container.
+type Mount struct{ Job, Path string }
+
+// Storage is where a service has a mounted file that can be written to.
+type Storage string
+
+// The places for such a file.
+const (
+	InVolume Storage = "volume" // writes last, but the service is tied to one machine
+	InCopy   Storage = "copy"   // each instance has its own file
+)
 
 // Project is a translated Compose project.
 type Project struct {

@@ -56,3 +56,34 @@ func TestWrittenFile(t *testing.T) {
 	wantJob(t, p, "shop/backup", volume, `'path':'/in','read_only':true,'all':true,'sync':true`, `'after_start':['shop/admin']`)
 	wantJob(t, p, "shop/viewer", volume, `'path':'/state.db','read_only':true,'all':true,'sync':true`)
 }
+
+func TestFileThatMustNotBecomeAVolume(t *testing.T) {
+	t.Parallel()
+	const routed = "x-mezzo: {route: {host: shop.example.com, port: 80}}"
+	for _, c := range []struct {
+		keys    string
+		storage compose.Storage
+		volumes int
+	}{
+		{keys: "scale: 2"},
+		{keys: "deploy: {replicas: 2}"},
+		{keys: "deploy: {mode: global}"},
+		{keys: routed},
+		{keys: "restart: always", storage: compose.InCopy},
+		{keys: "restart: always", volumes: 1},
+		{keys: routed, storage: compose.InVolume, volumes: 1},
+	} {
+		var options compose.Options
+		if c.storage != "" {
+			options.Storage = map[compose.Mount]compose.Storage{{Job: "shop/web", Path: "/conf"}: c.storage}
+		}
+		text := "services: {web: {image: app, volumes: ['./conf:/conf'], " + c.keys + "}}"
+		p := mustLoad(t, files{"conf": "x", "compose.yaml": text}, options)
+		if task := p.Jobs[0].Task; len(task.Volumes) != c.volumes || len(task.Uploads) != 1 || task.Uploads[0].ReadOnly {
+			t.Errorf("%+v: got %+v and %+v", c, task.Volumes, task.Uploads)
+		}
+		if c.volumes == 0 {
+			wantIn(t, notes(p), "writes to it don't last")
+		}
+	}
+}

@@ -14,6 +14,7 @@ type translator struct {
 	model       *model
 	fixedMemory bool
 	preview     bool
+	storage     map[Mount]Storage
 	result      *Project
 	services    map[string]*service
 	// writers has the services that can write to each folder of the user's machine.
@@ -24,7 +25,7 @@ type translator struct {
 
 func newTranslator(m *model, options Options, r *report) *translator {
 	t := &translator{
-		report: r, model: m, fixedMemory: options.FixedMemory, preview: options.Preview,
+		report: r, model: m, fixedMemory: options.FixedMemory, preview: options.Preview, storage: options.Storage,
 		result:   &Project{Name: label(m.Name), Dir: m.WorkingDir},
 		services: map[string]*service{}, writers: map[string][]*service{}, used: map[string]bool{},
 	}

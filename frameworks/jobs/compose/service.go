@@ -23,6 +23,8 @@ type service struct {
 	waitsFor []*service
 	// fillers are the services that fill the volumes that this service only reads.
 	fillers []*service
+	// copied has the targets of the mounted files that must not be in a volume.
+	copied []string
 }
 
 func (s *service) key(parts ...string) key { return key{"services", s.name}.with(parts...) }

@@ -8,11 +8,41 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/compose"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload/pack"
 )
+
+// fileStorage keeps each of a project's mounted files where the deployed job has it, so that an update neither drops what was written
+// nor needs a volume that the job has done without. A job that may have no volumes gets copies.
+func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compose.Storage {
+	storage := map[compose.Mount]compose.Storage{}
+	denied := sync.OnceValue(func() []string { return a.deniedJobs(ctx, l, "volume") })
+	for _, s := range l.Jobs {
+		files := slices.DeleteFunc(slices.Clone(s.Task.Uploads), func(up job.Upload) bool {
+			info, err := os.Stat(sourceOf(l.Dir, up))
+			return err != nil || info.IsDir()
+		})
+		if len(files) == 0 {
+			continue
+		}
+		deployed, _ := a.deployedTask(ctx, s.Name)
+		for _, up := range files {
+			mount := compose.Mount{Job: s.Name, Path: up.Path}
+			isDeployed := slices.ContainsFunc(deployed.Uploads, func(earlier job.Upload) bool { return earlier.Path == up.Path })
+			switch {
+			case isDeployed && deployed.FilledBy(up) != nil:
+				storage[mount] = compose.InVolume
+			case isDeployed, up.Sync && slices.Contains(denied(), s.Name):
+				storage[mount] = compose.InCopy
+			}
+		}
+	}
+	return storage
+}
 
 // compareFillings compares each upload that has filled a volume with the job's stable version, and says what becomes of its changes.
 // If they aren't to be sent, the upload keeps its digest, because a new one would replace the job's instances.

@@ -68,6 +68,11 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 
 // deniesLimits reports whether the policies would deny some jobs for a memory limit above their request.
 func (a *app) deniesLimits(ctx context.Context, l *loaded) bool {
+	return len(a.deniedJobs(ctx, l, "limit for mem")) > 0
+}
+
+// deniedJobs returns the jobs that the policies would deny for a reason that contains some words.
+func (a *app) deniedJobs(ctx context.Context, l *loaded, words string) (names []string) {
 	s := l.submission()
 	s.Jobs = slices.Clone(s.Jobs)
 	for n := range s.Jobs {
@@ -75,10 +80,14 @@ func (a *app) deniesLimits(ctx context.Context, l *loaded) bool {
 	}
 	var plans []job.Plan
 	if a.client.Post(ctx, "/v1/plan", s, &plans) != nil { // the real request reports the same
-		return false
+		return nil
 	}
-	aboutLimit := func(reason string) bool { return strings.Contains(reason, "limit for mem") }
-	return slices.ContainsFunc(plans, func(p job.Plan) bool { return slices.ContainsFunc(p.Denied, aboutLimit) })
+	for _, p := range plans {
+		if slices.ContainsFunc(p.Denied, func(reason string) bool { return strings.Contains(reason, words) }) {
+			names = append(names, p.Job)
+		}
+	}
+	return names
 }
 
 func (a *app) newRun() *cobra.Command {

@@ -126,6 +126,11 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 			l, err = translate(ctx, options)
 		}
 	}
+	if err == nil && s.app != nil {
+		if options.Storage = fileStorage(ctx, s.app, l); len(options.Storage) > 0 {
+			l, err = translate(ctx, options)
+		}
+	}
 	if err == nil && !options.FixedMemory && s.deniesLimits != nil && s.deniesLimits(ctx, l) {
 		options.FixedMemory = true
 		l, err = translate(ctx, options)
