@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -94,6 +95,27 @@ func TestVolumeFollowsItsUpload(t *testing.T) {
 		says(t, s.exec(id, "cat", "/data/conf", "/state"), 0, "second\nrow\nsecond\nrow\n")
 		says(t, s.exec(id, "sh", "-c", "cat $MESOS_SANDBOX/stderr"), 0, "/data: the volume keeps its files", "/state: the volume keeps its files")
 	}
+}
+
+// A service writes into its folder, and fails because of its configuration. The command that `run` prints gets the correction there.
+func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
+	t.Parallel()
+	s, image, folder := newTemplateSite(t), pushImage(t, v1.Config{}), t.TempDir()
+	body := fmt.Sprintf(`task {
+		image = %q
+		command = "echo 1 >/data/pid; grep -q good /data/conf && exec sleep 1000"
+		upload %q {;  path = "/data";  sync = true;  }
+		volume "/data" {;  name = "conf";  team_prefix = true;  size = "16MiB";  }
+	}
+	update { healthy_for = "1s" }`, image, folder)
+	cluster.Write(t, folder, "conf", "typo\n")
+	says(t, s.run("web", body), 1)
+	cluster.Write(t, folder, "conf", "good\n")
+	r := s.run("web", body)
+	says(t, r, 1, folder+" has changed")
+	remedy := regexp.MustCompile(`mezzo job stop web && mezzo job volume delete \S+`).FindString(r.Stderr)
+	s.Script(t, folder, remedy+" --yes")
+	says(t, s.run("web", body), 0)
 }
 
 // If root fills a volume, the files get the upload's owner. A secret gets its owner, too.

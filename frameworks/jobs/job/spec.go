@@ -285,32 +285,6 @@ type Fetch struct {
 	Cache bool `json:"cache,omitempty" hcl:"cache,optional"`
 }
 
-// Volume mounts HostPath, or the volume Name of a Driver, at Path.
-type Volume struct {
-	Path string `json:"path" hcl:"path,label"`
-	// HostPath is a file or folder of the agent's machine. Set this or `name`.
-	HostPath string `json:"host_path,omitempty" hcl:"host_path,optional"`
-	// Name is the name of a driver's volume.
-	Name string `json:"name,omitempty" hcl:"name,optional"`
-	// TeamPrefix puts the prefix that the team's volumes must have before `name`, so that the same file works for every team.
-	TeamPrefix bool `json:"team_prefix,omitempty" hcl:"team_prefix,optional"`
-	// Driver is the volume's driver. By default, it's "local", whose volumes are on the agents' disks.
-	Driver string `json:"driver,omitempty" hcl:"driver,optional"`
-	// Options are options for the driver.
-	Options map[string]string `json:"options,omitempty" hcl:"options,optional"`
-	// ReadOnly mounts the volume read-only.
-	ReadOnly bool `json:"read_only,omitempty" hcl:"read_only,optional"`
-	// Size is the driver's option of that name. A local volume needs a unit, as in "20GiB", and grows if you raise it.
-	Size string `json:"size,omitempty" hcl:"size,optional"`
-	// Shared lets several instances write to the volume at once, if all of them say so. That corrupts the files of most databases.
-	Shared bool `json:"shared,omitempty" hcl:"shared,optional"`
-	// Anonymous gives each instance of a service a local volume of its own, as Docker does for a volume without a name. It's deleted
-	// with `mezzo job stop --purge`. If its machine is lost, the instance starts elsewhere with an empty one.
-	Anonymous bool `json:"anonymous,omitempty" hcl:"anonymous,optional"`
-	// Backup makes backups of a local volume.
-	Backup *Backup `json:"backup,omitempty" hcl:"backup,block"`
-}
-
 // File is a read-only file in the container.
 type File struct {
 	Path string `json:"path" hcl:"path,label"`

@@ -59,14 +59,15 @@ func (a *app) compareFillings(ctx context.Context, dir string, jobs []job.Spec) 
 			fillsSame := func(earlier job.Upload) bool { return isStoredAs(t.FilledBy(*up), deployed.FilledBy(earlier)) }
 			at := slices.IndexFunc(deployed.Uploads, fillsSame)
 			if at >= 0 && up.Digest == "" {
-				compareFilling(ctx, u, s, up, deployed.Uploads[at], idle)
+				earlier := deployed.Uploads[at]
+				compareFilling(ctx, u, s, up, earlier, deployed.FilledBy(earlier).Name, idle)
 			}
 		}
 	}
 }
 
 // compareFilling does that for one upload. An idle job always sends it, because its volume may have been deleted.
-func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Upload, earlier job.Upload, idle bool) {
+func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Upload, earlier job.Upload, volume string, idle bool) {
 	current := *up
 	err := u.prepareOne(ctx, s, &current)
 	unchanged := err == nil && current.Digest == earlier.Digest
@@ -79,21 +80,24 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 	if up.Sync && earlier.Sync {
 		up.Owner = earlier.Owner // the same files have another owner on a colleague's machine
 	}
-	volume := s.Task.FilledBy(*up)
 	switch {
-	case unchanged, volume.ReadOnly, err != nil && idle: // sending reports that error
+	case unchanged, s.Task.FilledBy(*up).ReadOnly, err != nil && idle: // sending reports that error
 	case err != nil:
-		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume.Name, up.Source, err)
+		warn("warning: %s: the volume %s doesn't get the changes in %s: %v", s.Name, volume, up.Source, err)
 	case blank && up.Sync:
 		warn("warning: %s: %s is empty or has only dotfiles, so the volume %s keeps its files. To send it anyway, run: %s",
-			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))
+			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
+	case up.Sync && idle: // there is no instance to copy into
+		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it. "+
+			"To DELETE all that is in the volume and fill it again, first run: mezzo job stop %[1]s && mezzo job volume delete %[3]s",
+			s.Name, up.Source, volume)
 	case up.Sync:
 		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it; `mezzo logs --stderr %[1]s` then says so. "+
 			"No file is deleted. To overwrite what a service has written, run: %[4]s",
-			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))
+			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
 	default:
 		warn("note: %s: %s has changed since it filled the volume %s. To send it, give the upload sync = true, or run: %s",
-			s.Name, up.Source, volume.Name, copyCommand(s.Name, source, current))
+			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
 	}
 }
 
@@ -126,8 +130,8 @@ func isStoredAs(v, stored *job.Volume) bool {
 	return v != nil && stored != nil && (stored.Name == v.Name || v.TeamPrefix && strings.HasSuffix(stored.Name, v.Name))
 }
 
-// deployedTask returns the task of a job's stable version. It's empty if the job has none, and after an error, which the submission will
-// report. A job is idle if it's stopped, or a batch job, whose current version counts as stable.
+// deployedTask returns the task of a job's stable version. It's empty for a new job, and after an error, which the submission will report.
+// For a batch job, or one that has never worked, it returns the current task. Such jobs are idle, as are stopped ones.
 func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle bool) {
 	var s api.Status
 	var history []api.Revision
@@ -136,8 +140,8 @@ func (a *app) deployedTask(ctx context.Context, name string) (_ job.Task, idle b
 		return job.Task{}, false
 	}
 	for _, r := range history {
-		if isBatch := s.Type == job.Batch; r.Number == s.Stable || isBatch && r.Number == s.Number {
-			return r.Spec.Task, s.Stopped || isBatch
+		if unproven := s.Type == job.Batch || s.Stable == 0; r.Number == s.Stable || unproven && r.Number == s.Number {
+			return r.Spec.Task, s.Stopped || unproven
 		}
 	}
 	return job.Task{}, false
