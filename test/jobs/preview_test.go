@@ -12,6 +12,9 @@ import (
 	"syscall"
 	"testing"
 
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -61,7 +64,55 @@ func TestDeployerRemovesOnlyItsPreviews(t *testing.T) {
 		says(t, s.as("ci", "job", "stop", "--purge", group), 1, "don't let ci")
 	}
 	says(t, s.as("alice", "job", "run", file, "-p", "pr-1"), 0)
-	says(t, s.as("ci", "job", "stop", "--purge", "pr-1/"), 0, "removed")
+	says(t, s.as("ci", "job", "stop", "--purge", "--volumes", "pr-1/"), 0, "removed")
+}
+
+func TestPreviewLeavesTheOriginalsData(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, cluster.Site{Agents: 1, Isolators: func(c *cluster.Cluster) string {
+		networks := fmt.Sprintf("config {\n config_dir = %q\n plugin_dirs = [%[1]q]\n}", t.TempDir())
+		return c.Plugin("volume", "local", "") + c.Plugin("isolator", "cni", networks)
+	}})
+	c.Start()
+	s := templateSite{user: newUser(t, leader.Login{}, c.StartJobs()), cluster: c}
+	image, dir := pushImage(t, v1.Config{}), t.TempDir()
+	file := cluster.Write(t, dir, "compose.yaml", fmt.Sprintf(`name: shop
+services:
+  db:
+    image: %s
+    command: [sleep, "1000"]
+    stop_signal: SIGKILL
+    volumes: [data:/data]
+    network_mode: none
+    x-mezzo: {update: {healthy_for: 0s, drain: 0s}}
+volumes:
+  data: {name: live, driver_opts: {size: 16MiB}}
+`, image))
+	appendTo := func(project, row, want string) {
+		t.Helper()
+		r := s.exec(s.serving(project+"/db", 1).Instances[0].ID, "sh", "-c", "echo "+row+" >>/data/rows; echo $(cat /data/rows)")
+		if says(t, r, 0); strings.TrimSpace(r.Stdout) != want {
+			t.Errorf("%s has %q, want %q", project, r.Stdout, want)
+		}
+	}
+	says(t, s.mezzo("job", "run", file), 0)
+	appendTo("shop", "a", "a")
+	says(t, s.mezzo("job", "run", file, "-p", "pr"), 1, "in place of live", "--preview=false")
+	says(t, s.mezzo("job", "run", file, "-p", "pr", "--preview"), 0)
+	appendTo("pr", "x", "x")
+	says(t, s.mezzo("job", "stop", "--purge", "pr/"), 0, "mezzo job stop --purge --volumes pr/db")
+	says(t, s.mezzo("job", "run", file, "-p", "pr"), 0)
+	appendTo("pr", "y", "x y")
+
+	says(t, s.mezzo("job", "stop", "--purge", "--volumes", "shop/"), 1, "isn't a preview")
+	says(t, s.mezzo("job", "stop", "--purge", "--volumes", "pr/"), 0, "deleting the volumes pr_data-", "removed")
+	cluster.Eventually(t, "the agent has only the original's volume", func() error {
+		if r := s.cluster.Mezzo("volumes", "local"); strings.Contains(r.Stdout, "pr_data") || !strings.Contains(r.Stdout, "live") {
+			return fmt.Errorf("got %s", r)
+		}
+		return nil
+	})
+	appendTo("shop", "b", "a b")
 }
 
 func TestRollbackOfAGroup(t *testing.T) {

@@ -58,6 +58,8 @@ type Project struct {
 	Jobs []job.Spec
 	// Inactive has the names that the jobs of the other services would have, if their profiles were enabled.
 	Inactive []string
+	// Replaced has the volumes and host paths that don't depend on the project's name, and for which a preview has empty volumes.
+	Replaced []string
 	// Secrets must be stored before the jobs run.
 	Secrets []Secret
 	// Notes are sorted by file and line.

@@ -10,6 +10,9 @@ import (
 // previewDefinitions gives a preview its own volumes and secrets. Call it before the services are translated.
 func (t *translator) previewDefinitions() {
 	for name, v := range t.model.Volumes {
+		if bool(v.External) || v.Name != t.model.Name+"_"+name || v.Driver != "" && v.Driver != job.LocalDriver {
+			t.result.Replaced = append(t.result.Replaced, v.Name)
+		}
 		// Under any name, a driver's options can lead to the original's data.
 		v.Name, v.External, v.Driver, v.DriverOpts = t.volumeName(name), false, "", nil
 		t.model.Volumes[name] = v
@@ -31,12 +34,14 @@ func (s *service) makePreview() {
 	for n, v := range s.task.Volumes {
 		s.task.Volumes[n].Backup = nil
 		if v.HostPath != "" && !v.ReadOnly {
+			s.result.Replaced = append(s.result.Replaced, v.HostPath)
 			s.task.Volumes[n] = job.Volume{Path: v.Path, Name: s.volumeName(v.HostPath), TeamPrefix: true}
 			s.inform(s.key("volumes", v.Path), "in a preview, %s is an empty volume instead of the agent's folder", v.HostPath)
 		}
 	}
 	if slices.Contains(s.task.Networks, "host") {
-		s.warn(s.key("network_mode"), "on its agent's network, a preview can take the ports that the original listens on")
+		s.refuse(s.key("network_mode"), "on its agent's network, a preview could take the original's ports; "+
+			"remove network_mode, or pass --preview=false for a lasting project")
 	}
 	if slices.ContainsFunc(s.spec.Routes, job.Route.IsTCP) {
 		s.inform(s.key(extensionKey, "route"), "a preview has no TCP routes; reach it with `mezzo forward`")

@@ -2,6 +2,7 @@ package compose_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 func TestPreviewTakesNothingFromItsOriginal(t *testing.T) {
 	t.Parallel()
 	project := files{"password.txt": "x", "compose.yaml": web(`ports: ["8080:80"]
-volumes: [named:/a, outside:/b, nfs:/c, /srv/live:/d, "/srv/fonts:/e:ro"]
+volumes: [plain:/p, named:/a, outside:/b, nfs:/c, /srv/live:/d, "/srv/fonts:/e:ro"]
 secrets: [password, shared]
 x-mezzo:
   backup: {secret: restic}
@@ -20,6 +21,7 @@ x-mezzo:
     - {host: "*.example.com"}
     - {tcp_port: 7000}`) + `
 volumes:
+  plain: {driver: local}
   named: {name: live}
   outside: {name: live2, external: true}
   nfs: {driver: nfs, driver_opts: {share: live}}
@@ -38,6 +40,19 @@ secrets:
 		}
 	}
 
+	if got := slices.Sorted(slices.Values(p.Replaced)); !slices.Equal(got, []string{"/srv/live", "live", "live2", "pr-1_nfs"}) {
+		t.Errorf("replaced: %v", got)
+	}
+
 	renamed := mustLoad(t, project, compose.Options{Name: "pr-1"})
 	wantJob(t, renamed, "pr-1/web", `'name':'live'`, `'prefer':8080`, `'host':'example.com'`, `'backup':`)
+}
+
+func TestPreviewOnTheAgentsNetworkIsRefused(t *testing.T) {
+	t.Parallel()
+	options := compose.Options{Name: "pr-1", Preview: true, Files: []string{"-"}, Stdin: []byte(web("network_mode: host"))}
+	_, err := compose.Load(t.Context(), options)
+	if err == nil || !strings.Contains(err.Error(), "could take the original's ports") {
+		t.Errorf("got %v", err)
+	}
 }

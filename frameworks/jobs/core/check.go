@@ -54,8 +54,12 @@ func (c *Core) checkTargets(s job.Submission) error {
 		}
 	}
 	for _, name := range s.Stop {
-		if _, err := c.cache.Get(name); err != nil {
+		e, err := c.cache.Get(name)
+		if err != nil {
 			return err
+		}
+		if s.Volumes && !e.Spec().Preview && !e.Spec().RunsRestic() {
+			return fmt.Errorf("%w: job %q isn't a preview; purge it without --volumes, then use `mezzo job volume delete`", job.ErrConflict, name)
 		}
 	}
 	for _, id := range s.Kill {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/batch"
@@ -65,11 +66,12 @@ func (c *Core) Submit(s job.Submission) (job.Receipt, error) {
 	}
 	c.scale(s, r)
 	for _, name := range s.Stop {
-		c.stop(c.cache.Jobs[name], s.Purge, r.Deployment)
+		c.stop(c.cache.Jobs[name], s.Purge && (s.Volumes || !guardsVolumes(c.cache.Jobs[name])), r.Deployment)
 		r.Versions[name] = c.cache.Jobs[name].Current().Number
 	}
 	if s.Purge {
 		c.purgeDispatches(s.Stop, r)
+		r.Note = cmp.Or(r.Note, purgeNote(c.cache, c.volumes, s.Stop))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
 		for _, worker := range c.releaseWorkers(c.cache.Jobs[name]) {
@@ -97,6 +99,35 @@ func (c *Core) stop(e *cache.Entry, purge bool, deployment string) {
 	}
 	c.runs.End(e, job.Stopped, "the job was stopped")
 	c.Rollouts.Begin(e, job.Deployment{ID: deployment}, job.Running)
+}
+
+// guardsVolumes reports whether purging a job needs Submission.Volumes. Only the job records that its volumes belong to a preview, and who
+// may delete them, so it stays for as long as they do.
+func guardsVolumes(e *cache.Entry) bool {
+	s := e.Spec()
+	return s.Preview && !s.OneOff && s.DispatchOf == "" && !e.Purge && slices.ContainsFunc(e.Versions, func(v *job.Version) bool {
+		return v.Spec.Task.HasVolume(func(v job.Volume) bool { return v.Local() && !v.Anonymous })
+	})
+}
+
+// purgeNote says what becomes of the volumes of some jobs, after a request to purge those jobs.
+func purgeNote(stored *cache.Cache, volumes *volume.Volumes, names []string) string {
+	var deleted, kept, notes []string
+	for _, name := range names {
+		if e := stored.Jobs[name]; e.Purge {
+			deleted = append(deleted, volumes.DeletedWith(&e.Job)...)
+		} else {
+			kept = append(kept, name)
+		}
+	}
+	if slices.Sort(deleted); len(deleted) > 0 {
+		notes = append(notes, "deleting the volumes "+strings.Join(slices.Compact(deleted), ", "))
+	}
+	if len(kept) > 0 {
+		notes = append(notes, fmt.Sprintf("the preview's named volumes are kept, so their jobs only stop; "+
+			"to delete both, run `mezzo job stop --purge --volumes %s`", strings.Join(kept, " ")))
+	}
+	return strings.Join(notes, "; ")
 }
 
 // prepare checks a submission, and returns the versions that it results in.

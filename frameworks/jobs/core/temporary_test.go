@@ -8,10 +8,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
-func (w *world) purgeAll(names ...string) {
+func (w *world) purgeAll(volumes bool, names ...string) (note string) {
 	w.Helper()
-	w.done(w.Submit(job.Submission{Stop: names, Purge: true}))
+	r, err := w.Submit(job.Submission{Stop: names, Purge: true, Volumes: volumes})
+	w.done(r, err)
 	w.pass(40)
+	return r.Note
 }
 
 func (w *world) volumeNames() (names []string) {
@@ -26,13 +28,17 @@ func TestPurgedPreviewTakesOnlyItsOwnVolumes(t *testing.T) {
 	w := newWorld(t, "a")
 	w.submit(`job "shop/db" { task { command = "db"; volume "d" { name = "original" } } }`)
 	w.pass(20)
-	w.purgeAll("shop/db")
+	_, err := w.Submit(job.Submission{Stop: []string{"shop/db"}, Purge: true, Volumes: true})
+	w.contains(err, "isn't a preview")
+	w.equal(w.purgeAll(false, "shop/db"), "")
 	w.submit(`job "pr/db" { preview = true; task { command = "db"; volume "d" { name = "own" } volume "o" { name = "original" } } }
 		job "pr/web" { preview = true; task { command = "web"; volume "d" { name = "own"; read_only = true } } }`)
 	w.pass(20)
-	w.purgeAll("pr/db")
+	w.contains(w.purgeAll(false, "pr/db", "pr/web"), "`mezzo job stop --purge --volumes pr/db pr/web`")
+	w.equal([]any{w.volumeNames(), w.state.Job("pr/db").Stopped}, "[[original own] true]")
+	w.equal(w.purgeAll(true, "pr/db"), "")
 	w.equal(w.volumeNames(), "[original own]")
-	w.purgeAll("pr/web")
+	w.equal(w.purgeAll(true, "pr/web"), "deleting the volumes own")
 	w.equal(w.volumeNames(), "[original]")
 }
 

@@ -309,6 +309,8 @@ type Submission struct {
 	// Stop names jobs to stop. With Purge, they are then forgotten.
 	Stop  []string `json:"stop,omitempty"`
 	Purge bool     `json:"purge,omitempty"`
+	// Volumes lets Purge delete the named volumes of a preview. Without it, the preview's jobs that have such volumes only stop.
+	Volumes bool `json:"volumes,omitempty"`
 	// Scale sets the counts of jobs that autoscale, by name. It makes no new versions.
 	Scale map[string]int `json:"scale,omitempty"`
 	// Kill names instances to end. They are replaced, unless Jobs lowers their count.
@@ -344,8 +346,8 @@ type Receipt struct {
 	Time       time.Time `json:"time"`
 	// Versions has the current version of each job that was submitted, updated or stopped. It leaves out jobs that you may not view.
 	Versions map[string]int `json:"versions"`
-	// Note says which values a rollback has chosen for secrets that have changed, why Versions lacks some jobs, or that a job
-	// seems to need another network.
+	// Note says which values a rollback has chosen for secrets that have changed, why Versions lacks some jobs, that a job
+	// seems to need another network, or which volumes a purge deletes or keeps.
 	Note string `json:"note,omitempty"`
 }
 

@@ -63,8 +63,8 @@ type Spec struct {
 	// KeepImageVolumes gives a service an anonymous volume for each VOLUME of its image, as under Docker. Otherwise, what an instance
 	// writes there is lost when it's replaced.
 	KeepImageVolumes bool `json:"keep_image_volumes,omitempty" hcl:"keep_image_volumes,optional"`
-	// Preview makes the job part of a throwaway copy. A deployer who has made the copy may remove it, and purging the job deletes the
-	// local volumes that no other job has used. It can't change. See docs/compose.md#previews.
+	// Preview makes the job part of a throwaway copy. A deployer who has made the copy may remove it, and `mezzo job stop --purge --volumes`
+	// deletes the local volumes that no other job has used. It can't change. See docs/compose.md#previews.
 	Preview bool `json:"preview,omitempty" hcl:"preview,optional"`
 	// Meta has your own notes. Changing it restarts nothing. The key "marathon" is reserved.
 	Meta map[string]string `json:"meta,omitempty" hcl:"meta,optional"`

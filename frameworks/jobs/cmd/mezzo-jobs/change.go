@@ -111,12 +111,16 @@ func (a *app) newRestart() *cobra.Command {
 }
 
 func (a *app) newStop() *cobra.Command {
-	var purge bool
+	var purge, volumes bool
 	c := command("stop JOB...", "Stop jobs", "mezzo job stop web\nmezzo job stop --purge web\nmezzo job stop shop/    # all jobs of a group",
 		func(ctx context.Context, args []string) error {
-			return a.suggestGroup(ctx, args[0], a.stop(ctx, args, purge))
+			if volumes && !purge {
+				return errors.New("--volumes needs --purge")
+			}
+			return a.suggestGroup(ctx, args[0], a.stop(ctx, args, job.Submission{Purge: purge, Volumes: volumes}))
 		})
-	c.Flags().BoolVar(&purge, "purge", false, "also forget the jobs and their history, and end and forget their dispatches")
+	c.Flags().BoolVar(&purge, "purge", false, "also forget the jobs, their history and their dispatches, and delete their anonymous volumes")
+	c.Flags().BoolVar(&volumes, "volumes", false, "with --purge, also delete a preview's named volumes; a purge lists what it deletes")
 	return a.waiting(c)
 }
 

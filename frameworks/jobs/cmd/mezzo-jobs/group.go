@@ -58,13 +58,14 @@ func (a *app) expandGroups(ctx context.Context, names []string) ([]string, error
 }
 
 // stop stops jobs and groups. It starts over if a group's job is gone before the request arrives, as often happens with workers.
-func (a *app) stop(ctx context.Context, args []string, purge bool) (err error) {
+func (a *app) stop(ctx context.Context, args []string, s job.Submission) (err error) {
 	for tried := []string(nil); ; {
 		names, failed := a.expandGroups(ctx, args)
 		if failed != nil || slices.Equal(names, tried) {
 			return cmp.Or(failed, err)
 		}
-		if err = a.submit(ctx, job.Submission{Stop: names, Purge: purge}); !leader.IsStatus(err, http.StatusNotFound) {
+		s.Stop = names
+		if err = a.submit(ctx, s); !leader.IsStatus(err, http.StatusNotFound) {
 			return err
 		}
 		tried = names

@@ -9,11 +9,15 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/compose"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
@@ -123,7 +127,7 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 	l, err := translate(ctx, options)
 	if err == nil && options.Name != "" && s.app != nil && !s.preview.Changed {
 		if options.Preview, err = isPreview(ctx, s.app, options, l.Project); options.Preview {
-			l, err = translate(ctx, options)
+			l, err = translateGuessedPreview(ctx, s.app, options)
 		}
 	}
 	if err == nil && s.app != nil {
@@ -147,7 +151,7 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 	}
 	if options.Preview {
 		warn("note: %s is a preview, with its own volumes, ports and hosts, and no backups; for a lasting project, pass --preview=false.\n"+
-			"To remove it with its data: mezzo job stop --purge %[1]s/", l.Project.Name)
+			"To remove it with its data: mezzo job stop --purge --volumes %[1]s/", l.Project.Name)
 	}
 	return l, nil
 }
@@ -164,6 +168,21 @@ func isPreview(ctx context.Context, a *app, options compose.Options, renamed *co
 		return false, nil
 	}
 	return preview, err
+}
+
+// translateGuessedPreview refuses to make a new preview that would replace some of the project's data with empty volumes.
+func translateGuessedPreview(ctx context.Context, a *app, options compose.Options) (*loaded, error) {
+	l, err := translate(ctx, options)
+	if err != nil || len(l.Project.Replaced) == 0 {
+		return l, err
+	}
+	members, err := a.jobsBelow(ctx, l.Project.Name+"/")
+	if err != nil || slices.ContainsFunc(members, func(s api.Status) bool { return path.Dir(s.Name) == l.Project.Name }) {
+		return l, err
+	}
+	replaced := slices.Compact(slices.Sorted(slices.Values(l.Project.Replaced)))
+	return nil, fmt.Errorf("%s could be a preview or a lasting project; pass --preview to get empty volumes in place of %s, "+
+		"or --preview=false to use that data", l.Project.Name, strings.Join(replaced, ", "))
 }
 
 func translate(ctx context.Context, options compose.Options) (*loaded, error) {

@@ -179,6 +179,36 @@ func (vs *Volumes) Forget(j *job.Job) {
 	}
 }
 
+// DeletedWith returns the anonymous volumes and the preview's volumes that Forget will delete, once all purged jobs have ended.
+func (vs *Volumes) DeletedWith(j *job.Job) (names []string) {
+	for _, version := range j.Versions {
+		for _, v := range version.Spec.Task.Volumes {
+			for index, h := range vs.homes[v.Stem()][j.Name] {
+				if v.Anonymous && h != (job.Home{}) {
+					names = append(names, v.NameFor(index))
+				}
+			}
+			if v.Local() && !v.Anonymous && version.Spec.Preview && len(vs.Records.byName[v.Name]) > 0 && !vs.outlastsPreviews(j, v.Name) {
+				names = append(names, v.Name)
+			}
+		}
+	}
+	return names
+}
+
+// outlastsPreviews reports whether a job other than j and the purged previews has used a volume, or is about to.
+func (vs *Volumes) outlastsPreviews(j *job.Job, name string) bool {
+	others := maps.Clone(vs.homes[name])
+	delete(others, j.Name)
+	for _, o := range vs.Naming(name) {
+		if !o.Purge || !o.Spec().Preview {
+			return true
+		}
+		delete(others, o.Name)
+	}
+	return len(others) > 0
+}
+
 // forgetTemporary takes a purged preview or one-off job off a named volume. It deletes the volume unless another job has used it, even a
 // purged one, or is about to.
 func (vs *Volumes) forgetTemporary(j *job.Job, v job.Volume) {
