@@ -130,6 +130,12 @@ func TestRollbackOfAGroup(t *testing.T) {
 	says(t, s.as("ci", "job", "run", releases(t, "app/web=3", "app/db=2", "app/newer=1")), 0)
 	says(t, s.as("ci", "job", "rollback", "app/"), 0, "app/web: version 5")
 	says(t, s.as("ci", "job", "rollback", "app"), 1, "write app/")
+
+	says(t, s.as("alice", "job", "run", releases(t, "app/web=4", "app/newer=1"), "--remove-orphans"), 0)
+	says(t, s.as("alice", "job", "scale", "app/web", "2"), 0)
+	says(t, s.as("alice", "job", "rollback", "app/"), 0, "app/web: version 8", "app/db: version 3")
+	says(t, s.as("alice", "job", "stop", "app/newer"), 0)
+	says(t, s.as("alice", "job", "rollback", "app/"), 1, "last change stopped app/newer")
 }
 
 func TestExecOnce(t *testing.T) {

@@ -93,6 +93,9 @@ func (c *Core) firstRival(versions []*job.Version) string {
 }
 
 func (c *Core) stop(e *cache.Entry, purge bool, deployment string) {
+	if !e.Stopped {
+		e.StopTime = c.Now
+	}
 	e.Stopped, e.Purge, e.NextRun = true, purge, time.Time{}
 	if purge {
 		c.volumes.ReleaseAll(e.Name)

@@ -26,6 +26,8 @@ type Job struct {
 	// Stable is the number of the latest version that was deployed successfully, or 0.
 	Stable  int  `json:"stable,omitempty"`
 	Stopped bool `json:"stopped,omitempty"`
+	// StopTime is when the job was last stopped. It's zero if release 0.2.0 stopped it.
+	StopTime time.Time `json:"stop_time,omitzero"`
 	// Resumed is when a job with routes was last run again after a stop, or has got back a host.
 	Resumed time.Time `json:"resumed,omitzero"`
 	// Purge removes a stopped job when its last instance has ended.

@@ -28,8 +28,11 @@ func rollBackGroup(ctx context.Context, a *app, group string) error {
 	if err != nil {
 		return err
 	}
-	back, found := undoLastDeployment(members)
-	if !found || len(back.Jobs)+len(back.Stop) == 0 {
+	back, err := undoLastDeployment(members)
+	if err != nil {
+		return err
+	}
+	if len(back.Jobs)+len(back.Stop) == 0 {
 		return fmt.Errorf("the group %s has no earlier deployment, is stopped, or has already gone back; see `mezzo job status %[1]s`", group)
 	}
 	err = a.submit(ctx, back)
@@ -62,51 +65,91 @@ func membersOf(ctx context.Context, a *app, group string) (members []member, _ e
 	return members, nil
 }
 
-// undoLastDeployment returns the request that takes back the latest change of a group. All versions of one deployment have the same time.
-func undoLastDeployment(members []member) (back job.Submission, found bool) {
+// undoLastDeployment returns the request that takes back the latest change of a group. It's empty if there is nothing to go back to.
+// All versions and stops of one deployment have the same time.
+func undoLastDeployment(members []member) (back job.Submission, _ error) {
 	var last time.Time
 	for _, m := range members {
-		if changed := m.lastChange(); !m.Stopped && changed.Time.After(last) {
-			last = changed.Time
+		if changed := m.lastTime(changesSettings); !m.Stopped && changed.After(last) {
+			last = changed
 		}
+	}
+	if last.IsZero() {
+		return back, nil
 	}
 	back.Expect = map[string]int{}
-	deployments := map[string]bool{}
 	for _, m := range members {
-		changed := m.lastChange()
-		found = found || m.versions[0].Time.Before(last)
-		switch {
-		case m.Stopped || !changed.Time.Equal(last):
-			continue
-		case changed.Number == 1:
-			back.Stop = append(back.Stop, m.Name)
-		case !slices.ContainsFunc(m.versions, func(v api.Revision) bool { return v.Number > changed.Number && isAutomatic(v) }):
-			m.addTo(&back, cmp.Or(changed.Previous, changed.Number-1))
-		}
-		deployments[m.Deployment.ID] = true
-	}
-	for _, m := range members {
-		if m.Stopped && deployments[m.Deployment.ID] { // by --remove-orphans
-			m.addTo(&back, m.Number)
+		if err := m.undo(&back, last); err != nil {
+			return job.Submission{}, err
 		}
 	}
-	return back, found
+	if !slices.ContainsFunc(members, func(m member) bool { return m.versions[0].Time.Before(last) }) {
+		return job.Submission{}, nil
+	}
+	return back, nil
 }
 
-// addTo adds one of the job's versions to a request, which then fails if somebody else changes the job first.
-func (m member) addTo(s *job.Submission, number int) {
-	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Number >= number })
-	s.Jobs, s.Expect[m.Name] = append(s.Jobs, m.versions[n].Spec), m.Number
+// undo adds the job's part in undoing the deployment at a time. It fails if something later could be what the user wants to undo.
+func (m member) undo(back *job.Submission, at time.Time) error {
+	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Time.Equal(at) && !isScaledCopy(v) })
+	switch stopped := cmp.Or(m.StopTime, m.Deployment.Progress); {
+	case m.Stopped && stopped.After(at):
+		return fmt.Errorf("the group's last change stopped %s; to undo that, run the earlier file again. "+
+			"To undo the deployment before it, first run `mezzo job stop --purge %[1]s`", m.Name)
+	case m.Stopped && stopped.Equal(at): // by --remove-orphans
+		m.addTo(back, m.versions[len(m.versions)-1].Spec)
+	case m.Stopped:
+	case m.lastTime(changesSecret).After(at):
+		return fmt.Errorf("the group's last change was to a secret of %s; to undo that, store the earlier value again, "+
+			"or run `mezzo job rollback %[1]s --old-secrets`", m.Name)
+	case n < 0 || slices.ContainsFunc(m.versions[n:], isAutomatic):
+	case m.versions[n].Number == 1:
+		back.Stop = append(back.Stop, m.Name)
+	case n > 0 && !reflect.DeepEqual(m.versions[n].Spec, m.versions[n-1].Spec):
+		m.addTo(back, m.specBefore(m.versions[n]))
+	}
+	return nil
 }
 
-// lastChange returns the latest version in which somebody has changed the job's settings. It's empty if there is none.
-func (m member) lastChange() job.Version {
-	for n, v := range slices.Backward(m.versions) {
-		if v.Number == 1 || n > 0 && !reflect.DeepEqual(v.Spec, m.versions[n-1].Spec) && !isAutomatic(v) {
-			return v.Version
+// specBefore returns the settings that a version has replaced. If the job has been scaled since then, it keeps its count.
+func (m member) specBefore(changed api.Revision) job.Spec {
+	n := slices.IndexFunc(m.versions, func(v api.Revision) bool { return v.Number >= cmp.Or(changed.Previous, changed.Number-1) })
+	spec, current := m.versions[n].Spec, m.versions[len(m.versions)-1].Spec
+	if spec.Autoscale == nil && !reflect.DeepEqual(current.Count, changed.Spec.Count) {
+		spec.Count = current.Count
+	}
+	return spec
+}
+
+// addTo adds a spec of the job to a request, which then fails if somebody else changes the job first.
+func (m member) addTo(s *job.Submission, spec job.Spec) {
+	s.Jobs, s.Expect[m.Name] = append(s.Jobs, spec), m.Number
+}
+
+// lastTime returns when somebody has last made a kind of change to the job, or has added the job. It's zero if the history has neither.
+func (m member) lastTime(changes func(from, to api.Revision) bool) time.Time {
+	versions := slices.DeleteFunc(slices.Clone(m.versions), isScaledCopy)
+	for n, v := range slices.Backward(versions) {
+		if v.Number == 1 || n > 0 && changes(versions[n-1], v) && !isAutomatic(v) {
+			return v.Time
 		}
 	}
-	return job.Version{}
+	return time.Time{}
+}
+
+// changesSettings ignores the count, because scaling isn't a deployment.
+func changesSettings(from, to api.Revision) bool {
+	from.Spec.Count = to.Spec.Count
+	return !reflect.DeepEqual(from.Spec, to.Spec)
+}
+
+func changesSecret(_, to api.Revision) bool {
+	return slices.ContainsFunc(to.Changes, func(line string) bool { return strings.HasPrefix(line, `secret "`) })
+}
+
+// isScaledCopy reports whether the scheduler has added a version, to scale the old instances while an update waits.
+func isScaledCopy(v api.Revision) bool {
+	return strings.HasSuffix(v.Reason, "scaled while the update waits")
 }
 
 // isAutomatic reports whether the scheduler has added a version, to go back after a failed update.

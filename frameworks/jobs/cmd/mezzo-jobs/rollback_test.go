@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,23 +13,29 @@ import (
 )
 
 // memberWith returns a job with one letter for each deployment of its group: c changes the job, r restarts it, a is the scheduler's
-// rollback, s stops it, and a dash leaves it alone.
+// rollback, s stops it, n scales it, k changes its secret, and a dash leaves it alone.
 func memberWith(name, events string) member {
 	m := member{Status: api.Status{Job: job.Job{Name: name}}}
 	for n, event := range events {
 		if event == '-' {
 			continue
 		}
-		m.Deployment.ID, m.Stopped = string(rune('0'+n)), event == 's'
+		m.Stopped = event == 's'
 		if m.Stopped {
+			m.StopTime = time.Unix(int64(n), 0)
 			continue
 		}
 		v := api.Revision{Version: job.Version{Number: m.Number + 1, Time: time.Unix(int64(n), 0)}}
 		v.Spec = job.Spec{Name: name, Priority: v.Number} // it says which version the settings are from
-		if event == 'r' {
+		if strings.ContainsRune("rnk", event) {
 			v.Spec = m.versions[m.Number-1].Spec
 		}
-		if event == 'a' {
+		switch event {
+		case 'n':
+			v.Spec.Count = new(5)
+		case 'k':
+			v.Changes = job.Diff(&job.Version{Secrets: map[string][]byte{"k": {1}}}, &job.Version{Secrets: map[string][]byte{"k": {2}}})
+		case 'a':
 			v.Reason = "back to version 1, because version 2 failed"
 		}
 		m.Number, m.versions = v.Number, append(m.versions, v)
@@ -42,25 +50,39 @@ func TestUndoLastDeployment(t *testing.T) {
 		web, db string
 		want    versions
 		stop    []string
-		missing bool
+		refusal string
 	}{
-		"both changed":        {web: "ccc", db: "c-c", want: versions{"web": 2, "db": 1}},
-		"one changed earlier": {web: "c-c", db: "cc-", want: versions{"web": 1}},
-		"restarted since":     {web: "ccr", db: "c-r", want: versions{"web": 1}},
-		"one is already back": {web: "cc-", db: "cca", want: versions{"web": 1}},
-		"one was added":       {web: "cc", db: "-c", want: versions{"web": 1}, stop: []string{"db"}},
-		"one was removed":     {web: "cc", db: "cs", want: versions{"web": 1, "db": 1}},
-		"one stopped later":   {web: "cc-", db: "ccs", want: versions{"web": 1}},
-		"first deployment":    {web: "c", db: "c", missing: true},
-		"stopped":             {web: "ccs", db: "ccs", missing: true},
+		"both changed":           {web: "ccc", db: "c-c", want: versions{"web": 2, "db": 1}},
+		"one changed earlier":    {web: "c-c", db: "cc-", want: versions{"web": 1}},
+		"restarted since":        {web: "ccr", db: "c-r", want: versions{"web": 1}},
+		"one is already back":    {web: "cc-", db: "cca", want: versions{"web": 1}},
+		"one was added":          {web: "cc", db: "-c", want: versions{"web": 1}, stop: []string{"db"}},
+		"one was removed":        {web: "cc", db: "cs", want: versions{"web": 1, "db": 1}},
+		"one stopped later":      {web: "cc-", db: "c-s", refusal: "last change stopped db"},
+		"one stopped earlier":    {web: "c-c", db: "cs-", want: versions{"web": 1}},
+		"secret changed later":   {web: "cc-", db: "c-k", refusal: "a secret of db"},
+		"secret changed with it": {web: "cc", db: "ck", want: versions{"web": 1}},
+		"scaled since":           {web: "ccn", db: "cc-", want: versions{"web": 1, "db": 1}},
+		"scaled with it":         {web: "cn", db: "cc", want: versions{"web": 1, "db": 1}},
+		"first deployment":       {web: "c", db: "c"},
+		"stopped":                {web: "ccs", db: "ccs"},
 	} {
-		back, found := undoLastDeployment([]member{memberWith("web", c.web), memberWith("db", c.db)})
+		back, err := undoLastDeployment([]member{memberWith("web", c.web), memberWith("db", c.db)})
 		got := versions{}
 		for _, s := range back.Jobs {
 			got[s.Name] = s.Priority
 		}
-		if found == c.missing || found && !(maps.Equal(got, c.want) && slices.Equal(back.Stop, c.stop)) {
-			t.Errorf("%s: got %v, stop %v, found %t", name, got, back.Stop, found)
+		asExpected := (err != nil) == (c.refusal != "") && strings.Contains(fmt.Sprint(err), c.refusal)
+		if !asExpected || !maps.Equal(got, c.want) || !slices.Equal(back.Stop, c.stop) {
+			t.Errorf("%s: got %v, stop %v, error %v", name, got, back.Stop, err)
 		}
+	}
+}
+
+func TestUndoKeepsALaterCount(t *testing.T) {
+	t.Parallel()
+	back, err := undoLastDeployment([]member{memberWith("web", "ccn")})
+	if err != nil || len(back.Jobs) != 1 || back.Jobs[0].Count == nil || *back.Jobs[0].Count != 5 {
+		t.Errorf("got %+v, error %v", back.Jobs, err)
 	}
 }
