@@ -20,7 +20,7 @@ import (
 // nor needs a volume that the job has done without. A job that may have no volumes gets copies.
 func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compose.Storage {
 	storage := map[compose.Mount]compose.Storage{}
-	denied := sync.OnceValue(func() []string { return a.deniedJobs(ctx, l, "volume") })
+	denied := sync.OnceValue(func() []string { return deniedJobs(ctx, a, l, "volume") })
 	for _, s := range l.Jobs {
 		files := slices.DeleteFunc(slices.Clone(s.Task.Uploads), func(up job.Upload) bool {
 			info, err := os.Stat(sourceOf(l.Dir, up))

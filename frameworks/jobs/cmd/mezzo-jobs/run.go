@@ -68,11 +68,11 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 
 // deniesLimits reports whether the policies would deny some jobs for a memory limit above their request.
 func (a *app) deniesLimits(ctx context.Context, l *loaded) bool {
-	return len(a.deniedJobs(ctx, l, "limit for mem")) > 0
+	return len(deniedJobs(ctx, a, l, "limit for mem")) > 0
 }
 
 // deniedJobs returns the jobs that the policies would deny for a reason that contains some words.
-func (a *app) deniedJobs(ctx context.Context, l *loaded, words string) (names []string) {
+func deniedJobs(ctx context.Context, a *app, l *loaded, words string) (names []string) {
 	s := l.submission()
 	s.Jobs = slices.Clone(s.Jobs)
 	for n := range s.Jobs {
