@@ -136,7 +136,7 @@ func TestFilesGetTheirOwner(t *testing.T) {
 // A Compose service's writable file stays where the deployed job has it. A team without local volumes gets a copy.
 func TestWhereAComposeFileIsKept(t *testing.T) {
 	t.Parallel()
-	const inCopy, inVolume = "writes to it don't last", "is kept in the volume"
+	const inCopy, inVolume = "to write to it, mount a folder", "is kept in the volume"
 	s, dir := startSharedSite(t), t.TempDir()
 	s.join("")
 	cluster.Write(t, dir, "conf", "x")

@@ -65,9 +65,9 @@ func (s *service) bind(v *types.ServiceVolumeConfig, written string, k key) {
 	name := s.shortName(v.Source, written)
 	info, err := os.Stat(v.Source)
 	switch copied := slices.Contains(s.copied, v.Target); {
-	case copied && !v.ReadOnly:
-		s.upload(v.Source, v.Target, false)
-		s.inform(k, "each instance gets its own copy of the file %s, so writes to it don't last; to keep them, mount a folder instead", name)
+	case copied && !v.ReadOnly: // a write must fail, because it would be lost with the instance
+		s.upload(v.Source, v.Target, true)
+		s.inform(k, "each instance gets a read-only copy of the file %s; to write to it, mount a folder instead", name)
 	case !copied && err == nil && info.Mode().IsRegular() && len(s.writers[v.Source]) > 0 && !s.hasVolumeFor(name):
 		s.fileVolume(v, name, k)
 	case err == nil && info.Mode().IsRegular() && !within("/proc", v.Source) && !within("/sys", v.Source):

@@ -45,7 +45,7 @@ type Storage string
 // The places for such a file.
 const (
 	InVolume Storage = "volume" // writes last, but the service is tied to one machine
-	InCopy   Storage = "copy"   // each instance has its own file
+	InCopy   Storage = "copy"   // each instance has a read-only copy
 )
 
 // Project is a translated Compose project.

@@ -79,11 +79,11 @@ func TestFileThatMustNotBecomeAVolume(t *testing.T) {
 		}
 		text := "services: {web: {image: app, volumes: ['./conf:/conf'], " + c.keys + "}}"
 		p := mustLoad(t, files{"conf": "x", "compose.yaml": text}, options)
-		if task := p.Jobs[0].Task; len(task.Volumes) != c.volumes || len(task.Uploads) != 1 || task.Uploads[0].ReadOnly {
+		if task := p.Jobs[0].Task; len(task.Volumes) != c.volumes || len(task.Uploads) != 1 || task.Uploads[0].ReadOnly != (c.volumes == 0) {
 			t.Errorf("%+v: got %+v and %+v", c, task.Volumes, task.Uploads)
 		}
 		if c.volumes == 0 {
-			wantIn(t, notes(p), "writes to it don't last")
+			wantIn(t, notes(p), "to write to it, mount a folder")
 		}
 	}
 }
