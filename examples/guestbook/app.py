@@ -2,6 +2,7 @@
 
 import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
 
 import pg8000.native
 import redis
@@ -9,18 +10,18 @@ import redis
 GREETING = "Hello"
 
 
-def sql(statement, **values):
+def sql(statement: str, **values: str) -> Any:
     with pg8000.native.Connection("postgres", host="db", password=os.environ["DB_PASSWORD"]) as db:
         return db.run(statement, **values)
 
 
 class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):
+    def do_POST(self) -> None:
         name = self.rfile.read(int(self.headers["Content-Length"])).decode()
         sql("INSERT INTO guests VALUES (:name)", name=name)
         self.do_GET()
 
-    def do_GET(self):
+    def do_GET(self) -> None:
         guests = ", ".join(name for (name,) in sql("SELECT name FROM guests ORDER BY name"))
         visits = redis.Redis("redis").incr("visits")
         self.send_response(200)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -113,8 +112,10 @@ func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
 	cluster.Write(t, folder, "conf", "good\n")
 	r := s.run("web", body)
 	says(t, r, 1, folder+" has changed")
-	remedy := regexp.MustCompile(`mezzo job stop web && mezzo job volume delete \S+`).FindString(r.Stderr)
-	s.Script(t, folder, remedy+" --yes")
+	_, volume, _ := strings.Cut(r.Stderr, "mezzo job stop web && mezzo job volume delete ")
+	volume, _, _ = strings.Cut(volume, "\n")
+	says(t, s.mezzo("stop", "web"), 0)
+	says(t, s.mezzo("volume", "delete", volume, "--yes"), 0)
 	says(t, s.run("web", body), 0)
 }
 
