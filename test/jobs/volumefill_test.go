@@ -114,8 +114,8 @@ func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
 	says(t, r, 1, folder+" has changed")
 	_, volume, _ := strings.Cut(r.Stderr, "mezzo job stop web && mezzo job volume delete ")
 	volume, _, _ = strings.Cut(volume, "\n")
-	says(t, s.mezzo("stop", "web"), 0)
-	says(t, s.mezzo("volume", "delete", volume, "--yes"), 0)
+	says(t, s.mezzo("job", "stop", "web"), 0)
+	says(t, s.mezzo("job", "volume", "delete", volume, "--yes"), 0)
 	says(t, s.run("web", body), 0)
 }
 
