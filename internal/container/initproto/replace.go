@@ -1,6 +1,6 @@
 package initproto
 
-// ReplaceFiles, as the path in a session's plan, makes mezzo-init replace files and send signals itself, which works
+// ReplaceFiles is a special path in a session's plan. It makes mezzo-init replace files and send signals itself, which works
 // with any image. The arguments and the output are as for jobproto.ReplaceFiles. Env holds the pid of the container's
 // mezzo-init, and the sandbox's path.
 const ReplaceFiles = "mezzo:replace-files"
