@@ -73,6 +73,9 @@ func (a *agentDaemon) recover(ctx context.Context) (*agent.Agent, error) {
 		checkpoints = append(checkpoints, containerizer.Checkpoint{ID: id, Record: a.contents.Checkpoints[id]})
 	}
 	found, err := a.containers.Recover(ctx, checkpoints)
+	if err != nil && ctx.Err() != nil {
+		return nil, errStopped
+	}
 	if err != nil {
 		return nil, fmt.Errorf("recover containers: %w", err)
 	}

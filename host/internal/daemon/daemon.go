@@ -50,7 +50,7 @@ func shortName(path string) string {
 	return hex.EncodeToString(sum[:6])
 }
 
-// errStopped means that a daemon was stopped before its plugins were ready.
+// errStopped means that a daemon was stopped before it had finished starting.
 var errStopped = errors.New("stopped during start")
 
 // unlessStopped returns err, or nil for errStopped.
@@ -211,9 +211,9 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	}()
 	reloadOnHangup(ctx, hangups, o, h, a.conf.PluginDir, kind.OfAgent())
 	if o.Local {
-		return a.run(ctx, h, endTasks)
+		return o.unlessStopped(a.run(ctx, h, endTasks))
 	}
-	return a.run(ctx, h, leaveContainers)
+	return o.unlessStopped(a.run(ctx, h, leaveContainers))
 }
 
 // RunLocal runs a master and an agent in this process until ctx ends or one of them fails. They share their plugins. At
