@@ -112,9 +112,9 @@ func TestCorrectedFolderReachesAFailedJob(t *testing.T) {
 	cluster.Write(t, folder, "conf", "good\n")
 	r := s.run("web", body)
 	says(t, r, 1, folder+" has changed")
-	_, volume, _ := strings.Cut(r.Stderr, "mezzo job stop web && mezzo job volume delete ")
+	_, volume, _ := strings.Cut(r.Stderr, "mezzo job stop --purge web && mezzo job volume delete ")
 	volume, _, _ = strings.Cut(volume, "\n")
-	says(t, s.mezzo("job", "stop", "web"), 0)
+	says(t, s.mezzo("job", "stop", "--purge", "web"), 0)
 	says(t, s.mezzo("job", "volume", "delete", volume, "--yes"), 0)
 	says(t, s.run("web", body), 0)
 }

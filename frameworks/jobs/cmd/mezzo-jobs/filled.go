@@ -89,7 +89,7 @@ func compareFilling(ctx context.Context, u *uploader, s *job.Spec, up *job.Uploa
 			s.Name, up.Source, volume, copyCommand(s.Name, source, current))
 	case up.Sync && idle: // there is no instance to copy into
 		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it. "+
-			"To DELETE all that is in the volume and fill it again, first run: mezzo job stop %[1]s && mezzo job volume delete %[3]s",
+			"To DELETE the volume and fill it again, first run: mezzo job stop --purge %[1]s && mezzo job volume delete %[3]s",
 			s.Name, up.Source, volume)
 	case up.Sync:
 		warn("note: %s: %s has changed. The volume %s is updated, unless a service has written to it; `mezzo logs --stderr %[1]s` then says so. "+
