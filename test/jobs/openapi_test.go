@@ -181,9 +181,10 @@ func TestOpenAPI(t *testing.T) {
 	c.call("promoteJob", "shop/web", "?expect=2", "")
 	deployment(job.Succeeded)
 	c.call("rollBackJob", "shop/web", "?version=1&expect=2&old_secrets=true", "")
-	for _, id := range []string{"getHistory", "getJobFile", "getUsage", "getRefusals"} {
+	for _, id := range []string{"getHistory", "getJobFile", "getUsage", "getRefusals", "getDay"} {
 		c.call(id, "shop/web", "", "")
 	}
+	c.call("isPreview", "pr-1", "?of=shop", "")
 	says(t, u.run("huge", `type = "batch";  task {;  command = "true";  cpus = 64;  }`, "-d"), 0)
 	u.await("huge", "a place in the queue", func(s api.Status) bool { return s.Queued })
 	c.call("listQueue", "", "", "")
