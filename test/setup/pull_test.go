@@ -42,7 +42,7 @@ func TestClusterImagesStayWithTheirTeam(t *testing.T) {
 
 		for image in app:v1 app@$digest app:v1@$digest; do
 			job copy images.mezzo/shop/$image 'command = "true"'
-			refused "team ml can't use image" as ml-dev job run copy.hcl
+			refused "team ml can't use the image" as ml-dev job run copy.hcl
 			refused 'only the jobs of the team' as admin run --user nobody --constraint hostname=m2 --image images.mezzo/shop/$image -- true
 		done
 		job copy images.mezzo/ml/app@$digest 'command = "true"'
