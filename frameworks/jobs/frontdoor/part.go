@@ -25,7 +25,7 @@ type entry struct {
 	text strings.Builder
 }
 
-// add appends lines to a file. In the part, each line begins with a space, so that it can't be mistaken for a file name.
+// add appends lines for a file to the entry. It indents each line, so that none can be mistaken for an "@file" header.
 func (e *entry) add(file, lines string) {
 	if file != e.file {
 		e.file = file

@@ -127,7 +127,10 @@ func TestCachedFilesAreNoShortage(t *testing.T) {
 	dir := t.TempDir()
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil || fs.Blocks == 0 || fs.Type == unix.TMPFS_MAGIC {
-		t.Skip("the temporary folder is in memory")
+		if os.Getenv("CI") != "" {
+			t.Fatal("this needs a temporary folder on a disk: set TMPDIR")
+		}
+		t.Skip("this needs a temporary folder on a disk: set TMPDIR")
 	}
 	r := newBoundedFixture(t)
 	h := r.borrowing("writer", 32)

@@ -99,7 +99,7 @@ func (ro *Rollouts) Deploy(e *cache.Entry, v *job.Version, id string) {
 	ro.Begin(e, job.Deployment{ID: id, Before: serving, Trial: trial, AutoPromote: v.Spec.Update.AutoPromote}, job.Pending)
 }
 
-// ScaleStable applies a new count to the old instances while an update is pending or on trial. It adds a copy of the
+// ScaleStable applies a new count to the old instances while an update hasn't succeeded yet. It adds a copy of the
 // stable version with the new count, so that a rollback keeps the count, too.
 func (ro *Rollouts) ScaleStable(e *cache.Entry, next *job.Version) {
 	waits := e.Deployment.Phase.Active() && (e.Deployment.Trial || e.Deployment.Phase == job.Pending)
